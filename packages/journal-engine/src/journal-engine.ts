@@ -321,7 +321,7 @@ export class JournalEngine {
     const replication = this.replicationFactor;
     const isReplicated = replication > 1 || this.replication.directory.policy.replicationFactor !== undefined;
     const own = { replicas: [disk.replica], writer: undefined };
-    const { replicas, writer } = isReplicated ? await this.replication.placeFirst(disk.replica, replication) : own;
+    const { replicas, writer } = isReplicated ? await this.replication.placeFirst(id, disk.replica, replication) : own;
     const epoch = 1;
     const first: SegmentRecord = { epoch, state: 'open', base: firstOffset, generation: 0, replicas };
     const shared = writer ? { replication, writer } : {};

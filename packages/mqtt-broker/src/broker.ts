@@ -29,7 +29,12 @@ import { isRedirect, type Redirect } from './connection/server-redirect.js';
 import type { MessageListener, SubscriptionScope } from './delivery/in-process-message-types.js';
 import { type DrainOptions, drainBroker, type PeersAccept, type RebalanceOptions, rebalanceClients } from './drain.js';
 import type { Engine } from './engine.js';
-import type { BrokerClusterStatus, EngineStats, StreamControl } from './engine-api/engine-contract.js';
+import type {
+  BrokerClusterStatus,
+  EngineStats,
+  MessageShardControl,
+  StreamControl,
+} from './engine-api/engine-contract.js';
 import type { ApplicationMessage, InProcessPubSub } from './in-process-pubsub.js';
 import { ConnectLimiter, type LimitRefusal, type ListenerLoad } from './limits/connect-limiter.js';
 import type { LimitName } from './limits/limit-violation-reporter.js';
@@ -554,6 +559,11 @@ export class Broker implements AsyncDisposable {
   /** Reports and changes the streams at runtime. */
   get streams(): StreamControl {
     return this.#engine.streams;
+  }
+
+  /** Reports and raises the number of message shards at runtime. */
+  get publisherShards(): MessageShardControl {
+    return this.#engine.publisherShards;
   }
 
   /**

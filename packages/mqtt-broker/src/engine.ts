@@ -8,7 +8,7 @@ import type { DelayedPublisher } from './delayed/delayed-publisher.js';
 import type { DelayedStore } from './delayed/delayed-store.js';
 import type { DeliveryStats } from './delivery/delivery-stats.js';
 import type { QueueMemoryBudget } from './delivery/queue-memory-budget.js';
-import type { EngineStats, SessionEngine, StreamControl } from './engine-api/engine-contract.js';
+import type { EngineStats, MessageShardControl, SessionEngine, StreamControl } from './engine-api/engine-contract.js';
 import { pauseCounts } from './limits/backlog.js';
 import type { RecordCounter } from './log/record-counter.js';
 import type { DataLossReporter } from './losses/data-loss-reporter.js';
@@ -49,6 +49,7 @@ interface EngineDeps {
 
 export class Engine implements SessionEngine {
   readonly streams: StreamControl;
+  readonly publisherShards: MessageShardControl;
   readonly streamReader: StreamReader;
   /** The admin queries. */
   readonly admin: EngineQueries;
@@ -57,6 +58,7 @@ export class Engine implements SessionEngine {
   constructor(deps: EngineDeps) {
     this.#deps = deps;
     this.streams = deps.streamChanges;
+    this.publisherShards = deps.streamChanges.publisherShards;
     this.streamReader = deps.streamReader;
     this.admin = deps.queries;
   }

@@ -39,6 +39,7 @@ export type {
   BrokerNetwork,
 } from './cluster/cluster-facade.js';
 export type { BrokerDialer } from './cluster/peer-connection.js';
+export type { MessageShardsStatus } from './cluster/shard-count-plan.js';
 export type { StreamsStatus } from './cluster/stream-status.js';
 export type { StartBrokerDeps } from './composition-root/start-broker.js';
 export { startBroker } from './composition-root/start-broker.js';
@@ -73,7 +74,12 @@ export type {
   SubscriptionScope,
 } from './delivery/in-process-message-types.js';
 export type { DrainOptions, RebalanceOptions } from './drain.js';
-export type { BrokerClusterStatus, EngineStats, StreamControl } from './engine-api/engine-contract.js';
+export type {
+  BrokerClusterStatus,
+  EngineStats,
+  MessageShardControl,
+  StreamControl,
+} from './engine-api/engine-contract.js';
 export type { EngineOptions } from './engine-api/engine-options.js';
 /** @internal */
 export type { Finding } from './import/findings.js';

@@ -49,6 +49,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
     ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs)],
     ['Messages', messages ?? ''],
+    ['Shards', describeShards(status)],
     ...toleranceRows(status),
     ...streams.map((line, n): Row => [n === 0 ? 'Streams' : '', line]),
     ['Clients', [count, clients].filter((one) => one !== undefined).join('; ')],
@@ -57,6 +58,14 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['Metrics', web === undefined ? '' : `${web}/metrics`],
   ];
   return [headline(status, nowMs), ...rows(shown, columns), ...healthRows(status)];
+}
+
+function describeShards({
+  messageShards: { active, configured, reason } = { active: 1, configured: 1 },
+}: ServerStatus): string {
+  const count = `${active} message ${active === 1 ? 'shard' : 'shards'}`;
+  if (reason === undefined) return active === 1 ? '' : count;
+  return `${count}; ${configured > active ? `the change to ${configured} is pending: ` : ''}${reason}`;
 }
 
 function toleranceRows({ faultTolerance }: ServerStatus): Row[] {

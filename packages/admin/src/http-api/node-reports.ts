@@ -66,6 +66,7 @@ async function statusOf(node: Node): Promise<object> {
     connections: serving && clientCount(node),
     brokers: serving?.broker.cluster,
     streams: serving?.broker.streams.status,
+    messageShards: serving?.broker.publisherShards.status(),
     processes: serving?.processes?.stats,
     metadata: isSingleNode ? undefined : metadata,
     faultTolerance: facts.faultTolerance?.isSingleNode ? undefined : faultTolerance,

@@ -10,6 +10,7 @@ const KINDS: ReadonlyMap<string | undefined, ShardKind> = new Map([
   ['session-log', 'session-log'],
   ['delayed', 'delayed'],
   ['messages', 'messages'],
+  ['message-shards', 'messages'],
   ['streams', 'messages'],
   ['at', 'messages'],
   ['retained', 'retained'],
@@ -27,7 +28,7 @@ export const isStream = (shard: string): boolean => /^mqtt\/[^/]+\/streams\//.te
  * (log/stream-shard-assignment.ts).
  */
 export function otherStoragesOf(shards: readonly { readonly name: string }[]): string[] {
-  const storages = shards.flatMap(({ name }) => /^mqtt\/[^/]+\/streams\/[^.]*\.(.+)$/.exec(name)?.[1] ?? []);
+  const storages = shards.flatMap(({ name }) => /^mqtt\/[^/]+\/streams\/[^.]*\.([^.]+)$/.exec(name)?.[1] ?? []);
   return [...new Set(storages)].filter((storage) => storage !== 'journal');
 }
 

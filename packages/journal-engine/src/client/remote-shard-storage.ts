@@ -45,6 +45,7 @@ import {
   type WriterClaim,
 } from '@robustmq/storage-adapter';
 import { checkOptions } from '../model/option-checks.js';
+import { partitionOf } from '../model/partition-name.js';
 import { type GroupOffsets, groupOffsetsOf } from '../registry/group-offsets.js';
 import { registerRemoteMetrics } from '../transport/metrics.js';
 import { decodePage } from '../transport/read-response-codec.js';
@@ -309,13 +310,15 @@ export class RemoteShardStorage extends ShardStorage {
 
   /**
    * Returns the node that should create the shard. If the shard exists, this is its writer. Otherwise the hash of the
-   * shard's name selects a node, and each retry moves on to the next node.
+   * shard's name, or its partition number, selects a node, and each retry moves on to the next node.
    */
   async #creator(shard: ShardId, attempt: number): Promise<NodeConnection> {
     const node = await this.#writers.nodeOf(shard);
     if (node !== undefined) return await this.#writerAt(shard, node);
     const ids = await this.#nodes.ids();
-    const chosen = ids[(hash32(shard) + attempt) % Math.max(1, ids.length)];
+    const partition = partitionOf(shard);
+    const first = partition ? Math.floor((partition.index * ids.length) / partition.count) : hash32(shard);
+    const chosen = ids[(first + attempt) % Math.max(1, ids.length)];
     return chosen === undefined ? await this.#nodes.any() : await this.#nodes.connection(chosen);
   }
 

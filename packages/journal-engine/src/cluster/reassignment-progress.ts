@@ -2,7 +2,7 @@
 // the same function gives the preview of a change and its progress. Pure.
 
 import { isReplicated, type SegmentRecord, type ShardRecord } from '../model/meta-records.js';
-import { isRebalancing, shouldRelocate } from '../model/open-segment-placement.js';
+import { isRebalancing, seedOf, shouldRelocate } from '../model/open-segment-placement.js';
 import { countReliable, isUsable, onePerNode, placeSegment } from '../model/replica-placement.js';
 import { bytesByNode, type ClusterState, planReplicaChanges, targetCount } from './replica-plan.js';
 import { planBalance } from './writer-balance.js';
@@ -69,9 +69,9 @@ function withTargetFactor(record: ShardRecord, { policy: { replicationFactor } }
 function isMisplaced(shard: ShardRecord, { replicas }: SegmentRecord, state: ClusterState): boolean {
   const { nodes, policy } = state;
   const [writer] = replicas;
-  const seed = isRebalancing(policy, nodes) ? shard.uid : undefined;
+  const seed = seedOf(shard, policy, nodes);
   const proposed = writer && placeSegment(writer, nodes, targetCount(shard, state), seed);
-  return proposed !== undefined && shouldRelocate(replicas, proposed, nodes, policy);
+  return proposed !== undefined && shouldRelocate(replicas, proposed, nodes, seed);
 }
 
 type PlanResult = Pick<ClusterState, 'segments'> &

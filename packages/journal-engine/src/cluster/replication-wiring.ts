@@ -311,11 +311,12 @@ export class NodeReplication {
 
   /** Selects the disks for a shard's first segment. Throws StorageError UNAVAILABLE if there are too few. */
   async placeFirst(
+    name: string,
     own: Replica,
     count: number,
   ): Promise<{ readonly replicas: readonly Replica[]; readonly writer: ShardWriter }> {
     const { nodeId: node } = this.#options;
-    const replicas = await this.directory.place(own, count);
+    const replicas = await this.directory.place(own, count, { name });
     if (!replicas)
       throw new StorageError(
         'UNAVAILABLE',

@@ -2,6 +2,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { isReplicated, type Replica, type ShardRecord } from '../model/meta-records.js';
+import { partitionOf } from '../model/partition-name.js';
 import { isSameDisk, type NodeView } from '../model/replica-placement.js';
 import type { LoadedRegistry } from '../registry/journal-metadata-store.js';
 import { viewOf } from './writer-selection.js';
@@ -25,12 +26,34 @@ interface Load {
 
 /**
  * Returns the next moves. By default a shard moves only to a node that has a replica of its open segment. Little data
- * then has to be copied while writes are paused.
+ * then has to be copied while writes are paused. Each set of partitions is balanced separately, exactly, and over all
+ * nodes.
  */
 export function planBalance(
   loaded: Pick<LoadedRegistry, 'shards' | 'segments'>,
   nodes: readonly NodeView[],
   targets: 'followers' | 'any node' = 'followers',
+): readonly WriterMove[] {
+  const sets = new Map<string | undefined, LoadedRegistry['shards'][number][]>();
+  for (const shard of loaded.shards) {
+    const set = partitionOf(shard.record.name)?.set;
+    if (!sets.has(set)) sets.set(set, []);
+    sets.get(set)?.push(shard);
+  }
+  const { segments } = loaded;
+  const moves = [...sets].flatMap(([set, shards]) =>
+    set === undefined
+      ? balance({ shards, segments }, nodes, targets, IMBALANCE_MAX)
+      : balance({ shards, segments }, nodes, 'any node', 1),
+  );
+  return moves.slice(0, MOVES_MAX);
+}
+
+function balance(
+  loaded: Pick<LoadedRegistry, 'shards' | 'segments'>,
+  nodes: readonly NodeView[],
+  targets: 'followers' | 'any node',
+  imbalanceMax: number,
 ): readonly WriterMove[] {
   const serving = nodes.filter(
     ({ standing, mode, full, isUnreached }) => standing === 'live' && mode === 'serves' && !full && !isUnreached,
@@ -56,7 +79,7 @@ export function planBalance(
   function nextMove(): WriterMove | undefined {
     const most = loads.at(-1);
     for (const load of loads) {
-      if (!most || most.count <= load.count * IMBALANCE_MAX + 1) return undefined;
+      if (!most || most.count <= load.count * imbalanceMax + 1) return undefined;
       for (const [at, record] of most.shards.entries()) {
         const to = targets === 'followers' ? replicaOn(record, load.node) : viewOf(serving, load.node)?.replica;
         if (!to) continue;

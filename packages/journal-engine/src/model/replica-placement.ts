@@ -52,19 +52,23 @@ const SPACE_STEP_BYTES = 4 * 1024 ** 3;
  */
 export const NEARLY_FULL_BYTES = 2 * 1024 ** 3;
 
+/** A number selects nodes by rendezvous hashing. `ring` selects the nodes whose ids follow the writer's. */
+export type PlacementSeed = number | 'ring';
+
 /**
  * Returns up to `count` disks: the writer's disk first, then the best of the others. Returns undefined if they cannot
- * form a quorum. A `seed` selects nodes by rendezvous hashing instead of by load, which is even and repeatable.
+ * form a quorum. A `seed` selects nodes regardless of their load, which is even and repeatable.
  */
 export function placeSegment(
   writer: Replica,
   nodes: readonly NodeView[],
   count: number,
-  seed?: number,
+  seed?: PlacementSeed,
 ): readonly Replica[] | undefined {
   assert(count > 0, 'a segment has at least one replica');
   const isOther = ({ replica, standing }: NodeView) => replica.node !== writer.node && standing === 'live';
-  const ranked = onePerNode(nodes.filter(isOther)).sort(seed === undefined ? byFitness : byHash(seed));
+  const order = seed === 'ring' ? byRing(writer.node) : seed === undefined ? byFitness : byHash(seed);
+  const ranked = onePerNode(nodes.filter(isOther)).sort(order);
   const spread = spreadAcrossZones(ranked.filter(isUsable), viewsOf([writer], nodes), count - 1);
   const others = [...spread, ...ranked.filter((view) => !isUsable(view))];
   const needed = ackQuorum(count) - 1;
@@ -252,6 +256,11 @@ function byFitness(a: NodeView, b: NodeView): number {
 function byHash(seed: number): (a: NodeView, b: NodeView) => number {
   const weight = ({ replica }: NodeView): number => createPrng(`${seed}/${replica.node}`).next();
   return (a, b) => rank(a) - rank(b) || weight(a) - weight(b);
+}
+
+function byRing(writer: number): (a: NodeView, b: NodeView) => number {
+  const wraps = ({ replica }: NodeView): number => Number(replica.node < writer);
+  return (a, b) => rank(a) - rank(b) || wraps(a) - wraps(b) || a.replica.node - b.replica.node;
 }
 
 function rank({ standing, mode, freeBytes, full }: NodeView): number {

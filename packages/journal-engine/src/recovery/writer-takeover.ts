@@ -323,7 +323,7 @@ export class WriterTakeover {
 
   async #place(count: number, uid: number): Promise<readonly Replica[]> {
     return await this.#retry(async () => {
-      const replicas = await this.#deps.directory.place(this.#ownDisk(), count, uid);
+      const replicas = await this.#deps.directory.place(this.#ownDisk(), count, { name: this.#name, uid });
       if (replicas) return replicas;
       throw tooFewNodes(this.#name, count);
     });

@@ -15,12 +15,13 @@ import {
   type Replica,
   type ReplicationPolicy,
 } from '../model/meta-records.js';
-import { isRebalancing } from '../model/open-segment-placement.js';
+import { type PlacedShard, seedOf } from '../model/open-segment-placement.js';
 import { newSegmentReplicas } from '../model/replica-count.js';
 import {
   countNodesWithContinuePolicy,
   isSameDisk,
   type NodeView,
+  type PlacementSeed,
   placeSegment,
   targetReplicaCount,
 } from '../model/replica-placement.js';
@@ -65,14 +66,14 @@ export class NodeListCache {
   }
 
   /** Returns the seed for placeSegment(). */
-  seedFor(shardUid: number | undefined): number | undefined {
-    return isRebalancing(this.#policy, this.#known) ? shardUid : undefined;
+  seedFor(shard: PlacedShard): PlacementSeed | undefined {
+    return seedOf(shard, this.#policy, this.#known);
   }
 
   /** Reloads the view and selects the disks for a new segment with placeSegment(). Throws like load(). */
-  async place(writer: Replica, count: number, shardUid?: number): Promise<readonly Replica[] | undefined> {
+  async place(writer: Replica, count: number, shard?: PlacedShard): Promise<readonly Replica[] | undefined> {
     const disks = (await this.load()).map((view) => ({ ...view, open: view.open + this.#begunOn(view) }));
-    const placement = placeSegment(writer, disks, this.copiesFor(count), this.seedFor(shardUid));
+    const placement = placeSegment(writer, disks, this.copiesFor(count), shard && this.seedFor(shard));
     for (const view of this.#known) {
       if (!placement?.some((replica) => isSameDisk(replica, view.replica))) continue;
       this.#begun.set(view.replica.incarnation, { reported: view.open, segments: this.#begunOn(view) + 1 });

@@ -24,7 +24,7 @@ import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
-import { shouldRelocate } from '../model/open-segment-placement.js';
+import { type PlacedShard, shouldRelocate } from '../model/open-segment-placement.js';
 import { isLate } from '../model/process-pause-detection.js';
 import {
   countLive,
@@ -222,7 +222,7 @@ export class Replicator {
     try {
       const replication = this.#nextFactor(quorum);
       // The metadata service has just responded, so the freeze will be short.
-      const replicas = await this.#deps.directory.place(handle.disk.replica, replication, handle.log.uid);
+      const replicas = await this.#deps.directory.place(handle.disk.replica, replication, placed(handle.log));
       const isCurrent = replication === this.#nextFactor(quorum);
       if (replicas && isCurrent && isWorthIt(quorum, replicas))
         await this.#rollTo(handle, quorum, { replicas, replication });
@@ -340,14 +340,14 @@ export class Replicator {
       if (wellPlaced.has(quorum.segment) && quorum.isIdle && !this.#due.has(quorum)) continue;
       writers = 'active';
       const count = this.#deps.directory.copiesFor(this.#nextFactor(quorum));
-      const seed = this.#deps.directory.seedFor(log.uid);
+      const seed = this.#deps.directory.seedFor(placed(log));
       const { replica } = handle.disk;
       const cacheKey = `${replica.incarnation}/${count}/${seed}`;
       if (!placements.has(cacheKey)) placements.set(cacheKey, placeSegment(replica, nodes, count, seed));
       const replicas = placements.get(cacheKey);
       if (quorum.checkFollowers(countLive(replicas ?? [], writable)) === 'roll') void this.#roll(handle, isBegun);
       else if (this.#due.has(quorum) && quorum.hasCommitted) void this.roll(handle);
-      else if (replicas && this.#isBetter(quorum, replicas)) this.#toMove.push(handle);
+      else if (replicas && this.#isBetter(log, quorum, replicas)) this.#toMove.push(handle);
       else if (quorum.isIdle) wellPlaced.add(quorum.segment);
     }
     this.#moveNext();
@@ -360,7 +360,7 @@ export class Replicator {
   }
 
   /** Returns whether `replicas` has more usable disks than the current set, or suits the zones or the policy better. */
-  #isBetter(quorum: QuorumWriter, replicas: readonly Replica[]): boolean {
+  #isBetter(log: ShardLog, quorum: QuorumWriter, replicas: readonly Replica[]): boolean {
     const nodes = this.#deps.directory.known;
     // If the current set has lost its quorum, any new set is better, because placement always provides a quorum.
     if (countLive(quorum.replicas, nodes) < quorum.needed) return true;
@@ -369,7 +369,7 @@ export class Replicator {
       countReliable(replicas, writable) > countReliable(quorum.replicas, writable) ||
       quorum.replicas.some((replica) => hasLeft(replica, nodes)) ||
       this.#nextFactor(quorum) !== quorum.replication ||
-      shouldRelocate(quorum.replicas, replicas, nodes, this.#deps.directory.policy);
+      shouldRelocate(quorum.replicas, replicas, nodes, this.#deps.directory.seedFor(placed(log)));
     return isBetter && quorum.lagBytes <= MOVED_BYTES_MAX;
   }
 
@@ -379,7 +379,8 @@ export class Replicator {
       const next = this.#toMove.shift();
       if (!next) return;
       this.#moving++;
-      const isWorthIt = (quorum: QuorumWriter, replicas: readonly Replica[]) => this.#isBetter(quorum, replicas);
+      const isWorthIt = (quorum: QuorumWriter, replicas: readonly Replica[]) =>
+        this.#isBetter(next.log, quorum, replicas);
       void this.#roll(next, isWorthIt).finally(() => {
         this.#moving--;
         this.#moveNext();
@@ -418,3 +419,5 @@ function isWritable({ full }: NodeView): boolean {
 function isBegun({ sentBytes }: QuorumWriter): boolean {
   return sentBytes > 0;
 }
+
+const placed = ({ id, uid }: ShardLog): PlacedShard => ({ name: id, uid });

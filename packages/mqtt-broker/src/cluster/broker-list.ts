@@ -45,6 +45,8 @@ export interface StreamReport {
   readonly wanted: string;
   /** The last step of a change that the broker has completed. */
   readonly step: number;
+  /** The configured number of message shards (shard-count-plan.ts). Default 1. */
+  readonly shards?: number | undefined;
 }
 
 export interface ListedBroker {
@@ -140,7 +142,11 @@ export function decodeBroker(node: number, bytes: Buffer): ListedBroker | undefi
       unheard: new Map(unheard),
       featureLevel:
         fields['featureLevel'] === undefined ? undefined : wholeNumber(fields['featureLevel'], 'featureLevel'),
-      streams: streams && { wanted: text(streams['wanted'], 'wanted'), step: wholeNumber(streams['step'], 'step') },
+      streams: streams && {
+        wanted: text(streams['wanted'], 'wanted'),
+        step: wholeNumber(streams['step'], 'step'),
+        shards: streams['shards'] === undefined ? undefined : wholeNumber(streams['shards'], 'shards'),
+      },
     };
   } catch {
     return undefined;

@@ -56,7 +56,7 @@ function activated(plan: StreamPlan, set: StreamSet, changedMs: number, sinceMs?
     .filter((stream) => !streams.some((one) => identity(one) === identity(stream)))
     .map((one) => ({ label: labelOf(holderOf(one)), topicFilter: one.topicFilter, end: Number.POSITIVE_INFINITY }));
   const former = [...plan.former, ...ended].slice(-FORMER_MAX);
-  return { step: plan.step + 1, active: { ...set, streams }, former, changedMs };
+  return { ...plan, step: plan.step + 1, change: undefined, active: { ...set, streams }, former, changedMs };
 }
 
 /** Sets the end offsets of the streams that have just ended. `shards` must have been opened after their last append. */
@@ -75,7 +75,7 @@ export function ownPlan(stored: StreamPlan, wanted: StreamSet, shards: MessageSh
 }
 
 /** The report of each listed broker. It is undefined for an earlier version. */
-type Reports = readonly (StreamReport | undefined)[];
+export type Reports = readonly (StreamReport | undefined)[];
 
 /** Returns the next step, or undefined if none is due. `wanted` is the configuration of the calling broker. */
 export function nextStep(plan: StreamPlan, wanted: StreamSet, reports: Reports, nowMs: number): StreamPlan | undefined {
@@ -84,7 +84,7 @@ export function nextStep(plan: StreamPlan, wanted: StreamSet, reports: Reports, 
   const target = digestOf(change?.to ?? wanted);
   const isWantedByAll = reports.every((report) => report?.wanted === target);
   if (change === undefined) {
-    const isDue = isWantedByAll && target !== digestOf(active);
+    const isDue = isWantedByAll && target !== digestOf(active) && plan.raise === undefined;
     return isDue ? { ...plan, step, change: { stage: 'prepare', to: wanted } } : undefined;
   }
   if (change.stage === 'prepare' && !isWantedByAll) return { ...plan, step, change: undefined };
@@ -97,6 +97,7 @@ export function nextStep(plan: StreamPlan, wanted: StreamSet, reports: Reports, 
 export function decodePlan(bytes: Buffer | undefined): StreamPlan {
   if (bytes === undefined) return NO_STREAMS;
   const fields = object(JSON.parse(bytes.toString('utf8')), 'stream plan');
+  const { publisherShards, raise } = fields;
   const change = fields['change'] === undefined ? undefined : object(fields['change'], 'change');
   return {
     step: wholeNumber(fields['step'], 'step'),
@@ -104,7 +105,14 @@ export function decodePlan(bytes: Buffer | undefined): StreamPlan {
     change: change && { stage: change['stage'] === 'switch' ? 'switch' : 'prepare', to: decodeSet(change['to']) },
     former: list(fields['former'] ?? [], 'former') as readonly FormerStream[], // only compared, and bounded by located()
     changedMs: wholeNumber(fields['changedMs'] ?? 0, 'changedMs'),
+    publisherShards: publisherShards === undefined ? undefined : wholeNumber(publisherShards, 'publisherShards'),
+    raise: raise === undefined ? undefined : decodeRaise(raise),
   };
+}
+
+function decodeRaise(written: unknown): StreamPlan['raise'] {
+  const { stage, to } = object(written, 'raise');
+  return { stage: stage === 'pause' || stage === 'drain' ? stage : 'prepare', to: wholeNumber(to, 'to') };
 }
 
 function decodeSet(written: unknown): StreamSet {

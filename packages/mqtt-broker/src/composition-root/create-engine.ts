@@ -148,7 +148,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     batchSessionWrites,
     onProgress,
   });
-  const { ids, streams, retired } = shards;
+  const { ids, streams } = shards;
   const endOf = (shard: number) => dispatched.endOf(shard);
   const knownEndOf = (shard: number) => dispatched.knownEndOf(shard);
   // The sessions by client id, and a lock for each client id.
@@ -182,7 +182,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     reader,
     offlineIndex,
     cursors,
-    log: { endOf, ends: () => dispatched.ends(), retired },
+    log: { endOf, ends: () => dispatched.ends(), order: shards },
     storesAll: cluster.admitsPeers,
     groupsOf: (member) => index.groupsOf(member),
   });
@@ -271,7 +271,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       return needsAll ? undefined : { listener: cluster.epoch, version: cluster.announcer.version };
     },
     onDispatched: (message, at) => {
-      if (at.shard < shards.spread) return; // not a stream shard
+      if (shards.generationOf(at.shard) !== undefined) return; // not a stream shard
       replays.onStored(message, at);
       consumers.onGrown(at.shard);
     },
@@ -310,7 +310,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // Waits for the appends of peers.
   const follower = new PeerAppendFollower({ storage, clock, publishPath, dispatched });
   // Resolves when all current publishes and retained writes are stored or have failed.
-  const writesSettled = () => Promise.all([publishPath.log.settled(), retained.settled()]);
+  const writesSettled = () => Promise.all([publishPath.settled(), retained.settled()]);
   // Whether an append's outcome is left to the next startup.
   const hasAbandonedAppend = () => publishPath.log.hasAbandonedAppend || delayedStore.hasAbandonedAppend;
   // The cumulative growth of the log. `bytes` includes the messages read from peers.
@@ -674,7 +674,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Administration.
 
-  // Changes the streams while the broker runs.
+  // Changes the streams and the number of message shards while the broker runs.
   const streamChanges = new StreamChanges({
     options,
     storage,
@@ -695,6 +695,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     publishPath,
     follower,
     writesSettled,
+    catchUp: () => catchUp.all(),
     prepareRetention: (policies) => deletions.prepareRetention(policies),
   });
   const rewindDeps = {

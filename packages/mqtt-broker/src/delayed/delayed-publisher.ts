@@ -404,7 +404,7 @@ export class DelayedPublisher {
     const message = read.status === 'fulfilled' && this.#state === 'open' && read.value;
     if (typeof message !== 'object' || message.qos === 0) return { entry, read };
     try {
-      const hasMoved = await findEarlierAttempt(message.topicName, this.#producerOf(entry, tenant), this.#deps);
+      const hasMoved = await findEarlierAttempt(message, this.#producerOf(entry, tenant), this.#deps);
       // The previous publishing broker may not be fenced yet, and may append to the other shard.
       if (!hasMoved || shards.routing?.change?.stage !== 'switch') return { entry, read };
       throw new StorageError('UNAVAILABLE', 'a stream is changing');

@@ -15,6 +15,7 @@
 
 import type { PeerSysStats } from '../cluster/peer-sys-stats.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
+import type { MessageShardsStatus } from '../cluster/shard-count-plan.js';
 import type { StreamsStatus } from '../cluster/stream-status.js';
 import type { LocalMessage, MessageListener, SubscriptionScope } from '../delivery/in-process-message-types.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
@@ -216,6 +217,18 @@ export interface StreamControl {
   set(streams: readonly (StreamPolicy | string)[]): Promise<void>;
 }
 
+/** The number of message shards of a running broker. */
+export interface MessageShardControl {
+  status(): MessageShardsStatus;
+  /** Throws what set() would throw, and changes nothing. */
+  validate(count: number): void;
+  /**
+   * Replaces `engine.publisherShards`. The number takes effect once all brokers have it. A standalone broker waits up to
+   * two seconds for that. Errors: INVALID_OPTION, also for a change to a number below the one in effect.
+   */
+  set(count: number): Promise<void>;
+}
+
 /** The engine interface that connections use. */
 export interface SessionEngine {
   /**
@@ -247,6 +260,7 @@ export interface SessionEngine {
   recheckSubscriptions(): Promise<void>;
   readonly stats: EngineStats;
   readonly streams: StreamControl;
+  readonly publisherShards: MessageShardControl;
   /** The brokers of the cluster; undefined for a standalone broker. */
   readonly cluster: BrokerClusterStatus | undefined;
   readonly clusterNumbers: ClusterNumbers | undefined;

@@ -41,8 +41,8 @@ export async function writeImport(plan: ImportPlan, stores: ImportStores): Promi
   const prefix = `mqtt/${engine.tenant}/`;
   if ((await storage.listShards(prefix)).length > 0)
     throw new MqttError('INVALID_OPTION', 'the storage already has messages: import into an empty one');
-  // The broker opens the shards of streams and storage rules when it starts. They get no imported messages.
-  const options = { ...engine, streams: [], storageRules: [] };
+  // The broker opens the shards of streams, storage rules and publishers when it starts. They get no imported messages.
+  const options = { ...engine, streams: [], storageRules: [], publisherShards: 1 };
   const { ids, ends } = await openMessageShards(options, { storage, otherStorages: [] });
   assert(at(ends, 0) === 0, 'the planned offsets start at 0');
   const queued = new BatchAppender(storage, at(ids, 0), (count) => onProgress?.(`messages, ${count} of ${end}`));

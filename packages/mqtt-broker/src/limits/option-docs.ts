@@ -135,6 +135,12 @@ export interface OptionDocs {
    * 1 to 1,024.
    */
   messageShards: unknown;
+  /**
+   * The number of shards over which stored messages are spread by the client id of their publisher. More shards use
+   * more journal nodes and brokers. Each publisher keeps its order, but the order between publishers is lost. A
+   * higher number takes effect once all brokers have it. It cannot be lowered. Default: 1. Range: 1 to 64.
+   */
+  publisherShards: unknown;
   /** The highest QoS that is granted. Default: 2. */
   maximumQoS: unknown;
   /**

@@ -365,6 +365,17 @@ export const SESSION_OPTIONS = {
     low: 1,
     high: 1024,
   },
+  /** Default 1, which also preserves the order between publishers. Above 1, `messageShards` get no new messages. */
+  publisherShards: {
+    description:
+      'The number of shards over which stored messages are spread by the client id of their publisher. More shards ' +
+      'use more journal nodes and brokers. Each publisher keeps its order, but the order between publishers is lost. ' +
+      'A higher number takes effect once all brokers have it. It cannot be lowered.',
+    setting: 'mqtt.cluster.message_shards',
+    standard: 1,
+    low: 1,
+    high: 64,
+  },
   /** Default 2. */
   maximumQoS: {
     description: 'The highest QoS that is granted.',

@@ -1,9 +1,10 @@
-// Storage deduplicates a will or a delayed message only within a shard. If its topic has just changed its shard, an
+// Storage deduplicates a will or a delayed message only within a shard. If the message has just changed its shard, an
 // attempt before a crash may have stored it in the old one. The next attempt must then go to that shard too.
 
 import { at } from '@robustmq/stdx/at';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { type Offset, type Producer, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
+import type { Message } from '../protocol/message.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import { FENCE_RECORD } from './fence-record.js';
 import type { MessageShards } from './message-shards.js';
@@ -19,14 +20,23 @@ const RECENT_MS = 600_000;
 const ifEnd = Number.MAX_SAFE_INTEGER as Offset;
 
 /** Sets `producer.shard`. Returns false if only one shard can have the message. Errors: StorageError. */
-export async function findEarlierAttempt(topicName: string, producer: MessageProducer, deps: AttemptDeps) {
+export async function findEarlierAttempt(
+  { topicName, publisherId }: Pick<Message, 'topicName' | 'publisherId'>,
+  producer: MessageProducer,
+  deps: AttemptDeps,
+) {
   const { shards, storage, clock } = deps;
   const { former, active, next } = shards.streams;
-  const { change, changedMs = 0 } = shards.routing ?? {};
-  if (change === undefined && (changedMs === 0 || ageOf(clock, changedMs) > RECENT_MS)) return false;
+  const { change, raise, changedMs = 0 } = shards.routing ?? {};
+  if ((change ?? raise) === undefined && (changedMs === 0 || ageOf(clock, changedMs) > RECENT_MS)) return false;
+  const generations = new Set(shards.ids.map((_, shard) => shards.generationOf(shard) ?? 1));
   const candidates = new Set([
     topicShard(topicName, shards.written),
-    ...[...shards.trimmed].slice(shards.spread), // the shards of storage rules
+    ...[...generations].flatMap((generation) => {
+      const among = shards.shardsOf(generation);
+      return among === undefined ? [] : shards.shardOfPublisher(publisherId, among);
+    }),
+    ...[...shards.trimmed].filter((shard) => shards.generationOf(shard) === undefined), // the shards of storage rules
     ...[...former, ...active, ...next].flatMap((one) => (topicMatches(one.topicFilter, topicName) ? one.shard : [])),
   ]);
   const probe = async (shard: number) => {

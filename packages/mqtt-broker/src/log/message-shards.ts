@@ -1,8 +1,12 @@
 // Opens or creates a tenant's message shards. The shards over which topics are hashed come first, followed
-// by the shards of streams and storage rules (log/stream-shard-assignment.ts).
+// by the shards of streams, storage rules and publishers (log/stream-shard-assignment.ts).
+//
+// Raising `publisherShards` to n adds generation n, which consists of n new shards. The leading shards are generation
+// 1. Only the current generation receives messages, so a publisher's order is the order of the generations.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
+import { hash32 } from '@robustmq/stdx/hash32';
 import type { Offset, ShardConfig, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { MqttError } from '../protocol/errors.js';
 import type { OpenShards } from './opened-shard-types.js';
@@ -12,17 +16,22 @@ import type { ResolvedStreamPolicy } from './stream-config-parser.js';
 import {
   labelOf,
   openSlots,
+  parsePublisherLabel,
+  publisherHolders,
   type ShardSlots,
   type SlotAgreement,
   type SlotHolder,
   slotPrefix,
 } from './stream-shard-assignment.js';
 import { type ActiveStream, type FormerStream, holderOf, StreamShards } from './stream-shards.js';
+import { topicShard } from './topic-partitioner.js';
+import type { ShardOrder } from './unread-offset-tracker.js';
 
 export interface MessageShardOptions {
   readonly tenant: string;
   /** The number of shards. If undefined, new messages go to one shard, and existing shards remain readable. */
   readonly messageShards: number | undefined;
+  readonly publisherShards: number;
   readonly messageRetentionMs: number;
   readonly messageRetentionBytes: number;
   readonly messageRetentionTotalBytes: number;
@@ -42,6 +51,10 @@ export interface StreamRouting {
   readonly active: StreamSet;
   readonly change?: { readonly stage: 'prepare' | 'switch'; readonly to: StreamSet } | undefined;
   readonly former: readonly FormerStream[];
+  /** The current generation. Default 1. */
+  readonly publisherShards?: number | undefined;
+  /** The raise of `publisherShards` that is in progress (cluster/shard-count-plan.ts). */
+  readonly raise?: { readonly stage: 'prepare' | 'pause' | 'drain'; readonly to: number } | undefined;
   /** When the last change was completed. */
   readonly changedMs: number;
 }
@@ -50,7 +63,7 @@ export interface StreamRouting {
 export const writtenBy = ({ active, change }: StreamRouting) => (change?.stage === 'switch' ? change.to : active);
 
 /** The open message shards. The lists grow in place when a stream or storage gets a slot. */
-export class MessageShards implements OpenShards {
+export class MessageShards implements OpenShards, ShardOrder {
   readonly ids: ShardId[];
   readonly starts: Offset[];
   readonly ends: Offset[];
@@ -66,12 +79,16 @@ export class MessageShards implements OpenShards {
   readonly written: number;
   /** Shards that hold only older queued messages and receive no new ones. */
   readonly retired: ReadonlySet<number>;
+  /** The shards of the current generation. */
+  current: readonly number[];
   /** The argument of the last route(). */
   routing: StreamRouting | undefined;
   /** Resolves when the bridges have left the streams that lost topics while no broker was running. */
   bridgesMoved: Promise<void> | undefined;
   /** The shard of each slot, by label. */
   readonly #slots = new Map<string, number>();
+  /** By shard. */
+  readonly #generations: (number | undefined)[];
 
   constructor({ ids, starts, ends }: OpenShards, { messageShards = 1, storageRules }: MessageShardOptions) {
     assert(messageShards <= ids.length, 'written shards must exist');
@@ -84,6 +101,45 @@ export class MessageShards implements OpenShards {
     this.spread = ids.length;
     this.written = messageShards;
     this.retired = new Set([...ids.keys()].slice(messageShards));
+    this.current = [...ids.keys()].slice(0, messageShards);
+    this.#generations = ids.map(() => 1);
+  }
+
+  /** Returns undefined for the shard of a stream or of storage rules. */
+  generationOf(shard: number): number | undefined {
+    return this.#generations[shard];
+  }
+
+  precedes(earlier: number, later: number): boolean {
+    if (this.retired.has(earlier)) return !this.retired.has(later);
+    return (this.#generations[earlier] ?? Number.POSITIVE_INFINITY) < (this.#generations[later] ?? 0);
+  }
+
+  /** Returns the shards of a generation above 1, or undefined unless all of them are open. */
+  shardsOf(generation: number): readonly number[] | undefined {
+    const shards = publisherHolders(generation).flatMap((holder) => this.#slots.get(labelOf(holder)) ?? []);
+    return shards.length === generation ? shards : undefined;
+  }
+
+  /** The highest generation that had received a message when its shards were opened. */
+  get lastWritten(): number {
+    const isWritten = (generation: number) => this.shardsOf(generation)?.some((shard) => at(this.ends, shard) > 0);
+    return Math.max(1, ...[...new Set(this.#generations)].flatMap((one = 1) => (isWritten(one) ? one : [])));
+  }
+
+  /** Returns the shard of a topic that is in no stream, or undefined if it depends on the publisher. */
+  shardOfTopic(topicName: string): number | undefined {
+    return this.rules.shardOf(topicName) ?? (this.current[0] === 0 ? topicShard(topicName, this.written) : undefined);
+  }
+
+  /** Stored data depends on this mapping, so it must never change. */
+  shardOfPublisher(publisherId: string, among = this.current): number {
+    return at(among, hash32(publisherId) % among.length);
+  }
+
+  /** Switches to the plan's generation. Only an evicted broker can lack its shards, and storage rejects its appends. */
+  routePublishers({ publisherShards = 1 }: StreamRouting): void {
+    this.current = this.shardsOf(publisherShards) ?? this.current;
   }
 
   /** Updates the log ends, adds the slots that are not open yet, and returns their shard numbers. */
@@ -96,8 +152,10 @@ export class MessageShards implements OpenShards {
       this.#slots.set(label, shard);
       this.ids.push(at(shards.ids, slot));
       this.starts.push(at(shards.starts, slot));
-      this.storages.push(label.split('.')[1] ?? DEFAULT_STORAGE);
-      if (label.startsWith('.')) this.trimmed.add(shard); // the shard of storage rules is never replayed
+      const generation = parsePublisherLabel(label)?.count;
+      this.#generations.push(generation);
+      this.storages.push(generation === undefined ? (label.split('.')[1] ?? DEFAULT_STORAGE) : DEFAULT_STORAGE);
+      if (label.startsWith('.')) this.trimmed.add(shard); // only a stream can be replayed
       return shard;
     });
   }
@@ -122,6 +180,7 @@ export class MessageShards implements OpenShards {
   route(routing: StreamRouting): void {
     const sets = { active: routing.active, written: writtenBy(routing), next: routing.change?.to ?? routing.active };
     this.routing = routing;
+    this.routePublishers(routing);
     this.streams.former = this.located(routing.former);
     for (const kind of ['active', 'written', 'next'] as const)
       this.streams[kind] = sets[kind].streams.map((one) => ({ ...one, shard: this.#shardOf(holderOf(one)) }));
@@ -180,9 +239,12 @@ export async function openMessageShards(
   const config = shardConfig(options, options.messageShards ?? 1);
   // New slots are assigned in configuration order.
   const holders = holdersOf(set ?? { ...streamSetOf(options), streams: options.streams }, options);
+  if (set === undefined && (await isRaised(options, storage)))
+    holders.push(...publisherHolders(options.publisherShards));
+  const publisherConfig = (count: number) => publisherShardConfig(options, count);
   const [spread, slots] = await Promise.all([
     openSpread(storage, { config, prefix, count: messageShards }),
-    openSlots(holders, { storage, tenant, otherStorages, agreement, behind: messageShards }),
+    openSlots(holders, { storage, tenant, otherStorages, agreement, behind: messageShards, publisherConfig }),
   ]);
   const shards = new MessageShards(spread, options);
   shards.add(slots);
@@ -200,6 +262,21 @@ export function shardConfig(options: MessageShardOptions, count: number): ShardC
     ...(options.messageRetentionMs > 0 ? { retentionMs: options.messageRetentionMs } : {}),
     ...(limits.length > 0 ? { retentionBytes: Math.min(...limits) } : {}),
   };
+}
+
+/** Returns the settings for one of the `count` shards of a generation, which share the limit on queued messages. */
+export function publisherShardConfig(options: MessageShardOptions, count: number): ShardConfig {
+  const { messageShards = 1 } = options;
+  const { retentionBytes, ...config } = shardConfig(options, messageShards);
+  if (retentionBytes === undefined) return config;
+  return { ...config, retentionBytes: Math.ceil((retentionBytes * messageShards) / count) };
+}
+
+/** Returns whether `publisherShards` is above 1, and no higher generation exists. */
+async function isRaised({ tenant, publisherShards }: MessageShardOptions, storage: ShardStorage): Promise<boolean> {
+  if (publisherShards === 1) return false;
+  const labels = (await storage.listShards(slotPrefix(tenant))).map((id) => id.slice(id.indexOf('.')));
+  return labels.every((label) => (parsePublisherLabel(label)?.count ?? 1) <= publisherShards);
 }
 
 /** Removes retired shards that are no longer needed, and returns the number of remaining shards. */

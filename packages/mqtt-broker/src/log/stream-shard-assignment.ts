@@ -4,6 +4,9 @@
 //   - `mqtt/<tenant>/streams/<slot>-<name>.<storage>` is an empty shard that reserves the slot for a stream in another
 //     storage. The name is empty for storage rules.
 //   - `mqtt/<tenant>/at/<storage>/<name>` holds the messages in that storage. The name is `messages` for storage rules.
+//   - `mqtt/<tenant>/message-shards/<i>-of-<n>` holds the messages of the publishers that hash to it. Its slot is
+//     reserved by `streams/<slot>-.message_shards.<i>-of-<n>`. A version without such shards reads that as an unknown
+//     storage, and refuses to start.
 //
 // Invariants:
 //   - A slot determines the shard number, and stored session state refers to that number. A stream or storage (the
@@ -55,6 +58,8 @@ interface SlotDeps {
   /** The names of the non-default storages. */
   readonly otherStorages: readonly string[];
   readonly agreement?: SlotAgreement | undefined;
+  /** Returns the settings of one of `count` publisher shards. */
+  readonly publisherConfig: (count: number) => ShardConfig;
   /** Number of message shards before the first slot. */
   readonly behind: number;
 }
@@ -68,6 +73,20 @@ export const slotPrefix = (tenant: string): string => `mqtt/${tenant}/streams/`;
 /** Returns the part of a shard name that identifies the slot's holder. */
 export const labelOf = ({ name, storage }: Pick<SlotHolder, 'name' | 'storage'>): string =>
   storage === DEFAULT_STORAGE ? name : `${name}.${storage}`;
+
+/** Returns the holders of `count` publisher shards. A single one is shard 0, which needs no slot. */
+export const publisherHolders = (count: number): SlotHolder[] =>
+  Array.from({ length: count > 1 ? count : 0 }, (_, n) => ({
+    name: `.message_shards.${n + 1}-of-${count}`,
+    storage: DEFAULT_STORAGE,
+    config: { cleanup: 'keep' },
+  }));
+
+/** Returns undefined for the label of a stream or storage. */
+export function parsePublisherLabel(label: string): { readonly name: string; readonly count: number } | undefined {
+  const [, name, count] = /^\.message_shards\.(\d+-of-(\d+))$/.exec(label) ?? [];
+  return name === undefined ? undefined : { name, count: Number(count) };
+}
 
 /** Checks that the storage of each holder is available. Errors: INVALID_OPTION. */
 export function checkStorages(holders: readonly SlotHolder[], otherStorages: readonly string[]): void {
@@ -100,9 +119,9 @@ export async function openSlots(holders: readonly SlotHolder[], deps: SlotDeps):
         );
       const holder = holders.find((one) => labelOf(one) === label);
       const open = () => openSlot({ label, id: `${prefix}${slot}-${label}`, config: holder?.config }, deps);
-      // Without an agreement, only the shards record the slots. Open them in order, so that a failure leaves no gap.
+      // On a standalone broker, only the shards record the slots. Create them in order, so that a failure leaves no gap.
       const opening = previous?.then(open) ?? open();
-      if (deps.agreement === undefined) previous = opening;
+      if (deps.agreement === undefined || inStorage[slot] === undefined) previous = opening;
       return await opening;
     }),
   );
@@ -150,8 +169,14 @@ export function withSlots(known: SlotLabels, holders: readonly SlotHolder[]): Sl
 /** Opens the shard of a slot. Without `config`, the holder is no longer configured and the shard keeps its settings. */
 async function openSlot(
   { label, id, config }: { readonly label: string; readonly id: string; readonly config: ShardConfig | undefined },
-  { storage, tenant, otherStorages }: SlotDeps,
+  { storage, tenant, otherStorages, publisherConfig }: SlotDeps,
 ) {
+  const publishers = parsePublisherLabel(label);
+  if (publishers !== undefined) {
+    await storage.createShard(id, { cleanup: 'keep' });
+    const shard = `mqtt/${tenant}/message-shards/${publishers.name}`;
+    return await storage.describeShard(await storage.createShard(shard, publisherConfig(publishers.count)));
+  }
   const [name, elsewhere] = label.split('.');
   if (elsewhere === undefined) {
     if (config !== undefined) await storage.createShard(id, config);

@@ -3,7 +3,7 @@
 // Invariants:
 //   - A live reader has received all dispatched messages of the shard, and receives new messages directly.
 //   - Every stored message that the reader has yet to receive is in an unread range or in the offline index.
-//   - Unread messages in a retired shard, and imported messages, are delivered before later messages in other shards.
+//   - Unread messages in a preceding shard, and imported messages, are delivered before later messages in other shards.
 //   - A list of offsets that predates a shard has no entry for it, and the reader starts at the beginning of that shard.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -35,13 +35,19 @@ export interface UnreadRange extends StoredAt {
   readonly to: number;
 }
 
+/** The order between message shards (message-shards.ts). */
+export interface ShardOrder {
+  /** Returns whether a reader must finish the first shard before it reads the second. */
+  precedes(earlier: number, later: number): boolean;
+  generationOf(shard: number): number | undefined;
+}
+
 export interface LogPositionsDeps {
   /** Returns the offset after the last dispatched message of a shard. */
   readonly endOf: (shard: number) => number;
   /** Returns `endOf` for all shards. */
   readonly ends: () => readonly number[];
-  /** Message shards that hold old messages and get no new ones. */
-  readonly retired: ReadonlySet<number>;
+  readonly order: ShardOrder;
   /** The end of the reader's imported messages in shard 0 (session/imported-queue.ts). */
   readonly importedEnd?: number;
   readonly places: OfflineIndexView;
@@ -129,8 +135,7 @@ export class UnreadOffsetTracker {
     if (this.#unread === undefined) return true;
     if (this.#unread.has(shard)) return false;
     if ((this.#unread.get(0)?.first?.from ?? Number.POSITIVE_INFINITY) < (this.#deps.importedEnd ?? 0)) return false;
-    if (this.#deps.retired.size > 0)
-      for (const old of this.#unread.keys()) if (this.#deps.retired.has(old)) return false;
+    for (const other of this.#unread.keys()) if (this.#deps.order.precedes(other, shard)) return false;
     return true;
   }
 
@@ -210,18 +215,21 @@ export class UnreadOffsetTracker {
   moveTo({ shard, offset }: StoredAt): void {
     const ranges = this.#unread?.get(shard);
     ranges?.dropBelow(offset);
-    if (ranges?.isEmpty) this.#unread?.delete(shard);
+    this.#unread?.delete(shard);
+    if (ranges?.isEmpty === false) this.#unread?.set(shard, ranges); // moves the shard to the end of the map
     if (this.#unread?.size === 0) this.#unread = undefined;
   }
 
+  /** Shards are read by number, except that publisher shards take turns, so that a busy one cannot starve the others. */
   next(): UnreadRange | undefined {
     if (this.#unread === undefined) return undefined;
-    let shard = Number.POSITIVE_INFINITY;
-    for (const candidate of this.#unread.keys()) {
-      if (this.#deps.retired.has(candidate)) return this.#firstIn(candidate);
-      if (candidate < shard) shard = candidate;
-    }
-    assert(Number.isFinite(shard), 'a lagging reader must have an unread range');
+    const { order } = this.#deps;
+    let [shard] = this.#unread.keys();
+    assert(shard !== undefined, 'a lagging reader must have an unread range');
+    if ((order.generationOf(shard) ?? 1) === 1)
+      for (const other of this.#unread.keys())
+        if (other < shard && (order.generationOf(other) ?? 1) === 1) shard = other;
+    for (const other of this.#unread.keys()) if (order.precedes(other, shard)) shard = other;
     return this.#firstIn(shard);
   }
 

@@ -17,7 +17,6 @@ import { hasDeliveryChecks, sendOrDrop, sendPublish } from '../delivery/send-pub
 import type { CountedTopic } from '../diagnostics/live-topic-counters.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { MessageShards } from '../log/message-shards.js';
-import { topicShard } from '../log/topic-partitioner.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { INLINE_PAYLOAD_BYTES_MAX, type PublishFrame } from '../protocol/publish-frame.js';
 import { MANY } from '../routing/filter-subscribers.js';
@@ -48,7 +47,8 @@ type AudienceKind = 'stream' | 'durable' | 'transient';
  * changes.
  */
 export class Audience implements CountedTopic {
-  readonly shard: number;
+  /** Undefined if the shard depends on the publisher. */
+  readonly shard: number | undefined;
   /**
    * `durable`: a persistent session subscribes at QoS 1 or 2, so QoS 1 and 2 messages are stored. `stream`: the topic
    * belongs to a stream, so all messages are stored.
@@ -62,8 +62,7 @@ export class Audience implements CountedTopic {
   counted: CountedTopic['counted'];
   second = 0;
 
-  constructor(shard: number, kind: AudienceKind, peers: SubscribedPeers | undefined) {
-    assert(shard >= 0, 'a topic must have a message shard');
+  constructor(shard: number | undefined, kind: AudienceKind, peers: SubscribedPeers | undefined) {
     this.shard = shard;
     this.kind = kind;
     this.peers = peers;
@@ -98,7 +97,7 @@ export class Dispatcher {
   readonly #index: SessionIndex;
   readonly #shares: ShareDispatcher;
   readonly #stats: DeliveryStats;
-  readonly #shards: Pick<MessageShards, 'written' | 'streams' | 'rules'>;
+  readonly #shards: Pick<MessageShards, 'streams' | 'shardOfTopic'>;
   readonly #inProcessSubscribers: InProcessSubscribers;
   readonly #offlineIndex: OfflineIndex;
   readonly #largeMessages: LargeMessageBackpressure;
@@ -111,7 +110,7 @@ export class Dispatcher {
     readonly index: SessionIndex;
     readonly shares: ShareDispatcher;
     readonly stats: DeliveryStats;
-    readonly shards: Pick<MessageShards, 'written' | 'streams' | 'rules'>;
+    readonly shards: Pick<MessageShards, 'streams' | 'shardOfTopic'>;
     readonly inProcessSubscribers: InProcessSubscribers;
     readonly offlineIndex: OfflineIndex;
     readonly largeMessages: LargeMessageBackpressure;
@@ -139,9 +138,8 @@ export class Dispatcher {
 
   #audienceOf(match: SessionMatch): Audience {
     const { topicName } = match;
-    const { streams, rules, written } = this.#shards;
-    const stream = streams.shardOf(topicName);
-    const shard = stream ?? rules.shardOf(topicName) ?? topicShard(topicName, written);
+    const stream = this.#shards.streams.shardOf(topicName);
+    const shard = stream ?? this.#shards.shardOfTopic(topicName);
     const peers = this.#peerLookup.subscribedPeers(topicName, match.groups.length > 0);
     const isStored =
       match.isStored || peers?.isStored === true || match.groups.some((group) => this.#shares.needsCursor(group));

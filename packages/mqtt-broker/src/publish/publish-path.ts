@@ -54,6 +54,7 @@ import type { RetainedStore } from '../retained/retained-store.js';
 import type { LinkToClient } from '../session/session.js';
 import type { SessionMatch } from '../session/subscription-index-types.js';
 import { AckLatency } from './ack-latency.js';
+import { AppendGate } from './append-gate.js';
 import { describeReceivers, reportReceivers } from './dispatch-dry-run.js';
 import type { Audience, Dispatcher } from './dispatcher.js';
 import { feedHintsFor } from './feed-hints.js';
@@ -71,7 +72,7 @@ export interface PublishPathDeps {
   readonly newBacklog: () => Backlog;
   readonly queueBudget: QueueMemoryBudget;
   readonly ownership: ReplacedBrokerCheck;
-  readonly shards: Pick<MessageShards, 'ids' | 'ends' | 'storages'>;
+  readonly shards: Pick<MessageShards, 'ids' | 'ends' | 'storages' | 'shardOfPublisher'>;
   readonly reader: CachedPageReader;
   readonly dispatched: DispatchedOffsets;
   readonly filterVersions: ClusterFacade['filterVersions'];
@@ -105,6 +106,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   /** Decides when each message is acknowledged. */
   readonly settlement: PublishAckTracker;
   readonly acks: AckLatency;
+  readonly gate = new AppendGate();
   readonly #deps: PublishPathDeps;
   readonly #follower: OrderedLogDispatcher;
   /** Failed appends, counted by error code. */
@@ -254,8 +256,16 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
    * Returns whether the message can be acknowledged immediately: it needs no confirmation from a peer, and no earlier
    * message from this publisher to this topic is pending.
    */
-  #mayPass({ acks }: LinkToClient, { qos }: PublishPacket, { shard, peers }: Audience): boolean {
-    return (peers === undefined || qos === 0) && (acks.isClear || !this.log.isBusy(shard));
+  #mayPass(link: LinkToClient, { qos }: PublishPacket, audience: Audience): boolean {
+    return (audience.peers === undefined || qos === 0) && (link.acks.isClear || !this.#hasPending(link, audience));
+  }
+
+  #hasPending({ session }: LinkToClient, audience: Audience): boolean {
+    return this.gate.isPaused || this.log.isBusy(this.#shardOf(audience, session.clientId));
+  }
+
+  #shardOf({ shard }: Audience, publisherId: string): number {
+    return shard ?? this.#deps.shards.shardOfPublisher(publisherId);
   }
 
   /** Returns whether the message must be stored. Most messages have no persistent subscriber and are not stored. */
@@ -264,9 +274,14 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /** Applies backpressure to the publisher while the storage backlog is full. */
-  #applyBackpressure(link: LinkToClient, { shard }: Audience, { retain }: PublishPacket): void {
-    this.log.backlogOf(shard).holdIfFull(link);
+  #applyBackpressure(link: LinkToClient, audience: Audience, { retain }: PublishPacket): void {
+    this.#backlogOf(audience).holdIfFull(link);
     if (retain) this.#deps.retained.backlog.holdIfFull(link);
+  }
+
+  /** Publisher shards are in the storage of shard 0. */
+  #backlogOf({ shard = 0 }: Audience): Backlog {
+    return this.log.backlogOf(shard);
   }
 
   /** Publishes a message from the broker itself or from the embedding application. */
@@ -315,11 +330,16 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       const resolve = () => settle(publication.peersReached);
       const publication = new PendingPublish(message, { waiter: { resolve, reject }, producerId: idOfPosition(place) });
       publication.at = place;
-      if (this.log.isBusy(place.shard)) this.#enqueueAfterPending(place.shard, publication);
-      else {
+      const release = () => {
+        const { dispatcher } = this.#deps;
+        // The publisher's pending messages are in its current shard, which may differ from that of the first attempt.
+        const shard = this.#shardOf(dispatcher.audience(dispatcher.match(message.topicName)), message.publisherId);
+        if (this.log.isBusy(shard)) return this.#enqueueAfterPending(shard, publication);
         this.settlement.begin(publication);
         this.onReleased(publication);
-      }
+      };
+      if (this.gate.isPaused) this.gate.hold(release);
+      else release();
     });
   }
 
@@ -328,15 +348,43 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const isRefused =
       isRefusedToo(publication) || (publication.message.retain && !this.#retain(publication, this.#deps.retained));
     const isDelivered = producer !== undefined && this.#deliveredUnstored.has(producer);
-    if (!isRefused && !isDelivered) this.#storeOrDispatch(publication, matched, producer);
+    if (!isRefused && !isDelivered) {
+      if (this.gate.isPaused) this.#hold(publication, matched, producer);
+      else this.#storeOrDispatch(publication, matched, producer);
+    }
     this.settlement.end(publication);
+  }
+
+  #hold(publication: PendingPublish, { match }: MatchedPublish, producer: Producer | undefined): void {
+    const { dispatcher } = this.#deps;
+    const { message, acks, packetId } = publication;
+    message.own();
+    const [backlog, bytes] = [this.#backlogOf(dispatcher.audience(match)), message.heldBytes];
+    backlog.add(bytes);
+    this.settlement.begin(publication);
+    this.gate.hold((error) => {
+      const refusal = error ?? (packetId === 0 ? undefined : acks?.refusal); // see isRefusedToo()
+      this.#deps.ownership.refresh();
+      if (refusal !== undefined) publication.failure = refusal;
+      else
+        this.#storeOrDispatch(publication, { match: dispatcher.match(message.topicName), mustFollow: true }, producer);
+      backlog.remove(bytes);
+      this.settlement.end(publication);
+    });
+  }
+
+  /** Resolves when all current publications are stored or have failed. */
+  settled(): Promise<void> {
+    if (!this.gate.isPaused) return this.log.settled();
+    return new Promise((resolve) => this.gate.hold(() => resolve(this.log.settled())));
   }
 
   #storeOrDispatch(publication: PendingPublish, { match, mustFollow }: MatchedPublish, producer?: Producer): void {
     const { message } = publication;
     const { dispatcher } = this.#deps;
     const audience = dispatcher.audience(match);
-    const { shard, peers } = audience;
+    const { peers } = audience;
+    const shard = this.#shardOf(audience, message.publisherId);
     const isStored = this.#needsStorage(message.qos, audience) || needsDeduplication(publication);
     if (producer !== undefined && !isStored) this.#deliveredUnstored.add(producer);
     if (isStored) this.#store(publication, shard, producer);

@@ -156,8 +156,8 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
     return this.session.imported?.end ?? 0;
   }
 
-  get retired(): ReadonlySet<number> {
-    return this.#broker.shards.retired;
+  get order(): LogPositionsDeps['order'] {
+    return this.#broker.shards;
   }
 
   get places(): OfflineIndexView {

@@ -11,6 +11,7 @@ import type { ShardStorage } from '@robustmq/storage-adapter';
 import { BROKER_KEYS, decodeBroker } from '../cluster/broker-list.js';
 import { fenceUnlisted } from '../cluster/broker-membership.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
+import { isPaused, raisedTo, withoutRaise } from '../cluster/shard-count-plan.js';
 import { ShardLayout } from '../cluster/shard-layout.js';
 import { decodePlan, digestOf, NO_STREAMS, ownPlan, planKey, type StreamPlan } from '../cluster/stream-plan.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
@@ -43,7 +44,7 @@ export async function openShardsAndJoin(options: ResolvedEngineOptions, deps: Jo
   const kept = new SessionStore(deps.sessionMeta, options.tenant, { clock, logger });
   const layout = new ShardLayout(cluster.meta, options.tenant, (n) => resetOffsetsFrom(n, kept, deps.onProgress));
   checkStorages(holdersOf(streamSetOf(options), options), deps.otherStorages);
-  const report = { wanted: digestOf(streamSetOf(options)), step: 0 };
+  const report = { wanted: digestOf(streamSetOf(options)), step: 0, shards: options.publisherShards };
   for (;;) {
     const opened = await openByPlan(options, layout, deps);
     // The join fails if the layout or the plan has changed, as when another starting broker was assigned a slot. In
@@ -67,24 +68,39 @@ async function untilBridgesMoved({ streams }: MessageShards, { meta, clock }: Jo
 /** Returns the shards, the plan, and the conditions of the join. Returns undefined if a starting peer interfered. */
 async function openByPlan(options: ResolvedEngineOptions, agreement: ShardLayout, deps: JoinDeps) {
   const { storage, otherStorages, meta, cluster, clock } = deps;
-  if (options.streams.length + options.storageRules.length === 0) {
+  if (options.streams.length + options.storageRules.length === 0 && options.publisherShards === 1) {
     // Without slots there is no plan to read. The first change alters the layout, which the join checks.
     const shards = await openMessageShards(options, { storage, otherStorages, agreement });
     if (shards.ids.length === shards.spread) return { shards, plan: NO_STREAMS, expected: [] };
   }
   const { stored, revision, replace } = await readPlan(options.tenant, { meta, cluster });
+  // The peers must not hold their publishers for as long as this broker takes to start.
+  if (isPaused(stored)) return void (await replace(withoutRaise(stored)));
   const { kvs } = await cluster.meta.range({ prefix: BROKER_KEYS.brokers });
   const isFollowed = kvs.some((one) => decodeBroker(0, one.value)?.streams || one.createRevision < revision);
   // A broker that has lost its lease may still append by the old plan, after the log ends have been read.
   const isOutdated = stored.change !== undefined || digestOf(stored.active) !== digestOf(streamSetOf(options));
-  if (!isFollowed && isOutdated) await fenceUnlisted(cluster.meta, storage);
+  const isRaised = options.publisherShards > (stored.publisherShards ?? 1);
+  if (!isFollowed && (isOutdated || isRaised)) await fenceUnlisted(cluster.meta, storage);
   const set = isFollowed ? writtenBy(stored) : undefined;
   const shards = await openMessageShards(options, { storage, otherStorages, agreement, set });
   const last = isFollowed ? stored : await newestPlan(meta, options.tenant);
-  const plan = isFollowed ? stored : ownPlan(last, streamSetOf(options), shards, Math.floor(clock.wallTime()));
+  const plan = isFollowed ? stored : firstPlan(last, options, shards, Math.floor(clock.wallTime()));
   const modRevision = plan.step === (cluster.admitsPeers ? stored : last).step ? revision : await replace(plan);
   if (modRevision === undefined) return undefined;
   return { shards, plan, expected: [unchanged(planKey(options.tenant), { modRevision })] };
+}
+
+/**
+ * Returns the plan of a broker that starts without peers. Storage may be ahead of the last plan, after a restore or the
+ * crash of a standalone broker. It lacks the plan's shards if it is volatile.
+ */
+function firstPlan(last: StreamPlan, options: ResolvedEngineOptions, shards: MessageShards, nowMs: number): StreamPlan {
+  const ifOpen = (generation = 1) => shards.shardsOf(generation)?.length ?? 1;
+  const own = ownPlan(last, streamSetOf(options), shards, nowMs);
+  const isLost = ifOpen(own.publisherShards) < (own.publisherShards ?? 1);
+  const plan = isLost ? { ...withoutRaise(own), publisherShards: undefined } : own;
+  return raisedTo(plan, Math.max(ifOpen(options.publisherShards), shards.lastWritten), nowMs);
 }
 
 /** Returns the plan that was in effect last, in a cluster or on a standalone broker. */

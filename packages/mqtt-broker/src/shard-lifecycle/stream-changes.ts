@@ -1,5 +1,6 @@
-// Changes the streams of a running broker: applies each step of the plan (stream-plan.ts), reports it to the peers, and
-// writes the next step when it is due. A standalone broker takes the same steps in memory.
+// Changes the streams and the number of message shards of a running broker: applies each step of the plan
+// (stream-plan.ts, shard-count-plan.ts), reports it to the peers, and writes the next step when it is due. A standalone
+// broker takes the same steps in memory.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { at } from '@robustmq/stdx/at';
@@ -11,17 +12,20 @@ import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { ListedBroker } from '../cluster/broker-list.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
+import { cannotLower, isPaused, nextRaiseStep, shardCountStatus, withoutRaise } from '../cluster/shard-count-plan.js';
 import { decodePlan, digestOf, nextStep, planKey, type StreamPlan, withEnds } from '../cluster/stream-plan.js';
 import { changesBetween, type StreamsStatus, statusOf } from '../cluster/stream-status.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
-import type { StreamControl } from '../engine-api/engine-contract.js';
+import type { MessageShardControl, StreamControl } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
-import { holdersOf, type StreamSet, streamSetOf, writtenBy } from '../log/message-shards.js';
+import { holdersOf, publisherShardConfig, type StreamSet, streamSetOf, writtenBy } from '../log/message-shards.js';
 import { checkStreamChange, resolveStreamPolicies, type StreamPolicy } from '../log/stream-config-parser.js';
-import { checkStorages, labelOf, openSlots, withSlots } from '../log/stream-shard-assignment.js';
+import { checkStorages, labelOf, openSlots, publisherHolders, withSlots } from '../log/stream-shard-assignment.js';
 import { outdatedBridges } from '../metadata/bridge-queues.js';
 import { PrefixWatcher } from '../metadata/prefix-watcher.js';
+import { MqttError } from '../protocol/errors.js';
 import type { PublishPath } from '../publish/publish-path.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
@@ -48,6 +52,8 @@ export interface StreamChangesDeps extends JoinedShards {
   readonly follower: PeerAppendFollower;
   /** Resolves when all current appends have been stored or have failed. */
   readonly writesSettled: () => Promise<unknown>;
+  /** Resolves when this broker has dispatched up to the current log ends. */
+  readonly catchUp: () => Promise<void>;
   /** Counts the messages that the retention of these streams deletes, and returns a function that records them. */
   readonly prepareRetention: (streams: StreamSet['streams']) => Promise<() => void>;
 }
@@ -55,10 +61,18 @@ export interface StreamChangesDeps extends JoinedShards {
 const RETRY_MS = 500;
 /** How long set() waits for a standalone broker to complete the change. */
 const SET_MS_MAX = 2000;
+/** How long publishers may wait for a raise. It is then cancelled, and retried after RAISE_BACKOFF_MS. */
+const PAUSE_MS_MAX = 2000;
+const RAISE_BACKOFF_MS = 5000;
 
 export class StreamChanges implements StreamControl {
   readonly #deps: StreamChangesDeps;
   #wanted: StreamSet;
+  #wantedShards: number;
+  /** Runs while appends are paused. */
+  #pauseTimer: Timer | undefined;
+  #raiseNotBeforeMs = 0;
+  #loggedShardReason: string | undefined;
   /** The newest known plan. */
   #plan: StreamPlan;
   /** The last step that this broker has completed. */
@@ -75,6 +89,7 @@ export class StreamChanges implements StreamControl {
   constructor(deps: StreamChangesDeps) {
     this.#deps = deps;
     this.#wanted = streamSetOf(deps.options);
+    this.#wantedShards = deps.options.publisherShards;
     this.#plan = deps.plan;
     this.#applied = deps.plan;
   }
@@ -82,6 +97,25 @@ export class StreamChanges implements StreamControl {
   get status(): StreamsStatus {
     return statusOf(this.#applied, this.#wanted, this.#peers, this.#obstacle);
   }
+
+  readonly publisherShards: MessageShardControl = {
+    status: () => shardCountStatus(this.#plan, this.#wantedShards, this.#peers, this.#obstacle),
+    validate: (count) => {
+      const { low, high } = SESSION_OPTIONS.publisherShards;
+      if (!Number.isInteger(count) || count < low || count > high)
+        throw new MqttError('INVALID_OPTION', `the number of message shards must be an integer from ${low} to ${high}`);
+      const { publisherShards: active = 1 } = this.#plan;
+      // A broker that was started with a lower number can still reload its other settings.
+      if (count < active && count !== this.#wantedShards)
+        throw new MqttError('INVALID_OPTION', cannotLower(active, count));
+    },
+    set: async (count) => {
+      this.publisherShards.validate(count);
+      if (count === this.#wantedShards) return;
+      this.#wantedShards = count;
+      await this.#onConfigured();
+    },
+  };
 
   get #peers(): ListedBroker[] {
     const { cluster } = this.#deps;
@@ -91,15 +125,20 @@ export class StreamChanges implements StreamControl {
   /** Called once the broker has joined and has adopted the sessions of stopped brokers. */
   start(): void {
     this.#state = 'open';
-    if (this.#deps.cluster.admitsPeers) this.check();
+    if (this.#deps.cluster.admitsPeers || this.publisherShards.status().reason !== undefined) this.check();
   }
 
   async set(streams: readonly (StreamPolicy | string)[]): Promise<void> {
-    const { options, otherStorages, cluster, clock, logger } = this.#deps;
+    const { options, otherStorages, logger } = this.#deps;
     const wanted = streamSetOf({ ...options, streams: resolveStreamPolicies(streams, (text) => logger.warn(text)) });
     checkStreamChange(options.streams, wanted.streams);
     checkStorages(holdersOf(wanted, options), otherStorages);
     this.#wanted = wanted;
+    await this.#onConfigured();
+  }
+
+  async #onConfigured(): Promise<void> {
+    const { cluster, clock } = this.#deps;
     this.check();
     if (!cluster.admitsPeers) await waitAtMost(clock, SET_MS_MAX, this.#checks.settled());
   }
@@ -122,12 +161,14 @@ export class StreamChanges implements StreamControl {
     this.#state = 'closed';
     this.#retry?.cancel();
     this.#watch?.close();
+    this.#pauseTimer?.cancel();
+    this.#deps.publishPath.gate.close();
   }
 
-  /** Watches the plan, unless the cluster has never had a stream and this broker wants none. Errors: MetaError. */
+  /** Watches the plan, unless the cluster has never had a slot and this broker wants none. Errors: MetaError. */
   async #watchPlan(): Promise<void> {
     const { meta, clock, logger, cluster, options, shards } = this.#deps;
-    const isNeeded = shards.ids.length > shards.spread || digestOf(this.#wanted) !== '';
+    const isNeeded = shards.ids.length > shards.spread || digestOf(this.#wanted) !== '' || this.#wantedShards > 1;
     if (this.#watch !== undefined || !cluster.admitsPeers || !isNeeded) return;
     this.#watch = await PrefixWatcher.open(planKey(options.tenant), {
       meta,
@@ -140,8 +181,41 @@ export class StreamChanges implements StreamControl {
 
   #onPlan(plan: StreamPlan): void {
     if (plan.step <= this.#plan.step) return;
+    const before = this.#plan;
     this.#plan = plan;
+    if (this.#state === 'open' && isPaused(plan) !== isPaused(before)) this.#pauseOrResume(before);
     this.check();
+  }
+
+  /** Runs outside `#checks`, so that a step that waits for storage cannot prolong the pause. */
+  #pauseOrResume(before: StreamPlan): void {
+    const { publishPath, shards, index, clock, logger } = this.#deps;
+    const { publisherShards } = this.#plan;
+    if (isPaused(this.#plan)) {
+      publishPath.gate.pause();
+      this.#cancelRaiseIn(PAUSE_MS_MAX);
+      return;
+    }
+    this.#pauseTimer?.cancel();
+    if (publisherShards === before.publisherShards) this.#raiseNotBeforeMs = clock.now() + RAISE_BACKOFF_MS;
+    else logger.info(`the number of message shards is now ${publisherShards}`);
+    shards.routePublishers(this.#plan);
+    index.forgetMatches('#');
+    publishPath.gate.open();
+  }
+
+  #cancelRaiseIn(delayMs: number): void {
+    const { options, meta, cluster, clock } = this.#deps;
+    const cancel = async () => {
+      const { stored, replace } = await readPlan(options.tenant, { meta, cluster });
+      if (!isPaused(stored)) this.#onPlan(stored);
+      else if ((await replace(withoutRaise(stored))) !== undefined) this.#onPlan(withoutRaise(stored));
+    };
+    const retry = () => {
+      if (this.#state === 'open' && isPaused(this.#plan)) this.#cancelRaiseIn(RETRY_MS);
+    };
+    this.#pauseTimer?.cancel();
+    this.#pauseTimer = clock.setTimer(delayMs, () => void cancel().then(retry, retry));
   }
 
   /** Never rejects. */
@@ -150,10 +224,11 @@ export class StreamChanges implements StreamControl {
     const failed = (error: unknown) => `this node cannot apply the change: ${errorMessage(error)}`;
     const obstacle = await this.#apply(plan).catch(failed);
     if (this.#state !== 'open') return;
-    const own = { wanted: digestOf(this.#wanted), step: this.#applied.step };
+    const own = { wanted: digestOf(this.#wanted), step: this.#applied.step, shards: this.#wantedShards };
     cluster.reportStreams(own);
     const reports = [own, ...this.#peers.map(({ streams }) => streams)];
-    const next = nextStep(plan, this.#wanted, reports, Math.floor(clock.wallTime()));
+    const nowMs = Math.floor(clock.wallTime());
+    const next = nextStep(plan, this.#wanted, reports, nowMs) ?? nextRaiseStep(plan, reports, nowMs);
     this.#obstacle = (next && (await this.#write(next).catch(failed))) ?? obstacle;
     if (this.#state !== 'open' || plan !== this.#plan) return;
     if (this.#obstacle !== undefined) this.#retry = clock.setTimer(RETRY_MS, () => this.check());
@@ -161,13 +236,28 @@ export class StreamChanges implements StreamControl {
     const reason = plan.change === undefined ? this.status.pending?.reason : this.#obstacle;
     if (reason !== undefined && reason !== this.#loggedReason) logger.info(`a stream change is pending: ${reason}`);
     this.#loggedReason = reason;
+    if (plan.raise === undefined || this.#obstacle !== undefined) this.#logShardCount();
   }
 
-  /** Errors: StorageError, MetaError, INVALID_OPTION. */
-  async #apply(plan: StreamPlan): Promise<undefined> {
-    const { shards, index, consumers, replays, writesSettled, logger } = this.#deps;
+  #logShardCount(): void {
+    const { logger } = this.#deps;
+    const { active, configured, reason } = this.publisherShards.status();
+    if (reason === this.#loggedShardReason) return;
+    this.#loggedShardReason = reason;
+    if (configured < active) logger.warn(`${reason}. This node uses all ${active}`);
+    else if (configured > active) logger.info(`the change to ${configured} message shards is pending: ${reason}`);
+  }
+
+  /** Returns why the step must wait, if it must. Errors: StorageError, MetaError, INVALID_OPTION. */
+  async #apply(plan: StreamPlan): Promise<string | undefined> {
+    const { shards, index, consumers, replays, writesSettled, publishPath, catchUp, clock, logger } = this.#deps;
     await this.#watchPlan();
     if (plan === this.#applied) return;
+    if (isPaused(plan)) {
+      await (plan.raise?.stage === 'pause' ? publishPath.log.settled() : catchUp());
+      this.#applied = plan;
+      return;
+    }
     // No broker lowers a retention until all have prepared, so the messages can still be read.
     if (plan.change?.stage === 'prepare')
       this.#recordDeletion = await this.#deps.prepareRetention(plan.change.to.streams);
@@ -180,9 +270,14 @@ export class StreamChanges implements StreamControl {
     consumers.wakeAll();
     replays.onStreamsChanged();
     if (plan.change?.stage === 'switch') await writesSettled(); // appends under the previous routing
+    if (plan.raise !== undefined) {
+      if (clock.now() < this.#raiseNotBeforeMs) return 'an attempt was cancelled, because a node was slow or restarted';
+      await catchUp(); // keeps the pause short
+    }
     const changes = changesBetween(this.#applied.active, plan.active);
     if (changes.length > 0) logger.info(`a stream change is complete: ${changes.join(', ')}`);
     this.#applied = plan;
+    return undefined;
   }
 
   /** Opens the plan's shards, applies their retention, and reads their log ends. */
@@ -192,6 +287,7 @@ export class StreamChanges implements StreamControl {
     // A stream keeps its settings until the switch, because a cancelled change must not have deleted messages.
     const all = [plan.change?.to ?? plan.active, writtenBy(plan)].flatMap((set) => holdersOf(set, options));
     const holders = [...new Map(all.map((holder) => [labelOf(holder), holder])).values()];
+    holders.push(...publisherHolders(plan.raise?.to ?? 1));
     const agreement = cluster.admitsPeers ? layout : undefined;
     const slots = await openSlots(holders, {
       storage,
@@ -199,6 +295,7 @@ export class StreamChanges implements StreamControl {
       tenant: options.tenant,
       behind: shards.spread,
       agreement,
+      publisherConfig: (count) => publisherShardConfig(options, count),
     });
     if (this.#state !== 'open') return;
     for (const shard of shards.add(slots)) {
@@ -227,7 +324,8 @@ export class StreamChanges implements StreamControl {
     if (names.length > 0) return `these bridges still read from a stream that changes: ${names.join(', ')}`;
     if (this.#applied.change?.stage === 'switch') await this.#openShards(due);
     const next = withEnds(due, shards);
-    const holders = next.change?.stage === 'prepare' ? holdersOf(next.change.to, options) : [];
+    const holders =
+      next.change?.stage === 'prepare' ? holdersOf(next.change.to, options) : publisherHolders(next.raise?.to ?? 1);
     const slots = await layout.appending((labels) => withSlots(labels, holders));
     if ((await replace(next, slots)) === undefined) return void this.check();
     return void this.#onPlan(next);

@@ -43,7 +43,7 @@ export class KillableStorage extends ShardStorage {
 
   /** Reads of shards whose name contains `readsHeldOf` wait for this promise. */
   readsWaitFor: Promise<void> | undefined;
-  readsHeldOf = '/messages/';
+  readsHeldOf = '/message';
 
   /** Log end notifications wait for this promise. */
   endsWaitFor: Promise<void> | undefined;
@@ -80,7 +80,7 @@ export class KillableStorage extends ShardStorage {
       const appended = this.#inner.append(shard, records, options);
       appended.catch(() => {}); // the caller receives the error one iteration later
       await turn();
-      if (this.answersWaitFor !== undefined && shard.includes('/messages/')) await this.answersWaitFor;
+      if (this.answersWaitFor !== undefined && shard.includes('/message')) await this.answersWaitFor;
       return await appended;
     });
   }

@@ -287,7 +287,7 @@ export class WillPublisher {
     // A will that has not waited is the newest message of its topic, whatever the clock says.
     if (this.#untried.delete(due.record)) return await publishPath.publishWill(this.#messageOf(due), due.producer);
     await shards.bridgesMoved;
-    await findEarlierAttempt(topicName, due.producer, this.#deps);
+    await findEarlierAttempt({ topicName, publisherId: due.session.clientId }, due.producer, this.#deps);
     const mayBeStale = retain && clock.wallTime() > due.sinceMs;
     // Clients of other brokers may have retained a message on the topic since the will became due.
     if (mayBeStale && !due.isUrgent)

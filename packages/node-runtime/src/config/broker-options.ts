@@ -244,6 +244,15 @@ export const BROKER_OPTIONS = {
       sentence: 'How long a flapping client id is banned on all nodes, in milliseconds.',
     },
   },
+  'mqtt.cluster': {
+    message_shards: {
+      standard: 1,
+      low: 1,
+      high: 64,
+      sentence:
+        'The number of shards over which stored messages are spread by the client id of their publisher. More shards use more journal nodes and brokers. Each publisher keeps its order, but the order between publishers is lost. A higher number takes effect once all brokers have it. It cannot be lowered.',
+    },
+  },
   'mqtt.topics': {
     share_strategy: {
       standard: 'round_robin',

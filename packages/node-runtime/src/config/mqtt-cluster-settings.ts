@@ -2,7 +2,8 @@
 
 import { GiB, MiB } from '@robustmq/stdx/byte-size';
 import * as z from 'zod';
-import { address, setting } from './setting-declaration.js';
+import { BROKER_OPTIONS } from './broker-options.js';
+import { address, setting, settingsOf } from './setting-declaration.js';
 
 export const cluster = z
   .strictObject({
@@ -36,5 +37,6 @@ export const cluster = z
         .prefault(16 * MiB),
       "The limit on unacknowledged bytes queued for one peer broker, plus one message. Above 75% of the limit, publishers are slowed by backpressure. Above the limit, messages for the peer's connected clients are dropped and counted. Stored messages, and messages above 1 MiB, which are sent ahead in chunks, do not count.",
     ),
+    ...settingsOf(BROKER_OPTIONS['mqtt.cluster']),
   })
   .prefault({});

@@ -5,7 +5,10 @@ import { reloadOnSighup } from './config-reload.js';
 it('a stream change that waits for other nodes is reported as pending, not as applied', async () => {
   const { config } = loadConfig({});
   const pending = { changes: ['add logs'], reason: 'node 2 has a different stream configuration' };
-  const broker = { streams: { status: { active: [], previousVersion: [], pending } } };
+  const broker = {
+    streams: { status: { active: [], previousVersion: [], pending } },
+    publisherShards: { status: () => ({ active: 1, configured: 1 }) },
+  };
   const reloadable = [{ settings: ['mqtt.topics.streams'], apply: async () => {} }];
   const node = {
     config,

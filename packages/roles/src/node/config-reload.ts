@@ -2,7 +2,7 @@
 // invalid, nothing changes and the error is logged. Changed settings that require a restart are listed. A failed
 // reload, a file that cannot be loaded and an expiring certificate are health problems until they are repaired.
 
-import type { StreamsStatus } from '@robustmq/mqtt-broker';
+import type { MessageShardControl, StreamsStatus } from '@robustmq/mqtt-broker';
 import {
   type Config,
   changedSettings,
@@ -17,6 +17,7 @@ import type { FileStatus } from '@robustmq/stdx/watched-files';
 import { describePending } from './status-descriptions.js';
 
 const STREAMS = 'mqtt.topics.streams';
+const SHARDS = 'mqtt.cluster.message_shards';
 
 /** A component that applies new settings at runtime. */
 export interface Reloadable {
@@ -47,7 +48,12 @@ interface ReloadingNode {
 
 interface ReloadingBroker {
   readonly reloadable: readonly Reloadable[];
-  readonly serving: { readonly broker: { readonly streams: { readonly status: StreamsStatus } } } | undefined;
+  readonly serving: { readonly broker: ChangingBroker } | undefined;
+}
+
+interface ChangingBroker {
+  readonly streams: { readonly status: StreamsStatus };
+  readonly publisherShards: Pick<MessageShardControl, 'status'>;
 }
 
 /** The result of a reload. Settings are given as dotted keys. */
@@ -96,15 +102,15 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
   const readOnce = async (cause: string): Promise<Reloaded> => {
     const { config, ...changed } = await preview(); // throws before anything has changed
     for (const { apply } of componentsOf(node)) await apply?.(config);
-    const streamChange = node.facts.brokerInstance?.serving?.broker.streams.status.pending;
-    const pending = streamChange === undefined ? [] : [STREAMS];
+    const changes = pendingChanges(node.facts.brokerInstance?.serving?.broker);
+    const pending = changes.map(({ setting }) => setting);
     const applied = changed.applied.filter((key) => !pending.includes(key));
     const waiting = [...changed.waiting, ...componentsOf(node).flatMap((one) => one.waiting?.() ?? [])];
     node.reread.config = config;
     refusal = undefined;
     const files = [...new Set(filesOf(node).flatMap((one) => one.takeReloaded()))];
     const failures = fileFailures(node);
-    const say = describe({ applied, waiting, failures }, files, streamChange);
+    const say = describe({ applied, waiting, failures }, files, changes);
     node.log.setLevel('info'); // the result is logged regardless of the old and new levels
     node.log[failures.length === 0 ? 'info' : 'error']({ applied, pending, waiting }, `${cause}: ${say}`);
     node.log.setLevel(config.log.level);
@@ -141,12 +147,26 @@ function fileFailures(node: ReloadingNode): string[] {
   return [...new Set(filesOf(node).flatMap(({ failure }) => failure ?? []))];
 }
 
+interface PendingChange {
+  readonly setting: string;
+  readonly detail: string;
+}
+
+function pendingChanges(broker: ChangingBroker | undefined): PendingChange[] {
+  const streams = broker?.streams.status.pending;
+  const shards = broker?.publisherShards.status().reason;
+  return [
+    ...(streams === undefined ? [] : [{ setting: STREAMS, detail: describePending(streams) }]),
+    ...(shards === undefined ? [] : [{ setting: SHARDS, detail: `: ${shards}` }]),
+  ];
+}
+
 function describe(
   { applied, waiting, failures }: Omit<Reloaded, 'say' | 'pending'>,
   files: readonly string[],
-  pending: StreamsStatus['pending'],
+  pending: readonly PendingChange[],
 ): string {
-  const isUnchanged = !pending && [...applied, ...files, ...failures].length === 0;
+  const isUnchanged = [...pending, ...applied, ...files, ...failures].length === 0;
   return [
     failures.length === 0 ? 'configuration reloaded' : 'configuration partly reloaded',
     ...failures,
@@ -154,7 +174,7 @@ function describe(
     applied.length > 0 && `applied: ${applied.join(', ')}`,
     files.length > 0 && `new versions in use: ${files.join(', ')}`,
     waiting.length > 0 && `restart required: ${waiting.join(', ')}`,
-    pending && `pending: ${STREAMS}${describePending(pending)}`,
+    ...pending.map(({ setting, detail }) => `pending: ${setting}${detail}`),
   ]
     .filter(Boolean)
     .join('; ');

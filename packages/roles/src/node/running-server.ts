@@ -3,7 +3,7 @@
 
 import { get, type RequestOptions } from 'node:http';
 import { text } from 'node:stream/consumers';
-import type { StreamsStatus } from '@robustmq/mqtt-broker';
+import type { MessageShardsStatus, StreamsStatus } from '@robustmq/mqtt-broker';
 import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
 import {
   type Address,
@@ -70,6 +70,7 @@ export interface ServerStatus {
   readonly clients?: string;
   /** Absent without a running broker, and in responses from earlier versions. */
   readonly streams?: StreamsStatus;
+  readonly messageShards?: MessageShardsStatus;
   /** Absent until the node has read the metadata. */
   readonly backup?: BackupReport;
   /** Whether the HTTP server has a dashboard. */

@@ -109,7 +109,14 @@ async function startBrokerRole(
   };
   checks.bind('listeners', () => healthOf(broker, node, listening?.stats));
   const apply = reconfigurer(node, broker, { claim, meta });
-  instance.reloadable.push({ settings: RELOADABLE, apply, files: () => broker.files });
+  const validate = async ({ mqtt }: Config) => {
+    try {
+      broker.publisherShards.validate(mqtt.cluster.message_shards);
+    } catch (error) {
+      throw new RuntimeError('CONFIG_INVALID', errorMessage(error), { cause: error });
+    }
+  };
+  instance.reloadable.push({ settings: RELOADABLE, apply, validate, files: () => broker.files });
   await applyMissedReload(node, initialConfig, apply);
   const bridges = await startBridgeRole(node, { instance, broker, meta: meta.client }).catch(abandon);
   instance.bridges = bridges;
@@ -161,6 +168,7 @@ function reconfigurer(node: Node, broker: RunningBroker, { claim, meta }: Pick<B
     [topics, hadQueues] = [reloaded.mqtt.topics, undefined];
     broker.admin.silence.configure(topics.watch);
     await setStreams();
+    await broker.publisherShards.set(reloaded.mqtt.cluster.message_shards);
   };
 }
 
@@ -222,7 +230,13 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
   };
 }
 
-const RELOADABLE = ['mqtt.acl.rules', 'mqtt.topics.streams', 'mqtt.topics.watch', ...CHANGEABLE_SETTINGS];
+const RELOADABLE = [
+  'mqtt.acl.rules',
+  'mqtt.cluster.message_shards',
+  'mqtt.topics.streams',
+  'mqtt.topics.watch',
+  ...CHANGEABLE_SETTINGS,
+];
 
 /** Applies the RELOADABLE settings of a reloaded file; the others take effect at the next start. */
 function withReloaded(config: Config, { mqtt: next }: Config): Config {
@@ -230,7 +244,11 @@ function withReloaded(config: Config, { mqtt: next }: Config): Config {
   const { mqtt } = config;
   const acl = { ...mqtt.acl, rules: next.acl.rules };
   const topics = { ...mqtt.topics, streams: next.topics.streams, watch: next.topics.watch };
-  return { ...config, mqtt: { ...mqtt, acl, topics, limits: { ...mqtt.limits, ...Object.fromEntries(changed) } } };
+  const cluster = { ...mqtt.cluster, message_shards: next.cluster.message_shards };
+  return {
+    ...config,
+    mqtt: { ...mqtt, acl, cluster, topics, limits: { ...mqtt.limits, ...Object.fromEntries(changed) } },
+  };
 }
 
 /**
