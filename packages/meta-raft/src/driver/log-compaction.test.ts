@@ -13,6 +13,7 @@ describe('the log of a node', () => {
     ).toBeUndefined();
     const few = { ...log, firstIndex: 10_000, bytes: 3_000_000 };
     expect(compactionPoint(limitsFor(limits, { ...members, voters: [1] }), few)).toBe(10_100);
+    expect(compactionPoint(limitsFor(limits, { ...members, voters: [1] }, 2_000_000), few)).toBeUndefined();
   });
 
   it('with a follower retains the entries that the follower may need', () => {

@@ -35,11 +35,13 @@ export interface LogExtent {
 export function limitsFor(
   limits: CompactionLimits,
   { voters, votersOutgoing, learners }: Membership,
+  copiedBytes = 0,
 ): CompactionLimits {
   if (voters.length + votersOutgoing.length + learners.length > 1) return limits;
   return {
     entriesMax: Math.min(limits.entriesMax, SINGLE_NODE_ENTRIES_MAX),
-    bytesMax: Math.min(limits.bytesMax, SINGLE_NODE_BYTES_MAX),
+    // Each compaction copies the state, which must not cost more than the writes since the last one.
+    bytesMax: Math.min(limits.bytesMax, Math.max(SINGLE_NODE_BYTES_MAX, 2 * copiedBytes)),
     entriesKept: 0,
   };
 }

@@ -154,7 +154,8 @@ export class ReadyExecutor<Result> {
 
   #compactWhenDue(): void {
     const { raft, stateMachine, compaction } = this.#options;
-    const point = compactionPoint(limitsFor(compaction, raft.membership), raft.log, raft.membersCatchUpFrom);
+    const limits = limitsFor(compaction, raft.membership, stateMachine.copiedBytes);
+    const point = compactionPoint(limits, raft.log, raft.membersCatchUpFrom);
     if (point === undefined || this.#compaction === 'running') return;
     this.#compaction = 'running';
     const cut = () => this.#compact(point);

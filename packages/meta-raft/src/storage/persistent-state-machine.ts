@@ -36,6 +36,7 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
   readonly #listeners = new Set<ApplyListener>();
   #state: MetaState;
   #applied: AppliedState = BEFORE_THE_LOG;
+  copiedBytes = 0;
   #keepCopy: (() => Promise<void>) | undefined;
 
   private constructor(store: LevelStateStore) {
@@ -139,7 +140,9 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
   }
 
   copyTo(copy: StateBackup): void {
-    this.#keepCopy = () => copy.write(() => this.snapshot());
+    this.#keepCopy = async () => {
+      this.copiedBytes = await copy.write(() => this.snapshot());
+    };
   }
 
   get keepCopy(): (() => Promise<void>) | undefined {

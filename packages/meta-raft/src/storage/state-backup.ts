@@ -45,19 +45,29 @@ export class StateBackup {
     return this.#deps.disk.exists(stateCopyPath(this.#directory, this.#name));
   }
 
-  /** Replaces the copy. Never rejects. */
-  async write(take: () => Promise<StateSnapshot>): Promise<void> {
+  /** Replaces the copy, and resolves with the number of bytes that it read. Never rejects. */
+  async write(take: () => Promise<StateSnapshot>): Promise<number> {
     const { disk, logger } = this.#deps;
     const path = stateCopyPath(this.#directory, this.#name);
+    let bytes = 0;
     try {
       const snapshot = await take();
       try {
-        const bytes = await sizeOf(snapshot);
-        if (bytes > COPIED_BYTES_MAX) {
+        const chunks: Buffer[] = [];
+        for await (const chunk of snapshot.chunks()) {
+          chunks.push(chunk);
+          bytes += chunk.length;
+          if (bytes <= COPIED_BYTES_MAX) continue;
           if (await this.#exists()) await disk.remove(path);
-          return;
+          return bytes;
         }
-        await this.#write(`${path}.tmp`, { group: GROUP_IDS[this.#name], bytes, chunks: () => snapshot.chunks() });
+        await this.#write(`${path}.tmp`, {
+          group: GROUP_IDS[this.#name],
+          bytes,
+          async *chunks() {
+            yield* chunks;
+          },
+        });
         await disk.rename(`${path}.tmp`, path);
         await disk.syncDirectory(this.#directory);
       } finally {
@@ -66,6 +76,7 @@ export class StateBackup {
     } catch (error) {
       logger.warn({ path }, `no copy of the metadata's state was written: ${errorMessage(error)}`);
     }
+    return bytes;
   }
 
   async #write(path: string, stream: Parameters<typeof encodeSnapshotFile>[0][number]): Promise<void> {
@@ -82,14 +93,4 @@ export class StateBackup {
       await file.close();
     }
   }
-}
-
-/** Measures a snapshot, and stops as soon as it exceeds the limit. */
-async function sizeOf(snapshot: StateSnapshot): Promise<number> {
-  let bytes = 0;
-  for await (const chunk of snapshot.chunks()) {
-    bytes += chunk.length;
-    if (bytes > COPIED_BYTES_MAX) break;
-  }
-  return bytes;
 }
