@@ -203,6 +203,7 @@ module.exports = {
       'delayed',
       'streams',
       'silence',
+      'presence',
       'engine-api',
       'subscribe',
       'shard-lifecycle',

@@ -25,6 +25,7 @@ const SECTIONS = {
   kafka: 3,
   cores: 3,
   load: 3,
+  presence: 2,
   tarball: 3,
   backup: 30,
   silence: 20,

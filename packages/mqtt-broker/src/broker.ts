@@ -335,7 +335,7 @@ export class Broker implements AsyncDisposable {
     if (this.#state !== 'open') return undefined;
     const [here, there] = duplexPair({ highWaterMark: LINK_BYTES });
     const transport = transportOf(here, { address: 'bridge', scope: 'loopback' });
-    const deps = bridgeLinkDeps(this.#connectionDeps, this.#hookDeps, options);
+    const deps = bridgeLinkDeps(this.#connectionDeps, this.#hookDeps, options, this.#options.engine);
     this.#start(new Connection(transport, deps, { onClosed: this.#forget }));
     return there;
   }

@@ -6,6 +6,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type Durability, StorageError } from '@robustmq/storage-adapter';
+import { PRESENCE } from './access/reserved-topics.js';
 import { bytesOf, canBeSent } from './connection/hook-result-validation.js';
 import type { LocalMessage, MessageListener, SubscriptionScope } from './delivery/in-process-message-types.js';
 import type { SessionEngine } from './engine-api/engine-contract.js';
@@ -38,6 +39,7 @@ const UNWANTED = /[\p{Cc}\p{Cs}\p{Noncharacter_Code_Point}]/u;
 
 export interface InProcessPubSubDeps {
   readonly limits: TopicLimits;
+  readonly presence: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
   /** The durability of the storage, if known. */
@@ -47,6 +49,7 @@ export interface InProcessPubSubDeps {
 export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
   readonly #engine: Pick<SessionEngine, 'publish' | 'subscribe'>;
   readonly #limits: TopicLimits;
+  readonly #presence: boolean;
   readonly #logger: Logger;
   readonly #durability: Durability | undefined;
   readonly #refusals: RateLimitedEventLog<'publish()' | 'subscribe()'>;
@@ -56,6 +59,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
   constructor(engine: Pick<SessionEngine, 'publish' | 'subscribe'>, deps: InProcessPubSubDeps) {
     this.#engine = engine;
     this.#limits = deps.limits;
+    this.#presence = deps.presence;
     this.#logger = deps.logger;
     this.#durability = deps.durability;
     this.#refusals = new RateLimitedEventLog(deps.clock, (call, fields) =>
@@ -68,7 +72,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
     if (!isOpen) this.#warnClosed('publish()');
     let checked: LocalMessage;
     try {
-      checked = checkedMessage(message, this.#limits);
+      checked = this.check(message);
     } catch (error) {
       this.#refusals.count('publish()', { error: errorMessage(error) });
       return markHandled(Promise.reject(error));
@@ -76,9 +80,13 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
     return isOpen ? this.#engine.publish(checked) : markHandled(this.#publishLate(checked));
   }
 
-  /** Throws if publish() would refuse the message as malformed. */
-  check(message: ApplicationMessage): void {
-    checkedMessage(message, this.#limits);
+  /** Throws if publish() would refuse the message as invalid. */
+  check(message: ApplicationMessage): LocalMessage {
+    const checked = checkedMessage(message, this.#limits);
+    const { topicName } = checked;
+    if (!this.#presence || !topicName.replace(/^\$delayed\/\d+\//, '').startsWith(PRESENCE)) return checked;
+    const why = 'topics below $presence are reserved for the broker';
+    throw new MqttError('TOPIC_NAME_INVALID', `publish() to ${shown(topicName)}: ${why}`);
   }
 
   /**

@@ -84,7 +84,9 @@ export class MessageCounter {
   #isTooOld(payload: Buffer): boolean {
     if (this.#retainedAgeMsMax === 0 || payload.length === 0 || this.#isExpired(payload)) return false;
     try {
-      return new StoredMessage(payload).publishedAtMs + this.#retainedAgeMsMax <= this.#nowMs;
+      const { topicName, publisherId, publishedAtMs } = new StoredMessage(payload);
+      if (topicName.startsWith('$presence/') && publisherId === '') return false; // exempt from the maximum age
+      return publishedAtMs + this.#retainedAgeMsMax <= this.#nowMs;
     } catch {
       return false; // the broker reports an unreadable message
     }

@@ -2,7 +2,7 @@
 
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { PeerAddress } from '../transport/transport.js';
-import { isAlarm, isOwnState, isRefusedMessage, isReserved } from './reserved-topics.js';
+import { isAlarm, isOwnState, isRefusedMessage, isReserved, PRESENCE } from './reserved-topics.js';
 import { isThenable } from './safe-callbacks.js';
 
 /** The client information that is passed to an authorizer. */
@@ -55,6 +55,12 @@ export const bridgeAuthorizer: Authorizer = {
     isReserved(topicName) && !isRefusedMessage(topicName) && !isAlarm(topicName) ? 'deny' : 'allow',
   maySubscribe: () => 'allow',
 };
+
+/** Extends a built-in authorizer, so that the presence topics are read-only while presence is on. */
+export function protectPresence(builtIn: Authorizer, { presence }: { readonly presence: boolean }): Authorizer {
+  const mayPublish: Authorizer['mayPublish'] = (_, topicName) => (topicName.startsWith(PRESENCE) ? 'deny' : 'allow');
+  return presence ? both(builtIn, { mayPublish, maySubscribe: () => 'allow' }) : builtIn;
+}
 
 /** Combines two authorizers. `then` is called only if `first` allows the request. */
 export function both(first: Authorizer, then: Authorizer): Authorizer {

@@ -2,10 +2,9 @@
 // happens only when a log line is actually written.
 
 import type { Acl } from './acl.js';
-import { type ClientIdentity, reservedTopicsAuthorizer } from './authorizer.js';
+import { type Authorizer, type ClientIdentity, reservedTopicsAuthorizer } from './authorizer.js';
 import { withoutPrefix } from './fail-closed-authorizer.js';
 import { claimedInLog } from './redact-username.js';
-import { isReserved } from './reserved-topics.js';
 
 export interface DeniedRequest {
   readonly action: 'publish' | 'subscribe';
@@ -15,10 +14,12 @@ export interface DeniedRequest {
 
 export class DenialCause {
   readonly #acl: Acl | undefined;
+  readonly #reserved: Authorizer;
   /** The reasons that handlers have given, until the denial is reported. */
   readonly #explained = new WeakMap<ClientIdentity, Map<string, string>>();
 
-  constructor(acl: Acl | undefined) {
+  constructor(acl: Acl | undefined, reserved: Authorizer = reservedTopicsAuthorizer) {
+    this.#reserved = reserved;
     this.#acl = acl;
   }
 
@@ -38,8 +39,7 @@ export class DenialCause {
 
   of(client: ClientIdentity, { action, topic: requested }: DeniedRequest): string {
     const topic = withoutPrefix(requested);
-    const isOurs = action === 'publish' && isReserved(topic);
-    if (isOurs && reservedTopicsAuthorizer.mayPublish(client, topic, NO_PACKET) === 'deny')
+    if (action === 'publish' && this.#reserved.mayPublish(client, topic, NO_PACKET) === 'deny')
       return `topics below ${topic.split('/', 1)[0]} are reserved for the broker`;
     const why = this.#acl?.whyDenied(client, action, topic);
     if (why === undefined && action === 'subscribe' && this.#acl?.mayShare(client, requested) === false)

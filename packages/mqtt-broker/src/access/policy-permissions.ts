@@ -75,8 +75,12 @@ export class PolicyPermissions implements CurrentPermissions {
   #hasAuthorizer: boolean;
   #changes = 0;
 
-  constructor(acl: Acl, application: Authorizer | undefined, deps?: AsyncCheckDeps) {
-    const ruled = both(reservedTopicsAuthorizer, acl);
+  constructor(
+    acl: Acl,
+    application: Authorizer | undefined,
+    deps?: AsyncCheckDeps & { readonly reserved?: Authorizer },
+  ) {
+    const ruled = both(deps?.reserved ?? reservedTopicsAuthorizer, acl);
     this.#acl = acl;
     this.#application = application;
     this.#authorizer = application === undefined ? ruled : both(ruled, application);

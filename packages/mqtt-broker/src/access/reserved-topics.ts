@@ -20,6 +20,9 @@ export const isRefusedMessage = (topicName: string): boolean => topicName.starts
 /** Returns whether this is the alarm of a silent topic, or a filter for such alarms. */
 export const isAlarm = (topic: string): boolean => topic === '$silent' || topic.startsWith('$silent/');
 
+/** The prefix of the clients' presence topics. It is reserved only while presence is on. */
+export const PRESENCE = '$presence/';
+
 const DOLLAR = 0x24;
 
 /** Returns whether the topic is reserved, so that clients may not publish to it. */

@@ -5,7 +5,7 @@
 //   question  {"id","clientId","ticket","clean","user"}
 //   reply     {"id","is":"none"|"later"|"session","session","ticket","age","highest","ends"}
 //             ticket, age: the ticket of the session's connection, and the milliseconds since its CONNECT
-//             highest: an upper bound for the epochs of ended sessions on this peer; the next session starts above it
+//             highest: an upper bound for this peer's connection numbers and the epochs of its ended sessions
 //             ends: by message shard, the offset below which this peer may have delivered messages
 //   outcome   {"id","taken","epoch"}    the response to a reply that carried a session
 //
@@ -319,13 +319,13 @@ export class SessionTakeover {
     session: TransferredSession | undefined,
     { clientId, peer, id }: { readonly clientId: string; readonly peer: PeerConnection; readonly id: number },
   ): Promise<HandoverOutcome> {
+    const { tickets, ends } = this.#deps;
     if (session === undefined) {
-      const { tickets, ends } = this.#deps;
       sendJson(peer, FrameType.reply, { id, is: 'none', highest: tickets.highest, ends: ends() });
       return Promise.resolve({ is: 'returned' });
     }
     this.given++;
-    sendJson(peer, FrameType.reply, { id, is: 'session', session: packSession(session) });
+    sendJson(peer, FrameType.reply, { id, is: 'session', session: packSession(session), highest: tickets.highest });
     return new Promise((resolve) => {
       this.#offered.set(offerKey(peer, id), { clientId, peer, sinceMs: this.#deps.clock.now(), resolve });
       if (this.#timer === undefined) this.#arm();
@@ -333,6 +333,9 @@ export class SessionTakeover {
   }
 
   #onReply(id: number, fields: Readonly<Record<string, unknown>>, from: PeerConnection): void {
+    const { tickets } = this.#deps;
+    // Earlier versions send neither `highest` nor `ends`.
+    tickets.highest = Math.max(tickets.highest, wholeNumber(fields['highest'] ?? 0, 'highest'));
     const waiting = this.#waiting.get(id);
     this.#waiting.delete(id);
     const is = fields['is'];
@@ -349,10 +352,6 @@ export class SessionTakeover {
         throw error;
       }
     } else if (is !== 'later') {
-      const { tickets } = this.#deps;
-      // Earlier versions send neither `highest` nor `ends`.
-      if (fields['highest'] !== undefined)
-        tickets.highest = Math.max(tickets.highest, wholeNumber(fields['highest'], 'highest'));
       waiting.resolve({ is: 'none', ends: list(fields['ends'] ?? [], 'ends').map((end) => wholeNumber(end, 'ends')) });
     } else if (this.#isLater(waiting, fields)) {
       waiting.ticket.number = ++this.#deps.tickets.highest;

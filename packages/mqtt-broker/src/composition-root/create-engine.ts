@@ -35,6 +35,7 @@ import type { LimitViolationReporter } from '../limits/limit-violation-reporter.
 import { allStorages } from '../log/stream-shard-assignment.js';
 import { DeletionStore } from '../losses/deletion-store.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
+import { Presence } from '../presence/presence.js';
 import { Dispatcher } from '../publish/dispatcher.js';
 import { DuplicateQos2Publish } from '../publish/duplicate-qos2-publish.js';
 import { InProcessSubscribers } from '../publish/in-process-subscribers.js';
@@ -305,6 +306,16 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     },
     options.watch,
   );
+  // Retains the state of each client below `$presence/`.
+  const presence = new Presence({
+    options,
+    storage,
+    clock,
+    logger,
+    cluster,
+    retained,
+    publish: publishPath.publishLocal.bind(publishPath),
+  });
   // Handles a QoS 2 PUBLISH whose packet id is already in use.
   const duplicatePublish = new DuplicateQos2Publish({ clock, publishPath, retained, storage });
   // Waits for the appends of peers.
@@ -523,6 +534,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     registry,
     routing,
     wills,
+    presence: presence.reporter,
     takeover: clientIdTakeover,
     rewinder,
     cursors,
@@ -756,6 +768,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     clock,
     logger,
     streamChanges,
+    presence,
     publishPath,
     retained,
     delayedStore,
@@ -797,6 +810,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     cluster,
     adoption,
     silence,
+    presence,
     delayed,
     streamChanges,
     shards,

@@ -84,6 +84,7 @@ export interface EngineComponents {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly streamChanges: Closable;
+  readonly presence: AsyncClosable & { stop(): void };
   readonly publishPath: PublishPath;
   readonly retained: RetainedStore;
   readonly delayedStore: DelayedStore;
@@ -138,6 +139,7 @@ export async function closeEngine(
   await runAll([
     // 3. Stop the background work, and shorten the waits for storage and metadata.
     () => engine.streamChanges.close(),
+    () => engine.presence.stop(),
     () => void finishAppends(), // during a storage outage, retries would block the wills behind them
     () => engine.adoption.close(),
     () => engine.backlogScan.close(),
@@ -150,6 +152,7 @@ export async function closeEngine(
     () => groups.close(), // first, so that no message is dispatched to a member that is about to leave
     () => engine.wills.close(), // a due will gets its first attempt; a retry is left to the next startup
     () => engine.lifecycle.close(), // stops the sessions' timers, and awaits their last writes to sessionStore
+    () => engine.presence.close(), // after the last disconnect
 
     // 5. Stop delivering and publishing.
     () => engine.forwarded.close(),

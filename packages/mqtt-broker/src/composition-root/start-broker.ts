@@ -23,7 +23,7 @@ import type { Prng } from '@robustmq/stdx/prng';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { type Access, openAccess } from '../access/auth-setup.js';
-import { both, reservedTopicsAuthorizer } from '../access/authorizer.js';
+import { both, protectPresence, reservedTopicsAuthorizer } from '../access/authorizer.js';
 import { BanEnforcer } from '../access/ban-enforcer.js';
 import { DenialCause } from '../access/denial-cause.js';
 import { FailClosedAuthorizer } from '../access/fail-closed-authorizer.js';
@@ -220,7 +220,7 @@ async function openBroker(
   const { cluster: place, timestampSource = deps.datedBy ?? (place ? 'several machines' : 'this machine') } = deps;
   const { leaseExpiresAtMs = deps.soleUntilMs, leaseExpiresAtWallMs = deps.soleUntilWallMs } = deps;
   const { auth, permissionTimeoutMs, limits, listeners, topics } = options;
-  const { tenant } = options.engine;
+  const { tenant, presence } = options.engine;
   const sessionMeta = sessions ?? meta;
 
   // Logs and stores the steps of the system time.
@@ -273,8 +273,11 @@ async function openBroker(
   const [access, bans] = await bothOpen(openingAccess, openingBans);
   opened.access = access;
   opened.bans = bans;
+  // Keeps clients from publishing to the broker's own topics.
+  const reserved = protectPresence(reservedTopicsAuthorizer, options.engine);
   // Checks whether an earlier permission still holds.
   const permissions = new PolicyPermissions(access.acl, hooks.authorizer, {
+    reserved,
     http: access.httpAuthorizer,
     clock,
     timeoutMs: permissionTimeoutMs,
@@ -311,14 +314,14 @@ async function openBroker(
 
   const { durability } = storage.capabilities;
   // Validates the application's arguments for the engine.
-  const pubSub = new InProcessPubSub(engine, { limits: limits.topics, clock, logger, durability });
+  const pubSub = new InProcessPubSub(engine, { limits: limits.topics, presence, clock, logger, durability });
   opened.pubSub = pubSub;
 
   // What connections share.
 
   // The authentication methods of `access`, then those of `hooks`.
   const { authenticate, enhanced } = authenticationChains({ auth, listeners, access, hooks });
-  const configured = both(reservedTopicsAuthorizer, access.authorizer);
+  const configured = both(reserved, access.authorizer);
   // Authorizes a request, and denies it after an error or a timeout. A bridge gets its own.
   const authorizer = new FailClosedAuthorizer({
     authorizer: hooks.authorizer ? both(configured, hooks.authorizer) : configured,
@@ -327,7 +330,7 @@ async function openBroker(
     timeoutMs: permissionTimeoutMs,
   });
   // Explains why a request was denied.
-  const denialCause = new DenialCause(access.acl);
+  const denialCause = new DenialCause(access.acl, reserved);
   const hookDeps: HookRunnerDeps = { hooks, clock, logger, timeoutMs: permissionTimeoutMs };
   // Calls `hooks`. A bridge gets its own.
   const hookRunner = new HookRunner(hookDeps);

@@ -6,6 +6,7 @@ import type { DelayedDuty, DelayedPublisher, StoreIncoming } from '../delayed/de
 import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import type { MessageShards } from '../log/message-shards.js';
+import type { Presence } from '../presence/presence.js';
 import { MqttError } from '../protocol/errors.js';
 import type { PublishPath } from '../publish/publish-path.js';
 import type { RetainedStore } from '../retained/retained-store.js';
@@ -38,6 +39,7 @@ interface StartupComponents {
   readonly cluster: ClusterFacade;
   readonly adoption: OrphanSessionAdoption;
   readonly silence: SilenceWatch;
+  readonly presence: Presence;
   readonly delayed: DelayedPublisher;
   readonly streamChanges: StreamChanges;
   readonly shards: MessageShards;
@@ -116,6 +118,7 @@ async function startServing(engine: StartupComponents): Promise<void> {
     if (session !== undefined) await unreleased.persist(session, packetId, at);
   };
   delayed.start(persistPacketId, duty);
+  await engine.presence.start();
 }
 
 /** Follows the appends of the peers. Returns the callbacks that tell `delayed` whether this broker publishes. */
@@ -146,6 +149,7 @@ function peerHandlers(engine: StartupComponents): PeerHandlers {
     onActivityFrame: (content, from) => silence.onFrame(content, from),
     onChange: () => {
       silence.onBrokersChanged();
+      engine.presence.onBrokersChanged();
       groups.onBrokersChanged();
       adoption.check();
       delayed.reschedule();

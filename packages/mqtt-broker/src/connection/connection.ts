@@ -286,7 +286,8 @@ export class Connection
       bound: this.#deps.limits.writeBuffer.bytesMax,
     });
     const cause = `the client left ${pendingBytes} bytes unread`;
-    this.#end({ kind: 'server', detach: { kind: 'lost', cause }, error: closedBecause(cause) });
+    const detach: DetachReason = { kind: 'lost', cause, reasonCode: ReasonCode.quotaExceeded };
+    this.#end({ kind: 'server', detach, error: closedBecause(cause) });
     this.#transport.destroy(); // DISCONNECT would be stuck behind the unread data
   }
 
@@ -594,7 +595,7 @@ export class Connection
     const last = packet === 'omit' ? undefined : lastPacket(about, receiver, this.#deps.counters);
     this.writeBuffer.releaseDeferred();
     if (last !== undefined) this.writeBuffer.write(last);
-    this.#end(end);
+    this.#end(end.detach.kind === 'lost' ? { ...end, detach: { ...end.detach, reasonCode: reason } } : end);
     if (last === undefined) this.#transport.destroy();
     else this.#transport.end();
   }

@@ -1,7 +1,7 @@
 // The in-process connection between a bridge and its own broker. A bridge is an ordinary client with a persistent
 // session, except that it skips authentication and is exempt from the limits and rules for external clients.
 
-import { bridgeAuthorizer } from '../access/authorizer.js';
+import { bridgeAuthorizer, protectPresence } from '../access/authorizer.js';
 import { FailClosedAuthorizer } from '../access/fail-closed-authorizer.js';
 import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
 import type { DeliveryContext } from '../delivery/session-connection-interface.js';
@@ -40,12 +40,14 @@ export function bridgeLinkDeps(
   deps: ConnectionDeps,
   hooks: HookRunnerDeps,
   { publishedAt = true, isPaused = false }: LinkOptions,
+  engine: { readonly presence: boolean },
 ): ConnectionDeps {
   const { clock, logger, limits } = deps;
+  const authorizer = protectPresence(bridgeAuthorizer, engine);
   return {
     ...deps,
     serves: 'a bridge',
-    authorizer: new FailClosedAuthorizer({ authorizer: bridgeAuthorizer, clock, logger, timeoutMs: hooks.timeoutMs }),
+    authorizer: new FailClosedAuthorizer({ authorizer, clock, logger, timeoutMs: hooks.timeoutMs }),
     hooks: publishedAt ? new TimestampHooks(hooks) : new BridgeHooks(hooks),
     topics: new EffectiveTopicResolver({ rewrite: undefined, autoSubscribe: undefined, delayMaxSeconds: 0 }),
     bans: undefined,

@@ -56,7 +56,7 @@ export type DetachReason =
   /** The client sent DISCONNECT. The will is discarded unless the reason code is 0x04. [MQTT-3.14.4-3] */
   | { readonly kind: 'disconnect'; readonly keepsWill: 'yes' | 'no'; readonly sessionExpirySeconds: number | undefined }
   /** Any other cause: a closed socket, a keep-alive timeout, a protocol error or a server shutdown. The will is due. */
-  | { readonly kind: 'lost'; readonly cause: string };
+  | { readonly kind: 'lost'; readonly cause: string; readonly reasonCode?: ReasonCode };
 
 export const CLOSED_BEFORE_CONNACK = {
   kind: 'lost',

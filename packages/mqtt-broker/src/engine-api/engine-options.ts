@@ -1,5 +1,6 @@
 // The options of the session engine. Numeric and enumerated options are described in limits/option-tables.ts.
 
+import { inRange } from '@robustmq/stdx/option-ranges';
 import { type OptionsOf, resolveOptions, SESSION_OPTIONS } from '../limits/option-tables.js';
 import { resolveStorageRules, type StorageRule } from '../log/storage-rules.js';
 import { type ResolvedStreamPolicy, resolveStreamPolicies, type StreamPolicy } from '../log/stream-config-parser.js';
@@ -29,6 +30,13 @@ export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
    * Default: `['#']`.
    */
   readonly watch?: readonly string[];
+  /**
+   * Whether each client's state is retained at `$presence/<client id>`. Set it on all brokers of a cluster.
+   * Default: false.
+   */
+  readonly presence?: boolean;
+  /** How long the presence of an offline client is retained, in seconds. Default: 86,400. Range: 1 to 4,294,967,295. */
+  readonly presenceExpirySeconds?: number;
 }
 
 export type ResolvedEngineOptions = Readonly<Required<Omit<EngineOptions, 'streams' | 'storageRules' | 'watch'>>> & {
@@ -42,6 +50,8 @@ const DEFAULTS = {
   streams: [],
   storageRules: [],
   watch: ['#'],
+  presence: false,
+  presenceExpirySeconds: 86_400,
 } as const satisfies { readonly [Name in Exclude<keyof EngineOptions, keyof typeof SESSION_OPTIONS>]: unknown };
 
 export const ENGINE_OPTIONS: readonly string[] = [...Object.keys(SESSION_OPTIONS), ...Object.keys(DEFAULTS)];
@@ -52,11 +62,15 @@ const refuse = (problem: string): MqttError => new MqttError('INVALID_OPTION', p
 export function resolveEngineOptions(given: EngineOptions, warn?: Warn): ResolvedEngineOptions {
   const { tenant = DEFAULTS.tenant, streams = DEFAULTS.streams, storageRules = DEFAULTS.storageRules } = given;
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(tenant)) throw refuse(`tenant "${tenant}": 1 to 64 of A-Z a-z 0-9 _ - are allowed`);
+  const { presence = DEFAULTS.presence, presenceExpirySeconds: expiry = DEFAULTS.presenceExpirySeconds } = given;
+  if (typeof presence !== 'boolean') throw refuse('presence must be true or false');
   return {
     ...resolveOptions(SESSION_OPTIONS, given, ''),
     tenant,
     streams: resolveStreamPolicies(streams, warn),
     storageRules: resolveStorageRules(storageRules, warn),
     watch: resolveWatchRules(given.watch ?? DEFAULTS.watch, warn),
+    presence,
+    presenceExpirySeconds: inRange('presenceExpirySeconds', expiry, { low: 1, high: 0xffff_ffff }, refuse),
   };
 }

@@ -21,6 +21,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardDescription } from '@robustmq/storage-adapter';
+import { PRESENCE } from '../access/reserved-topics.js';
 import type { Backlog } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import {
@@ -209,6 +210,12 @@ export class RetainedStore {
     return this.#shard.backlog;
   }
 
+  /** Returns whether a message on a new topic would fit within the limits. Counts no refusal. */
+  hasRoomFor(topicName: string, payload: Buffer): boolean {
+    const { retainedMessagesMax, retainedBytesMax } = this.#deps.options;
+    return this.size < retainedMessagesMax && this.#bytes + sizeOf(topicName, payload) <= retainedBytesMax;
+  }
+
   /**
    * Returns whether the message fits within the limits. The message that it replaces is not counted, and a removal
    * always fits.
@@ -338,7 +345,7 @@ export class RetainedStore {
   expiryOf(message: StoredMessage): number {
     const { expiresAtMs = Number.POSITIVE_INFINITY, publishedAtMs } = message;
     const ageMsMax = this.#deps.options.retainedAgeSecondsMax * 1000;
-    const isAgeless = ageMsMax === 0 || this.#shown.has(message.topicName);
+    const isAgeless = ageMsMax === 0 || this.#shown.has(message.topicName) || isPresence(message);
     const endMs = isAgeless ? expiresAtMs : Math.min(expiresAtMs, publishedAtMs + ageMsMax);
     return Number.isFinite(endMs) ? endMs - publishedAtMs + rebased(this.#deps.clock, publishedAtMs) : endMs;
   }
@@ -553,6 +560,11 @@ export class RetainedStore {
     this.#bytes += sizeOf(topicName, retained);
     if (Number.isFinite(this.expiryOf(new StoredMessage(retained)))) this.#sweep.expect();
   }
+}
+
+/** A client may stay online for longer than the maximum age, and its offline entry has its own expiry. */
+function isPresence(message: StoredMessage): boolean {
+  return message.topicName.startsWith(PRESENCE) && message.publisherId === '';
 }
 
 function changeOf(message: Message): Change {

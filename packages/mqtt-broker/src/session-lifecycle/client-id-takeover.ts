@@ -10,6 +10,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { DetachReason } from '../engine-api/engine-contract.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
 import type { LinkToClient } from '../session/session.js';
 import { addressOf } from '../transport/transport.js';
 
@@ -74,6 +75,6 @@ export class ClientIdTakeover {
     this.#log.log({ clientId, username, ...addresses }, 'a client id was taken over by a new connection');
     const client = { client: clientId, user: username, address };
     this.#events.add('taken over', { ...client, reason: `previously connected from ${addresses.before}` });
-    return { kind: 'lost', cause: 'the session was taken over' };
+    return { kind: 'lost', cause: 'the session was taken over', reasonCode: ReasonCode.sessionTakenOver };
   }
 }

@@ -33,6 +33,7 @@ import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { MigrationKnowledge } from '../cluster/filter-announcer.js';
 import type { ConnectTicket, HandoverOutcome } from '../cluster/session-takeover.js';
 import type { AttachRequest, DetachReason } from '../engine-api/engine-contract.js';
+import type { PresenceReporter } from '../presence/presence-reporter.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import { DeferredOfflineWrites, writeDelayFor } from '../session/deferred-offline-writes.js';
@@ -96,6 +97,8 @@ interface SessionLifecycleDeps {
   readonly registry: SessionRegistry;
   readonly routing: Pick<SessionRouting, 'onDetached' | 'onEnded' | 'onReleased'>;
   readonly wills: WillPublisher;
+  /** Undefined while presence is off. */
+  readonly presence?: PresenceReporter | undefined;
   readonly takeover: ClientIdTakeover;
   readonly rewinder: Pick<SessionRewinder, 'complete'>;
   readonly cursors: Pick<CursorCommitter, 'resume'>;
@@ -207,7 +210,9 @@ export class SessionLifecycle {
     for (const { link } of this.#registry.values()) {
       if (link === undefined) continue;
       link.port.disconnect(ReasonCode.serverShuttingDown);
-      left.push(this.detach(link, { kind: 'lost', cause: 'the broker is closing' }));
+      left.push(
+        this.detach(link, { kind: 'lost', cause: 'the broker is closing', reasonCode: ReasonCode.serverShuttingDown }),
+      );
     }
     await Promise.all(left);
     await this.#registry.settled();
@@ -305,6 +310,7 @@ export class SessionLifecycle {
     session.link = link;
     session.ticket = ticket.number;
     session.connectMs = Math.floor(ticket.sinceMs);
+    this.#deps.presence?.connected(session.clientId);
     this.online++;
     this.onlineMost = Math.max(this.onlineMost, this.online);
   }
@@ -339,6 +345,7 @@ export class SessionLifecycle {
     if (isUntold || (!link.isStarted && link.port.version !== 5)) this.#wills.discard(session); // MQTT3 §3.1.2.5
     link.retire();
     session.link = undefined;
+    this.#deps.presence?.disconnected(session.clientId, reason);
     this.online--;
     session.delivery.detach();
     if (reason.kind === 'disconnect') {

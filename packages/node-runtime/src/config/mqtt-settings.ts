@@ -11,6 +11,18 @@ import { setting, settingsOf } from './setting-declaration.js';
 
 const limits = z.strictObject(settingsOf(BROKER_OPTIONS['mqtt.limits'])).prefault({});
 const checks = z.strictObject(settingsOf(BROKER_OPTIONS['mqtt.checks'])).prefault({});
+const presence = z
+  .strictObject({
+    enabled: setting(
+      z.boolean().prefault(false),
+      'Whether the state of each client, online or offline, is retained at $presence/<client id>. Set it on all nodes. See docs/presence.md.',
+    ),
+    offline_expiry_seconds: setting(
+      z.int().min(1).max(0xffff_ffff).prefault(86_400),
+      'How long the presence of an offline client is retained, in seconds.',
+    ),
+  })
+  .prefault({});
 const flapping = z.strictObject(settingsOf(BROKER_OPTIONS['mqtt.flapping'])).prefault({});
 
 const PROCESSES_MAX = 64;
@@ -30,5 +42,5 @@ const plugins = setting(
 );
 
 export const mqtt = z
-  .strictObject({ processes, plugins, listeners, auth, acl, topics, limits, checks, flapping, cluster })
+  .strictObject({ processes, plugins, listeners, auth, acl, topics, presence, limits, checks, flapping, cluster })
   .prefault({});

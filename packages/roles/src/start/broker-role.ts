@@ -226,6 +226,8 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
       streams: [...topics.streams, ...bridgeStreams(node.config, hasQueues)],
       storageRules: rulesOf(node.config),
       watch: topics.watch,
+      presence: mqtt.presence.enabled,
+      presenceExpirySeconds: mqtt.presence.offline_expiry_seconds,
     },
   };
 }
