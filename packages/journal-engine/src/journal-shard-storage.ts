@@ -49,6 +49,7 @@ export class JournalShardStorage extends ShardStorage {
       groupGenerations: true,
       manyWriters: true,
       offsetDeletion: true,
+      packedOffsets: true,
       denseOffsets: true,
     };
   }

@@ -1,6 +1,6 @@
 // Reads what a backup needs to know from its metadata snapshot.
 
-import { decodeSegment, decodeShard, JOURNAL_KEYS } from '@robustmq/journal-engine/client';
+import { decodeOffsets, decodeSegment, decodeShard, JOURNAL_KEYS } from '@robustmq/journal-engine/client';
 import type { SnapshotChange } from '@robustmq/meta-raft';
 
 /** Decodes a snapshot. The last change of a key is its value. */
@@ -38,8 +38,8 @@ export async function takeInventory(changes: AsyncIterable<readonly SnapshotChan
   for (const [key, value] of live) {
     if (key.startsWith(JOURNAL_KEYS.offsets)) {
       const [group = '', ...levels] = key.slice(JOURNAL_KEYS.offsets.length).split('/');
-      const [shard, offset] = [levels.join('/'), Number(value)];
-      if (offset > (cursors.get(shard)?.offset ?? -1)) cursors.set(shard, { group, offset });
+      for (const [shard, offset] of decodeOffsets(levels.join('/'), value))
+        if (offset > (cursors.get(shard)?.offset ?? -1)) cursors.set(shard, { group, offset });
     } else if (key.startsWith(JOURNAL_KEYS.shards)) {
       const { name, uid } = decodeShard(key, Buffer.from(value));
       names.set(name, JOURNAL_KEYS.segmentsOf(uid));

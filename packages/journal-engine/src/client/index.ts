@@ -55,6 +55,7 @@ export {
   type ShardRecord,
   type ShardWriter,
 } from '../model/meta-records.js';
+export { decodeOffsets } from '../model/offset-entries.js';
 export {
   countNodesWithContinuePolicy,
   /** @deprecated Use `countNodesWithContinuePolicy`. */

@@ -207,6 +207,7 @@ export class RemoteShardStorage extends ShardStorage {
         ...(described as Capabilities),
         groupGenerations: true,
         offsetDeletion: true,
+        packedOffsets: true,
       };
       const storage = new RemoteShardStorage({
         options,

@@ -11,6 +11,7 @@
 //   journal/auditor                            the node id of the auditor, attached to its lease
 //   journal/take-overs/<nodeId>/<shard>        a request for the node to take over the shard
 //   journal/offsets/<group>/<shard>            a consumer group's committed offset; the group is percent-encoded
+//                                              (offset-entries.ts)
 //                                              or, if that is too long, `%` and its SHA-256 in hexadecimal
 //   journal/generations/<group>                the group's highest generation, in decimal; the group as above
 //   journal/claimed-epoch                      the highest epoch claimed by an exclusive writer, in decimal

@@ -90,3 +90,16 @@ describe('placement', () => {
     expect(targets(written([1, 1, 1, 1, 1, 1], [1, 3]), [node(1), node(3, { mode: 'drains' })])).toEqual([]);
   });
 });
+
+it('spreads the writers and replicas of partitions over added nodes, regardless of other shards', () => {
+  const nodes = [1, 2, 3, 4, 5, 6].map((id) => node(id, { freeBytes: id * 100 * GB }));
+  const shard = (name: string, writer: number) => ({ record: { name, replication: 3, writer: { node: writer } } });
+  const partitions = [1, 1, 2, 2, 3, 3].map((writer, n) => shard(`jobs/${n + 1}-of-6`, writer));
+  const idle = [4, 4, 5, 5, 6, 6].map((writer, n) => shard(`idle/${n}`, writer));
+  const loaded = { shards: [...partitions, ...idle], segments: new Map() } as unknown as LoadedRegistry;
+  const moves = new Map(planBalance(loaded, nodes).map(({ record, to }) => [record.name, to.node]));
+  const writers = partitions.map(({ record }) => moves.get(record.name) ?? record.writer.node);
+  expect(writers.toSorted()).toEqual([1, 2, 3, 4, 5, 6]);
+  const replicas = writers.flatMap((writer) => nodesOf(placeSegment(disk(writer), nodes, 3, 'ring')));
+  expect(replicas.toSorted().join('')).toBe('111222333444555666');
+});

@@ -296,3 +296,24 @@ it('a process that commits without pause does not starve a slower one', async ()
   expect(commits).toBeLessThan(200);
   expect(await slow.committed('slow')).toEqual(at(7));
 });
+
+it('stores the offsets of all partitions in one key, and applies later commits and deletions of single ones', async () => {
+  const meta = createMemoryMeta();
+  const offsets = new GroupOffsets(meta, new ManualClock(), 0);
+  const partition = (n: number) => parseShardId(`jobs/${n}-of-3`);
+  const of = (...values: number[]) =>
+    values.map((offset, n) => ({ shard: partition(n + 1), offset: offset as Offset }));
+  const keys = async () => (await meta.range({ prefix: 'journal/offsets/' })).kvs.map(({ key }) => key);
+  await offsets.commit('g', of(5, 0, 7));
+  expect(await keys()).toEqual(['journal/offsets/g/jobs/*-of-3']);
+  await offsets.commit('g', of(2));
+  expect(await offsets.committed('g')).toEqual(of(2, 0, 7));
+  await offsets.commit('g', of(1, 8, 9));
+  expect(await offsets.committedOf(['g', 'h'])).toEqual([of(1, 8, 9), []]);
+  await offsets.commit('g', of(4));
+  await offsets.deleteShard(partition(3));
+  expect(await offsets.committed('g')).toEqual(of(4, 8));
+  for (const n of [1, 2]) await offsets.deleteShard(partition(n));
+  expect(await keys()).toEqual([]);
+  await meta.close();
+});

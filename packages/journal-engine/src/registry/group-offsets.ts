@@ -28,6 +28,7 @@ import {
   type Operation,
   type OperationResult,
   type RangeResult,
+  unchanged,
 } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -41,6 +42,7 @@ import {
   StorageError,
 } from '@robustmq/storage-adapter';
 import { JOURNAL_KEYS, offsetPrefixesOf } from '../model/meta-records.js';
+import { decodeOffsets, encodeOffsets, shardsOfEntry } from '../model/offset-entries.js';
 import { GroupGenerationCache } from './group-generation-cache.js';
 import { toStorageError } from './metadata-error-mapping.js';
 
@@ -168,22 +170,22 @@ export class GroupOffsets {
   }
 
   async committed(group: string): Promise<GroupOffset[]> {
-    const found: GroupOffset[] = [];
+    const found: KeyValue[] = [];
     try {
       for (const prefix of offsetPrefixesOf(group)) {
         const { kvs } = await this.#meta.range({ prefix });
-        for (const kv of kvs) found.push(offsetIn(kv, prefix));
+        for (const kv of kvs) found.push(kv);
       }
     } catch (error) {
       throw toStorageError(error);
     }
-    return found;
+    return offsetsIn(found);
   }
 
   /** Returns `committed()` for each of the groups, in order. */
   async committedOf(groups: readonly string[]): Promise<GroupOffset[][]> {
-    const found = new Map(groups.map((group): [string, GroupOffset[]] => [group, []]));
-    const byPrefix = new Map<string, GroupOffset[]>();
+    const found = new Map(groups.map((group): [string, KeyValue[]] => [group, []]));
+    const byPrefix = new Map<string, KeyValue[]>();
     for (const [group, offsets] of found) for (const prefix of offsetPrefixesOf(group)) byPrefix.set(prefix, offsets);
     const prefixes = [...byPrefix.keys()].sort();
     // Hashed group names sort before all plain names. A single range over both kinds would also read every group in
@@ -198,19 +200,16 @@ export class GroupOffsets {
     } catch (error) {
       throw toStorageError(error);
     }
-    return groups.map((group) => found.get(group) ?? []);
+    return groups.map((group) => offsetsIn(found.get(group) ?? []));
   }
 
   /** Reads the keys from the first to the last of the sorted prefixes, page by page. */
-  async #readInto(byPrefix: ReadonlyMap<string, GroupOffset[]>, prefixes: readonly string[]): Promise<void> {
+  async #readInto(byPrefix: ReadonlyMap<string, KeyValue[]>, prefixes: readonly string[]): Promise<void> {
     const last = prefixes.at(-1) ?? '';
     const prefix = commonPrefix(prefixes[0] ?? '', last);
     for (let after = prefixes[0]; after !== undefined; ) {
       const { kvs }: RangeResult = await this.#meta.range({ prefix }, { after, limit: PAGE_KEYS });
-      for (const kv of kvs) {
-        const group = kv.key.slice(0, kv.key.indexOf('/', JOURNAL_KEYS.offsets.length) + 1);
-        byPrefix.get(group)?.push(offsetIn(kv, group));
-      }
+      for (const kv of kvs) byPrefix.get(groupPrefixOf(kv.key))?.push(kv);
       after = kvs.at(-1)?.key;
       if (kvs.length < PAGE_KEYS || (after !== undefined && after > last && !after.startsWith(last))) break;
     }
@@ -323,13 +322,32 @@ export class GroupOffsets {
     const prefix: string = JOURNAL_KEYS.offsets;
     for (let after: string | undefined = prefix; after !== undefined; ) {
       const { kvs }: RangeResult = await this.#meta.range({ prefix }, { after, limit: PAGE_KEYS });
-      const stale = kvs.filter(({ key }) => shards.has(key.slice(key.indexOf('/', prefix.length) + 1)));
+      const stale = kvs.filter(({ key }) => shards.has(entryNameOf(key)));
+      for (const { key } of kvs) {
+        const name = entryNameOf(key);
+        if (!shards.has(name) && shardsOfEntry(name).some((shard) => shards.has(shard)))
+          await this.#repack(key, shards);
+      }
       while (stale.length > 0) {
         const then = stale.splice(0, OPERATIONS_MAX).map(({ key }) => ({ delete: { key } }));
         await this.#change(() => ({ when: [], then, look: [] }));
       }
       after = kvs[PAGE_KEYS - 1]?.key;
     }
+  }
+
+  /** Removes deleted partitions from a packed entry. The result supersedes the separate entries, so it includes them. */
+  async #repack(key: string, deleted: ReadonlySet<string>): Promise<void> {
+    for (let tries = 0; tries < TRIES_MAX; tries++) {
+      const { kvs } = await this.#meta.range({ prefix: key.slice(0, key.lastIndexOf('/') + 1) });
+      const packed = kvs.find((kv) => kv.key === key);
+      if (packed === undefined) return;
+      const kept = offsetsIn(kvs).filter(({ shard }) => !deleted.has(shard));
+      const values = shardsOfEntry(entryNameOf(key)).map((name) => kept.find(({ shard }) => shard === name)?.offset);
+      const then = [kept.length === 0 ? { delete: { key } } : { put: { key, value: Buffer.from(values.join()) } }];
+      if ((await this.#meta.transact({ when: [unchanged(key, packed)], then })).succeeded) return;
+    }
+    throw new StorageError('UNAVAILABLE', `deleting group offsets hit ${TRIES_MAX} conflicts in a row; retry`);
   }
 
   /**
@@ -416,9 +434,16 @@ export class GroupOffsets {
   }
 }
 
-/** Decodes an offset. `prefix` is the key prefix of its group. */
-function offsetIn({ key, value }: KeyValue, prefix: string): GroupOffset {
-  return { shard: parseShardId(key.slice(prefix.length)), offset: parseOffset(Number(value.toString())) };
+const groupPrefixOf = (key: string): string => key.slice(0, key.indexOf('/', JOURNAL_KEYS.offsets.length) + 1);
+const entryNameOf = (key: string): string => key.slice(groupPrefixOf(key).length);
+
+/** Decodes the entries of one group. */
+function offsetsIn(kvs: readonly KeyValue[]): GroupOffset[] {
+  const newest = new Map<string, { readonly offset: number; readonly modRevision: number }>();
+  for (const { key, value, modRevision } of kvs)
+    for (const [shard, offset] of decodeOffsets(entryNameOf(key), value.toString()))
+      if (modRevision >= (newest.get(shard)?.modRevision ?? 0)) newest.set(shard, { offset, modRevision });
+  return Array.from(newest, ([shard, { offset }]) => ({ shard: parseShardId(shard), offset: parseOffset(offset) }));
 }
 
 function commonPrefix(one: string, other: string): string {
@@ -432,8 +457,8 @@ function* partsOf(commits: readonly GroupCommit[]): Generator<readonly CommitPar
   let parts: CommitPart[] = [];
   let room = OPERATIONS_MAX;
   for (const commit of commits) {
-    const puts = [...commit.offsets].map(([shard, offset]) => ({
-      put: { key: JOURNAL_KEYS.offset(commit.group, shard), value: Buffer.from(String(offset)) },
+    const puts = [...encodeOffsets(commit.offsets)].map(([name, value]) => ({
+      put: { key: JOURNAL_KEYS.offset(commit.group, name as ShardId), value: Buffer.from(value) },
     }));
     const own = commit.generation > 0 ? 1 : 0; // one operation for the generation
     do {

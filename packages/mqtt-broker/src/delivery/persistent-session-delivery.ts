@@ -163,6 +163,10 @@ export class PersistentSessionDelivery
     return this.#flight.inflight;
   }
 
+  get ownsAllShards(): boolean {
+    return true;
+  }
+
   get generation(): number | undefined {
     return this.#deps.generation();
   }

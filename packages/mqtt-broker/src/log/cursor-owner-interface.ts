@@ -13,6 +13,8 @@ export interface CursorOwner {
    * The last committed offsets. Stored here because a WeakMap of all sessions would slow down every garbage collection.
    */
   committedAt: readonly number[] | undefined;
+  /** True if no other owner commits for `consumer`, so that a commit may include the cursors that have not moved. */
+  readonly ownsAllShards?: boolean;
   /** Returns the next offsets to read, by message shard. */
   cursors(): number[];
   /** Returns the lowest offsets still needed, by message shard, including messages not read through the cursors. */

@@ -1,4 +1,5 @@
 import { isBridge } from '../access/bridge-client-id.js';
+import { compactOffsets } from '../log/compact-offsets.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import type { MessageShards } from '../log/message-shards.js';
 import type { SubscriptionRequest } from '../protocol/packets.js';
@@ -38,5 +39,5 @@ export function startOffsetsFor(
   for (const { topicFilter } of shards.streams.isEmpty ? [] : requests)
     for (const { shard } of shards.streams.overlapping(topicFilter.replace(/^\$exclusive\//, '')))
       since.set(shard, dispatched.knownEndOf(shard));
-  return since.size === 0 ? FROM_NOW_ON : since;
+  return since.size === 0 ? FROM_NOW_ON : compactOffsets(since);
 }

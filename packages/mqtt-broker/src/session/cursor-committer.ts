@@ -61,6 +61,7 @@ export interface CursorCommitterDeps {
     readonly ends: readonly Offset[];
     /** The message shards that are subject to trimming. */
     readonly trimmed: ReadonlySet<number>;
+    generationOf?(shard: number): number | undefined;
   };
 }
 
@@ -68,7 +69,7 @@ export interface CursorCommitterDeps {
  * A batch of concurrent commits is sized to take about `targetMs`. The journal writes thousands together, whereas they
  * would delay the appends of a storage that writes each one separately.
  */
-const BATCH = { sizeMin: 64, sizeMax: 4096, targetMs: 250 };
+const BATCH = { sizeMin: 64, sizeMax: 4096, offsetsMax: 50_000, targetMs: 250 };
 /** The cluster's budget for commit rounds. The burst covers a broadcast to a fleet that was idle. */
 const BUDGET = { commitsPerMs: 5, burstMs: 4000 };
 /** A round costs the metadata service 3 ms of CPU plus 0.1 ms per offset, so a pause follows it. */
@@ -298,22 +299,35 @@ export class CursorCommitter {
       return;
     }
     const after = shards.starts.map((start, n) => before?.[n] ?? start);
-    for (const n of changed) after[n] = at(now, n);
+    const written =
+      owner.ownsAllShards && storage.capabilities.packedOffsets ? this.#wholeGenerations(changed) : changed;
+    for (const n of written) after[n] = at(now, n);
     // a cursor is an offset
-    const offsets = changed.map((n) => ({ shard: at(shards.ids, n), offset: at(now, n) as Offset }));
+    const offsets = written.map((n) => ({ shard: at(shards.ids, n), offset: at(now, n) as Offset }));
     try {
       const { consumer, generation } = owner;
       await storage.commitOffsets(consumer, offsets, generation === undefined ? {} : { generation });
       if (isForgotten(owner)) return; // its consumer group is deleted after this commit
       owner.committedAt = after;
       owner.committed(after);
-      this.#written += offsets.length;
+      this.#written += changed.length;
     } catch (error) {
       this.#hasFailed = true;
       for (const n of changed) this.moved(owner, n);
       const { consumer } = owner;
       logger.warn({ consumer, error: errorMessage(error) }, 'a cursor could not be committed; retrying');
     }
+  }
+
+  /** Adds the other shards of each publisher shard's generation, because storage writes a whole one as one entry. */
+  #wholeGenerations(changed: readonly number[]): readonly number[] {
+    const { shards } = this.#deps;
+    const generationOf = (shard: number) => shards.generationOf?.(shard) ?? 1;
+    const generations = changed.map(generationOf).filter((generation) => generation > 1);
+    if (generations.length === 0) return changed;
+    return [...shards.ids.keys()].filter(
+      (shard) => generations.includes(generationOf(shard)) || changed.includes(shard),
+    );
   }
 
   /** Deletes the cursors of an owner that has ended. Errors: StorageError. */
@@ -421,7 +435,10 @@ export class CursorCommitter {
   }
 
   async #inBatches(owners: readonly CursorOwner[], commit: (owner: CursorOwner) => Promise<void>): Promise<void> {
-    const { clock } = this.#deps;
+    const { clock, shards } = this.#deps;
+    // A commit may have an offset in each shard, and the journal limits the pending offsets.
+    const sizeMax = Math.min(BATCH.sizeMax, Math.ceil(BATCH.offsetsMax / Math.max(1, shards.trimmed.size)));
+    this.#batchSize = Math.min(this.#batchSize, sizeMax);
     for (let i = 0; i < owners.length; ) {
       const batch = owners.slice(i, i + this.#batchSize);
       const startMs = clock.now();
@@ -429,7 +446,7 @@ export class CursorCommitter {
       i += batch.length;
       if (batch.length < this.#batchSize) continue;
       const factor = this.#hasFailed ? 0 : Math.min(4, BATCH.targetMs / (clock.now() - startMs));
-      this.#batchSize = Math.min(Math.max(Math.floor(batch.length * factor), BATCH.sizeMin), BATCH.sizeMax);
+      this.#batchSize = Math.min(Math.max(Math.floor(batch.length * factor), BATCH.sizeMin), sizeMax);
     }
   }
 

@@ -12,6 +12,7 @@
 // `born` is the session's first epoch. A subscription with a different value was left by an ended session of the same
 // client id.
 
+import { compactOffsets } from '../log/compact-offsets.js';
 import type { QoS, RetainHandling } from '../protocol/packets.js';
 import type { EarlierGrant } from '../routing/subscription.js';
 import { list, object, text, wholeNumber } from './json-field-validators.js';
@@ -119,10 +120,11 @@ function decodeEarlier(written: unknown): EarlierGrant {
 }
 
 export function decodeSince(since: Readonly<Record<string, unknown>>): SubscriptionRecord['since'] {
-  return new Map(
+  const offsets = new Map(
     Object.entries(since).map(([shard, offset]) => [
       wholeNumber(Number(shard), 'a shard of since'),
       wholeNumber(offset, 'since'),
     ]),
   );
+  return compactOffsets(offsets);
 }

@@ -27,6 +27,8 @@ export interface Capabilities {
   readonly groupGenerations?: boolean;
   /** Whether deleteShard() also deletes the offsets that groups have committed for the shard. */
   readonly offsetDeletion?: boolean;
+  /** Whether a commit for all the shards `<prefix>/1-of-<n>` to `<prefix>/<n>-of-<n>` is stored as one entry. */
+  readonly packedOffsets?: boolean;
   /** Whether multiple processes can write concurrently, using named claims, fence() and `ifEnd`. */
   readonly manyWriters?: boolean;
   /** Whether a driver without `manyWriters` supports `ifEnd`. */

@@ -68,6 +68,7 @@ export class RoutedShardStorage extends ShardStorage {
     this.capabilities = {
       durability: fallback.capabilities.durability,
       compaction: claims.every(({ compaction }) => compaction),
+      packedOffsets: fallback.capabilities.packedOffsets === true,
       relaxedShards: fallback.capabilities.relaxedShards === true,
       memoryShards: memory !== undefined || fallback.capabilities.memoryShards === true,
       readByKey: claims.every(({ readByKey }) => readByKey),
