@@ -136,7 +136,9 @@ it('the "why" route names the reason and a remedy', async () => {
   const denied = await why({ client: 'sensor', does: 'publish', topic: 'x/y' });
   expect(denied).toMatchObject({
     say: 'sensor may not publish to x/y.',
-    steps: [{ outcome: 'no', what: 'Access rules', say: 'An access rule denies x/#.' }],
+    steps: [
+      { outcome: 'no', what: 'Access rules', say: 'An access rule denies x/#. Decided by rule 1 of mqtt.acl.rules.' },
+    ],
   });
   expect(denied.todo[1].command).toBe("robust-server acl set 00-sensor 'allow publish client=sensor x/y'");
   expect((await why({ client: 'sensor', does: 'subscribe', topic: 'x/y' })).say).toBe('sensor may subscribe to x/y.');
@@ -151,7 +153,7 @@ it('the "why" route names the reason and a remedy', async () => {
     'sensor may not publish to x/y.',
     '',
     'Current checks',
-    '  - Access rules: An access rule denies x/#.',
+    '  - Access rules: An access rule denies x/#. Decided by rule 1 of mqtt.acl.rules.',
   ]);
 });
 

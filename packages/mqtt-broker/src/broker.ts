@@ -6,6 +6,8 @@ import { ChurnSet } from '@robustmq/stdx/churn-map';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
+import { claimsIn } from './access/acl-rule.js';
+import { storedRuleWarnings } from './access/acl-rule-warnings.js';
 import type { Access } from './access/auth-setup.js';
 import type { ClientIdentity } from './access/authorizer.js';
 import type { BanEnforcer } from './access/ban-enforcer.js';
@@ -248,7 +250,10 @@ export class Broker implements AsyncDisposable {
     checkClient('request', request);
     check.oneOf('request.action', request.action, ['publish', 'subscribe']);
     check.string('request.topic', request.topic);
-    return await dryRunRequest(this.#connectionDeps, request);
+    const identity = this.admin.identityOf(request.clientId);
+    const known = identity?.username === request.username ? identity : undefined;
+    const result = await dryRunRequest(this.#connectionDeps, request, known?.loginPermissions);
+    return this.#access.hasLoginPermissions ? { ...result, login: known ? 'known' : 'unknown' } : result;
   }
 
   /**
@@ -278,6 +283,17 @@ export class Broker implements AsyncDisposable {
     const { permissions: before } = this.#connectionDeps;
     const { acl, changed } = this.#access.rulesWith(name, rules);
     return before && (await this.admin.deletionPreview.ofRules({ before, after: before.under(acl), changed }));
+  }
+
+  /** @internal Returns the warnings that would involve the named set with these rules. Errors: INVALID_OPTION. */
+  async previewRuleWarnings(
+    name: string,
+    rules: readonly string[],
+  ): Promise<{ warnings: string[]; unknownClaims: string[] }> {
+    const table = this.#access.rulesWith(name, rules).acl.rules;
+    const used = table.rulesOf(name).flatMap(claimsIn);
+    const unknownClaims = used.filter((claim) => !this.#access.claims?.includes(claim));
+    return { warnings: await storedRuleWarnings(table, name, this.#connectionDeps.clock), unknownClaims };
   }
 
   /** Returns the ban that applies to this client, if any. Errors: INVALID_ARGUMENT. */

@@ -5,10 +5,10 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
-import { type AclRule, parseConfiguredRule } from './access/acl-rule.js';
+import { type AclRule } from './access/acl-rule.js';
 import { ruleWarnings } from './access/acl-rule-warnings.js';
 import type { AuthOptions } from './access/auth-options.js';
-import { listenerPolicy, orderOf, warnOfUncheckedUsers } from './access/auth-setup.js';
+import { configuredRuleParser, listenerPolicy, orderOf, warnOfUncheckedUsers } from './access/auth-setup.js';
 import { HttpAuthenticator } from './access/http-authenticator.js';
 import { HttpAuthorizer } from './access/http-authorizer.js';
 import { JwtAuthenticator } from './access/jwt-authenticator.js';
@@ -87,10 +87,11 @@ async function checkAuth(
   { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<readonly string[]> {
   const { users = {}, passwordFile, jwt, http, acl } = options;
+  const parse = configuredRuleParser(options);
   const rules: AclRule[] = [];
   const checks: (() => unknown)[] = [
-    ...(acl?.rules ?? []).map((rule) => () => rules.push(parseConfiguredRule(rule))),
-    ...(acl?.shareRules ?? []).map((rule) => () => parseConfiguredRule(rule)),
+    ...(acl?.rules ?? []).map((rule) => () => rules.push(parse(rule))),
+    ...(acl?.shareRules ?? []).map((rule) => () => parse(rule)),
     ...Object.entries(users).map(
       ([name, hash]) =>
         () =>

@@ -159,14 +159,16 @@ const ACL: KindsOf<AclOptions> = {
   http: OBJECT,
 };
 
-const HTTP: KindsOf<HttpAuthOptions> = {
+const HTTP_SERVICE = {
   url: WEB_ADDRESS,
   timeoutMs: NUMBER,
   cacheMs: nullable(NUMBER),
   denyStatuses: listOf(NUMBER),
 };
 
-const HTTP_AUTHORIZER: KindsOf<HttpAuthorizerOptions> = { ...HTTP, concurrencyMax: NUMBER, atOnceMax: NUMBER };
+const HTTP: KindsOf<HttpAuthOptions> = { ...HTTP_SERVICE, aclField: TEXT, claims: TEXTS };
+
+const HTTP_AUTHORIZER: KindsOf<HttpAuthorizerOptions> = { ...HTTP_SERVICE, concurrencyMax: NUMBER, atOnceMax: NUMBER };
 
 const JWT: KindsOf<JwtOptions> = {
   jwksUrl: WEB_ADDRESS,
@@ -175,6 +177,8 @@ const JWT: KindsOf<JwtOptions> = {
   issuer: nullable(either(TEXT, TEXTS)),
   audience: nullable(either(TEXT, TEXTS)),
   usernameClaim: nullable(TEXT),
+  aclClaim: TEXT,
+  claims: TEXTS,
 };
 
 const anyOf = (names: readonly string[]) => Object.fromEntries(names.map((name) => [name, ANY]));

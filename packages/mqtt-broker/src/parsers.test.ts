@@ -5,7 +5,8 @@
 
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { parseAclRule, parseConfiguredRule, plainNamesOf } from './access/acl-rule.js';
+import { plainNamesOf } from './access/acl.js';
+import { parseAclRule, parseConfiguredRule } from './access/acl-rule.js';
 import { decodeBan } from './access/ban-record-codec.js';
 import { parsePasswordFile } from './access/password-file.js';
 import { saslPrep } from './access/sasl-prep.js';

@@ -171,7 +171,11 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     await run.publish(['denied'], { topicName: 'audit/1' });
     await run.publish(['0']);
     await run.cluster.pass(1000);
-    acl.set(['deny subscribe orders/secret', 'deny subscribe audit/#', 'allow all #'].map(parseAclRule));
+    acl.update(
+      new Map([
+        ['stored', ['deny subscribe orders/secret', 'deny subscribe audit/#', 'allow all #'].map(parseAclRule)],
+      ]),
+    );
     expect(await run.rewind()).toMatchObject({ messages: 1, warnings: [saying('the access rules: 4.')] });
     expect((await run.connect()).payloads).toEqual(['0']);
   });

@@ -9,12 +9,14 @@ import { defaultDecision, defaultDecisionWarning } from './acl-default-warning.j
 import { itemOperation } from './item-operation.js';
 import { ON_RECONNECT, previewDeletion, withDeletion } from './message-deletion.js';
 import { type Context, defineOperation } from './operation.js';
-import { asInvalidField, conflict, notFound } from './operation-error.js';
+import { asInvalidField, conflict, invalidField, notFound, unavailable } from './operation-error.js';
 import { pageOf } from './paging.js';
 import { presentWarnings } from './user-name-warnings.js';
 
 /** A preview lists at most this many lost permissions, and as many gained permissions. */
 const CHANGES_MAX = 100;
+/** With more rule sets, the warnings come from the index of a broker, which may lag the metadata by a moment. */
+const SETS_READ_MAX = 500;
 
 const name = z.string().describe('The name of the rule set.');
 
@@ -42,7 +44,17 @@ export const listRuleSets = defineOperation({
   },
 });
 
-const getRuleSet = itemOperation(listRuleSets, { noun: 'rule set', input: z.strictObject({ name }), output: RuleSet });
+const getRuleSet = itemOperation(listRuleSets, {
+  noun: 'rule set',
+  input: z.strictObject({ name }),
+  output: RuleSet,
+  find: findRuleSet,
+});
+
+async function findRuleSet(id: { name: string }, { meta }: Context<'metadata'>): Promise<RuleSet | undefined> {
+  const rules = await new AccessStore(await meta()).ruleSet(id.name);
+  return rules && { name: id.name, rules: [...rules] };
+}
 
 export const setRuleSet = defineOperation({
   summary: 'Adds or replaces a set of access rules',
@@ -60,6 +72,7 @@ export const setRuleSet = defineOperation({
   previewOutput: RuleSetPreview,
   preview: previewRules,
   run: async (set, context) => {
+    await checkRules(set, context);
     const warnings = await warningsOf(set, context);
     await new AccessStore(await context.meta()).setRules(set.name, set.rules).catch(asInvalidField('rules'));
     return { message: `${set.name}: ${plural(set.rules.length, 'rule')} applied on all nodes.`, warnings };
@@ -86,7 +99,7 @@ export const deleteRuleSet = defineOperation({
   input: z.strictObject({ name }),
   previewOutput: RuleSetPreview,
   preview: async (input, context) => {
-    const set = (await new AccessStore(await context.meta()).rules()).find((one) => one.name === input.name);
+    const set = await findRuleSet(input, context);
     if (set === undefined) throw noRuleSet(input.name);
     const effect = await tryRules({ name: set.name, rules: [] }, context);
     const message = `The rule set ${set.name} would be deleted, with ${plural(set.rules.length, 'rule')}. ${effect.message}`;
@@ -104,24 +117,48 @@ export const deleteRuleSet = defineOperation({
 const noRuleSet = (set: string) => notFound(`Rule set ${set} not found.`);
 
 /** Errors: CONFLICT. */
-async function assertNew(set: RuleSet, { meta }: Context<'metadata'>): Promise<void> {
-  if ((await new AccessStore(await meta()).rules()).some((one) => one.name === set.name))
+async function assertNew(set: RuleSet, context: Context<'metadata'>): Promise<void> {
+  if ((await findRuleSet(set, context)) !== undefined)
     throw conflict(`Rule set ${set.name} exists.`, 'To replace it, use PUT.');
 }
 
 async function previewRules(set: RuleSet, context: Context<'cluster'>): Promise<Omit<RuleSetPreview, 'dryRun'>> {
-  await new AccessStore(await context.meta()).checkRules(set.name, set.rules).catch(asInvalidField('rules'));
+  await checkRules(set, context);
   return tryRules(set, context);
 }
 
+/** Errors: INVALID_REQUEST, UNAVAILABLE. */
+async function checkRules(set: RuleSet, { meta, cluster }: Context<'cluster'>): Promise<void> {
+  await new AccessStore(await meta()).checkRules(set.name, set.rules).catch(asInvalidField('rules'));
+  if (!set.rules.some((rule) => rule.includes('${claim.'))) return;
+  // A broker without support for claims would read the set as `deny all #`, and delete its clients' queues.
+  const { answers, missing } = await cluster.query('rule warnings', set);
+  if (missing[0] !== undefined)
+    throw unavailable(
+      `Node ${missing[0].node} has not confirmed that it supports claims in rules.`,
+      'Upgrade or start that node.',
+    );
+  for (const {
+    node,
+    unknownClaims: [claim],
+  } of answers)
+    if (claim !== undefined)
+      throw invalidField(
+        'rules',
+        `the claim "${claim}" is not in mqtt.auth.jwt.claims or mqtt.auth.http.claims of node ${node}`,
+      );
+}
+
 /** To be called before the change. */
-async function warningsOf(change: RuleSet, { meta, config }: Context<'metadata'>): Promise<string[] | undefined> {
-  const { acl } = config().mqtt;
-  const store = new AccessStore(await meta());
-  return presentWarnings([
-    defaultDecisionWarning(acl, await store.rules(), change),
-    ...(await store.ruleWarnings(acl.rules, change)),
-  ]);
+async function warningsOf(change: RuleSet, context: Context<'cluster'>): Promise<string[] | undefined> {
+  const { acl } = context.config().mqtt;
+  const store = new AccessStore(await context.meta());
+  const before = { name: change.name, rules: (await store.ruleSet(change.name)) ?? [] };
+  const ofDefault = (await store.hasRules(change.name)) ? undefined : defaultDecisionWarning(acl, [before], change);
+  if (change.rules.length === 0) return presentWarnings([ofDefault]);
+  const isLarge = (await store.count('rule sets')) > SETS_READ_MAX;
+  const [ofBroker] = isLarge ? (await context.cluster.query('rule warnings', change)).answers : [];
+  return presentWarnings([ofDefault, ...(ofBroker?.warnings ?? (await store.ruleWarnings(acl.rules, change)))]);
 }
 
 /** Evaluates the rules on every node against that node's clients. */

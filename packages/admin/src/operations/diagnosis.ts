@@ -94,6 +94,11 @@ const PLUGIN_ADVICE: Recommendation = {
   message: 'Correct the client or the plug-in. The log of the node has the details.',
 };
 
+const LOGIN_ADVICE: Recommendation = {
+  message: 'Correct the rules that the token issuer or the HTTP authenticator supplies, and reconnect the client.',
+};
+const UNKNOWN_LOGIN = 'The client has no session, so the rules and claims of its login were not considered.';
+
 const isByPlugin = (reason = ''): boolean => /(^|: )plug-in /.test(reason);
 
 /**
@@ -129,7 +134,8 @@ async function diagnoseClient(
   action: 'publish' | 'subscribe' | undefined,
   cluster: PeerQueryFanOut,
 ) {
-  const [judged] = (await cluster.query('judge', { client, topic, user: user || undefined, action })).answers;
+  const { answers } = await cluster.query('judge', { client, topic, user: user || undefined, action });
+  const judged = answers.find(({ login }) => login === 'known') ?? answers[0];
   if (judged === undefined) throw unavailable('No node is serving clients.');
   return judged;
 }
@@ -172,15 +178,15 @@ async function explainNoConnection(
   return {
     message: `The last connection attempt of ${client} was refused: ${refused.details}.`,
     checks: [...checks, failed('Login', refused.message)],
-    recommendations: [
-      isByPlugin(refused.details)
-        ? PLUGIN_ADVICE
-        : {
-            message: 'If its user name or password is wrong, reset the password.',
-            command: `robust-server users add ${quoted(request.user ?? 'NAME')}`,
-          },
-    ],
+    recommendations: [refusalAdvice(refused.details, request)],
   };
+}
+
+function refusalAdvice(reason: string | undefined, { user = 'NAME' }: DiagnosisRequest): Recommendation {
+  if (isByPlugin(reason)) return PLUGIN_ADVICE;
+  if (reason?.includes('the permissions in ')) return LOGIN_ADVICE;
+  const message = 'If its user name or password is wrong, reset the password.';
+  return { message, command: `robust-server users add ${quoted(user)}` };
 }
 
 async function explainRejection(
@@ -227,7 +233,11 @@ function permissionChecks(
     authorization.decision === 'allow'
       ? `The client is allowed to ${action}.`
       : `${authorization.why ?? 'No response'}.`;
-  return [...checks, { result, name: 'Access rules', message: message.charAt(0).toUpperCase() + message.slice(1) }];
+  const needsSource = authorization.decision !== 'allow' || authorization.login !== undefined;
+  const source = needsSource && authorization.source !== undefined ? ` Decided by ${authorization.source}.` : '';
+  checks.push({ result, name: 'Access rules', message: message.charAt(0).toUpperCase() + message.slice(1) + source });
+  if (authorization.login === 'unknown') checks.push({ result: 'pending', name: 'Login', message: UNKNOWN_LOGIN });
+  return checks;
 }
 
 /** Quotes text for a shell. */
@@ -240,13 +250,14 @@ function banAdvice(ban: string, { client = '', user = '' }: DiagnosisRequest): R
 }
 
 function permissionAdvice(
-  { ban, decision }: QueryResult<'judge'>,
+  { ban, decision, why }: QueryResult<'judge'>,
   request: DiagnosisRequest,
   action: 'publish' | 'subscribe',
 ): Recommendation[] {
   const { client = '', topic } = request;
   if (ban !== undefined) return [banAdvice(ban, request)];
   if (decision === 'invalid') return [{ message: 'Use a topic that is valid in MQTT, also after rewriting.' }];
+  if (why?.startsWith('an access rule in ')) return [LOGIN_ADVICE]; // no stored rule can lift this denial
   return [
     { message: 'Review the rules. The first matching rule applies.', command: 'robust-server acl list' },
     {
@@ -289,6 +300,8 @@ async function explainNoMessages(
   const checks = [passed('Subscription', subscription)];
   const message = reason === undefined ? 'Messages are delivered immediately.' : sentence(reason);
   checks.push({ result: RESULTS[outcome], name: 'Delivery', message });
+  if (fate === 'revoked')
+    checks.push(...permissionChecks(await diagnoseClient(request, 'subscribe', cluster), request, 'subscribe'));
   if (fate === 'got' && published === undefined) {
     if (countedMs >= COUNT_MS || poll === 'second') return explainNoPublisher(request, checks, cluster);
     await pause(clock, COUNT_MS - countedMs);

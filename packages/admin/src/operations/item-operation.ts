@@ -1,6 +1,6 @@
 import type { z } from 'zod';
 import { ALL_ITEMS, type UnreachableNode } from '../api-schemas/v2/common-fields.js';
-import { defineOperation, type Needs, type Operation } from './operation.js';
+import { type Context, defineOperation, type Needs, type Operation } from './operation.js';
 import { requireItem } from './operation-error.js';
 
 type ListOf<Item> = z.ZodType<{ items: Item[]; unreachableNodes?: UnreachableNode[] }>;
@@ -11,7 +11,18 @@ type ListOf<Item> = z.ZodType<{ items: Item[]; unreachableNodes?: UnreachableNod
  */
 export function itemOperation<Level extends Needs, Input extends z.ZodObject, Output extends z.ZodType<object>>(
   list: Operation<Level, z.ZodType, ListOf<z.output<Output>>>,
-  { noun, input, output }: { readonly noun: string; readonly input: Input; readonly output: Output },
+  {
+    noun,
+    input,
+    output,
+    find,
+  }: {
+    readonly noun: string;
+    readonly input: Input;
+    readonly output: Output;
+    /** Reads the item without the list. */
+    readonly find?: (id: z.output<Input>, context: Context<Level>) => Promise<z.output<Output> | undefined>;
+  },
 ): Operation<Level, Input, Output> {
   const segments = Object.keys(input.shape).map((field) => `{${field}}`);
   return defineOperation<Level, Input, Output>({
@@ -23,11 +34,13 @@ export function itemOperation<Level extends Needs, Input extends z.ZodObject, Ou
     input,
     output,
     run: async (id, context) => {
+      const description = `${noun} ${Object.values(id).join(' ')}`;
+      if (find !== undefined) return requireItem(await find(id, context), description);
       const { items, unreachableNodes } = await list.run(ALL_ITEMS, context);
       const found = items.find((item) =>
         Object.entries(id).every(([field, value]) => Reflect.get(item, field) === value),
       );
-      return requireItem(found, `${noun} ${Object.values(id).join(' ')}`, unreachableNodes);
+      return requireItem(found, description, unreachableNodes);
     },
   });
 }

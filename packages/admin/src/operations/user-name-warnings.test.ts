@@ -41,6 +41,7 @@ it.each<[string[], number, RegExp]>([
   [['mqtt.listeners.tcp.auth.order=[]', 'mqtt.listeners.ws.bind=off'], 0, /^none$/],
   [[], 1, /^none$/],
 ])('the first user has a warning if it ends the acceptance of any name: %j, %i users', async (set, count, warning) => {
-  const users = async () => Array.from({ length: count }, () => ({ name: 'ann', scram: 'kept' }) as const);
-  expect((await firstUserWarning(loadConfig({ set }).config.mqtt, { users })) ?? 'none').toMatch(warning);
+  expect((await firstUserWarning(loadConfig({ set }).config.mqtt, { count: async () => count })) ?? 'none').toMatch(
+    warning,
+  );
 });

@@ -43,7 +43,7 @@ export async function configuredUserWarning(
  */
 export async function firstUserWarning(
   { auth, listeners }: Config['mqtt'],
-  store: Pick<AccessStore, 'users'>,
+  store: Pick<AccessStore, 'count'>,
 ): Promise<string | undefined> {
   const affected = enabledListeners(listeners).filter(({ auth: own }) => {
     const { anonymous = auth.anonymous, order = auth.order, password_file: ownUsers } = own;
@@ -52,7 +52,7 @@ export async function firstUserWarning(
   const { users, password_file: file } = auth;
   if (affected.length === 0 || Object.keys(users).length > 0) return undefined;
   const inFile = file === undefined ? undefined : await readPasswordFile(file).catch(() => undefined);
-  if (inFile?.size || (await store.users()).length > 0) return undefined;
+  if (inFile?.size || (await store.count('users')) > 0) return undefined;
   const settings = affected.map(({ name }) => `mqtt.listeners.${name}.auth.order`).join(' or ');
   return `this is the first user, so MQTT clients that send an unknown user name are refused from now on, even where anonymous clients are allowed. To keep ignoring user names on a listener, set ${settings} to []`;
 }

@@ -23,8 +23,7 @@ const toUser = ({ name, role, scram }: StoredUser): User => ({
 
 const storeOf = async ({ meta }: Context<'metadata'>) => new AccessStore(await meta());
 
-const findUser = async (name: string, context: Context<'metadata'>) =>
-  (await (await storeOf(context)).users()).find((user) => user.name === name);
+const findUser = async (name: string, context: Context<'metadata'>) => (await storeOf(context)).user(name);
 
 export const listUsers = defineOperation({
   summary: 'Lists users',
@@ -38,7 +37,12 @@ export const listUsers = defineOperation({
     pageOf((await (await storeOf(context)).users()).map(toUser), page, (user) => user.username),
 });
 
-const getUser = itemOperation(listUsers, { noun: 'user', input: z.strictObject({ username }), output: User });
+const getUser = itemOperation(listUsers, {
+  noun: 'user',
+  input: z.strictObject({ username }),
+  output: User,
+  find: (id, context) => findUser(id.username, context).then((user) => user && toUser(user)),
+});
 
 const UserSettings = z.strictObject({
   username,

@@ -156,6 +156,7 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
       changes.map(({ clientId, username, ...change }) => ({ client: clientId, user: username, ...change }));
     return { lost: named(lost), gained: named(gained), more };
   },
+  'rule warnings': ({ name, rules }) => brokerOf(node).previewRuleWarnings(name, rules),
   nearest: async ({ topic }) => {
     const { admin } = brokerOf(node);
     const filters = await admin.filters();

@@ -330,6 +330,8 @@ export const QUERIES = {
       /** The topic after the rewrite rules. */
       topic: z.string(),
       why: z.string().optional(),
+      source: z.string().optional(),
+      login: z.enum(['known', 'unknown']).optional(),
       /** The plug-ins that may still refuse an allowed request. */
       plugins: z.string().optional(),
     }),
@@ -338,6 +340,11 @@ export const QUERIES = {
   'try rules': {
     input: z.object({ name: z.string(), rules: z.array(z.string()), limit: z.number() }),
     answer: z.object({ lost: z.array(permissionChange), gained: z.array(permissionChange), more: z.number() }),
+  },
+  /** The warnings that would involve the named rule set with these rules. */
+  'rule warnings': {
+    input: z.object({ name: z.string(), rules: z.array(z.string()) }),
+    answer: z.object({ warnings: z.array(z.string()), unknownClaims: z.array(z.string()) }),
   },
   /** The filter and the topic that are spelled most like this topic. */
   nearest: {

@@ -2,7 +2,7 @@ import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { AccessStore, watchRules } from './access-store.js';
+import { AccessStore, type WatchDeps, watchRules } from './access-store.js';
 import type { AclRule } from './acl-rule.js';
 
 /** A clock that advances 0.1 ms per read. */
@@ -20,6 +20,18 @@ class SlowClock extends ManualClock {
   }
 }
 
+function watchOneSet(deps: WatchDeps, onRules: (rules: readonly AclRule[]) => void) {
+  let rules: readonly AclRule[] = [];
+  return watchRules(
+    deps,
+    () => rules,
+    (changes) => {
+      rules = [...changes.values()].flat();
+      onRules(rules);
+    },
+  );
+}
+
 it('A large set of access rules is parsed in time slices, and a change parses only the new rules', async () => {
   const meta = createMemoryMeta();
   const store = new AccessStore(meta);
@@ -28,7 +40,7 @@ it('A large set of access rules is parsed in time slices, and a change parses on
   const clock = new SlowClock();
   const told: (readonly AclRule[])[] = [];
   let onTold = () => {};
-  const watched = await watchRules({ meta, tenant: 'default', clock, logger: nullLogger }, (rules) => {
+  const watched = await watchOneSet({ meta, tenant: 'default', clock, logger: nullLogger }, (rules) => {
     told.push(rules);
     onTold();
   });
@@ -56,7 +68,7 @@ it('An ambiguous rule that is already stored stays in force, and does not block 
   await expect(store.setRules('10', [rule, 'deny all a user=bob'])).rejects.toThrow(/"a user=bob" contains a space/);
   const told: string[] = [];
   const deps = { meta, tenant: 'default', clock: new ManualClock(), logger: nullLogger };
-  const watched = await watchRules(deps, (rules) => {
+  const watched = await watchOneSet(deps, (rules) => {
     for (const { username, topicFilter } of rules) told.push(`${username}: ${topicFilter}`);
   });
   watched.close();
@@ -116,9 +128,12 @@ it('A large set of rules that takes long to parse does not overwrite a later cha
   const store = new AccessStore(meta);
   const sizes: number[] = [];
   let onBoth = () => {};
-  const watched = await watchRules({ meta, tenant: 'default', clock: new SlowClock(), logger: nullLogger }, (rules) => {
-    if (rules.length > 0 && sizes.push(rules.length) === 2) onBoth();
-  });
+  const watched = await watchOneSet(
+    { meta, tenant: 'default', clock: new SlowClock(), logger: nullLogger },
+    (rules) => {
+      if (rules.length > 0 && sizes.push(rules.length) === 2) onBoth();
+    },
+  );
   const both = new Promise<void>((resolve) => {
     onBoth = resolve;
   });

@@ -5,16 +5,17 @@
 
 import { DEFAULT_REQUEST_LIMITS, type MetaClient, type RangeOptions, unchanged } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
-import { type Changes, PrefixWatcher } from '../metadata/prefix-watcher.js';
+import { type Changes, type ChangesFrom, PrefixWatcher } from '../metadata/prefix-watcher.js';
 import { readPrefix } from '../metadata/read-prefix.js';
 import { check, checkStrings, MqttError } from '../protocol/errors.js';
 import { type AclRule, DENY_ALL, parseAclRule, parseStoredRule } from './acl-rule.js';
-import { ruleWarnings } from './acl-rule-warnings.js';
+import { type RuleChanges, RuleTable } from './acl-rule-table.js';
+import { storedRuleWarnings } from './acl-rule-warnings.js';
 import { PasswordCache } from './password-cache.js';
 import { DUMMY_HASH, verifyPassword } from './password-hash.js';
 import { newPasswords, PasswordHashQueue } from './password-hash-queue.js';
@@ -203,10 +204,37 @@ export class AccessStore {
   /** Lists the users, sorted by name. Errors: MetaError. */
   async users(): Promise<readonly User[]> {
     const { entries } = await readPrefix(this.#meta, usersPrefix(this.#tenant));
-    return Array.from(entries, ([name, record]) => {
-      const { scram, role } = decodeUser(record);
-      return { name, scram: typeof scram === 'object' ? 'kept' : scram, ...(role && { role }) };
-    });
+    return Array.from(entries, ([name, record]) => toUser(name, decodeUser(record)));
+  }
+
+  /** @internal Errors: MetaError. */
+  async user(name: string): Promise<User | undefined> {
+    const record = isTooLong(name) ? undefined : await this.#user(name);
+    return record && toUser(name, record);
+  }
+
+  /** @internal Errors: MetaError. */
+  async count(what: 'users' | 'rule sets'): Promise<number> {
+    const prefix = (what === 'users' ? usersPrefix : aclPrefix)(this.#tenant);
+    return (await this.#meta.range({ prefix }, { limit: 1 })).count;
+  }
+
+  /** @internal Returns the rules of one set, if it exists. Errors: MetaError. */
+  async ruleSet(name: string): Promise<readonly string[] | undefined> {
+    const found = isTooLong(name) ? undefined : await this.#meta.get(aclPrefix(this.#tenant) + name);
+    return found && (rulesIn(found.value) ?? []);
+  }
+
+  /** @internal Returns whether a set other than `except` has a rule. Errors: MetaError. */
+  async hasRules(except?: string): Promise<boolean> {
+    const prefix = aclPrefix(this.#tenant);
+    for (let after: string | undefined = prefix; after !== undefined; ) {
+      const options: RangeOptions = { after, limit: 16 };
+      const { kvs } = await this.#meta.range({ prefix }, options);
+      if (kvs.some(({ key, value }) => key.slice(prefix.length) !== except && rulesIn(value)?.length)) return true;
+      after = kvs.at(-1)?.key;
+    }
+    return false;
   }
 
   /**
@@ -218,7 +246,12 @@ export class AccessStore {
     checkName(name);
     const ambiguous = rules.filter((rule) => parseStoredRule(rule).warning !== undefined);
     if (ambiguous.length === 0) return;
-    const stored = new Set((await this.rules()).flatMap((set) => set.rules.map((rule) => rule.trim())));
+    const own = new Set(await this.ruleSet(name));
+    if (ambiguous.every((rule) => own.has(rule))) return;
+    const stored = new Set<string>();
+    await this.#forEachSet((_, lines) => {
+      for (const line of lines) stored.add(line.trim());
+    });
     for (const rule of ambiguous) if (!stored.has(rule.trim())) parseAclRule(rule);
   }
 
@@ -236,10 +269,13 @@ export class AccessStore {
       check.string('change.name', check.object('change', change).name);
       checkStrings('change.rules', change.rules);
     }
-    const sets = [...(await this.rules()), ...(change === undefined ? [] : [change])];
-    const byName = new Map(sets.map(({ name, rules }) => [name, rules.flatMap(readableRule)]));
-    const stored = sortedByName(byName);
-    return ruleWarnings([...configured.flatMap(readableRule), ...stored], change ? byName.get(change.name) : stored);
+    let table = RuleTable.of(configured.flatMap(readableRule));
+    const put = (name: string, rules: readonly string[]): void => {
+      table = table.update(new Map([[name, rules.flatMap(readableRule)]]));
+    };
+    await this.#forEachSet(put);
+    if (change !== undefined) put(change.name, change.rules);
+    return await storedRuleWarnings(table, change?.name, systemClock);
   }
 
   /** Replaces the named rule set. Errors: as checkRules(); MetaError. */
@@ -255,8 +291,14 @@ export class AccessStore {
 
   /** Returns all rule sets as unparsed text, sorted by name. Errors: MetaError. */
   async rules(): Promise<readonly { readonly name: string; readonly rules: readonly string[] }[]> {
+    const sets: { name: string; rules: readonly string[] }[] = [];
+    await this.#forEachSet((name, rules) => sets.push({ name, rules }));
+    return sets;
+  }
+
+  async #forEachSet(visit: (name: string, rules: readonly string[]) => void): Promise<void> {
     const { entries } = await readPrefix(this.#meta, aclPrefix(this.#tenant));
-    return Array.from(entries, ([name, value]) => ({ name, rules: rulesIn(value) ?? [] }));
+    await forEachTimeSliced(systemClock, entries, ([name, value]) => visit(name, rulesIn(value) ?? []));
   }
 
   async #user(name: string, options?: RangeOptions): Promise<UserRecord | undefined> {
@@ -270,6 +312,12 @@ export class AccessStore {
   }
 }
 
+const toUser = (name: string, { scram, role }: UserRecord): User => ({
+  name,
+  scram: typeof scram === 'object' ? 'kept' : scram,
+  ...(role && { role }),
+});
+
 export interface WatchDeps {
   readonly meta: MetaClient;
   readonly tenant: string;
@@ -279,52 +327,57 @@ export interface WatchDeps {
   readonly onProgress?: ((text: string) => void) | undefined;
 }
 
-/** Rule sets by name. */
-export type RuleSets = ReadonlyMap<string, readonly AclRule[]>;
-
-/** Returns all rules in evaluation order. */
-export const sortedByName = (sets: RuleSets): readonly AclRule[] =>
-  [...sets].sort(([a], [b]) => (a < b ? -1 : 1)).flatMap(([, rules]) => rules);
-
 /**
- * Calls `onRules` with the stored rules, once initially and after every change. Large rule sets are parsed in batches,
- * so that they do not block clients.
+ * Calls `onChanges` with the stored sets that differ from `rulesOf`: initially, and after every change. The sets of one
+ * transaction are reported together. They are parsed in time slices, so that they do not block clients.
  */
 export async function watchRules(
   { meta, tenant, clock, logger, onProgress }: WatchDeps,
-  onRules: (rules: readonly AclRule[], sets: RuleSets) => void,
+  rulesOf: (name: string) => readonly AclRule[],
+  onChanges: (changes: RuleChanges) => void,
 ): Promise<{ close(): void }> {
-  const byName = new Map<string, readonly AclRule[]>();
-  const read = async (changes: Changes): Promise<void> => {
-    for (const [name, value] of changes) {
-      if (value === undefined) byName.delete(name);
-      else byName.set(name, await readRules(value, { name, before: byName.get(name) ?? [], clock, logger }));
+  const read = async (values: Changes, from: ChangesFrom): Promise<void> => {
+    const changes = new Map<string, readonly AclRule[]>();
+    function* steps(): Generator<void> {
+      for (const [name, value] of values) {
+        const before = rulesOf(name);
+        const rules = value === undefined ? [] : yield* parseSet(value, { name, before, logger });
+        const isSame = rules.length === before.length && rules.every(({ line }, i) => line === before[i]?.line);
+        // A write is always reported, because it also makes the brokers ask their authorizers again.
+        if (from === 'watch' || !isSame) changes.set(name, rules);
+        yield;
+      }
     }
-    onRules(sortedByName(byName), byName);
+    await forEachTimeSliced(clock, steps(), () => {});
+    onChanges(changes);
   };
   const reads = new SerialQueue();
   let lastRead: Promise<void> | undefined;
-  const onChange = (changes: Changes): void => {
-    lastRead = reads.run(() => read(changes));
+  const onChange = (changes: Changes, from: ChangesFrom): void => {
+    lastRead = reads.run(() => read(changes, from));
   };
   const watched = await PrefixWatcher.open(aclPrefix(tenant), { meta, clock, logger, onChange, onProgress });
   await lastRead;
   return watched;
 }
 
-interface ReadDeps extends Pick<WatchDeps, 'clock' | 'logger'> {
+interface ReadDeps extends Pick<WatchDeps, 'logger'> {
   readonly name: string;
   /** The previous rules of this set. Unchanged lines are not parsed again. */
   readonly before: readonly AclRule[];
 }
 
-async function readRules(value: Buffer, { name, before, clock, logger }: ReadDeps): Promise<readonly AclRule[]> {
+/** Yields after each rule. */
+function* parseSet(value: Buffer, { name, before, logger }: ReadDeps): Generator<void, readonly AclRule[]> {
   const known = new Map(before.map((rule) => [rule.line, rule]));
   const rules: AclRule[] = [];
   try {
     const lines = rulesIn(value);
     if (lines === undefined) throw new MqttError('INVALID_OPTION', 'the record is not a list of rules');
-    await forEachTimeSliced(clock, lines, (line) => rules.push(known.get(line) ?? parseStoredRule(line)));
+    for (const line of lines) {
+      rules.push(known.get(line) ?? parseStoredRule(line));
+      yield;
+    }
     return rules;
   } catch (error) {
     logger.error(
@@ -358,9 +411,11 @@ function fieldOf(value: Buffer, name: string): unknown {
   }
 }
 
+const isTooLong = (name: string): boolean => Buffer.byteLength(name) > NAME_BYTES_MAX;
+
 function checkName(name: string): void {
   check.string('name', name);
-  if (name === '' || Buffer.byteLength(name) > NAME_BYTES_MAX || /\p{Cc}/u.test(name)) {
+  if (name === '' || isTooLong(name) || /\p{Cc}/u.test(name)) {
     throw new MqttError('INVALID_OPTION', `a name must have 1 to ${NAME_BYTES_MAX} bytes and no control characters`);
   }
 }

@@ -1,90 +1,119 @@
-import { assert } from '@robustmq/stdx/assert';
-import type { AclRule } from './acl-rule.js';
+import { type AclRule, widestOf } from './acl-rule.js';
 
-/** A node of the topic trie, representing one filter level. */
-interface Level {
-  /** Child nodes by level, including `+` and `#`. */
-  readonly below: Map<string, Level>;
-  /** Ascending indexes of the rules whose filter ends at this node, grouped by keyOf(). */
-  readonly ruleIndexes: Map<string, number[]>;
+/** The name of a stored rule set, or undefined for the configured rules. */
+export type SetName = string | undefined;
+
+/** A rule with its place in the evaluation order. */
+export interface RuleEntry {
+  readonly rule: AclRule;
+  readonly set: SetName;
+  readonly position: number;
 }
 
 /** The subject of a rule, or the client that makes a request. */
-type Subject = Pick<AclRule, 'clientId' | 'username'>;
+export type Subject = Pick<AclRule, 'clientId' | 'username'>;
 
-/** An ordered rule list, indexed by client and topic level, so that a check visits only a few of thousands of rules. */
+/** A node of a burst trie. A leaf holds all rules below it; an inner node only those whose filter ends there. */
+interface TrieNode {
+  entries: RuleEntry[];
+  /** By level, including `+` and `#`. */
+  children: Map<string, TrieNode> | undefined;
+}
+
+/** Most users have fewer rules than this, and so cost one node. */
+const LEAF_ENTRIES_MAX = 8;
+
+/** Indexes rules by subject and then by topic level, so that a check visits only a few of thousands of rules. */
 export class AclRuleIndex {
-  readonly #all: readonly AclRule[];
-  readonly #topics = newLevel();
+  readonly #subjects = new Map<string, TrieNode>();
 
-  constructor(rules: readonly AclRule[]) {
-    this.#all = rules;
-    for (const [place, rule] of rules.entries()) {
-      let end = this.#topics;
-      for (const level of widestOf(rule).split('/')) end = childOf(end, level);
-      const key = keyOf(rule);
-      const same = end.ruleIndexes.get(key);
-      if (same) same.push(place);
-      else end.ruleIndexes.set(key, [place]);
+  add(entry: RuleEntry): void {
+    const path = pathOf(entry);
+    let siblings = this.#subjects;
+    for (const [depth, key] of path.entries()) {
+      const children = siblings.get(key)?.children;
+      if (children !== undefined && depth + 1 < path.length) {
+        siblings = children;
+        continue;
+      }
+      const node = append(siblings, key, entry);
+      if (children === undefined && node.entries.length > LEAF_ENTRIES_MAX) split(node, depth + 1);
+      return;
     }
   }
 
-  /**
-   * Calls `ask` in rule order for each rule that may apply to the client and topic. Returns the first defined result.
-   */
-  firstOf<Answer>(topic: string, client: Subject, ask: (rule: AclRule) => Answer | undefined): Answer | undefined {
-    const keys = ['', keyOf({ clientId: undefined, username: client.username ?? '' })];
-    if (client.clientId !== undefined) keys.push(keyOf(client));
-    const ruleIndexes: number[] = [];
-    for (const level of meeting(this.#topics, topic.split('/')))
-      for (const key of new Set(keys)) for (const place of level.ruleIndexes.get(key) ?? []) ruleIndexes.push(place);
-    for (const place of ruleIndexes.sort((a, b) => a - b)) {
-      const rule = this.#all[place];
-      assert(rule !== undefined, 'the rule index must be in range');
-      const answer = ask(rule);
-      if (answer !== undefined) return answer;
+  /** Removes the entries of one set. */
+  delete(entries: readonly RuleEntry[]): void {
+    const cleaned = new Set<TrieNode>();
+    for (const entry of entries) {
+      const visited = this.#nodesOn(pathOf(entry));
+      const last = visited.at(-1)?.node;
+      if (last === undefined || cleaned.has(last)) continue;
+      cleaned.add(last);
+      last.entries = last.entries.filter(({ set }) => set !== entry.set);
+      for (const { siblings, key, node } of visited.reverse())
+        if (node.entries.length === 0 && !node.children?.size) siblings.delete(key);
     }
-    return undefined;
+  }
+
+  #nodesOn(path: readonly string[]) {
+    const visited: { siblings: Map<string, TrieNode>; key: string; node: TrieNode }[] = [];
+    let siblings: TrieNode['children'] = this.#subjects;
+    for (const key of path) {
+      const node: TrieNode | undefined = siblings?.get(key);
+      if (siblings === undefined || node === undefined) break;
+      visited.push({ siblings, key, node });
+      siblings = node.children;
+    }
+    return visited;
+  }
+
+  /** Returns, in no order, the rules that may apply to the client and to a topic name or filter, and a few others. */
+  candidates(topic: string, { clientId, username = '' }: Subject): RuleEntry[] {
+    const keys = ['', keyOf({ clientId: undefined, username })];
+    if (clientId !== undefined) keys.push(keyOf({ clientId, username }));
+    const open = keys.map((key) => ({ node: this.#subjects.get(key), at: 0 }));
+    const levels = topic.split('/');
+    const found: RuleEntry[] = [];
+    for (let next = open.pop(); next !== undefined; next = open.pop()) {
+      const { node, at } = next;
+      if (node === undefined) continue;
+      const [{ entries, children }, level] = [node, levels[at]];
+      if (!children?.size || level === undefined || level === '#') for (const entry of entries) found.push(entry);
+      for (const child of matching(children, level)) open.push({ node: child, at: level === '#' ? at : at + 1 });
+    }
+    return found;
   }
 }
 
-const newLevel = (): Level => ({ below: new Map(), ruleIndexes: new Map() });
-
-function childOf({ below }: Level, name: string): Level {
-  const known = below.get(name) ?? newLevel();
-  below.set(name, known);
-  return known;
+/** Here a wildcard matches any level, including `$x`. */
+function matching(children: TrieNode['children'], level: string | undefined): Iterable<TrieNode | undefined> {
+  if (children === undefined) return [];
+  if (level === '#' || level === '+') return children.values();
+  return (level === undefined ? ['#'] : [level, '+', '#']).map((key) => children.get(key));
 }
 
-const widestOf = ({ filter }: AclRule): string => (typeof filter === 'string' ? filter : filter.widest);
+function append(siblings: Map<string, TrieNode>, key: string, entry: RuleEntry): TrieNode {
+  const known = siblings.get(key);
+  known?.entries.push(entry);
+  const node = known ?? { entries: [entry], children: undefined };
+  siblings.set(key, node);
+  return node;
+}
 
-/** Returns the index key. A rule that names both a client and a user is indexed by the client. */
+function split(leaf: TrieNode, depth: number): void {
+  leaf.children = new Map();
+  for (const entry of leaf.entries.splice(0)) {
+    const key = pathOf(entry)[depth];
+    if (key === undefined) leaf.entries.push(entry);
+    else append(leaf.children, key, entry);
+  }
+}
+
+const pathOf = ({ rule }: RuleEntry): string[] => [keyOf(rule), ...widestOf(rule).split('/')];
+
+/** A rule that names both a client and a user is indexed by the client. */
 function keyOf({ clientId, username }: Subject): string {
   if (clientId !== undefined) return `client ${clientId}`;
   return username === undefined ? '' : `user ${username}`;
-}
-
-/** Yields the trie nodes whose filters overlap `levels`. Here a wildcard matches any level, including `$x`. */
-function* meeting(topics: Level, levels: readonly string[]): Generator<Level> {
-  const open = [{ level: topics, at: 0 }];
-  for (let next = open.pop(); next !== undefined; next = open.pop()) {
-    const { level, at } = next;
-    const name = levels[at];
-    if (name === '#') {
-      yield level;
-      for (const below of level.below.values()) open.push({ level: below, at });
-      continue;
-    }
-    const rest = level.below.get('#');
-    if (rest) yield rest;
-    if (name === undefined) yield level;
-    else if (name === '+') {
-      for (const [other, below] of level.below) if (other !== '#') open.push({ level: below, at: at + 1 });
-    } else {
-      for (const other of [name, '+']) {
-        const below = level.below.get(other);
-        if (below) open.push({ level: below, at: at + 1 });
-      }
-    }
-  }
 }

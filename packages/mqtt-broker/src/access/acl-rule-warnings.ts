@@ -1,9 +1,12 @@
 // Finds active access rules that probably do not do what their author intended.
 
+import type { Clock } from '@robustmq/stdx/clock';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { shadowedEntry } from '../protocol/config-entry-parser.js';
 import { covers } from '../protocol/topic-filter.js';
-import type { AclRule, PlainNames } from './acl-rule.js';
-import { AclRuleIndex } from './acl-rule-index.js';
+import { type AclRule, claimsIn, filterFor, type PlainNames } from './acl-rule.js';
+import type { RuleEntry } from './acl-rule-index.js';
+import { compareEntries, RuleTable } from './acl-rule-table.js';
 import { isPlainLevel } from './topic-placeholders.js';
 
 const WARNINGS_MAX = 100;
@@ -14,58 +17,108 @@ const WARNINGS_MAX = 100;
 const ANY_LEVEL = '\0';
 const ANY_NAMES = { clientid: '\0client', username: '\0user' } as const;
 
-/**
- * Returns up to 100 warnings about rules that are ambiguous or never apply. `rules` must be in evaluation order. If
- * `only` is given, returns just the warnings that involve a rule in `only`.
- */
-export function ruleWarnings(rules: readonly AclRule[], only: readonly AclRule[] = rules): readonly string[] {
-  const ordered = new AclRuleIndex(rules);
-  const wanted = new Set(only);
-  const earlier = new Set<AclRule>();
-  const warnings: string[] = [];
-  for (const rule of rules) {
-    if (warnings.length >= WARNINGS_MAX) break;
-    if (rule.warning !== undefined && wanted.has(rule)) warnings.push(rule.warning);
-    const shadows = shadowsOf(rule, ordered, earlier);
-    const shadow = shadows.find(({ permission }) => permission !== rule.permission) ?? shadows[0];
-    if (shadow !== undefined && [rule, ...shadows].some((one) => wanted.has(one)))
-      warnings.push(shadowedEntry('access rule', rule.line, shadow.line));
-    earlier.add(rule);
+/** Returns up to 100 warnings about rules that are ambiguous or never apply. `rules` must be in evaluation order. */
+export function ruleWarnings(rules: readonly AclRule[]): readonly string[] {
+  const table = RuleTable.of(rules);
+  return [...table.entries()].flatMap((entry) => warningsOf(entry, table)).slice(0, WARNINGS_MAX);
+}
+
+/** Like ruleWarnings(), for the warnings that involve the named set, or any stored set. Runs in time slices. */
+export function storedRuleWarnings(table: RuleTable, name: string | undefined, clock: Clock): Promise<string[]> {
+  const mayInvolve = name === undefined ? () => true : subjectFilter(table.rulesOf(name));
+  const isWanted = ({ set }: RuleEntry): boolean => set !== undefined && set === (name ?? set);
+  return firstWarnings(table, clock, (entry) => (mayInvolve(entry.rule) ? warningsOf(entry, table, isWanted) : []));
+}
+
+/** The warnings of a broker's rules. After a change, only the rules that it can affect are examined again. */
+export class RuleWarningCache {
+  readonly #warnings = new WeakMap<RuleEntry, readonly string[]>();
+
+  /** `changed` has the old and new rules of each set that has changed since the last call. Calls must not overlap. */
+  refresh(table: RuleTable, changed: readonly AclRule[], clock: Clock): Promise<string[]> {
+    const mayBeAffected = subjectFilter(changed);
+    return firstWarnings(table, clock, (entry) => {
+      if (!mayBeAffected(entry.rule)) return this.#warnings.get(entry) ?? [];
+      const warnings = warningsOf(entry, table);
+      if (warnings.length > 0) this.#warnings.set(entry, warnings);
+      else this.#warnings.delete(entry);
+      return warnings;
+    });
   }
-  return warnings.slice(0, WARNINGS_MAX);
+}
+
+/** Returns a predicate that accepts these rules, and all that they could shadow. */
+function subjectFilter(rules: readonly AclRule[]): (rule: AclRule) => boolean {
+  const clients = new Set<string | undefined>(rules.flatMap(({ clientId }) => clientId ?? []));
+  const users = new Set(rules.filter(({ clientId }) => clientId === undefined).map(({ username }) => username));
+  return ({ clientId, username }) => users.has(undefined) || users.has(username) || clients.has(clientId);
+}
+
+async function firstWarnings(
+  table: RuleTable,
+  clock: Clock,
+  examine: (entry: RuleEntry) => readonly string[],
+): Promise<string[]> {
+  let found: (readonly [RuleEntry, string])[] = [];
+  const first = () => found.sort(([a], [b]) => compareEntries(a, b)).slice(0, WARNINGS_MAX);
+  await forEachTimeSliced(clock, table.entries(), (entry) => {
+    for (const warning of examine(entry)) found.push([entry, warning]);
+    if (found.length > 2 * WARNINGS_MAX) found = first();
+  });
+  return first().map(([, warning]) => warning);
+}
+
+function warningsOf(entry: RuleEntry, table: RuleTable, isWanted = (_: RuleEntry): boolean => true): string[] {
+  const { warning, permission, line } = entry.rule;
+  const warnings = warning !== undefined && isWanted(entry) ? [warning] : [];
+  const shadows = shadowsOf(entry, table);
+  const shadow = shadows.find(({ rule }) => rule.permission !== permission) ?? shadows[0];
+  if (shadow !== undefined && [entry, ...shadows].some(isWanted))
+    warnings.push(shadowedEntry('access rule', line, shadow.rule.line));
+  return warnings;
 }
 
 /** Returns the rules that can apply. `rules` must be in evaluation order. */
 export function withoutShadowed(rules: readonly AclRule[]): readonly AclRule[] {
-  const ordered = new AclRuleIndex(rules);
-  const applicable = new Set<AclRule>();
-  for (const rule of rules) if (shadowsOf(rule, ordered, applicable).length === 0) applicable.add(rule);
-  return [...applicable];
+  const table = RuleTable.of(rules);
+  const applicable = new Set<RuleEntry>();
+  for (const entry of table.entriesOf(undefined))
+    if (shadowsOf(entry, table, (other) => applicable.has(other)).length === 0) applicable.add(entry);
+  return Array.from(applicable, ({ rule }) => rule);
 }
 
-/** Returns the earlier rules that completely shadow `rule`, one per action. The list is empty if `rule` can apply. */
-function shadowsOf(rule: AclRule, ordered: AclRuleIndex, earlier: ReadonlySet<AclRule>): readonly AclRule[] {
+/** Returns the earlier rules that completely shadow a rule, one per action. The list is empty if it can apply. */
+function shadowsOf(
+  entry: RuleEntry,
+  table: RuleTable,
+  isEarlier = (other: RuleEntry): boolean => compareEntries(other, entry) < 0,
+): readonly RuleEntry[] {
+  const { rule } = entry;
   const names = { clientid: nameOf(rule.clientId, 'clientid'), username: nameOf(rule.username, 'username') };
-  const own = filterFor(rule, names);
+  const filterOf = (one: AclRule): string | undefined =>
+    typeof one.filter === 'string' ? one.filter : filterFor(one, { ...names, claims: anyClaims(one) });
+  const own = filterOf(rule);
   if (own === undefined) return [];
   const sample = own.replace(/[+#]/g, ANY_LEVEL);
   const shadows = (rule.action === 'all' ? ['publish', 'subscribe'] : [rule.action]).map((action) =>
-    ordered.firstOf(sample, rule, (other) => {
-      if (!earlier.has(other) || (other.action !== 'all' && other.action !== action)) return undefined;
-      if (other.username !== undefined && other.username !== rule.username) return undefined;
+    table.find(sample, rule, (candidate) => {
+      const other = candidate.rule;
+      if (!isEarlier(candidate) || (other.action !== 'all' && other.action !== action)) return false;
+      if (other.username !== undefined && other.username !== rule.username) return false;
       // A final `deny all #` still has an effect: it denies `$` topics, which a wildcard allow rule does not match.
-      if (own === '#' && rule.permission === 'deny' && other.permission === 'allow') return undefined;
-      const filter = filterFor(other, names);
-      return filter !== undefined && covers(filter, own) ? other : undefined;
+      if (own === '#' && rule.permission === 'deny' && other.permission === 'allow') return false;
+      const filter = filterOf(other);
+      return filter !== undefined && covers(filter, own);
     }),
   );
   return shadows.every((one) => one !== undefined) ? shadows : [];
 }
 
-function nameOf(name: string | undefined, placeholder: keyof PlainNames): string | undefined {
+function nameOf(name: string | undefined, placeholder: keyof typeof ANY_NAMES): string | undefined {
   if (name === undefined) return ANY_NAMES[placeholder];
   return isPlainLevel(name) ? name : undefined;
 }
 
-const filterFor = ({ filter }: AclRule, names: PlainNames): string | undefined =>
-  typeof filter === 'string' ? filter : filter.for(names);
+/** Stand-ins for the claims of a rule. A claim cannot contain U+0000, so they start with a noncharacter. */
+const anyClaims = (rule: AclRule): PlainNames['claims'] =>
+  Object.fromEntries(claimsIn(rule).map((name) => [name, `\uffff${Buffer.from(name).toString('hex')}`]));

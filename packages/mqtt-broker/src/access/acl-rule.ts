@@ -8,12 +8,12 @@
 //   deny  all user="living room" secret/#
 //
 // A name or filter that contains a space must be in double or single quotes. ${clientid} and ${username} are replaced
-// with the client's id and user name. user="" selects anonymous clients. user="" is valid only in the configuration. If
-// it were stored in the metadata, earlier versions would read the rule as `deny all #`.
+// with the client's id and user name, and ${claim.NAME} with a claim of its login. user="" selects anonymous clients. It
+// is valid only in the configuration, because earlier versions would read such a stored rule as `deny all #`.
 //
 // A mistyped rule would allow or deny the wrong topics, so a new rule that looks like a mistake is rejected. If such a
-// rule is already configured or stored, it stays in effect with a warning. Every rule accepted here has the same
-// meaning in earlier versions, which read the same metadata during a rolling upgrade.
+// rule is already configured or stored, it stays in effect with a warning. Except for claims, every rule accepted here
+// has the same meaning in earlier versions, which read the same metadata during a rolling upgrade.
 
 import { assert } from '@robustmq/stdx/assert';
 import { oddCharacterIn } from '@robustmq/stdx/lookalike-characters';
@@ -26,7 +26,7 @@ import {
 } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import { parseTopicFilter } from '../protocol/topic-filter.js';
-import { levelOf } from './topic-placeholders.js';
+import { isPlainClaim } from './topic-placeholders.js';
 
 export interface AclRule {
   readonly line: string;
@@ -46,10 +46,11 @@ export interface AclRule {
 interface OwnFilter {
   /** Returns the filter for a client, or undefined if the rule does not apply to that client. */
   for(names: PlainNames): string | undefined;
-  /** The filter with `+` in every level that has a placeholder. It covers the filters of all clients. */
+  /** The filter with wildcards for its placeholders. It covers the filters of all clients. */
   readonly widest: string;
 }
 
+const CLAIM = 'claim.';
 const TOPIC_LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 
 /** Parses a new rule and rejects it if it is ambiguous. Errors: INVALID_OPTION, with the line and the reason. */
@@ -186,8 +187,8 @@ function findTypo({ permission, user, client, filter }: WrittenRule): string | u
 function fieldsOf({ permission, action, user, client }: WrittenRule, filter: string): RuleFields | string {
   const parts = partsOf(filter);
   for (const { placeholder } of parts) {
-    if (placeholder !== undefined && placeholder !== 'clientid' && placeholder !== 'username')
-      return `\${${placeholder}} is neither \${clientid} nor \${username}`;
+    if (placeholder !== undefined && !/^(?:clientid|username|claim\..+)$/.test(placeholder))
+      return `\${${placeholder}} is neither \${clientid} nor \${username} nor \${claim.NAME}`;
   }
   const plain = parseTopicFilter(parts.map(({ text }) => text ?? 'x').join(''), TOPIC_LIMITS);
   if (plain.kind === 'invalid') return plain.why;
@@ -230,39 +231,72 @@ function partsOf(filter: string): readonly Part[] {
 export interface PlainNames {
   readonly clientid: string | undefined;
   readonly username: string | undefined;
+  /** The claims of the login as they were given, including unusable ones. */
+  readonly claims?: Readonly<Record<string, string | null>> | undefined;
 }
 
-export function plainNamesOf(client: { readonly clientId: string; readonly username: string | undefined }): PlainNames {
-  return { clientid: levelOf('clientid', client), username: levelOf('username', client) };
-}
+/** Returns the rule's filter for a client, or undefined if the rule does not apply to that client. */
+export const filterFor = ({ filter }: AclRule, names: PlainNames): string | undefined =>
+  typeof filter === 'string' ? filter : filter.for(names);
+
+export const widestOf = ({ filter }: AclRule): string => (typeof filter === 'string' ? filter : filter.widest);
+
+/** Returns the names of the claims that a rule uses. */
+export const claimsIn = ({ topicFilter }: AclRule): string[] =>
+  partsOf(topicFilter).flatMap((part) => claimOf(part) ?? []);
+
+const claimOf = ({ placeholder }: Part): string | undefined =>
+  placeholder?.startsWith(CLAIM) ? placeholder.slice(CLAIM.length) : undefined;
 
 /**
  * Builds the per-client filter of a rule. Clients choose their own names, so a name must never expand beyond one level.
  * A name is unusable if it is missing or empty, contains `/`, `+` or `#`, or starts with `$`. An unusable name matches
- * nothing in an allow rule and any level in a deny rule.
+ * nothing in an allow rule and any level in a deny rule. If a claim contains `/`, a deny rule matches all further levels.
  */
 function ownFilter(topicFilter: string, permission: AclRule['permission']): OwnFilter {
-  const levels = topicFilter.split('/').map((level) => {
-    const parts = partsOf(level);
-    return parts.length === 1 ? level : parts;
-  });
-  const widest = levels.map((level) => (typeof level === 'string' ? level : '+')).join('/');
+  const levels = levelsOf(topicFilter);
   const ownOf = (names: PlainNames): string | undefined => {
     let filter = '';
-    for (const [index, level] of levels.entries()) {
-      const text = typeof level === 'string' ? level : fill(level, names);
+    for (const level of levels) {
+      const text = fill(level, names);
       if (text === undefined && permission === 'allow') return undefined;
-      filter += index === 0 ? (text ?? '+') : `/${text ?? '+'}`;
+      if (text === undefined && level.some((part) => claimValue(part, names)?.includes('/'))) return `${filter}#`;
+      filter += `${text ?? '+'}/`;
     }
-    return filter;
+    return filter.slice(0, -1);
   };
-  return { for: ownOf, widest };
+  const widest = levels.map((level) => (level.length === 1 ? level[0]?.text : '+'));
+  const firstClaim = permission === 'deny' ? levels.findIndex((level) => level.some(claimOf)) : -1;
+  return { for: ownOf, widest: (firstClaim < 0 ? widest : [...widest.slice(0, firstClaim), '#']).join('/') };
+}
+
+/** Splits a filter into levels. A slash in the name of a claim, which may be a URL, separates nothing. */
+function levelsOf(topicFilter: string): readonly (readonly Part[])[] {
+  const levels: Part[][] = [[]];
+  for (const part of partsOf(topicFilter)) {
+    const [first = part, ...rest] = part.text?.split('/').map((text) => ({ text })) ?? [];
+    levels.at(-1)?.push(first);
+    for (const next of rest) levels.push([next]);
+  }
+  return levels;
+}
+
+function claimValue(part: Part, { claims }: PlainNames): string | undefined {
+  const name = claimOf(part);
+  const value = name === undefined ? undefined : claims?.[name];
+  return typeof value === 'string' ? value : undefined;
+}
+
+function placeholderValue(part: Part, names: PlainNames): string | undefined {
+  if (part.placeholder === 'clientid' || part.placeholder === 'username') return names[part.placeholder];
+  const value = claimValue(part, names);
+  return isPlainClaim(value) ? value : undefined;
 }
 
 function fill(parts: readonly Part[], names: PlainNames): string | undefined {
   let level = '';
-  for (const { text, placeholder } of parts) {
-    const value = text ?? (placeholder === 'clientid' ? names.clientid : names.username);
+  for (const part of parts) {
+    const value = part.text ?? placeholderValue(part, names);
     if (value === undefined) return undefined;
     level += value;
   }

@@ -96,7 +96,7 @@ describe('Acl', () => {
     expect(rules.readsPart(ann)).toBe(false);
     for (const topicFilter of ['#', '+/1', 'plant/#']) {
       expect([ask(ann, topicFilter), rules.readsPart(ann)]).toEqual(['allow', true]);
-      rules.set([]); // new rules cause all subscriptions to be rechecked
+      rules.update(new Map([['stored', []]])); // new rules cause all subscriptions to be rechecked
     }
     expect(['plant/1', 'plant/secret/1', 'x', '$SYS/broker/uptime'].map((topic) => rules.mayRead(ann, topic))).toEqual([
       'allow',
@@ -116,7 +116,7 @@ describe('Acl', () => {
 
   it('allows a shared subscription only if the share rules allow it too', () => {
     const shareRules = ['allow subscribe user=ann workers/#'];
-    const rules = new Acl([parseAclRule('allow subscribe jobs/#')], { shareRules }).with([]);
+    const rules = new Acl([parseAclRule('allow subscribe jobs/#')], { shareRules }).with(new Map());
     const ask = (username: string, group: string, filter: string) =>
       rules.maySubscribe(client('c', username), filter, { topicFilter: `$share/${group}/${filter}` });
     expect(ask('ann', 'workers', 'jobs/1')).toBe('allow');
@@ -222,9 +222,9 @@ describe('Acl', () => {
     const rules = acl([]);
     const ann = client('a', 'ann');
     expect(rules.mayPublish(ann, 'x')).toBe('allow');
-    rules.set([parseAclRule('allow all y')]);
+    rules.update(new Map([['stored', [parseAclRule('allow all y')]]]));
     expect(rules.mayPublish(ann, 'x')).toBe('deny');
-    rules.set([]);
+    rules.update(new Map([['stored', []]]));
     expect(rules.mayPublish(ann, 'x')).toBe('allow');
   });
 

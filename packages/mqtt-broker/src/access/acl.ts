@@ -1,6 +1,8 @@
 // Authorizes publishes and subscriptions against an ordered list of access rules.
 //
 //   - The first matching rule decides. If no rule matches, the default applies.
+//   - The rules of a client's login are a second list. A denial by either list wins, so that neither the operator nor
+//     the issuer can lift the other's restriction. The default applies if neither list has a match.
 //   - An allow rule that covers a subscription allows all of it, unless an earlier deny rule overlaps it. If only a
 //     part is allowed, the subscription is granted and each message is checked by topic. For example, a client that may
 //     read `plant/#` and subscribes to `#` receives `plant/#`.
@@ -15,13 +17,23 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { SubscriptionRequest } from '../protocol/packets.js';
-import { covers, overlaps } from '../protocol/topic-filter.js';
-import { type AclRule, appliesToUser, type PlainNames, parseConfiguredRule, plainNamesOf } from './acl-rule.js';
-import { AclRuleIndex } from './acl-rule-index.js';
+import { covers, levelsMeet, overlaps } from '../protocol/topic-filter.js';
+import {
+  type AclRule,
+  appliesToUser,
+  claimsIn,
+  filterFor,
+  type PlainNames,
+  parseConfiguredRule,
+  widestOf,
+} from './acl-rule.js';
+import type { RuleEntry } from './acl-rule-index.js';
+import { compareEntries, type RuleChanges, RuleTable } from './acl-rule-table.js';
 import type { AclOptions } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
+import { decodeLogin, LOGIN_SOURCES } from './login-permissions.js';
 import { isAlarm, isOwnState, isReserved } from './reserved-topics.js';
-import { whyNoLevel } from './topic-placeholders.js';
+import { isPlainClaim, levelOf, whyNoClaim, whyNoLevel } from './topic-placeholders.js';
 
 /** Maximum cached verdicts per client. Most publishers use few topics; the others cause cache misses. */
 const CACHED_VERDICTS_MAX = 64;
@@ -31,9 +43,19 @@ const CACHED_NAME_CHARACTERS_MAX = 1024;
 /** A rule resolved for one client: its verdict and its topic filter. */
 type ClientRule = readonly [Verdict, topicFilter: string];
 
+/** The rule that decides a request. A rule of the login belongs to no set. */
+type Match = RuleEntry | Omit<RuleEntry, 'set'>;
+
 const SHARE = '$share/';
 
 type Action = 'publish' | 'subscribe';
+
+interface Request {
+  readonly client: ClientIdentity;
+  readonly action: Action;
+  /** A topic name, or a filter without its prefix. */
+  readonly topic: string;
+}
 
 /** The verdict cache of one client. */
 interface VerdictCache {
@@ -41,6 +63,7 @@ interface VerdictCache {
   generation: number;
   readonly username: string | undefined;
   readonly names: PlainNames;
+  readonly login?: { readonly text: string; readonly rules: readonly AclRule[] | undefined };
   /** Publish verdicts by topic name. */
   readonly verdicts: Map<string, Verdict>;
   /** Whether the client has a subscription that is only partly readable. */
@@ -51,64 +74,45 @@ export class Acl implements Authorizer {
   readonly #default: Required<AclOptions>['default'];
   readonly #grants: 'part' | 'whole';
   #shareRules: Acl | undefined;
-  #first: readonly AclRule[];
-  #remaining: readonly AclRule[] = [];
-  #rules: Readonly<Record<Action, AclRuleIndex>>;
-  #count: number;
+  #rules: RuleTable;
+  /** Share rules use the claims of a login, but not its rules. */
+  #usesLoginRules = true;
   #generation = 0;
   readonly #byClient = new WeakMap<ClientIdentity, VerdictCache>();
 
-  /** `first` holds the configured rules, which are evaluated before the rules passed to set(). */
+  /** `first` holds the configured rules, which are evaluated before the stored rules. */
   constructor(
     first: readonly AclRule[],
     { default: byDefault = 'deny-with-rules', subscriptions = 'part', shareRules }: Omit<AclOptions, 'rules' | 'http'>,
   ) {
     this.#shareRules = shareRules && new Acl(shareRules.map(parseConfiguredRule), { default: 'deny' });
-    this.#first = first;
-    this.#rules = byAction(first);
-    this.#count = first.length;
+    if (this.#shareRules) this.#shareRules.#usesLoginRules = false;
+    this.#rules = RuleTable.of(first);
     this.#default = byDefault;
     this.#grants = subscriptions;
   }
 
-  /** Returns a copy with the same configured rules and different stored rules, to preview a change. */
-  with(rules: readonly AclRule[]): Acl {
-    const other = new Acl(this.#first, { default: this.#default, subscriptions: this.#grants });
+  /** Returns a copy with other rules in some sets, to preview a change. Later changes do not affect it. */
+  with(changes: RuleChanges): Acl {
+    const other = new Acl([], { default: this.#default, subscriptions: this.#grants });
     other.#shareRules = this.#shareRules;
-    other.set(rules);
+    other.#rules = this.#rules.with(changes);
     return other;
   }
 
   /** Returns the current read permissions, which later changes do not affect. */
   snapshot(): Pick<Acl, 'mayRead'> {
-    const copy = new Acl([], { default: this.#default });
-    copy.#rules = this.#rules;
-    copy.#count = this.#count;
-    return copy;
+    return this.with(new Map());
   }
 
-  /** Replaces the stored rules, which follow the configured rules. */
-  set(rules: readonly AclRule[]): void {
-    this.#remaining = rules;
-    this.#order();
-  }
-
-  /** Replaces the configured rules. */
-  setFirst(first: readonly AclRule[]): void {
-    this.#first = first;
-    this.#order();
-  }
-
-  /** All rules in evaluation order. */
-  get rules(): readonly AclRule[] {
-    return [...this.#first, ...this.#remaining];
-  }
-
-  #order(): void {
-    const { rules } = this;
-    this.#rules = byAction(rules);
-    this.#count = rules.length;
+  /** Replaces some sets at once. */
+  update(changes: RuleChanges): void {
+    this.#rules = this.#rules.update(changes);
     this.#generation++;
+  }
+
+  get rules(): RuleTable {
+    return this.#rules;
   }
 
   mayPublish(client: ClientIdentity, topicName: string): Verdict {
@@ -116,7 +120,8 @@ export class Acl implements Authorizer {
     const known = verdicts.get(topicName);
     if (known !== undefined) return known;
     const decided = this.#decidingRule(client, 'publish', topicName, concernsName);
-    const verdict = decided?.[0] ?? (isOwnState(client.clientId, topicName) ? 'allow' : this.#byDefault);
+    const verdict =
+      decided?.rule.permission ?? (isOwnState(client.clientId, topicName) ? 'allow' : this.#defaultFor(client));
     if (topicName.length > CACHED_NAME_CHARACTERS_MAX) return verdict;
     if (verdicts.size >= CACHED_VERDICTS_MAX) verdicts.clear();
     verdicts.set(topicName, verdict);
@@ -160,22 +165,28 @@ export class Acl implements Authorizer {
   }
 
   /** Returns the client's rules that may decide about reading a topic of this filter, in order. */
-  readRules(client: ClientIdentity, topicFilter: string): readonly ClientRule[] {
-    const rules: ClientRule[] = [];
-    this.#decidingRule(client, 'subscribe', topicFilter, (filter, verdict) => {
-      rules.push([verdict, filter]);
-      return false;
-    });
-    return rules;
+  readRules(client: ClientIdentity, topicFilter: string): Record<'server' | 'login', readonly ClientRule[]> {
+    const { names, login } = this.#cacheOf(client);
+    const resolve = (rule: AclRule): ClientRule[] => {
+      const filter = appliesTo(rule, client, 'subscribe') ? filterFor(rule, names) : undefined;
+      return filter !== undefined && levelsMeet(filter, topicFilter) ? [[rule.permission, filter]] : [];
+    };
+    const entries = this.#rules.candidates(topicFilter, client).sort(compareEntries);
+    return {
+      server: entries.flatMap(({ rule }) => resolve(rule)),
+      login: login?.rules?.flatMap(resolve) ?? [],
+    };
   }
 
   #mayReadAll(client: ClientIdentity, topicFilter: string): Verdict {
-    return this.#decidingRule(client, 'subscribe', topicFilter, concernsFilter)?.[0] ?? this.#byDefault;
+    return (
+      this.#decidingRule(client, 'subscribe', topicFilter, concernsFilter)?.rule.permission ?? this.#defaultFor(client)
+    );
   }
 
   #mayReadPart(client: ClientIdentity, topicFilter: string): boolean {
     const decided = this.#decidingRule(client, 'subscribe', topicFilter, concernsPart);
-    return (decided?.[0] ?? this.#byDefault) === 'allow';
+    return (decided?.rule.permission ?? this.#defaultFor(client)) === 'allow';
   }
 
   /** Returns a human-readable reason for a denial, or undefined if the rules allow the request. */
@@ -184,58 +195,94 @@ export class Acl implements Authorizer {
     if (verdict === 'allow') return undefined;
     const concerns = action === 'publish' ? concernsName : concernsFilter;
     const decided = this.#decidingRule(client, action, topic, concerns);
-    const cause = decided === undefined ? 'no access rule allows it' : `an access rule denies ${decided[1]}`;
-    const name = this.#unusableName(client, action, topic, decided);
+    let cause = 'no access rule allows it';
+    if (decided !== undefined) {
+      const where = 'set' in decided ? '' : ` in ${loginSourceOf(client)}`;
+      cause = `an access rule${where} denies ${filterFor(decided.rule, this.#cacheOf(client).names)}`;
+    }
+    const request = { client, action, topic };
+    const name = this.#unusableName(request, decided?.rule) ?? this.#unusableClaim(request, decided?.rule);
     return name === undefined ? cause : `${cause}: ${name}`;
   }
 
+  /** Names the rule or setting that gives this verdict. Undefined if none does, or if there are no restrictions. */
+  sourceOf({ client, action, topic }: Request, verdict: Verdict): string | undefined {
+    for (const concerns of action === 'publish' ? [concernsName] : [concernsFilter, concernsPart]) {
+      const decided = this.#decidingRule(client, action, topic, concerns);
+      if ((decided?.rule.permission ?? this.#defaultFor(client)) !== verdict) continue;
+      if (decided !== undefined) return `rule ${decided.position + 1} of ${listOf(decided, client)}`;
+      const hasLoginRules = this.#cacheOf(client).login?.rules !== undefined;
+      if (hasLoginRules)
+        return `mqtt.acl.default, because no rule of the server or of ${loginSourceOf(client)} matches`;
+      return verdict === 'deny' || this.#rules.size > 0 ? 'mqtt.acl.default' : undefined;
+    }
+    return undefined;
+  }
+
   /** Explains a denial that is caused by a client id or user name that cannot fill a placeholder. */
-  #unusableName(client: ClientIdentity, action: Action, topic: string, decided?: ClientRule): string | undefined {
+  #unusableName({ client, action, topic }: Request, denial: AclRule | undefined): string | undefined {
     const { names } = this.#cacheOf(client);
-    const literal = { clientid: client.clientId, username: client.username };
+    const literal = { clientid: client.clientId, username: client.username, claims: names.claims };
     for (const placeholder of ['username', 'clientid'] as const) {
       const name = literal[placeholder];
       if (name === undefined || names[placeholder] !== undefined) continue;
       // The index compares topic levels, but a name that contains a slash spans several levels. So the lookup replaces
       // the name with a single level.
-      const indexed = decided === undefined ? topic.replace(name, 'x') : topic;
-      const why = this.#rules[action].firstOf(indexed, client, ({ permission, username, topicFilter, filter }) => {
-        if (typeof filter === 'string' || !topicFilter.includes(`\${${placeholder}}`)) return undefined;
-        if (!appliesToUser(username, client.username)) return undefined;
-        const isCause =
-          permission === 'allow'
-            ? decided === undefined && overlaps(filter.for(literal) ?? '', topic)
-            : decided?.[1] === filter.for(names);
-        return isCause ? whyNoLevel(placeholder, name, permission) : undefined;
-      });
-      if (why !== undefined) return why;
+      const rules = denial ? [denial] : this.#allowRules({ client, action, topic: topic.replace(name, 'x') });
+      const cause = rules.find(
+        (rule) =>
+          rule.topicFilter.includes(`\${${placeholder}}`) &&
+          (denial || overlaps(filterFor(rule, literal) ?? '', topic)),
+      );
+      if (cause !== undefined) return whyNoLevel(placeholder, name, cause.permission);
     }
     return undefined;
   }
 
-  /** Returns the first rule that applies to the request. */
-  #decidingRule(client: ClientIdentity, action: Action, topic: string, concerns: Concerns): ClientRule | undefined {
-    // Without rules, do not allocate a cache. An existing one must still learn that the rules have changed.
-    if (this.#count === 0 && !this.#byClient.has(client)) return undefined;
-    const { names } = this.#cacheOf(client);
-    return this.#rules[action].firstOf(topic, client, ({ permission, username, filter }) => {
-      if (!appliesToUser(username, client.username)) return undefined;
-      const own = typeof filter === 'string' ? filter : filter.for(names);
-      return own !== undefined && concerns(own, permission, topic) ? [permission, own] : undefined;
-    });
+  #unusableClaim(request: Request, denial: AclRule | undefined): string | undefined {
+    const { claims } = this.#cacheOf(request.client).names;
+    const rules = denial ? [denial] : this.#allowRules(request);
+    const name = rules.flatMap(claimsIn).find((one) => !isPlainClaim(claims?.[one]));
+    return name && whyNoClaim(name, claims?.[name], denial ? 'deny' : 'allow');
   }
 
-  get #byDefault(): Verdict {
+  /** Returns the rules that would allow the request with suitable values for their placeholders. */
+  #allowRules({ client, action, topic }: Request): AclRule[] {
+    const ofServer = this.#rules.candidates(topic, client).map(({ rule }) => rule);
+    return [...ofServer, ...(this.#cacheOf(client).login?.rules ?? [])].filter(
+      (rule) => rule.permission === 'allow' && appliesTo(rule, client, action) && levelsMeet(widestOf(rule), topic),
+    );
+  }
+
+  #decidingRule(client: ClientIdentity, action: Action, topic: string, concerns: Concerns): Match | undefined {
+    // Without rules, do not allocate a cache. An existing one must still learn that the rules have changed.
+    if (this.#rules.size === 0 && client.loginPermissions === undefined && !this.#byClient.has(client))
+      return undefined;
+    const { names, login } = this.#cacheOf(client);
+    const matches = (rule: AclRule): boolean => {
+      const own = appliesTo(rule, client, action) ? filterFor(rule, names) : undefined;
+      return own !== undefined && concerns(own, rule.permission, topic);
+    };
+    const ofServer = this.#rules.find(topic, client, ({ rule }) => matches(rule));
+    if (login?.rules === undefined || ofServer?.rule.permission === 'deny') return ofServer;
+    const rule = login.rules.find(matches);
+    return rule === undefined ? ofServer : { rule, position: login.rules.indexOf(rule) };
+  }
+
+  #defaultFor(client: ClientIdentity): Verdict {
     if (this.#default !== 'deny-with-rules') return this.#default;
-    return this.#count > 0 ? 'deny' : 'allow';
+    if (this.#rules.size > 0) return 'deny';
+    return client.loginPermissions !== undefined && this.#cacheOf(client).login?.rules ? 'deny' : 'allow';
   }
 
   #cacheOf(client: ClientIdentity): VerdictCache {
-    const { username } = client;
+    const { username, loginPermissions: text } = client;
     const generation = this.#generation;
     const cache = this.#byClient.get(client);
-    if (cache === undefined || cache.username !== username) {
-      const created = { generation, username, names: plainNamesOf(client), verdicts: new Map(), readsPart: false };
+    if (cache === undefined || cache.username !== username || cache.login?.text !== text) {
+      const plain = { generation, username, names: plainNamesOf(client), verdicts: new Map(), readsPart: false };
+      const rules = text !== undefined && this.#usesLoginRules ? decodeLogin(text).rules : undefined;
+      const created = text === undefined ? plain : { ...plain, login: { text, rules } };
       this.#byClient.set(client, created);
       return created;
     }
@@ -248,10 +295,24 @@ export class Acl implements Authorizer {
   }
 }
 
-const byAction = (rules: readonly AclRule[]) => ({
-  publish: new AclRuleIndex(rules.filter(({ action }) => action !== 'subscribe')),
-  subscribe: new AclRuleIndex(rules.filter(({ action }) => action !== 'publish')),
-});
+export function plainNamesOf(client: Pick<ClientIdentity, 'clientId' | 'username' | 'loginPermissions'>): PlainNames {
+  const names = { clientid: levelOf('clientid', client), username: levelOf('username', client) };
+  const { loginPermissions } = client;
+  return loginPermissions === undefined ? names : { ...names, claims: decodeLogin(loginPermissions).claims };
+}
+
+const appliesTo = (rule: AclRule, { clientId, username }: ClientIdentity, action: Action): boolean =>
+  (rule.action === 'all' || rule.action === action) &&
+  (rule.clientId ?? clientId) === clientId &&
+  appliesToUser(rule.username, username);
+
+const loginSourceOf = ({ loginPermissions = '' }: ClientIdentity): string =>
+  LOGIN_SOURCES[decodeLogin(loginPermissions).source];
+
+function listOf(match: Match, client: ClientIdentity): string {
+  if (!('set' in match)) return loginSourceOf(client);
+  return match.set === undefined ? 'mqtt.acl.rules' : `the rule set ${match.set}`;
+}
 
 /** Tests whether a rule with this filter and verdict applies to a topic name or topic filter. */
 type Concerns = (filter: string, verdict: Verdict, topic: string) => boolean;

@@ -4,13 +4,15 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import { MqttError } from '../protocol/errors.js';
 import type { ListenerAuth, ListenerOptions } from '../transport/listener-options.js';
-import { type RuleSets, sortedByName, watchRules } from './access-store.js';
+import { watchRules } from './access-store.js';
 import { Acl } from './acl.js';
 import { type AclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.js';
-import { ruleWarnings } from './acl-rule-warnings.js';
+import type { RuleChanges } from './acl-rule-table.js';
+import { RuleWarningCache } from './acl-rule-warnings.js';
 import { TIMEOUT_MS_MAX } from './auth-http-client.js';
 import { AUTH_METHODS, type AuthMethod, type AuthOptions } from './auth-options.js';
 import type { Authenticator } from './authenticator.js';
@@ -20,6 +22,7 @@ import type { EnhancedAuthenticator } from './enhanced-authenticator.js';
 import { HttpAuthenticator, type HttpAuthOptions } from './http-authenticator.js';
 import { HttpAuthorizer } from './http-authorizer.js';
 import { JwtAuthenticator, type JwtOptions } from './jwt-authenticator.js';
+import { checkClaims } from './login-permissions.js';
 import { configuredUsers, PasswordAuthenticator, type UserSource } from './password-authenticator.js';
 import { PasswordFile } from './password-file.js';
 import { RevocationTracker } from './revocation-tracker.js';
@@ -54,6 +57,10 @@ export interface Access extends AuthMethods {
   readonly files?: readonly FileStatus[];
   readonly revocations?: RevocationTracker;
   readonly acl: Acl;
+  /** Whether an authenticator supplies rules or claims. */
+  readonly hasLoginPermissions?: boolean;
+  /** The claims that rules can use. */
+  readonly claims?: readonly string[];
   /** Checks the access rules and then, if configured, the HTTP authorizer. */
   readonly authorizer: Authorizer;
   readonly httpAuthorizer?: Pick<HttpAuthorizer, 'recheck'> | undefined;
@@ -76,6 +83,8 @@ export interface Access extends AuthMethods {
   warnings(): readonly string[];
   /** Registers a listener that is called after every rule change. */
   onRules(listener: () => void): void;
+  /** Registers a listener for new results of warnings(), which follow a rule change with a delay. */
+  onWarnings?(listener: () => void): void;
   close(): void;
 }
 
@@ -109,25 +118,27 @@ function withTimeout<Http extends Pick<HttpAuthOptions, 'timeoutMs'>>(
 export async function openAccess(options: AuthOptions, deps: AccessDeps): Promise<Access> {
   const { order, acl: aclOptions = {} } = options;
   const { rules = [], http } = aclOptions;
-  const acl = new Acl(rules.map(parseConfiguredRule), aclOptions);
+  const parse = configuredRuleParser(options);
+  aclOptions.shareRules?.forEach(parse);
+  const acl = new Acl([], aclOptions);
   const { meta, tenant, clock, logger, metrics, onProgress } = deps;
   warnOfUncheckedUsers(options, logger);
   const inTime = { setting: 'acl.http', timeoutMsMax: deps.permissionTimeoutMs, logger };
   const httpAuthorizer = http && new HttpAuthorizer(withTimeout(http, inTime), { clock, metrics });
   const services: Opening['services'] = httpAuthorizer ? [httpAuthorizer] : [];
-  let sets: RuleSets = new Map();
   const listeners: (() => void)[] = [];
-  let warnings: readonly string[] = [];
-  const rulesChanged = (): void => {
-    const logged = new Set(warnings);
-    warnings = ruleWarnings(acl.rules);
-    for (const warning of warnings) if (!logged.has(warning)) logger.warn(warning);
+  const warnings = trackWarnings(acl, deps);
+  const update = (changes: RuleChanges): void => {
+    const changed = [...changes].flatMap(([set, after]) => [...acl.rules.rulesOf(set), ...after]);
+    acl.update(changes);
+    warnings.refresh(changed);
     for (const listener of listeners) listener();
   };
+  update(new Map([[undefined, rules.map(parse)]]));
   const files: Opening['files'] = [];
   const reload = async (given: readonly string[]): Promise<void> => {
-    acl.setFirst(given.map(parseConfiguredRule));
-    rulesChanged();
+    update(new Map([[undefined, given.map(parse)]]));
+    await warnings.refreshed;
     for (const file of files) await file.reload();
   };
   const closers: { close(): void }[] = [];
@@ -136,12 +147,9 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   };
   try {
     closers.push(
-      await watchRules({ meta, tenant, clock, logger, onProgress }, (found, byName) => {
-        sets = byName;
-        acl.set(found);
-        rulesChanged();
-      }),
+      await watchRules({ meta, tenant, clock, logger, onProgress }, (set) => acl.rules.rulesOf(set), update),
     );
+    await warnings.refreshed;
     const revocations = new RevocationTracker(clock, deps.admissionTimeoutMs + REMOVAL_MARGIN_MS);
     const opening: Opening = { options, deps, closers, files, services, revocations, opened: new Map() };
     const { authenticators, enhanced } = await openMethods(orderOf(order, options), options, opening);
@@ -152,13 +160,19 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
       files,
       revocations,
       acl,
+      hasLoginPermissions: (options.jwt?.aclClaim ?? options.http?.aclField ?? claimNames(options)[0]) !== undefined,
+      claims: claimNames(options),
       authorizer: httpAuthorizer ? both(acl, httpAuthorizer) : acl,
       httpAuthorizer,
       problems: () => services.flatMap(({ problem }) => problem ?? []),
       close,
       reload,
-      rulesWith: (name, lines) => previewRules(acl, sets, name, lines),
-      warnings: () => warnings,
+      rulesWith: (name, lines) => {
+        const after = lines.map(name === undefined ? parse : parseStoredRule);
+        return { acl: acl.with(new Map([[name, after]])), changed: changedRules(acl.rules.rulesOf(name), after) };
+      },
+      warnings: () => warnings.current,
+      onWarnings: (listener) => warnings.listeners.push(listener),
       onRules: (listener) => listeners.push(listener),
     };
   } catch (error) {
@@ -167,18 +181,32 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   }
 }
 
-function previewRules(
-  acl: Acl,
-  sets: RuleSets,
-  name: string | undefined,
-  lines: readonly string[],
-): ReturnType<Access['rulesWith']> {
-  const stored = sortedByName(sets);
-  const before = name === undefined ? acl.rules.slice(0, acl.rules.length - stored.length) : (sets.get(name) ?? []);
-  const rules = lines.map(name === undefined ? parseConfiguredRule : parseStoredRule);
-  const other = acl.with(name === undefined ? stored : sortedByName(new Map([...sets, [name, rules]])));
-  if (name === undefined) other.setFirst(rules);
-  return { acl: other, changed: changedRules(before, rules) };
+const claimNames = ({ jwt, http }: AuthOptions): string[] => [...(jwt?.claims ?? []), ...(http?.claims ?? [])];
+
+/** The parser also rejects a claim that no authenticator supplies. */
+export function configuredRuleParser(options: AuthOptions): (line: string) => AclRule {
+  return (line) => checkClaims(parseConfiguredRule(line), claimNames(options));
+}
+
+/** Finds and logs the warnings in the background. The changes during one pass share the next. */
+function trackWarnings(acl: Acl, { clock, logger }: Pick<AccessDeps, 'clock' | 'logger'>) {
+  const [cache, passes] = [new RuleWarningCache(), new SerialQueue()];
+  const pending: (readonly AclRule[])[] = [];
+  const pass = async (): Promise<void> => {
+    const logged = new Set(tracker.current);
+    tracker.current = await cache.refresh(acl.rules, pending.splice(0).flat(), clock);
+    for (const warning of tracker.current) if (!logged.has(warning)) logger.warn(warning);
+    for (const listener of tracker.listeners) listener();
+  };
+  const tracker = {
+    current: [] as readonly string[],
+    listeners: [] as (() => void)[],
+    refreshed: Promise.resolve(),
+    refresh(changed: readonly AclRule[]): void {
+      if (pending.push(changed) === 1) tracker.refreshed = passes.run(pass);
+    },
+  };
+  return tracker;
 }
 
 function changedRules(before: readonly AclRule[], after: readonly AclRule[]): AclRule[] {

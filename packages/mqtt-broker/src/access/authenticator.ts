@@ -29,6 +29,8 @@ export type Authentication =
       readonly expiresAtMs?: number | undefined;
       /** @internal The key that signed the client's token. Its removal disconnects the client. */
       readonly keyId?: string | undefined;
+      /** @internal See ClientIdentity. */
+      readonly loginPermissions?: string | undefined;
     }
   | {
       readonly kind: 'refused';

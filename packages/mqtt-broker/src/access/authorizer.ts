@@ -12,6 +12,8 @@ export interface ClientIdentity {
   readonly username: string | undefined;
   /** The unverified user name that an anonymous client sent. Rules for that user do not apply. */
   readonly claimedName?: string | undefined;
+  /** @internal The rules and claims of the client's login (login-permissions.ts). */
+  readonly loginPermissions?: string | undefined;
   readonly peer: PeerAddress;
   /** 3 is MQTT 3.1, 4 is 3.1.1, 5 is 5.0. */
   readonly version: 3 | 4 | 5;

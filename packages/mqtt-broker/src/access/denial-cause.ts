@@ -45,10 +45,10 @@ export class DenialCause {
     if (why === undefined && action === 'subscribe' && this.#acl?.mayShare(client, requested) === false)
       return 'mqtt.acl.share_rules does not allow this group and filter';
     if (why === undefined) return 'a hook, an application authorizer or the HTTP authorizer denies it';
-    const { clientId, peer, version, claimedName: username } = client;
+    const { clientId, peer, version, loginPermissions, claimedName: username } = client;
     const isForName =
       username !== undefined &&
-      this.#acl?.whyDenied({ clientId, username, peer, version }, action, topic) === undefined;
+      this.#acl?.whyDenied({ clientId, username, peer, version, loginPermissions }, action, topic) === undefined;
     return isForName
       ? `an access rule allows it for ${claimedInLog(username)}, but that name is unverified: add the user with a password`
       : why;

@@ -22,6 +22,7 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import { AuthHttpClient } from './auth-http-client.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
 import { fieldOf } from './fetch-json.js';
+import { type LoginFields, withPermissions } from './login-permissions.js';
 
 export interface HttpAuthOptions {
   readonly url: string;
@@ -31,6 +32,10 @@ export interface HttpAuthOptions {
   readonly cacheMs?: number | undefined;
   /** The statuses that the service uses as a denial. Any other status but 200 is an outage. Default 401 and 403. */
   readonly denyStatuses?: readonly number[] | undefined;
+  /** The field of the response that holds a list of access rules for the client. Default: none. */
+  readonly aclField?: string | undefined;
+  /** The fields of the response that access rules can use as `${claim.NAME}`. Default: none. */
+  readonly claims?: readonly string[] | undefined;
 }
 
 const TIMEOUT_MS = 5000;
@@ -43,6 +48,7 @@ export class HttpAuthenticator implements Authenticator {
   readonly #http: AuthHttpClient;
   readonly #cacheMs: number;
   readonly #clock: Clock;
+  readonly #fields: LoginFields;
   readonly #hashKey = randomBytes(32);
   readonly #cache = new LRUCache<string, { readonly result: Authentication; readonly untilMs: number }>({
     max: CACHE_ENTRIES_MAX,
@@ -50,13 +56,17 @@ export class HttpAuthenticator implements Authenticator {
   #inFlight = 0;
 
   /** Errors: INVALID_OPTION. */
-  constructor({ url, timeoutMs = TIMEOUT_MS, cacheMs = 0, denyStatuses }: HttpAuthOptions, clock: Clock) {
+  constructor(
+    { url, timeoutMs = TIMEOUT_MS, cacheMs = 0, denyStatuses, aclField, claims }: HttpAuthOptions,
+    clock: Clock,
+  ) {
     this.#http = new AuthHttpClient({ setting: 'auth.http', url, timeoutMs, denyStatuses }, clock);
     if (!(cacheMs >= 0 && cacheMs <= 3_600_000)) {
       throw new MqttError('INVALID_OPTION', 'http: the cache duration must be at most one hour');
     }
     this.#cacheMs = cacheMs;
     this.#clock = clock;
+    this.#fields = { source: 'http', acl: aclField, claims };
   }
 
   /** Set while the service is failing. */
@@ -74,7 +84,11 @@ export class HttpAuthenticator implements Authenticator {
     }
     this.#inFlight++;
     try {
-      const result = await this.#http.request(query, { body: (json) => read(json, credentials), denial });
+      const body = (json: unknown): Authentication | undefined => {
+        const decision = read(json, credentials);
+        return decision && withPermissions(decision, json, this.#fields);
+      };
+      const result = await this.#http.request(query, { body, denial });
       if (result.kind === 'accepted' && this.#cacheMs > 0)
         this.#cache.set(key, { result, untilMs: this.#clock.now() + this.#cacheMs });
       return result;

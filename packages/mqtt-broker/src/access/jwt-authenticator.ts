@@ -18,6 +18,7 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
 import { loadKeyFile } from './jwt-key-file.js';
 import { type JwtKey, type VerifiedToken, verifyToken } from './jwt-keys.js';
+import { withPermissions } from './login-permissions.js';
 import { RemoteKeySet } from './remote-key-set.js';
 
 export interface JwtOptions {
@@ -33,6 +34,10 @@ export interface JwtOptions {
   readonly audience?: string | undefined;
   /** The claim that holds the user name. Default `sub`. */
   readonly usernameClaim?: string | undefined;
+  /** The claim that holds a list of access rules for the client. Default: none, so tokens carry no rules. */
+  readonly aclClaim?: string | undefined;
+  /** The claims that access rules can use as `${claim.NAME}`. Default: none. */
+  readonly claims?: readonly string[] | undefined;
 }
 
 const ALGORITHMS = /^(HS|RS|PS)(256|384|512)$|^ES(256|384|512)$|^(EdDSA|Ed25519)$/;
@@ -104,7 +109,7 @@ export class JwtAuthenticator implements Authenticator {
     if (!isPassword && !isToken(token))
       return [shown, token].some((text) => TOKEN_START.test(text)) ? MALFORMED : { kind: 'unknown' };
     if (token.length > TOKEN_BYTES_MAX) return refused(`its token is longer than ${TOKEN_BYTES_MAX} bytes`);
-    const { algorithms, issuer, audience, usernameClaim = 'sub' } = this.#options;
+    const { algorithms, issuer, audience, usernameClaim = 'sub', aclClaim, claims } = this.#options;
     let verified: VerifiedToken;
     try {
       verified = await this.#verify(token, {
@@ -126,7 +131,8 @@ export class JwtAuthenticator implements Authenticator {
     if (typeof name !== 'string' || name === '')
       return refused(`the ${usernameClaim} of its token must be a non-empty string, or an integer below 2^53`);
     if (username && username !== name) return refused('its token is for another user name');
-    return { kind: 'accepted', username: name, expiresAtMs: (payload.exp ?? 0) * 1000, keyId };
+    const accepted = { kind: 'accepted', username: name, expiresAtMs: (payload.exp ?? 0) * 1000, keyId } as const;
+    return withPermissions(accepted, payload, { source: 'jwt', acl: aclClaim, claims });
   }
 
   #verify(token: string, options: JWTVerifyOptions): Promise<VerifiedToken> {

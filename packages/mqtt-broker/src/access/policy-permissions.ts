@@ -27,6 +27,16 @@ import { isThenable, settleWithTimeout } from './safe-callbacks.js';
 /** Placeholder address and protocol version for a client that may be offline when its permission is checked. */
 export const OFFLINE_CLIENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
 
+type Login = Pick<ClientIdentity, 'clientId' | 'username' | 'loginPermissions'>;
+
+/** Returns the client of a session: its connection, or else the identity of its last login. */
+export function identityOf(
+  session: Login & { readonly link?: { readonly port: ClientIdentity } | undefined },
+): ClientIdentity {
+  const { clientId, username, loginPermissions, link } = session;
+  return link?.port ?? { ...OFFLINE_CLIENT, clientId, username, loginPermissions };
+}
+
 /** Never throws or rejects. `topicFilter` excludes the prefix. */
 export type SubscriptionCheck = (
   client: ClientIdentity,
@@ -54,7 +64,7 @@ export interface CurrentPermissions {
   /** The number of permission changes. A verdict from before the latest change may be stale. */
   readonly changes: number;
   /** Decides whether a will or delayed message that is now due may be published. */
-  mayPublish(who: Pick<ClientIdentity, 'clientId' | 'username' | 'due'>, message: Will): Verdict;
+  mayPublish(who: Login & Pick<ClientIdentity, 'due'>, message: Will): Verdict;
   /** Undefined if there is no authorizer to wait for, so that maySubscribe() is final. */
   readonly checks?: SubscriptionChecks | undefined;
   /** Decides whether a client may keep a subscription, ignoring asynchronous verdicts. `topicFilter` has no prefix. */
@@ -134,7 +144,7 @@ export class PolicyPermissions implements CurrentPermissions {
     this.#changes++;
   }
 
-  mayPublish(who: Pick<ClientIdentity, 'clientId' | 'username' | 'due'>, message: Will): Verdict {
+  mayPublish(who: Login & Pick<ClientIdentity, 'due'>, message: Will): Verdict {
     const packet = { ...message, dup: false, packetId: 0 };
     const ask = () => this.#authorizerFor(who).mayPublish({ ...OFFLINE_CLIENT, ...who }, message.topicName, packet);
     return synchronously(ask) === 'deny' ? 'deny' : 'allow';

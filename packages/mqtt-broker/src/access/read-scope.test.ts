@@ -19,14 +19,17 @@ it('agrees with a comparison of every topic', () => {
   const rule = fc
     .tuple(fc.constantFrom('allow', 'deny'), fc.constantFrom('', 'user=ann ', 'user=bob '), filter)
     .map(([verdict, who, topic]) => parseConfiguredRule(`${verdict} subscribe ${who}${topic}`));
+  const login = fc.array(rule).map((rules) => JSON.stringify({ source: 'jwt', rules: rules.map(({ line }) => line) }));
   const scope = (username: string) =>
-    fc.oneof(fc.constant('#'), filter).map((one) => ({ clientId: 'c', username, topicFilters: [one] }));
-  const byDefault = fc.constantFrom('allow', 'deny');
+    fc
+      .tuple(fc.oneof(fc.constant('#'), filter), fc.option(login, { nil: undefined, freq: 2 }))
+      .map(([one, loginPermissions]) => ({ clientId: 'c', username, loginPermissions, topicFilters: [one] }));
+  const byDefault = fc.constantFrom('allow', 'deny', 'deny-with-rules');
   const property = fc.property(fc.array(rule), byDefault, scope('ann'), scope('bob'), (rules, verdict, ann, bob) => {
     const acl = new Acl(rules, { default: verdict });
-    const reads = ({ clientId, username, topicFilters }: ReadScope, topic: string) =>
+    const reads = ({ clientId, username, loginPermissions, topicFilters }: ReadScope, topic: string) =>
       topicFilters.some((one) => topicMatches(one, topic)) &&
-      acl.mayRead({ ...OFFLINE_CLIENT, clientId, username }, topic) === 'allow';
+      acl.mayRead({ ...OFFLINE_CLIENT, clientId, username, loginPermissions }, topic) === 'allow';
     expect(readsAllOf(acl, ann, bob)).toBe(topics.every((topic) => !reads(bob, topic) || reads(ann, topic)));
   });
   fc.assert(property, { numRuns: 400, seed: 1 });

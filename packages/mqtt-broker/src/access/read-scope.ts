@@ -1,8 +1,9 @@
 // Compares what two clients may read. Pure.
 //
-// Suppose that only the second client may read some topic. That topic matches one of the second client's allow rules
-// and one of the first client's deny rules, where the default counts as `#`. The most general topic of the same length
-// that matches both rules matches no additional filter, so it gets the same verdicts. It is enough to try those topics.
+// Suppose that only the second client may read some topic. That topic matches an allow rule of the second client in
+// each list (the server's and the login's), and a deny rule of the first client, where no match counts as `#`. The most
+// general topic of the same length that matches these rules matches no additional filter, so it gets the same verdicts.
+// It is enough to try those topics.
 
 import { isDeepStrictEqual } from 'node:util';
 import { covers, levelsMeet } from '../protocol/topic-filter.js';
@@ -14,6 +15,7 @@ import { OFFLINE_CLIENT } from './policy-permissions.js';
 export interface ReadScope {
   readonly clientId: string;
   readonly username?: string | undefined;
+  readonly loginPermissions?: string | undefined;
   readonly topicFilters: readonly string[];
 }
 
@@ -26,25 +28,31 @@ export function readsAllOf(acl: Acl, one: ReadScope, other: ReadScope): boolean 
   return other.topicFilters.every((filter) => {
     if (first.mayRead(filter)) return true;
     const [own, others] = [acl.readRules(first.client, filter), acl.readRules(second.client, filter)];
-    if (one.topicFilters.includes(filter) && isDeepStrictEqual(own, others)) return true;
-    const all = [...[...own, ...others].map(([, rule]) => rule), ...one.topicFilters, filter];
+    // A login can change the default, even if none of its rules applies.
+    const isSame = one.loginPermissions === other.loginPermissions && isDeepStrictEqual(own, others);
+    if (isSame && one.topicFilters.includes(filter)) return true;
+    const rules = [own, others].flatMap(({ server, login }) => [...server, ...login]);
+    const all = [...rules.map(([, rule]) => rule), ...one.topicFilters, filter];
     const levelsMax = 1 + all.reduce((most, rule) => Math.max(most, rule.split('/').length), 0);
-    const denied = filtersOf(own, 'deny');
+    const denied = filtersOf([...own.server, ...own.login], 'deny');
     const isMissed = (topic: string): boolean => second.mayRead(topic) && !first.mayRead(topic);
-    return !filtersOf(others, 'allow').some((allow) =>
-      denied.some((deny) => levelsMeet(allow, deny) && generalTopics([filter, allow, deny], levelsMax).some(isMissed)),
-    );
+    const combine = (chosen: string[][], next: string[]): string[][] =>
+      chosen.flatMap((some) =>
+        next.filter((rule) => some.every((known) => levelsMeet(known, rule))).map((rule) => [...some, rule]),
+      );
+    const allowed = [others.server, others.login].map((list) => filtersOf(list, 'allow')).reduce(combine, [[filter]]);
+    return !allowed.some((some) => combine([some], denied).some((met) => generalTopics(met, levelsMax).some(isMissed)));
   });
 }
 
-function permissionsOf(acl: Acl, { clientId, username, topicFilters }: ReadScope) {
-  const client = { ...OFFLINE_CLIENT, clientId, username };
+function permissionsOf(acl: Acl, { clientId, username, loginPermissions, topicFilters }: ReadScope) {
+  const client = { ...OFFLINE_CLIENT, clientId, username, loginPermissions };
   const mayRead = (topic: string): boolean =>
     topicFilters.some((filter) => covers(filter, topic)) && acl.mayRead(client, topic) === 'allow';
   return { client, mayRead };
 }
 
-const filtersOf = (rules: ReturnType<Acl['readRules']>, wanted: Verdict): string[] => [
+const filtersOf = (rules: ReturnType<Acl['readRules']>['server'], wanted: Verdict): string[] => [
   '#',
   ...rules.filter(([verdict]) => verdict === wanted).map(([, filter]) => filter),
 ];

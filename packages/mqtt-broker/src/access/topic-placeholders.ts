@@ -34,3 +34,16 @@ export function whyNoLevel(placeholder: 'clientid' | 'username', name: string, p
   const [what, key] = placeholder === 'username' ? ['user name', 'user'] : ['client id', 'client'];
   return `the ${what} ${cause}, so ${effect}. Rename it, or add a rule with ${key}= for it`;
 }
+
+/** Unlike a name in CONNECT, a claim can have any type, and characters that no topic has. */
+export const isPlainClaim = (value: unknown): boolean =>
+  typeof value === 'string' && isPlainLevel(value) && !/[\p{Cc}\p{Cs}]/u.test(value);
+
+/** Explains why a claim cannot fill its placeholder, and how that affects an access rule. */
+export function whyNoClaim(name: string, value: string | null | undefined, permission: 'allow' | 'deny'): string {
+  let cause = 'is not a plain topic level';
+  if (value === undefined) cause = 'is missing from its login';
+  else if (value === null) cause = 'is not a string, an integer or a boolean';
+  const effect = permission === 'allow' ? 'no allow rule with it applies' : 'it matches any value in a deny rule';
+  return `the claim ${name} ${cause}, so ${effect}`;
+}

@@ -7,10 +7,11 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
-import { type AclRule, plainNamesOf } from '../access/acl-rule.js';
+import { plainNamesOf } from '../access/acl.js';
+import type { AclRule } from '../access/acl-rule.js';
 import type { ClientIdentity, Verdict } from '../access/authorizer.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
-import type { PolicyPermissions } from '../access/policy-permissions.js';
+import { identityOf, type PolicyPermissions } from '../access/policy-permissions.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { covers } from '../protocol/topic-filter.js';
 import type { Session } from '../session/session.js';
@@ -57,8 +58,6 @@ interface Compared {
 const RULES_MAX = 50;
 const REFUSED_MAX = 1_000;
 const REFUSED_MS = 3_600_000;
-/** Placeholder connection details for an offline client. */
-const ABSENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
 const MESSAGE = { payload: Buffer.alloc(0), qos: 0, retain: false, properties: undefined } as const;
 const OPTIONS = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
 
@@ -71,6 +70,7 @@ export async function comparePermissions(
   const gained = new Map<string, PermissionChange>();
   let more = 0;
   await forEachTimeSliced(deps.clock, usesOf(deps, compared.before), (use) => {
+    if (use === undefined) return;
     for (const change of changesOf(use, compared)) {
       const { clientId, action, topic, was, becomes } = change;
       const changes = was === 'allow' || becomes === 'deny' ? lost : gained;
@@ -90,16 +90,23 @@ interface Use {
   readonly topic: string;
 }
 
-function* usesOf({ clock, events, sessions }: Compared, permissions: PolicyPermissions): Generator<Use> {
-  for (const { clientId, username, link, subscriptions } of sessions()) {
-    const client = link?.port ?? { ...ABSENT, clientId, username };
-    for (const topic of subscriptions.keys()) yield { client, action: 'subscribe', topic };
-    for (const topic of permissions.publishedBy(client)) yield { client, action: 'publish', topic };
-  }
+/** Also yields for an idle session, so that a time slice can end. */
+function* usesOf({ clock, events, sessions }: Compared, permissions: PolicyPermissions): Generator<Use | undefined> {
   const refused = events.find({ kind: 'refused', sinceMs: clock.wallTime() - REFUSED_MS, limit: REFUSED_MAX });
-  for (const { client: clientId, user: username, action, topic } of refused)
-    if (clientId !== undefined && topic !== undefined && (action === 'publish' || action === 'subscribe'))
-      yield { client: { ...ABSENT, clientId, username }, action, topic };
+  const known = new Map<string | undefined, ClientIdentity | undefined>(refused.map((one) => [one.client, undefined]));
+  for (const session of sessions()) {
+    const client = identityOf(session);
+    if (known.has(client.clientId)) known.set(client.clientId, client);
+    for (const topic of session.subscriptions.keys()) yield { client, action: 'subscribe', topic };
+    for (const topic of permissions.publishedBy(client)) yield { client, action: 'publish', topic };
+    yield;
+  }
+  for (const { client: clientId, user: username, action, topic } of refused) {
+    if (clientId === undefined || topic === undefined || (action !== 'publish' && action !== 'subscribe')) continue;
+    const last = known.get(clientId);
+    const loginPermissions = last?.username === username ? last?.loginPermissions : undefined;
+    yield { client: identityOf({ clientId, username, loginPermissions }), action, topic };
+  }
 }
 
 function changesOf(
@@ -127,8 +134,9 @@ function changesOf(
 }
 
 function verdictFor({ client, action, topic }: Use, permissions: PolicyPermissions): PermissionLevel {
-  const { clientId, username } = client;
-  if (action === 'publish') return permissions.mayPublish({ clientId, username }, { ...MESSAGE, topicName: topic });
+  const { clientId, username, loginPermissions } = client;
+  if (action === 'publish')
+    return permissions.mayPublish({ clientId, username, loginPermissions }, { ...MESSAGE, topicName: topic });
   const filter = withoutPrefix(topic);
   if (permissions.maySubscribe(client, filter, { ...OPTIONS, topicFilter: topic }) === 'deny') return 'deny';
   return permissions.mayRead(client, filter) === 'allow' ? 'allow' : 'part';

@@ -6,11 +6,11 @@
 
 import { nextTurn } from '@robustmq/stdx/pause';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
-import { plainNamesOf } from '../access/acl-rule.js';
+import { plainNamesOf } from '../access/acl.js';
 import type { ClientIdentity } from '../access/authorizer.js';
 import type { Ban } from '../access/ban-record-codec.js';
 import { isBridge } from '../access/bridge-client-id.js';
-import { OFFLINE_CLIENT, type PolicyPermissions } from '../access/policy-permissions.js';
+import { identityOf, type PolicyPermissions } from '../access/policy-permissions.js';
 import type { DelayedStore } from '../delayed/delayed-store.js';
 import { shareName } from '../delivery/subscriber-queue.js';
 import type { StoredAt } from '../log/message-position.js';
@@ -145,8 +145,8 @@ export class DeletionPreview {
   #revoked(session: Session, change: RuleChange): Effect | undefined {
     const { log } = this.#deps;
     const { before, after } = change;
-    const { clientId, username, link } = session;
-    const client = link?.port ?? { ...OFFLINE_CLIENT, clientId, username };
+    const { link } = session;
+    const client = identityOf(session);
     const all = [...session.subscriptions.values()];
     const isDenied = ({ target, record }: ActiveSubscription, permissions: PolicyPermissions): boolean =>
       permissions.maySubscribe(client, target.filter, record) === 'deny';
@@ -171,8 +171,9 @@ export class DeletionPreview {
   async #countDelayed({ before, after }: RuleChange): Promise<{ messages: number; unchecked: number }> {
     const { delayedStore, log } = this.#deps;
     const deadlineMs = log.clock.now() + COUNT_MS_MAX;
-    const isRevoked = ({ publisherId, publisherName, topicName, payload, qos, retain, properties }: StoredMessage) => {
-      const who = { clientId: publisherId, username: publisherName, due: 'delayed message' } as const;
+    const isRevoked = (stored: StoredMessage) => {
+      const { publisherId, publisherName, loginPermissions, topicName, payload, qos, retain, properties } = stored;
+      const who = { clientId: publisherId, username: publisherName, loginPermissions, due: 'delayed message' } as const;
       const message = { topicName, payload, qos, retain, properties };
       return (
         publisherId !== '' && after.mayPublish(who, message) === 'deny' && before.mayPublish(who, message) === 'allow'

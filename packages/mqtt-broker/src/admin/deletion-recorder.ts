@@ -8,7 +8,7 @@ import { shortText } from '@robustmq/stdx/rate-limited-log';
 import { retry } from '@robustmq/stdx/retry';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { ClientIdentity } from '../access/authorizer.js';
-import { type CurrentPermissions, OFFLINE_CLIENT } from '../access/policy-permissions.js';
+import { type CurrentPermissions, identityOf } from '../access/policy-permissions.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { ResolvedStreamPolicy } from '../log/stream-config-parser.js';
@@ -60,6 +60,8 @@ export class DeletionRecorder {
   /** Earlier access rules, each with the log ends at which it was replaced. */
   #earlierRules: readonly { readonly rules: ReadRules; readonly ends: readonly number[] }[] = [];
   #rules: ReadRules | undefined;
+  /** The previous login of a session, if it had other permissions, and the log ends at which it was replaced. */
+  readonly #earlierLogins = new WeakMap<Session, { client: ClientIdentity; ends: readonly number[] }>();
   #counter: BacklogCounter | undefined;
   #running: Promise<void> | undefined;
   #isGathering = false;
@@ -90,8 +92,8 @@ export class DeletionRecorder {
   /** Covers the messages in the log. Those in memory or in flight reach onRevoked() when they are dropped. */
   beforeSubscriptionsRevoked(session: Session, ended: readonly ActiveSubscription[]): void {
     const { log } = this.#deps;
-    const { clientId, username } = session;
-    const client = { ...OFFLINE_CLIENT, clientId, username };
+    const { clientId } = session;
+    const client = identityOf(session);
     this.#explainRemoval(session, ended, REVOKED);
     const unread = unreadBacklog(session, log);
     const staysQueued = unread.length === 0 ? undefined : queuedWithout(ended, session, log);
@@ -116,6 +118,11 @@ export class DeletionRecorder {
   /** A partly readable subscription skips messages all the time. It loses only those that earlier rules allowed. */
   onUnreadable(client: ClientIdentity, topicName: string, at: StoredAt): void {
     if (this.#wasReadable(client, topicName, at)) this.onRevoked(client.clientId, 1);
+  }
+
+  onLoginChanged(session: Session, previous: string | undefined): void {
+    const client = identityOf({ clientId: session.clientId, username: session.username, loginPermissions: previous });
+    this.#earlierLogins.set(session, { client, ends: [...this.#deps.ends()] });
   }
 
   onRulesChanged(): void {
@@ -160,9 +167,15 @@ export class DeletionRecorder {
     this.#closed.abort();
   }
 
-  /** Returns undefined if the rules have not changed since the message was queued, as far as this process knows. */
+  /** Returns undefined if no permission has changed since the message was queued, as far as this process knows. */
   #wasReadable(client: ClientIdentity, topicName: string, { shard, offset }: StoredAt): boolean | undefined {
     const since = this.#earlierRules.filter(({ ends }) => offset < (ends[shard] ?? 0));
+    const session = this.#deps.sessions.get(client.clientId);
+    const login = session && this.#earlierLogins.get(session);
+    if (login !== undefined && offset < (login.ends[shard] ?? 0)) {
+      const versions = [this.#rules, ...since.map(({ rules }) => rules)];
+      return versions.some((rules) => rules?.mayRead(login.client, topicName) === 'allow');
+    }
     return since.length === 0 ? undefined : since.some(({ rules }) => rules.mayRead(client, topicName) === 'allow');
   }
 

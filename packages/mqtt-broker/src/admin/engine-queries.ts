@@ -4,6 +4,8 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
+import type { ClientIdentity } from '../access/authorizer.js';
+import { identityOf } from '../access/policy-permissions.js';
 import { DistinctTopicSketch } from '../diagnostics/distinct-topic-sketch.js';
 import type { BrokerEvent, EventLog, EventQuery } from '../diagnostics/event-log.js';
 import type { Counting, LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
@@ -168,6 +170,12 @@ export class EngineQueries {
   /** @internal */
   get deletions(): DeletionRecorder {
     return this.#deps.deletions;
+  }
+
+  /** @internal Returns the client of a session on this broker. */
+  identityOf(clientId: string): ClientIdentity | undefined {
+    const session = this.#deps.sessions.get(clientId);
+    return session && identityOf(session);
   }
 
   /** @internal */

@@ -2,7 +2,7 @@
 
 import { at } from '@robustmq/stdx/at';
 import { isBridge } from '../access/bridge-client-id.js';
-import { type CurrentPermissions, OFFLINE_CLIENT } from '../access/policy-permissions.js';
+import { type CurrentPermissions, identityOf } from '../access/policy-permissions.js';
 import type { HeldMessage, QueueContents, SubscriptionGrant } from '../delivery/delivery-interfaces.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { StoredAt } from '../log/message-position.js';
@@ -183,10 +183,8 @@ class QueueScan {
   /** An in-flight message is resent even if it has expired. [MQTT-4.3.3-7] */
   #add(message: OutgoingMessage, state: Delivery['state'], terms: SubscriptionGrant | undefined, qos: QoS): void {
     const { clock, permissions } = this.#deps;
-    const { link, clientId, username } = this.#session;
     if (state === 'queued' && message.isExpiredAt(expiryNow(clock, message))) return;
-    if (permissions.mayRead(link?.port ?? { ...OFFLINE_CLIENT, clientId, username }, message.topicName) !== 'allow')
-      return;
+    if (permissions.mayRead(identityOf(this.#session), message.topicName) !== 'allow') return;
     this.page.add(message, { state, qos, retain: message.retain && terms?.retainAsPublished === true });
   }
 }

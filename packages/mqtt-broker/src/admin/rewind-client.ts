@@ -9,7 +9,7 @@ import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
 import { parseTime } from '@robustmq/stdx/time-parser';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { isBridge } from '../access/bridge-client-id.js';
-import { type CurrentPermissions, OFFLINE_CLIENT } from '../access/policy-permissions.js';
+import { type CurrentPermissions, identityOf } from '../access/policy-permissions.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { MessageShards } from '../log/message-shards.js';
@@ -208,7 +208,7 @@ function streamsOf({ record, target }: ActiveSubscription, streams: StreamShards
 /** Counts the messages that the client would receive, and the matching ones that it would not. */
 async function countMessages(session: Session, ranges: readonly UnreadRange[], deps: RewindDeps) {
   const { clock, reader, index, permissions } = deps;
-  const identity = session.link?.port ?? { ...OFFLINE_CLIENT, clientId: session.clientId, username: session.username };
+  const identity = identityOf(session);
   const count = { messages: 0, omitted: 0 };
   const untilMs = clock.now() + COUNT_MS_MAX;
   for (const { shard, offset: first, to } of ranges)

@@ -279,6 +279,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   });
   // Accepts `$delayed/` messages, and publishes them when they are due.
   const delayed = new DelayedPublisher({
+    cluster,
     store: delayedStore,
     publishPath,
     retained,
@@ -493,6 +494,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     subscriptions,
     dispatcher,
     sessions: () => registry.values(),
+    onLoginChanged: (session, previous) => deletions.onLoginChanged(session, previous),
     onCapacity: (session) => {
       groups.connected(session); // a previously denied topic may now be allowed
       routing.onCapacity(session);

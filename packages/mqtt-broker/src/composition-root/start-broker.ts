@@ -305,8 +305,8 @@ async function openBroker(
   opened.engine = engine;
   const reportWarnings = () => deps.onWarnings?.([...options.warnings, ...access.warnings()]);
   reportWarnings();
+  access.onWarnings?.(reportWarnings);
   access.onRules(() => {
-    reportWarnings();
     permissions.changed();
     engine.admin.deletions.onRulesChanged();
     void engine.recheckSubscriptions();

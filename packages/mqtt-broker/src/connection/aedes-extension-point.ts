@@ -16,6 +16,8 @@ export interface AuthenticatedIdentity {
   readonly expiresAtMs?: number | undefined;
   /** @internal See Authentication. */
   readonly keyId?: string | undefined;
+  /** @internal See ClientIdentity. */
+  readonly loginPermissions?: string | undefined;
 }
 
 /** The approved request, or the reason why it may not proceed. The promise never rejects. */

@@ -1,6 +1,8 @@
 // Dry-runs the authorization of a PUBLISH or SUBSCRIBE, so that operators can see why it would be rejected.
 
-import type { ClientIdentity, Decision } from '../access/authorizer.js';
+import type { Decision } from '../access/authorizer.js';
+import { withoutPrefix } from '../access/fail-closed-authorizer.js';
+import { identityOf } from '../access/policy-permissions.js';
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import type { ConnectionDeps } from './connection-deps.js';
 
@@ -19,12 +21,14 @@ export interface DryRunResult {
   readonly topic: string;
   /** The reason for a rejection. */
   readonly why: string | undefined;
+  /** The access rule or setting that decided, such as `rule 2 of its token`. */
+  readonly source?: string | undefined;
+  /** Set if logins carry permissions. They are `unknown` unless this broker has the session of the client and user. */
+  readonly login?: 'known' | 'unknown' | undefined;
   /** The plug-ins that may still refuse an allowed request. */
   readonly plugins?: string | undefined;
 }
 
-/** Placeholder address and protocol version, because the client need not be connected. */
-const OFFLINE_CLIENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
 const PACKET = {
   payload: Buffer.alloc(0),
   qos: 0,
@@ -42,10 +46,12 @@ export async function dryRunRequest(
     topics,
     denialCause,
     extension,
-  }: Pick<ConnectionDeps, 'authorizer' | 'topics' | 'denialCause' | 'extension'>,
+    permissions,
+  }: Pick<ConnectionDeps, 'authorizer' | 'topics' | 'denialCause' | 'extension' | 'permissions'>,
   { clientId, username, action, topic }: DryRunRequest,
+  loginPermissions: string | undefined,
 ): Promise<DryRunResult> {
-  const client: ClientIdentity = { ...OFFLINE_CLIENT, clientId, username };
+  const client = identityOf({ clientId, username, loginPermissions });
   const address = action === 'publish' ? topics.addressOf(topic, client) : undefined;
   if (address !== undefined && 'why' in address) return { decision: 'invalid', topic, why: address.why };
   const written: SubscriptionRequest = { ...OPTIONS, topicFilter: topic };
@@ -56,5 +62,7 @@ export async function dryRunRequest(
     ? authorizer.mayPublish(client, { ...PACKET, topicName: final })
     : authorizer.maySubscribe(client, request));
   const why = decision === 'deny' ? denialCause.of(client, { action, topic: final }) : undefined;
-  return { decision, topic: final, why, plugins: extension.current?.pluginsFor(action) };
+  const checked = { client, action, topic: withoutPrefix(final) };
+  const source = decision === 'undecided' ? undefined : permissions?.acl.sourceOf(checked, decision);
+  return { decision, topic: final, why, source, plugins: extension.current?.pluginsFor(action) };
 }

@@ -9,6 +9,7 @@ import { credentialsOf, hasNoUsers } from '../access/authenticator.js';
 import type { ClientIdentity, Decision } from '../access/authorizer.js';
 import { bannedBecause } from '../access/ban-record-codec.js';
 import { isBridge } from '../access/bridge-client-id.js';
+import { narrowLogin } from '../access/login-permissions.js';
 import type { DeliveredMessage } from '../delivery/in-process-message-types.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ConnectPacket } from '../protocol/packets.js';
@@ -71,6 +72,8 @@ export class ClientReader implements ClientIdentity {
   clientId = '';
   username: string | undefined;
   claimedName: string | undefined;
+  /** @internal */
+  loginPermissions: string | undefined;
   readonly #deps: ClientReaderDeps;
   readonly #closed = new AbortController();
   readonly #revocationGeneration: number;
@@ -115,6 +118,8 @@ export class ClientReader implements ClientIdentity {
     const connect = { ...SESSION, clientId: this.clientId, username: name, password, properties: undefined };
     const identity = await this.#authenticate({ ...connect, protocolVersion: 5, bridge: false }, proved);
     this.username = identity.username;
+    this.loginPermissions = identity.loginPermissions;
+    this.#grants.clear();
     this.#keyId = identity.keyId;
     if (identity.username === undefined) this.claimedName = username;
     const required = identity.username === undefined ? undefined : clientIds.get(identity.username);
@@ -212,6 +217,11 @@ export class ClientReader implements ClientIdentity {
   replacedFilters({ id, topicFilters }: StreamInfo): readonly string[] | undefined {
     const granted = this.#grants.get(id)?.filters ?? 'deny';
     return granted === 'deny' || granted.every((one) => topicFilters.includes(one)) ? undefined : granted;
+  }
+
+  /** @internal Returns the part of the login's permissions that concerns the stream. */
+  loginPermissionsFor({ topicFilters }: StreamInfo): string | undefined {
+    return narrowLogin(this.loginPermissions, 'subscribe', topicFilters);
   }
 
   /** Logs that the client has asked for a stream that authorize() denied. */

@@ -37,6 +37,7 @@ export interface ConnectingOwner extends ExtendedConnection {
   clientId: string;
   username: string | undefined;
   claimedName: string | undefined;
+  loginPermissions?: string;
   readonly phase: 'awaiting-connect' | ConnectSteps['phase'] | 'attached' | 'closing' | 'closed';
   readonly profile: WireProfile;
   /** Properties that enhanced authentication adds to CONNACK. */
@@ -198,9 +199,10 @@ export class ConnectSteps {
     this.#owner.clientId = clientId;
   }
 
-  #admitAs({ username, expiresAtMs, keyId }: AuthenticatedIdentity): void {
+  #admitAs({ username, expiresAtMs, keyId, loginPermissions }: AuthenticatedIdentity): void {
     const owner = this.#owner;
     owner.username = username;
+    if (loginPermissions !== undefined) owner.loginPermissions = loginPermissions;
     if (username === undefined) owner.claimedName = this.#connect.username;
     const ban = owner.banFor(username);
     if (ban !== undefined) throw notAuthorized(bannedBecause(ban), ReasonCode.banned);

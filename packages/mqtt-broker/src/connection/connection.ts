@@ -111,6 +111,8 @@ export class Connection
   clientId = '';
   username: string | undefined;
   claimedName: string | undefined;
+  /** Only a connection that has them gets the property. */
+  declare loginPermissions?: string;
 
   /** `onClosed` is called once, after the transport has closed. With `limitRefusal`, CONNECT is refused. */
   constructor(

@@ -32,6 +32,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Producer, StorageError } from '@robustmq/storage-adapter';
+import { narrowLogin } from '../access/login-permissions.js';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
@@ -55,6 +56,7 @@ import { acceptorOf, type DelayedEntry, type DelayedStore, type PublishedMark } 
 import { TopicRetryQueue } from './topic-retry-queue.js';
 
 export interface DelayedPublisherDeps extends AttemptDeps {
+  readonly cluster: { readonly allSupportFeatures: boolean };
   readonly store: DelayedStore;
   readonly permissions: CurrentPermissions;
   readonly retained: RetainedStore;
@@ -175,8 +177,16 @@ export class DelayedPublisher {
     const { packetId, qos } = packet;
     assert(qos === 0 || packetId > 0, 'an acknowledged packet must have an id');
     const { session } = link;
-    const publisher = { publisherId: session.clientId, publisherName: link.port.username };
+    const loginPermissions = narrowLogin(link.port.loginPermissions, 'publish', [packet.topicName]);
+    const publisher = { publisherId: session.clientId, publisherName: link.port.username, loginPermissions };
     const message = this.#messageOf(packet, { delaySeconds, publisher });
+    if (loginPermissions !== undefined && !this.#deps.cluster.allSupportFeatures) {
+      // An earlier release could not read the record, and would skip it.
+      const why = 'a client with permissions from its login cannot delay messages until all nodes are upgraded';
+      this.#refusals.log({ clientId: session.clientId, topic: packet.topicName }, why);
+      if (qos !== 0) link.acks.refuse({ packetId, qos }, ReasonCode.implementationSpecificError, why);
+      return;
+    }
     if (store.admits(message) === 'full') {
       if (qos !== 0)
         link.acks.refuse({ packetId, qos }, ReasonCode.quotaExceeded, 'the delayed message limit is reached');
@@ -303,7 +313,7 @@ export class DelayedPublisher {
       publisher,
     }: {
       readonly delaySeconds: number;
-      readonly publisher: Pick<Message, 'publisherId' | 'publisherName'>;
+      readonly publisher: Pick<Message, 'publisherId' | 'publisherName' | 'loginPermissions'>;
     },
   ): Message {
     const dueAtMs = this.#deps.clock.wallTime() + delaySeconds * 1000;
@@ -511,12 +521,13 @@ export class DelayedPublisher {
     properties,
     publisherId,
     publisherName,
+    loginPermissions,
   }: StoredMessage): boolean {
     const { permissions, stats } = this.#deps;
     if (publisherId === '') return true; // published by this process
     const who = { clientId: publisherId, username: publisherName };
     const message = { topicName, payload, qos, retain, properties };
-    if (permissions.mayPublish({ ...who, due: 'delayed message' }, message) === 'allow') return true;
+    if (permissions.mayPublish({ ...who, loginPermissions, due: 'delayed message' }, message) === 'allow') return true;
     stats.onRevoked('$delayed', { client: publisherId, topic: topicName });
     this.#refusals.log(
       { ...who, topic: topicName },

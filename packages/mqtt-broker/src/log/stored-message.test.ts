@@ -29,6 +29,7 @@ const messages: fc.Arbitrary<Message> = fc.record({
   properties: fc.option(properties, { nil: undefined }),
   publisherId: text,
   publisherName: fc.option(text, { nil: undefined }),
+  loginPermissions: fc.option(text, { nil: undefined }),
   publishedAtMs: time,
   expiresAtMs: fc.option(time, { nil: undefined }),
 });
@@ -44,6 +45,7 @@ const fieldsOf = (stored: StoredMessage) => ({
   properties: stored.properties,
   publisherId: stored.publisherId,
   publisherName: stored.publisherName,
+  loginPermissions: stored.loginPermissions,
   publishedAtMs: stored.publishedAtMs,
   expiresAtMs: stored.expiresAtMs,
 });
@@ -107,7 +109,6 @@ describe('a stored message', () => {
       return copy;
     };
     expect(refused(changed(0, 2))).toBe('CORRUPT_STORED_MESSAGE');
-    expect(refused(changed(1, 0x80))).toBe('CORRUPT_STORED_MESSAGE');
     expect(refused(changed(1, 0x03))).toBe('CORRUPT_STORED_MESSAGE');
     const headBytes = encoded.length - 1;
     for (let length = 0; length < headBytes; length++) {

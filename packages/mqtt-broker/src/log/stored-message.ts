@@ -1,13 +1,14 @@
 // Encodes and decodes the storage format of a message, which is the payload of one record.
 //
 //   byte 0       layout, 1
-//   byte 1       QoS 03, retain 04, expires 08, from a QoS 2 packet 10, properties 20, user name 40
+//   byte 1       QoS 03, retain 04, expires 08, from a QoS 2 packet 10, properties 20, user name 40, login 80
 //   8 bytes      published at, milliseconds since 1970
 //   8 bytes      expires at, milliseconds since 1970        only when 08
 //   2 + 8 bytes  packet id and session epoch                only when 10
 //   2 + n bytes  topic name
 //   2 + n bytes  client id of the publisher
 //   2 + n bytes  user name of the publisher                 only when 40
+//   2 + n bytes  permissions of the publisher's login       only when 80; in delayed messages only
 //   v + n bytes  properties, encoded as in PUBLISH (§2.2.2)  only when 20; message properties only
 //   the rest     payload
 //
@@ -35,14 +36,21 @@ export interface PacketOrigin {
 }
 
 const LAYOUT = 1;
-const Flag = { qos: 0x03, retain: 0x04, expires: 0x08, origin: 0x10, properties: 0x20, publisherName: 0x40 } as const;
-const KNOWN_FLAGS = 0x7f;
-assert(Object.values(Flag).reduce((sum, bits) => sum + bits, 0) === KNOWN_FLAGS, 'flags must not share bits');
+const Flag = {
+  qos: 0x03,
+  retain: 0x04,
+  expires: 0x08,
+  origin: 0x10,
+  properties: 0x20,
+  publisherName: 0x40,
+  login: 0x80,
+} as const;
+assert(Object.values(Flag).reduce((sum, bits) => sum + bits, 0) === 0xff, 'flags must not share bits');
 
 const propertyWriter = new PacketWriter();
 
 export function encodeStoredMessage(message: Message, origin?: PacketOrigin): Buffer {
-  const { topicName, publisherId, publisherName, payload, properties, expiresAtMs } = message;
+  const { topicName, publisherId, publisherName, loginPermissions: login, payload, properties, expiresAtMs } = message;
   const encoded = properties === undefined ? undefined : encodeProperties(properties);
   const topicBytes = utf8Bytes(topicName);
   const publisherBytes = utf8Bytes(publisherId);
@@ -53,7 +61,8 @@ export function encodeStoredMessage(message: Message, origin?: PacketOrigin): Bu
   );
   const headBytes = 10 + (expiresAtMs === undefined ? 0 : 8) + (origin === undefined ? 0 : 10);
   const namesBytes = 4 + topicBytes + publisherBytes + (publisherName === undefined ? 0 : 2 + nameBytes);
-  const total = headBytes + namesBytes + (encoded?.length ?? 0) + payload.length;
+  const loginBytes = login === undefined ? 0 : 2 + utf8Bytes(login);
+  const total = headBytes + namesBytes + loginBytes + (encoded?.length ?? 0) + payload.length;
 
   const bytes = Buffer.allocUnsafe(total);
   bytes[0] = LAYOUT;
@@ -63,7 +72,8 @@ export function encodeStoredMessage(message: Message, origin?: PacketOrigin): Bu
     (expiresAtMs === undefined ? 0 : Flag.expires) |
     (origin === undefined ? 0 : Flag.origin) |
     (encoded === undefined ? 0 : Flag.properties) |
-    (publisherName === undefined ? 0 : Flag.publisherName);
+    (publisherName === undefined ? 0 : Flag.publisherName) |
+    (login === undefined ? 0 : Flag.login);
   let at = writeU64(bytes, message.publishedAtMs, 2);
   if (expiresAtMs !== undefined) at = writeU64(bytes, expiresAtMs, at);
   if (origin !== undefined) {
@@ -77,6 +87,10 @@ export function encodeStoredMessage(message: Message, origin?: PacketOrigin): Bu
   if (publisherName !== undefined) {
     at = bytes.writeUInt16BE(nameBytes, at);
     at = writeUtf8(bytes, at, { text: publisherName, bytes: nameBytes });
+  }
+  if (login !== undefined) {
+    at = bytes.writeUInt16BE(loginBytes - 2, at);
+    at = writeUtf8(bytes, at, { text: login, bytes: loginBytes - 2 });
   }
   if (encoded !== undefined) {
     bytes.set(encoded, at);
@@ -104,13 +118,13 @@ export class StoredMessage implements Message {
   constructor(bytes: Buffer) {
     if (bytes.length < 14 || bytes[0] !== LAYOUT) throw corrupt(`layout ${bytes[0] ?? 'missing'}`);
     const flags = bytes[1] as number; // at least 14 bytes
-    if ((flags & ~KNOWN_FLAGS) !== 0 || (flags & Flag.qos) === 3) throw corrupt(`flags ${flags}`);
+    if ((flags & Flag.qos) === 3) throw corrupt(`flags ${flags}`);
     this.#bytes = bytes;
     this.#flags = flags;
     this.#topicAt = 10 + (this.#has(Flag.expires) ? 8 : 0) + (this.#has(Flag.origin) ? 10 : 0);
     this.#publisherAt = afterText(bytes, this.#topicAt);
     this.#nameAt = afterText(bytes, this.#publisherAt);
-    this.#propertiesAt = this.#has(Flag.publisherName) ? afterText(bytes, this.#nameAt) : this.#nameAt;
+    this.#propertiesAt = this.#has(Flag.login) ? afterText(bytes, this.#loginAt) : this.#loginAt;
     assert(this.#propertiesAt <= bytes.length, 'names must be within the record');
   }
 
@@ -148,6 +162,15 @@ export class StoredMessage implements Message {
 
   get publisherName(): string | undefined {
     return this.#has(Flag.publisherName) ? readText(this.#bytes, this.#nameAt) : undefined;
+  }
+
+  /** @internal */
+  get loginPermissions(): string | undefined {
+    return this.#has(Flag.login) ? readText(this.#bytes, this.#loginAt) : undefined;
+  }
+
+  get #loginAt(): number {
+    return this.#has(Flag.publisherName) ? afterText(this.#bytes, this.#nameAt) : this.#nameAt;
   }
 
   get properties(): MessageProperties | undefined {

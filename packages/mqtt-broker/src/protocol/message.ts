@@ -11,6 +11,8 @@ export interface Message {
   readonly publisherId: string;
   /** The publisher's authenticated user name. Set only if the message is authorized again before it is published. */
   readonly publisherName?: string | undefined;
+  /** @internal Those of the publisher, under the same condition. */
+  readonly loginPermissions?: string | undefined;
   readonly publishedAtMs: number;
   /** The expiry time derived from Message Expiry Interval. Undefined if the message never expires. */
   readonly expiresAtMs: number | undefined;

@@ -125,9 +125,10 @@ export class ConnectCoordinator {
       known &&
       (await lifecycle.takeOver(known, { cleanStart, username: port.username, address: addressOf(port.peer) }));
     const session = resumed ?? this.#create(request);
+    const previousLogin = session.loginPermissions;
     const claimed = lifecycle.connect(session, request, isWanted);
     if (claimed !== undefined) await claimed;
-    const prechecked = resumed && recheck.precheck(resumed, port, request.isWaiting);
+    const prechecked = resumed && recheck.precheck(resumed, port, request.isWaiting, previousLogin);
     if (prechecked !== undefined) await prechecked;
     const link = new SessionPacketHandler(session, { port, profile: wireProfile(connect) }, sessionPacketHandlerDeps);
     lifecycle.admit(link, ticket);

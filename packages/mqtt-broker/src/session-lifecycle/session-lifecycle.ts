@@ -250,12 +250,13 @@ export class SessionLifecycle {
    * caller must then call admit(). `isWanted` and the errors are those of SessionRecordWriter.save().
    */
   connect(session: Session, request: AttachRequest, isWanted: (() => boolean) | undefined): Promise<void> | undefined {
-    const { username } = request.port;
+    const { username, loginPermissions } = request.port;
     const { will } = request.connect;
     const from = session.phase;
     const before = from === 'new' ? undefined : session.record();
     this.#move(session, 'connect');
     session.username = username;
+    session.loginPermissions = loginPermissions;
     session.expirySeconds = request.sessionExpirySeconds;
     session.offlineSinceMs = undefined;
     if (session.born === 0) session.born = this.#nextEpoch();
@@ -693,8 +694,9 @@ export function isOver({ link, lifetime, expirySeconds }: Session): boolean {
  * Returns whether the stored record is still sufficient for recovery after a reconnect, so that no write is needed.
  * Each connection has a new session epoch, but that epoch must be stored only if there is a will.
  */
-function isSufficient(before: SessionRecord, { username, expirySeconds, will, lateWills, rewind }: Session): boolean {
-  if (rewind?.pending !== undefined) return false;
+function isSufficient(before: SessionRecord, session: Session): boolean {
+  const { username, loginPermissions, expirySeconds, will, lateWills, rewind } = session;
+  if (rewind?.pending !== undefined || before.loginPermissions !== loginPermissions) return false;
   const hasNoWill = will === undefined && lateWills === before.lateWills;
   return hasNoWill && before.username === username && before.expirySeconds === expirySeconds;
 }

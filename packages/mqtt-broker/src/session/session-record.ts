@@ -9,6 +9,7 @@
 // `late` lists wills of earlier connections that are not stored as messages yet, usually none. `untold` is true in
 // records written before the first CONNACK, and absent afterwards. `imported` is described in imported-queue.ts.
 // `rewind` is present once the session has been rewound: {"atMs":1764000000000,"pending":{"1":40}}.
+// The session and each will have `login`, a string, if their login had permissions (access/login-permissions.ts).
 //
 // Subscriptions have their own keys (subscription-record.ts). Format 1 stored them in this record, as `subscriptions`.
 
@@ -22,6 +23,7 @@ export interface WillRecord {
   readonly will: Will;
   /** The user who set the will. The publish permission is checked again when the will is due. */
   readonly username: string | undefined;
+  readonly loginPermissions?: string | undefined;
   /**
    * The epoch of the connection that set the will. It identifies the will, even across a crash (will-publisher.ts). It
    * can differ from the session's epoch, which may be higher after a refused CONNECT and may be lower in the stored
@@ -65,6 +67,8 @@ export interface RewindRecord {
 export interface SessionRecord {
   /** The user who owns the session, or undefined if it is anonymous. */
   readonly username: string | undefined;
+  /** Those of the last login, for previews and diagnosis. Deliveries use those of the connection. */
+  readonly loginPermissions?: string | undefined;
   /** The session's first epoch. Any state with a lower epoch belongs to an ended session of this client id. */
   readonly born: number;
   /**
@@ -108,6 +112,7 @@ export function encodeSessionRecord(record: SessionRecord): Buffer {
     JSON.stringify({
       v: FORMAT,
       user: username,
+      login: record.loginPermissions,
       born,
       from: beginnings,
       epoch,
@@ -124,13 +129,14 @@ export function encodeSessionRecord(record: SessionRecord): Buffer {
   );
 }
 
-function encodeWill({ will, username, epoch }: WillRecord): object {
+function encodeWill({ will, username, loginPermissions, epoch }: WillRecord): object {
   return {
     topic: will.topicName,
     payload: will.payload.toString('base64'),
     qos: will.qos,
     retain: will.retain,
     username,
+    login: loginPermissions,
     epoch,
     properties: will.properties && {
       ...will.properties,
@@ -143,6 +149,7 @@ function encodeWill({ will, username, epoch }: WillRecord): object {
 interface WrittenSession {
   v?: unknown;
   user?: unknown;
+  login?: unknown;
   born?: unknown;
   from?: unknown;
   epoch?: unknown;
@@ -191,6 +198,7 @@ export function decodeSessionRecord(clientId: string, bytes: Buffer): WrittenRec
       isUntold: written.untold === true ? (true as const) : undefined,
       imported: written.imported === undefined ? undefined : decodeImportedQueue(written.imported),
       rewind: written.rewind === undefined ? undefined : decodeRewind(written.rewind),
+      ...decodeLoginField(written.login),
     };
     return { record, subscriptions };
   } catch (cause) {
@@ -203,6 +211,9 @@ export function decodeSessionRecord(clientId: string, bytes: Buffer): WrittenRec
     );
   }
 }
+
+const decodeLoginField = (written: unknown) =>
+  written === undefined ? undefined : { loginPermissions: text(written, 'login') };
 
 function decodeRewind(written: unknown): RewindRecord {
   const { atMs, pending } = object(written, 'rewind');
@@ -252,5 +263,6 @@ function decodeWill(written: unknown, sessionEpoch: number): WillRecord {
     },
     username: fields['username'] === undefined ? undefined : text(fields['username'], 'username'),
     epoch: fields['epoch'] === undefined ? sessionEpoch : wholeNumber(fields['epoch'], 'epoch'),
+    ...decodeLoginField(fields['login']),
   };
 }

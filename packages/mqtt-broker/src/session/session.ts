@@ -136,6 +136,8 @@ export class Session implements GroupMember {
   phase: SessionPhase = 'new';
   /** The user who owns the session, or undefined if it is anonymous. */
   username: string | undefined;
+  /** Only a session that has login permissions gets the property. */
+  declare private login: string | undefined;
   /** The session's first epoch. `epoch` is the latest, and increases with every connection. */
   born = 0;
   /** The log end offsets of the message shards when the session was created. */
@@ -348,6 +350,15 @@ export class Session implements GroupMember {
     this.openPort?.writeBuffer.expedite();
   }
 
+  /** Those of the last login. */
+  get loginPermissions(): string | undefined {
+    return this.login;
+  }
+
+  set loginPermissions(text: string | undefined) {
+    if (text !== this.login) this.login = text;
+  }
+
   record(): Required<SessionRecord> {
     this.#dropConsumedImport();
     const { imported, rewind } = this;
@@ -357,6 +368,7 @@ export class Session implements GroupMember {
     assert(holder === undefined || holder.since <= epoch, 'ownership must not start after the current epoch');
     return {
       username,
+      loginPermissions: this.login,
       born,
       beginnings,
       epoch,
@@ -386,6 +398,7 @@ export class Session implements GroupMember {
     const { lateWills, holder, isUntold, imported, rewind } = record; // an absent field must be reset too
     // With these type arguments, compilation fails if the record has a field that Session lacks.
     Object.assign<Required<SessionRecord>, SessionRecord, Partial<SessionRecord>>(this, record, {
+      loginPermissions: record.loginPermissions,
       lateWills,
       holder,
       isUntold,

@@ -48,6 +48,7 @@ interface SubscriptionRecheckDeps {
   readonly dispatcher: Pick<Dispatcher, 'receiversChanged'>;
   readonly sessions: () => Iterable<Session>;
   readonly onCapacity: (session: Session) => void;
+  readonly onLoginChanged: (session: Session, previous: string | undefined) => void;
 }
 
 type SyncCheck = (...request: Parameters<SubscriptionCheck>) => Decision;
@@ -102,9 +103,15 @@ export class SubscriptionRecheck {
 
   /**
    * Checks a reconnecting client's subscriptions in batches before it is attached. Returns undefined if they can be
-   * checked in one synchronous pass.
+   * checked in one synchronous pass. `previousLogin` has the permissions under which its messages were queued.
    */
-  precheck(session: Session, port: SessionPort, isWaiting: () => boolean): Promise<void> | undefined {
+  precheck(
+    session: Session,
+    port: SessionPort,
+    isWaiting: () => boolean,
+    previousLogin: string | undefined,
+  ): Promise<void> | undefined {
+    if (previousLogin !== port.loginPermissions) this.#deps.onLoginChanged(session, previousLogin);
     if (session.subscriptionCount <= (this.#deps.permissions.checks ? 0 : STEP_SUBSCRIPTIONS)) return undefined;
     // An authorizer may forget a client when its connection closes, so a later denial must not delete the queue.
     return this.#checkBeforeAttach({ session, port, isCurrent: isWaiting });

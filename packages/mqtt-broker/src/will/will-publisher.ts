@@ -26,6 +26,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Producer } from '@robustmq/storage-adapter';
+import { narrowLogin } from '../access/login-permissions.js';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { isLate, READING_MS } from '../limits/process-pause-detection.js';
@@ -152,7 +153,8 @@ export class WillPublisher {
   replace(session: Session, next: WillRecord | undefined): void {
     const last = session.will;
     assert(!last || !next || next.epoch > last.epoch, 'will epochs must increase');
-    session.will = next && { ...next, will: ownWill(next.will) };
+    const loginPermissions = next && narrowLogin(session.loginPermissions, 'publish', [next.will.topicName]);
+    session.will = next && { ...next, will: ownWill(next.will), ...(loginPermissions && { loginPermissions }) };
     if (session.will !== undefined) this.#untried.add(session.will);
     if (last === undefined || this.#outcomes.get(last) !== 'waits') return;
     const late = [...(session.lateWills ?? []), last];
@@ -253,8 +255,9 @@ export class WillPublisher {
   }
 
   /** Rechecks the publish permission, which may have been revoked since CONNECT. */
-  #mayPublish({ session: { clientId }, record: { will, username } }: DueWill): boolean {
-    if (this.#deps.permissions.mayPublish({ clientId, username, due: 'will' }, will) === 'allow') return true;
+  #mayPublish({ session: { clientId }, record: { will, username, loginPermissions } }: DueWill): boolean {
+    if (this.#deps.permissions.mayPublish({ clientId, username, loginPermissions, due: 'will' }, will) === 'allow')
+      return true;
     this.#deps.stats.drop('revoked', { client: clientId, topic: will.topicName });
     const fields = { clientId, username, topic: will.topicName };
     this.#refusals.log(fields, 'a will is not published: its client no longer has permission');

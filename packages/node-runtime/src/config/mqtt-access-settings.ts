@@ -13,6 +13,8 @@ const text = z.string().min(1, 'must not be empty').optional();
 /** The items of a list in a flag or an environment variable are text. */
 const denyStatuses = z.array(z.coerce.number().int().min(201).max(599)).prefault([401, 403]);
 
+const claims = z.array(z.string().min(1, 'must not be empty')).prefault([]);
+
 const jwt = z
   .strictObject({
     jwks_url: setting(text, 'The JWKS URL of the token issuer. It must use https, unless it is on this machine.'),
@@ -27,6 +29,11 @@ const jwt = z
     issuer: setting(text, 'The required value of the iss claim.'),
     audience: setting(text, 'A value that the aud claim must equal or contain.'),
     username_claim: setting(z.string().min(1).prefault('sub'), 'The claim that contains the username.'),
+    acl_claim: setting(
+      text,
+      'The claim that contains a list of access rules for the client (docs/login-permissions.md). If unset, tokens carry no rules.',
+    ),
+    claims: setting(claims, `The claims that access rules can use as \${claim.NAME}.`),
   })
   .prefault({});
 
@@ -48,6 +55,11 @@ const http = z
       denyStatuses,
       'The HTTP statuses with which the service denies a client. Any other status except 200 is an outage: the connection is closed, and the client retries.',
     ),
+    acl_field: setting(
+      text,
+      'The field of the response that contains a list of access rules for the client (docs/login-permissions.md). If unset, responses carry no rules.',
+    ),
+    claims: setting(claims, `The fields of the response that access rules can use as \${claim.NAME}.`),
   })
   .prefault({});
 

@@ -27,7 +27,7 @@ export async function exampleCommands(
   const { anonymous = auth.anonymous, order = auth.order } = listener?.auth ?? {};
   const address = listener && parseAddress(node.addresses.get(addressKeyOf(listener)) ?? '');
   if (!address || acl.default === 'deny' || acl.rules.length > 0 || acl.http.url !== undefined) return [];
-  if ((await new AccessStore(meta).rules()).length > 0) return [];
+  if (await new AccessStore(meta).hasRules()) return [];
   const isHere = isWildcard(address.host) || isLoopback(address.host);
   const needsUser = anonymous === 'nowhere' || (anonymous === 'loopback' && !isHere);
   if (needsUser && !order.includes('password')) return [];

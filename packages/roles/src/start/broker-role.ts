@@ -304,12 +304,21 @@ function authOf({ anonymous, users, order, ...auth }: Config['mqtt']['auth']): N
           issuer: jwt.issuer,
           audience: jwt.audience,
           usernameClaim: jwt.username_claim,
+          aclClaim: jwt.acl_claim,
+          claims: jwt.claims,
         }
       : undefined,
     http:
       http.url === undefined
         ? undefined
-        : { url: http.url, timeoutMs: http.timeout_ms, cacheMs: http.cache_ms, denyStatuses: http.deny_statuses },
+        : {
+            url: http.url,
+            timeoutMs: http.timeout_ms,
+            cacheMs: http.cache_ms,
+            denyStatuses: http.deny_statuses,
+            aclField: http.acl_field,
+            claims: http.claims,
+          },
   };
 }
 

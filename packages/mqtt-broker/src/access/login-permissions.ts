@@ -1,0 +1,111 @@
+// The access rules and claims that a token or the HTTP authenticator supplies with a login. They are kept as JSON text,
+// which is compact, and is compared and stored as it is:
+//
+//   {"source":"jwt","rules":["allow all plant/#"],"claims":{"tenant":"acme","groups":null}}
+//
+// `rules` is absent if the authenticator supplies only claims. A claim of an unsupported type is null.
+
+import { KiB, MiB } from '@robustmq/stdx/byte-size';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { LRUCache } from 'lru-cache';
+import { invalidEntry } from '../protocol/config-entry-parser.js';
+import { MqttError } from '../protocol/errors.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import { levelsMeet } from '../protocol/topic-filter.js';
+import { type AclRule, claimsIn, DENY_ALL, parseAclRule, parseStoredRule, widestOf } from './acl-rule.js';
+import type { Authentication } from './authenticator.js';
+
+/** They are stored with each session, and a check tries them one by one. */
+const RULES_MAX = 100;
+const BYTES_MAX = 8 * KiB;
+
+/** Describes each source in a sentence about a client. */
+export const LOGIN_SOURCES = { jwt: 'its token', http: 'the response of the HTTP authenticator' } as const;
+
+interface LoginPermissions<Rule = AclRule> {
+  readonly source: keyof typeof LOGIN_SOURCES;
+  readonly rules?: readonly Rule[] | undefined;
+  readonly claims: Readonly<Record<string, string | null>>;
+}
+
+export interface LoginFields {
+  readonly source: LoginPermissions['source'];
+  /** The name of the field with the rules. */
+  readonly acl: string | undefined;
+  readonly claims: readonly string[] | undefined;
+}
+
+/** Adds the permissions in a token's payload or an HTTP response to a login, or refuses it if they are invalid. */
+export function withPermissions(result: Authentication, document: unknown, fields: LoginFields): Authentication {
+  if (result.kind !== 'accepted' || (fields.acl === undefined && !fields.claims?.length)) return result;
+  try {
+    return { ...result, loginPermissions: encode(new Map(Object.entries(Object(document))), fields) };
+  } catch (error) {
+    const why = `the permissions in ${LOGIN_SOURCES[fields.source]} are invalid: ${errorMessage(error)}`;
+    return { kind: 'refused', reasonCode: ReasonCode.notAuthorized, why };
+  }
+}
+
+function encode(document: ReadonlyMap<string, unknown>, { source, acl, claims: names = [] }: LoginFields): string {
+  // A missing list grants nothing, like an empty one.
+  const rules = acl === undefined ? undefined : (document.get(acl) ?? []);
+  if (rules !== undefined && !(Array.isArray(rules) && rules.every((rule) => typeof rule === 'string')))
+    throw invalid(`${acl} must be a list of rules, such as ["allow publish sensors/#"]`);
+  if (rules !== undefined && rules.length > RULES_MAX)
+    throw invalid(`${acl} has ${rules.length} rules, and the limit is ${RULES_MAX}. Use wildcards or stored rules`);
+  const claims = Object.fromEntries(names.map((name) => [name, claimText(document.get(name))]));
+  const text = JSON.stringify({ source, rules, claims });
+  const bytes = Buffer.byteLength(text);
+  if (bytes > BYTES_MAX) throw invalid(`the rules and claims have ${bytes} bytes, and the limit is ${BYTES_MAX}`);
+  for (const line of rules ?? []) checkClaims(parseAclRule(line), names, `mqtt.auth.${source}.claims`);
+  return text;
+}
+
+function claimText(value: unknown): string | null | undefined {
+  if (value === undefined || typeof value === 'string') return value;
+  // A larger number may have been rounded.
+  return Number.isSafeInteger(value) || typeof value === 'boolean' ? String(value) : null;
+}
+
+/** Returns the rule. Errors: INVALID_OPTION if it uses a claim that is not in `names`, and so would never be filled. */
+export function checkClaims(
+  rule: AclRule,
+  names: readonly string[],
+  setting = 'mqtt.auth.jwt.claims or mqtt.auth.http.claims',
+): AclRule {
+  const unknown = claimsIn(rule).find((name) => !names.includes(name));
+  if (unknown === undefined) return rule;
+  throw invalid(invalidEntry('access rule', rule.line, `the claim "${unknown}" is not listed in ${setting}`));
+}
+
+const invalid = (message: string): MqttError => new MqttError('INVALID_OPTION', message);
+
+/** Clients with equal permissions share the parsed rules. */
+const decoded = new LRUCache<string, LoginPermissions>({ maxSize: MiB, sizeCalculation: (_, text) => 1 + text.length });
+
+/** Unreadable text denies everything. */
+export function decodeLogin(text: string): LoginPermissions {
+  const known = decoded.get(text);
+  if (known !== undefined) return known;
+  try {
+    const { source, rules, claims }: LoginPermissions<string> = JSON.parse(text);
+    const login = { source, rules: rules?.map(parseStoredRule), claims: Object.assign(Object.create(null), claims) };
+    decoded.set(text, login);
+    return login;
+  } catch {
+    return { source: 'jwt', rules: [DENY_ALL], claims: {} };
+  }
+}
+
+/** Drops the rules that cannot decide about these topics or filters, so that a stored copy is small. */
+export function narrowLogin(
+  text: string | undefined,
+  action: 'publish' | 'subscribe',
+  topics: readonly string[],
+): string | undefined {
+  if (text === undefined) return undefined;
+  const { source, rules, claims } = decodeLogin(text);
+  const mayDecide = (rule: AclRule): boolean =>
+    (rule.action === 'all' || rule.action === action) && topics.some((topic) => levelsMeet(widestOf(rule), topic));
+  return JSON.stringify({ source, rules: rules?.filter(mayDecide).map(({ line }) => line), claims });
+}
