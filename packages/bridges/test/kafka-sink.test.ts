@@ -215,8 +215,8 @@ describe('a scripted Kafka broker', () => {
     const checked = sinkTo({ topics: ['a'] }).check();
     checked.catch(() => {});
     await asked;
-    clock.advance('30s');
-    await expect(checked).rejects.toThrow('did not respond within 30 s');
+    clock.advance('10s');
+    await expect(checked).rejects.toThrow('did not respond within 10 s');
   });
 
   it.each([

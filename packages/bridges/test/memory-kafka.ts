@@ -21,6 +21,8 @@ export class MemoryKafka {
   metadataVersion = 1;
   requestBytesMax = Number.POSITIVE_INFINITY;
   throttleMs = 0;
+  /** The error codes of the next requests for a producer id. */
+  readonly producerIdErrors: number[] = [];
   produced = 0;
   closed = 0;
   #producers = 0;
@@ -56,7 +58,7 @@ export class MemoryKafka {
     if (api === 0) return this.#produce(request);
     return new ByteWriter()
       .u32(0)
-      .u16(0)
+      .u16(this.producerIdErrors.shift() ?? 0)
       .u64(++this.#producers)
       .u16(0);
   }

@@ -3,12 +3,14 @@
 import type { Duplex } from 'node:stream';
 import type { ProducerId } from '@robustmq/kafka-wire';
 import type { Clock } from '@robustmq/stdx/clock';
-import { errorMessage } from '@robustmq/stdx/coded-error';
+import { pause } from '@robustmq/stdx/pause';
+import { tryEachAddress } from '../contract/address-failover.js';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
 import { ClosedByServer, KafkaConnection } from './kafka-connection.js';
 import {
   type Address,
+  type ClusterView,
   initProducerIdRequest,
   metadataRequest,
   type PartitionBatch,
@@ -17,6 +19,10 @@ import {
 } from './requests.js';
 import { authenticate, MECHANISMS, type Mechanism, type User } from './sasl.js';
 
+const REQUEST_TIMED_OUT = 7;
+/** A broker returns this until it has fetched producer ids from the controller, which the first request triggers. */
+const COORDINATOR_LOAD_IN_PROGRESS = 14;
+const PRODUCER_ID_RETRY_MS = [50, 100, 250, 500, 1000, 2000, 4000];
 const CLUSTER_AUTHORIZATION_FAILED = 31;
 const NOT_AUTHORIZED =
   'the bridge user may not write to any Kafka topic; before Kafka 2.8 it also needs the IdempotentWrite permission';
@@ -34,13 +40,15 @@ export interface KafkaClusterDeps {
   readonly dial: (address: Address, tls: TlsFiles | undefined) => Promise<Duplex>;
 }
 
-const nameOf = ({ host, port }: Address): string => `${host} ${port}`;
+const nameOf = ({ host, port }: Address): string => `${host.includes(':') ? `[${host}]` : host}:${port}`;
 
 export class KafkaCluster {
   readonly #options: KafkaClusterOptions;
   readonly #deps: KafkaClusterDeps;
   readonly #open = new Map<string, KafkaConnection>();
   #servers: ReadonlyMap<number, Address> = new Map();
+  /** The addresses whose last request failed, oldest failure first. */
+  readonly #failed = new Set<string>();
   /** SASL mechanisms, with the last successful one first. */
   #mechanisms: readonly Mechanism[] = MECHANISMS;
   #metadataVersion: 1 | 4 = 1;
@@ -55,35 +63,50 @@ export class KafkaCluster {
 
   /** Errors: UNREACHED, REFUSED. */
   async topics(names: readonly string[]): Promise<readonly Topic[]> {
-    const fetchMetadata = async (version: 1 | 4) => {
-      const view = await (await this.#anyConnection()).request(metadataRequest(names, version));
-      this.#metadataVersion = version;
-      return view;
-    };
-    // Some Kafka-compatible servers lack version 4, and Kafka may remove earlier versions (KAFKA-18648).
-    const { servers, topics } = await fetchMetadata(this.#metadataVersion).catch((error: unknown) => {
-      if (!(error instanceof ClosedByServer)) throw error;
-      return fetchMetadata(this.#metadataVersion === 1 ? 4 : 1);
-    });
+    const { servers, topics } = await this.#onAnyBroker((address) => this.#metadata(address, names));
     this.#servers = servers;
     return topics;
   }
 
+  async #metadata(address: Address, names: readonly string[]): Promise<ClusterView> {
+    const fetchMetadata = async (version: 1 | 4) => {
+      const view = await (await this.#connected(address)).request(metadataRequest(names, version));
+      this.#metadataVersion = version;
+      if (view.servers.size === 0) throw new BridgeError('UNREACHED', 'the Kafka broker has not joined its cluster');
+      return view;
+    };
+    // Some Kafka-compatible servers lack version 4, and Kafka may remove earlier versions (KAFKA-18648).
+    return await fetchMetadata(this.#metadataVersion).catch((error: unknown) => {
+      if (!(error instanceof ClosedByServer)) throw error;
+      return fetchMetadata(this.#metadataVersion === 1 ? 4 : 1);
+    });
+  }
+
   /** Errors: UNREACHED, REFUSED. */
-  async producerId(): Promise<ProducerId> {
-    const connection = await this.#anyConnection();
-    const { errorCode, producer } = await connection.request(initProducerIdRequest());
-    if (errorCode === CLUSTER_AUTHORIZATION_FAILED) throw new BridgeError('UNREACHED', NOT_AUTHORIZED);
-    if (errorCode !== 0) throw new BridgeError('UNREACHED', `Kafka did not assign a producer id: error ${errorCode}`);
-    return producer;
+  producerId(): Promise<ProducerId> {
+    return this.#onAnyBroker(async (address) => {
+      const connection = await this.#connected(address);
+      for (let attempt = 0; ; attempt++) {
+        const { errorCode, producer } = await connection.request(initProducerIdRequest());
+        if (errorCode === 0) return producer;
+        if (errorCode === CLUSTER_AUTHORIZATION_FAILED) throw new BridgeError('UNREACHED', NOT_AUTHORIZED);
+        const waitMs = PRODUCER_ID_RETRY_MS[attempt];
+        if (errorCode !== COORDINATOR_LOAD_IN_PROGRESS || waitMs === undefined)
+          throw new BridgeError('UNREACHED', `Kafka did not assign a producer id: error ${errorCode}`);
+        await pause(this.#deps.clock, waitMs);
+      }
+    });
   }
 
   /** Resolves with an error code for each batch. Errors: UNREACHED, REFUSED. */
   async send(leader: number, batches: readonly PartitionBatch[]): Promise<readonly number[]> {
     const address = this.#servers.get(leader);
     if (address === undefined) throw new BridgeError('UNREACHED', 'a Kafka partition has no leader');
-    const connection = await this.#connected(address);
-    const { codes, throttleMs } = await connection.request(produceRequest(batches));
+    const { codes, throttleMs } = await this.#tracked(address, async () =>
+      (await this.#connected(address)).request(produceRequest(batches)),
+    );
+    // A leader that is cut off from its cluster times out, and its own metadata never shows its successor.
+    if (codes.includes(REQUEST_TIMED_OUT)) this.#failed.add(nameOf(address));
     this.#throttledUntilMs.set(nameOf(address), this.#deps.clock.now() + throttleMs);
     return codes;
   }
@@ -103,26 +126,33 @@ export class KafkaCluster {
     for (const connection of this.#open.values()) connection.close(why);
   }
 
-  /** Returns an open connection, or connects to the first reachable broker. */
-  async #anyConnection(): Promise<KafkaConnection> {
-    for (const [name, connection] of this.#open)
-      if (connection.isOpen && this.#throttleMs(name) === 0) return connection;
-    const failures = new Set<string>();
-    for (const address of [...this.#options.addresses, ...this.#servers.values()]) {
-      try {
-        // Kafka throttles per connection. So close a throttled connection and open a new one, which is served
-        // immediately.
-        if (this.#throttleMs(nameOf(address)) > 0) this.#open.get(nameOf(address))?.close('it is throttled');
-        return await this.#connected(address);
-      } catch (error) {
-        if (error instanceof BridgeError && error.code === 'REFUSED') throw error;
-        failures.add(errorMessage(error));
-      }
+  /** Tries the brokers that have a usable connection first, and those that failed most recently last. */
+  #onAnyBroker<Result>(request: (address: Address) => Promise<Result>): Promise<Result> {
+    const known = new Map([...this.#options.addresses, ...this.#servers.values()].map((one) => [nameOf(one), one]));
+    for (const name of this.#failed) if (!known.has(name)) this.#failed.delete(name);
+    const failed = [...this.#failed];
+    const isReady = (name: string) => Number(this.#open.get(name)?.isOpen === true && this.#throttleMs(name) === 0);
+    const ordered = [...known].sort(([a], [b]) => failed.indexOf(a) - failed.indexOf(b) || isReady(b) - isReady(a));
+    return tryEachAddress(ordered, (address) => {
+      // Kafka throttles per connection. So close a throttled connection and open a new one, which is served
+      // immediately.
+      if (this.#throttleMs(nameOf(address)) > 0) this.#open.get(nameOf(address))?.close('it is throttled');
+      return this.#tracked(address, () => request(address));
+    });
+  }
+
+  async #tracked<Result>(address: Address, request: () => Promise<Result>): Promise<Result> {
+    this.#failed.delete(nameOf(address));
+    try {
+      return await request();
+    } catch (error) {
+      this.#failed.add(nameOf(address));
+      throw error;
     }
-    throw new BridgeError('UNREACHED', [...failures].join(', '));
   }
 
   async #connected(address: Address): Promise<KafkaConnection> {
+    if (this.#closedBecause !== undefined) throw new BridgeError('UNREACHED', this.#closedBecause);
     const name = nameOf(address);
     const known = this.#open.get(name);
     if (known?.isOpen) return known;
@@ -150,6 +180,7 @@ export class KafkaCluster {
           return connection;
         }
       } catch (error) {
+        if (connection.hasTimedOut) throw error;
         failure ??= error;
       }
       connection.close('trying another SASL mechanism');

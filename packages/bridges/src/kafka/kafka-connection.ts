@@ -8,8 +8,6 @@ import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { BridgeError } from '../errors.js';
 import type { KafkaRequest } from './requests.js';
 
-/** The request timeout. */
-const REQUEST_TIMEOUT_MS = 30_000;
 /**
  * The response size limit. It also detects a server that is not Kafka, because the first bytes from such a server
  * decode to a larger length.
@@ -24,6 +22,7 @@ export class KafkaConnection {
   readonly #clock: Clock;
   readonly #frames = new FrameSplitter();
   #hasResponded = false;
+  #hasTimedOut = false;
   #pending: { readonly resolve: (response: Buffer) => void; readonly reject: (error: Error) => void } | undefined;
   #closedBecause: BridgeError | undefined;
   readonly #requests = new SerialQueue();
@@ -44,19 +43,25 @@ export class KafkaConnection {
     return this.#closedBecause === undefined;
   }
 
+  get hasTimedOut(): boolean {
+    return this.#hasTimedOut;
+  }
+
   /** Errors: UNREACHED. */
   request<Answer>(request: KafkaRequest<Answer>): Promise<Answer> {
     return this.#requests.run(() => this.#send(request));
   }
 
-  async #send<Answer>({ frame, read }: KafkaRequest<Answer>): Promise<Answer> {
+  async #send<Answer>({ frame, read, timeoutMs }: KafkaRequest<Answer>): Promise<Answer> {
     if (this.#closedBecause !== undefined) throw this.#closedBecause;
     const response = new Promise<Buffer>((resolve, reject) => {
       this.#pending = { resolve, reject };
     });
     this.#stream.write(frame);
-    const timeoutMessage = `the Kafka broker did not respond within ${REQUEST_TIMEOUT_MS / 1000} s`;
-    const timer = this.#clock.setTimer(REQUEST_TIMEOUT_MS, () => this.close(timeoutMessage));
+    const timer = this.#clock.setTimer(timeoutMs, () => {
+      this.#hasTimedOut = true;
+      this.close(`the Kafka broker did not respond within ${timeoutMs / 1000} s`);
+    });
     try {
       return read(await response);
     } catch (cause) {
@@ -90,4 +95,5 @@ export class KafkaConnection {
   }
 }
 
-const NOT_KAFKA = 'the server did not send a Kafka response: it may require TLS (a kafkas:// URL) or authentication';
+const NOT_KAFKA =
+  'the server did not send a Kafka response: it may require TLS (a kafkas:// URL) or authentication, or be a proxy whose broker is down';

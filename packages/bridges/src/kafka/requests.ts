@@ -18,7 +18,11 @@ import { InitProducerId, Metadata, Produce, SaslAuthenticate, SaslHandshake } fr
 export interface KafkaRequest<Answer> {
   readonly frame: Buffer;
   readonly read: (frame: Buffer) => Answer;
+  readonly timeoutMs: number;
 }
+
+/** The timeout of a request, besides the time that it allows the broker to wait. */
+const RESPONSE_MS_MAX = 10_000;
 
 function requestOf<A extends AnyApi, Answer>(
   api: A,
@@ -28,7 +32,8 @@ function requestOf<A extends AnyApi, Answer>(
 ): KafkaRequest<Answer> {
   // A connection has one request in flight, so the correlation id is not needed.
   const frame = encodeRequest(api, { version, correlationId: 0, clientId: 'robustmq' }, body);
-  return { frame, read: (response) => read(decodeResponse(api, version, response)) };
+  const timeoutMs = RESPONSE_MS_MAX + (api.key === Produce.key ? REPLICAS_MS_MAX : 0);
+  return { frame, timeoutMs, read: (response) => read(decodeResponse(api, version, response)) };
 }
 
 /** `acks=all`: Kafka responds when all in-sync replicas have the records. */

@@ -11,6 +11,7 @@ import {
 import type { Clock } from '@robustmq/stdx/clock';
 import { maskUrl } from '@robustmq/stdx/url-secrets';
 import { ClientConnection, type ConnectionEvents, describeReason } from '../client/client-connection.js';
+import { tryEachAddress } from '../contract/address-failover.js';
 import type { Preset } from '../contract/cloud-broker-limits.js';
 import { BridgeError } from '../errors.js';
 import { IGNORED } from '../queue/local-session.js';
@@ -76,17 +77,9 @@ const PERMANENT_REFUSALS: ReadonlyMap<ReasonCode, string> = new Map([
 type ConnectFailure = 'unsupported' | BridgeError;
 
 /** Errors: UNREACHED, REFUSED, INVALID_URL. */
-export async function connectRemote(options: RemoteOptions, deps: RemoteDeps): Promise<RemoteConnection> {
-  let failure: unknown;
-  for (const url of options.urls) {
-    try {
-      return await negotiate(url, options, deps);
-    } catch (error) {
-      if (error instanceof BridgeError && error.code === 'REFUSED') throw error;
-      failure = error;
-    }
-  }
-  throw failure;
+export function connectRemote(options: RemoteOptions, deps: RemoteDeps): Promise<RemoteConnection> {
+  const urls = options.urls.map((url) => [maskUrl(url), url] as const);
+  return tryEachAddress(urls, (url) => negotiate(url, options, deps));
 }
 
 async function negotiate(url: string, options: RemoteOptions, deps: RemoteDeps): Promise<RemoteConnection> {
