@@ -1148,6 +1148,31 @@ importers:
         specifier: 2.8.1
         version: 2.8.1
 
+  tests/kafka:
+    dependencies:
+      '@robustmq/e2e':
+        specifier: workspace:*
+        version: link:../e2e
+      '@robustmq/kafka-wire':
+        specifier: workspace:*
+        version: link:../../packages/kafka-wire
+      '@robustmq/stdx':
+        specifier: workspace:*
+        version: link:../../packages/stdx
+    devDependencies:
+      '@jest/globals':
+        specifier: 'catalog:'
+        version: 30.5.2
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+      jest:
+        specifier: 'catalog:'
+        version: 30.5.2(@types/node@20.19.43)
+      typescript:
+        specifier: 'catalog:'
+        version: 7.0.2
+
   tests/simulation:
     dependencies:
       '@robustmq/backup':

@@ -31,6 +31,10 @@ if (task === 'start') {
   installAll();
 } else if (task === 'example') {
   runExample(rest[0]);
+} else if (task === 'test-kafka') {
+  installAll();
+  buildServer('robust-server');
+  run(process.execPath, [join(root, 'scripts/jest.mjs'), ...rest], join(root, 'tests/kafka'));
 } else {
   installAll();
   if (task === 'test') await runTests('short', [testShort]);
@@ -41,7 +45,7 @@ if (task === 'start') {
   else
     fail(
       64,
-      `usage: bootstrap.mjs start|build|install|example|test|test-long|test-all|package|release, not "${task ?? ''}"`,
+      `usage: bootstrap.mjs start|build|install|example|test|test-long|test-all|test-kafka|package|release, not "${task ?? ''}"`,
     );
 }
 
