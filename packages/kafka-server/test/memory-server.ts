@@ -148,7 +148,7 @@ interface FetchOptions {
   readonly partitionMaxBytes?: number;
 }
 
-/** Rejects the two things that crash clients: a null record set and an empty batch. */
+/** Rejects the two things that crash clients: a null record set and one that starts with an empty batch. */
 function decodeBatches(bytes: Buffer | null) {
   if (bytes === null) throw new Error('a null record set');
   const reader = new ByteReader(bytes);
@@ -167,7 +167,8 @@ function decodeBatches(bytes: Buffer | null) {
   const batches = [];
   while (reader.left > 0) {
     const head = reader.raw(61);
-    if (head.readInt32BE(57) === 0 && head.readInt16BE(21) === 0) throw new Error('an empty data batch');
+    if (batches.length === 0 && head.readInt32BE(57) === 0 && head.readInt16BE(21) === 0)
+      throw new Error('an empty data batch');
     const records = Array.from({ length: head.readInt32BE(57) }, () => {
       varint();
       reader.u8();

@@ -118,18 +118,35 @@ describe('Fetch', () => {
     },
   );
 
-  it('sends a compacted batch instead of a marker in version 4, and continues a limited scan where it stopped', async () => {
-    await using server = await startMemoryServer({ auth: DENY_B, kafkaLimits: { scanBytesMax: 1 } });
-    await server.publish(['sensors/b', 'sensors/b'], 'x'.repeat(300_000));
-    await server.publish(['sensors/a']);
-    const client = server.connect();
-    const fetch = async () => (await client.fetch(0, { version: 4 })).batches;
-    const compacted = (last: number) => [{ isControl: false, records: [{ offset: -1 }], last }];
-    expect([await fetch(), await fetch(), await fetch()]).toMatchObject([
-      compacted(0),
-      compacted(1),
-      [{ records: [{ offset: 2 }] }],
-    ]);
+  it.each([4, 5, 10])(
+    'sends a compacted batch instead of a marker in version %i, and continues a limited scan',
+    async (version) => {
+      await using server = await startMemoryServer({ auth: DENY_B, kafkaLimits: { scanBytesMax: 1 } });
+      await server.publish(['sensors/b', 'sensors/b'], 'x'.repeat(300_000));
+      await server.publish(['sensors/a']);
+      const client = server.connect();
+      const fetch = async () => (await client.fetch(0, { version })).batches;
+      const compacted = (last: number) => [{ isControl: false, records: [{ offset: -1 }], last }];
+      expect([await fetch(), await fetch(), await fetch()]).toMatchObject([
+        compacted(0),
+        compacted(1),
+        [{ records: [{ offset: 2 }] }],
+      ]);
+    },
+  );
+
+  it('takes an old client across the gap of a restore in one response', async () => {
+    const storage = new MemoryShardStorage({ clock: new ManualClock(), firstOffset: 1e15 });
+    await using server = await startMemoryServer({ storage, restoredMs: 1e12 });
+    const { offsets, batches } = await server.connect().fetch(100, { version: 4 });
+    expect([offsets, batches.at(-1)]).toEqual([[], { isControl: false, records: [], last: 1e15 - 1 }]);
+  });
+
+  it('reports a deleted offset of a stream that a restore has not moved to the clock', async () => {
+    await using server = await startMemoryServer({ restoredMs: 1e12 });
+    await server.publish(devices(3));
+    await server.mqtt.storage.trim(SHARD, 2);
+    expect((await server.connect().fetch(1)).errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE);
   });
 
   it('keeps to the size limits, but always sends one record', async () => {
@@ -313,6 +330,24 @@ describe('the other APIs', () => {
       { offset: 2 },
       { offset: 1, timestamp: nowMs },
       { errorCode: 0, offset: -1, timestamp: -1 },
+    ]);
+  });
+
+  it('ListOffsets finds the first readable record with the highest timestamp of each partition', async () => {
+    const auth = { acl: { rules: ['deny subscribe parts/3', 'allow all #'] } };
+    await using server = await startMemoryServer({ partitions: 4, auth, engine: { streams: ['sensors parts/#'] } });
+    await server.publish(['parts/2', 'parts/1']);
+    await server.mqtt.advance(1000);
+    await server.publish([...Array<string>(700).fill('parts/2'), 'parts/3']);
+    const nowMs = server.mqtt.clock.wallTime();
+    const partitions = [0, 1, 2, 3].map((partitionIndex) => ({ partitionIndex, timestamp: -3 }));
+    const { topics } = await server.connect().request(ListOffsets, { topics: [{ name: 'sensors', partitions }] });
+    const none = { errorCode: 0, offset: -1, timestamp: -1 };
+    expect(topics[0]?.partitions).toMatchObject([
+      { offset: 2, timestamp: nowMs },
+      { offset: 1, timestamp: nowMs - 1000 },
+      none,
+      none,
     ]);
   });
 

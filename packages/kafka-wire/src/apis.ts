@@ -144,7 +144,7 @@ export const Fetch = defineApi({
 export const ListOffsets = defineApi({
   name: 'ListOffsets',
   key: 2,
-  versions: [1, 6],
+  versions: [1, 7],
   flexibleSince: 6,
   request: {
     replicaId: since(0, int32, -1),
@@ -397,6 +397,18 @@ export const OffsetFetch = defineApi({
     topics: between([1, 7], committedOffsets),
     errorCode: between([2, 7], int16),
     groups: since(8, structs({ groupId: string, topics: committedOffsets, errorCode: int16 })),
+  },
+});
+
+export const OffsetDelete = defineApi({
+  name: 'OffsetDelete',
+  key: 47,
+  versions: [0, 0],
+  request: { groupId: string, topics: structs({ name: string, partitions: structs({ partitionIndex: int32 }) }) },
+  response: {
+    errorCode: int16,
+    throttleTimeMs: since(0, int32),
+    topics: structs({ name: string, partitions: structs({ partitionIndex: int32, errorCode: int16 }) }),
   },
 });
 

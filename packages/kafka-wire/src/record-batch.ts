@@ -165,22 +165,27 @@ export class RecordSetWriter {
 
   /** Adds a control batch without its marker, as compaction leaves it. Consumers fetch past its offset. */
   addEmpty(offset: number, timeMs: number): void {
+    this.#addEmpty(offset, timeMs, MARKER);
+  }
+
+  #addEmpty(offset: number, timeMs: number, origin: BatchOrigin): void {
     this.#closeBatch(this.#origin);
     if (this.#length + HEAD_BYTES > this.#buffer.length) this.#grow(this.#length + HEAD_BYTES);
     this.#openBatch(offset, timeMs);
     this.#lastOffset = offset;
-    this.#closeBatch(MARKER);
+    this.#closeBatch(origin);
   }
 
   /**
    * Adds a batch that extends to `last`, as if compaction had removed all its records but one at `first - 1`. A
-   * consumer that has fetched from `first` discards that record.
+   * consumer that has fetched from `first` discards that record. If one batch cannot span the range, an empty one ends it.
    */
   addCompacted(first: number, last: number, timeMs: number): void {
     this.#closeBatch(this.#origin);
     this.add(first - 1, { key: Buffer.alloc(0), value: null, headers: [], timeMs });
     this.#lastOffset = Math.min(last, first - 1 + OFFSET_DELTA_MAX);
     this.#closeBatch(this.#origin);
+    if (this.#lastOffset < last) this.#addEmpty(last, timeMs, this.#origin);
   }
 
   finish(): Buffer {

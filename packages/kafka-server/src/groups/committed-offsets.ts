@@ -5,9 +5,29 @@ import type { Topic } from '../topics/topic-directory.js';
 
 type Layout = Pick<Topic, 'id' | 'epoch' | 'partitions'>;
 
+/** What a lag scan has found: the group has nothing to read from its commit up to `offset`. */
+export interface Unread {
+  readonly offset: number;
+  /** Set if there is a record at `offset`. Otherwise the scan has ended there. */
+  readonly appendedAtMs?: number | undefined;
+}
+
+export interface CommittedOffset {
+  readonly offset: number;
+  readonly metadata: string;
+  readonly unread?: Unread | undefined;
+}
+
 export interface TopicOffsets extends Omit<Layout, 'partitions'> {
   /** By partition. Null if nothing is committed. */
-  readonly commits: readonly ({ readonly offset: number; readonly metadata: string } | null)[];
+  readonly commits: readonly (CommittedOffset | null)[];
+  /**
+   * The clients that have fetched the offsets since the partition count changed. Other clients may still have positions
+   * in the old partitions. Absent once a member or an operator has committed.
+   */
+  readonly fetchedBy?: readonly number[] | undefined;
+  /** The deletion of unread records has been reported up to this offset. */
+  readonly reportedTo?: number | undefined;
 }
 
 export interface PartitionReport {
@@ -45,5 +65,22 @@ export function currentOffsets(stored: TopicOffsets | undefined, topic: Layout, 
     // Below the log start, the client would apply auto.offset.reset, which by default skips to the end.
     return { offset: Math.max(lowest, logStart), metadata: '' };
   });
-  return { id, epoch, commits };
+  return { ...stored, id, epoch, commits, fetchedBy: stored && [] };
 }
+
+/** Twice the largest partition count. The least recent client is forgotten. */
+const FETCHED_BY_MAX = 128;
+
+export const withClient = (clients: readonly number[], client: number): readonly number[] =>
+  [...clients.filter((one) => one !== client), client].slice(-FETCHED_BY_MAX);
+
+/** Moves commits up to the log start if nothing that was deleted was unread, so that their consumers do not reset. */
+export const resumableCommits = (
+  { commits, reportedTo = 0 }: TopicOffsets,
+  logStart: number,
+): TopicOffsets['commits'] =>
+  commits.map((commit) =>
+    commit?.unread && reportedTo <= commit.offset && commit.offset < logStart && logStart <= commit.unread.offset
+      ? { offset: logStart, metadata: '' }
+      : commit,
+  );

@@ -29,7 +29,7 @@ export class Coordinator {
   }
 
   /** Never rejects. After NOT_COORDINATOR and COORDINATOR_NOT_AVAILABLE, the request may be repeated. */
-  async handle({ group: id, allowed, readers, kind, input }: GroupRequest): Promise<GroupResult> {
+  async handle({ group: id, allowed, readers, client, kind, input }: GroupRequest): Promise<GroupResult> {
     const { nodes } = this.#deps;
     if (this.isClosed || !nodes.isCoordinator(id)) return { error: 'NOT_COORDINATOR' };
     try {
@@ -38,7 +38,7 @@ export class Coordinator {
       if (group && mayCreate && !group.exists && (await this.#isFull(id))) return { error: 'POLICY_VIOLATION' };
       if (!group?.isOpen || !nodes.isSettled) return { error: 'COORDINATOR_NOT_AVAILABLE' };
       group.update();
-      const pending = new GroupRequests(group, { allowed, readers }, this.#deps)[kind](input as never); // the input of this kind
+      const pending = new GroupRequests(group, { allowed, readers, client }, this.#deps)[kind](input as never); // the input of this kind
       group.update();
       const result = await pending;
       if (kind === 'heartbeat' || kind === 'delete' || (await group.save())) return result;

@@ -9,6 +9,8 @@ import {
   subscribedTopics,
 } from '@robustmq/kafka-wire';
 import * as api from '@robustmq/kafka-wire/apis';
+import type { ClientReader } from '@robustmq/mqtt-broker';
+import { hash32 } from '@robustmq/stdx/hash32';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { type ApiHandler, byTopic, handlerOf, type RequestContext } from '../api/handler.js';
 import type { GroupDeps } from './group.js';
@@ -48,6 +50,20 @@ const memberOf = ({
   generation: generationId,
 });
 
+/**
+ * The group that has last evicted the member on a connection, until it joins again. aiokafka first commits its old
+ * positions as a client without membership, which would bypass the check of the generation.
+ */
+const evictedFrom = new WeakMap<ClientReader, string>();
+
+function noteEviction(
+  { reader }: RequestContext,
+  { groupId, generationId }: RequestOf<typeof api.Heartbeat>,
+  error: ErrorName | undefined,
+): void {
+  if (generationId > 0 && error === 'UNKNOWN_MEMBER_ID') evictedFrom.set(reader, groupId);
+}
+
 /** The groups as the client of one request may use them. */
 class Caller {
   readonly context: RequestContext;
@@ -74,7 +90,11 @@ class Caller {
       clientId: reader.clientId.slice(0, CLIENT_ID_CHARACTERS_MAX),
       topicFilters: reader.replacedFilters(stream),
     }));
-    return { allowed: allowed.map(({ name }) => name), readers };
+    return {
+      allowed: allowed.map(({ name }) => name),
+      readers,
+      client: hash32(`${reader.peer.address} ${this.context.clientId}`),
+    };
   }
 
   async send<Kind extends RequestKind>(group: string, kind: Kind, input: GroupInput<Kind>): Promise<GroupResult<Kind>> {
@@ -115,11 +135,16 @@ export function groupHandlers(route: GroupRouter, deps: GroupDeps): ApiHandler[]
     }),
     serve(api.Heartbeat, async (request, caller) => {
       const { error } = await caller.send(request.groupId, 'heartbeat', memberOf(request));
+      noteEviction(caller.context, request, error);
       return { errorCode: codeOf(error) };
     }),
     serve(api.LeaveGroup, leaveGroup),
     serve(api.OffsetCommit, commitOffsets),
     serve(api.OffsetFetch, fetchOffsets),
+    serve(api.OffsetDelete, async ({ groupId, topics }, caller) => {
+      const result = await caller.send(groupId, 'deleteOffsets', topics);
+      return { errorCode: codeOf(result.error), topics: result.error ? [] : partitionErrors(topics, result) };
+    }),
     serve(api.DescribeGroups, describeGroups),
     serve(api.ListGroups, listOwnGroups),
     serve(api.DeleteGroups, async ({ groupsNames }, caller) => {
@@ -143,6 +168,7 @@ const findCoordinator: Serve<typeof api.FindCoordinator> = async (request, { con
 const joinGroup: Serve<typeof api.JoinGroup> = async (request, caller) => {
   const { reader, clientId, version } = caller.context;
   const { groupId, memberId, protocolType, protocols } = request;
+  if (evictedFrom.get(reader) === groupId) evictedFrom.delete(reader);
   const isConsumer = protocolType === PROTOCOL_TYPE && protocols.length <= PROTOCOLS_MAX;
   const subscriptions = isConsumer ? protocols.map(({ metadata }) => subscribedTopics(metadata)) : [undefined];
   const member = {
@@ -188,12 +214,28 @@ const leaveGroup: Serve<typeof api.LeaveGroup> = async (request, caller) => {
 };
 
 const commitOffsets: Serve<typeof api.OffsetCommit> = async (request, caller) => {
-  const { groupId, topics } = request;
-  const { error, errors = [] } = await caller.send(groupId, 'commit', { member: memberOf(request), topics });
+  const { groupId, generationId, topics } = request;
+  const { reader } = caller.context;
+  const result =
+    generationId < 0 && evictedFrom.get(reader) === groupId
+      ? failure<'commit'>('UNKNOWN_MEMBER_ID')
+      : await caller.send(groupId, 'commit', { member: memberOf(request), topics });
+  noteEviction(caller.context, request, result.error);
+  if (generationId < 0 && result.error === 'ILLEGAL_GENERATION')
+    reader.reportRefused(
+      `a commit to the consumer group ${JSON.stringify(groupId.slice(0, 100))} is refused, because the partition count has changed: restart the consumer, or run \`kafka groups reset\``,
+    );
+  return { topics: partitionErrors(topics, result) };
+};
+
+function partitionErrors(
+  topics: RequestOf<typeof api.OffsetDelete>['topics'],
+  { error, errors = [] }: GroupResult<'commit'>,
+) {
   let index = 0;
   const resultOf = ({ partitionIndex = 0 }) => ({ partitionIndex, errorCode: codeOf(error ?? errors[index++]) });
-  return { topics: topics.map(({ name, partitions }) => ({ name, partitions: partitions.map(resultOf) })) };
-};
+  return topics.map(({ name, partitions }) => ({ name, partitions: partitions.map(resultOf) }));
+}
 
 const fetchOffsets: Serve<typeof api.OffsetFetch> = async (request, caller) => {
   const entries = caller.context.version >= 8 ? request.groups : [request];

@@ -2,10 +2,10 @@
 // as JSON, so a field may be added, but never changes its meaning.
 
 import type { ErrorName, RequestOf } from '@robustmq/kafka-wire';
-import type { OffsetCommit } from '@robustmq/kafka-wire/apis';
+import type { OffsetCommit, OffsetDelete } from '@robustmq/kafka-wire/apis';
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Topic } from '../topics/topic-directory.js';
-import { currentOffsets, offsetsIn, type TopicOffsets } from './committed-offsets.js';
+import { currentOffsets, offsetsIn, resumableCommits, type TopicOffsets, withClient } from './committed-offsets.js';
 import type { Group, GroupDeps } from './group.js';
 import { type GroupReader, readsLess, withReader } from './group-readers.js';
 import type * as members from './membership.js';
@@ -33,6 +33,8 @@ export interface GroupAccess {
   readonly allowed: readonly string[];
   /** The client as a reader of each of those streams. Absent for an operator, and from nodes of earlier releases. */
   readonly readers?: readonly GroupReader[] | undefined;
+  /** A hash of the client's id and address. Absent in the same cases. */
+  readonly client?: number | undefined;
 }
 
 export interface GroupRequest<Kind extends RequestKind = RequestKind> extends GroupAccess {
@@ -110,14 +112,38 @@ export class GroupRequests {
   commit({ member, topics }: { member: members.MemberInGeneration; topics: Commits }): Errors {
     if (!this.#mayActAs([member])) return DENIED;
     const error = this.#membership.checkCommit(member, this.#deps.clock.now());
-    return error ? { error } : { errors: this.#commit(topics) };
+    if (error) return { error };
+    const isMember = member.generation >= 0;
+    // One error for all partitions, because aiokafka retries forever if the first one is about a removed partition.
+    if (topics.some((one) => this.#isStale(one, member))) return { error: 'ILLEGAL_GENERATION' };
+    return { errors: this.#commit(topics, isMember ? 'group' : 'client') };
   }
 
   /** Commits for an administrator. The group must have no members. */
   async reset(topics: Commits): Promise<Result> {
     await this.offsets(null);
     if (this.#membership.state !== 'Empty') return { error: 'NON_EMPTY_GROUP' };
-    return { error: this.#commit(topics).find((error) => error !== 'NONE') };
+    return { error: this.#commit(topics, 'group').find((error) => error !== 'NONE') };
+  }
+
+  async deleteOffsets(requested: RequestOf<typeof OffsetDelete>['topics']): Promise<Errors> {
+    if (!this.#mayActAs([])) return DENIED;
+    if (!this.#group.exists) return { error: 'GROUP_ID_NOT_FOUND' };
+    await this.offsets(null);
+    const topics = this.#deps.topics.by('name');
+    const subscribed = topicsOf(this.#membership.current.members);
+    const remove = (name: string, index: number): ErrorName => {
+      const topic = topics.get(name);
+      if (!mayRead(this.#denied, [name])) return 'TOPIC_AUTHORIZATION_FAILED';
+      if (!topic || index < 0 || index >= topic.partitions) return 'UNKNOWN_TOPIC_OR_PARTITION';
+      if (subscribed.includes(name)) return 'GROUP_SUBSCRIBED_TO_TOPIC';
+      const stored = offsetsIn(this.#group.offsets, topic);
+      if (stored?.commits[index]) this.#group.setOffsets([{ ...stored, commits: stored.commits.with(index, null) }]);
+      return 'NONE';
+    };
+    return {
+      errors: requested.flatMap(({ name, partitions }) => partitions.map((one) => remove(name, one.partitionIndex))),
+    };
   }
 
   /** Converts the offsets to the current partition counts, and returns them by topic, or null for a denied topic. */
@@ -125,12 +151,15 @@ export class GroupRequests {
     const { topics, streams } = this.#deps;
     const found = new Map<string, TopicOffsets['commits'] | null>(this.#denied.map(({ name }) => [name, null]));
     for (const topic of topics.list()) {
-      const epoch = offsetsIn(this.#group.offsets, topic)?.epoch;
-      if (epoch === undefined || found.has(topic.name)) continue;
-      const logStart = epoch === topic.epoch ? 0 : (await streams.bounds(topic)).start;
+      const stored = offsetsIn(this.#group.offsets, topic);
+      if (stored === undefined || found.has(topic.name)) continue;
+      const needsStart =
+        stored.epoch !== topic.epoch || stored.commits.some((one) => one?.unread && one.unread.offset > one.offset);
+      const logStart = needsStart ? (await streams.bounds(topic)).start : 0;
       const offsets = currentOffsets(offsetsIn(this.#group.offsets, topic), topic, logStart);
-      if (epoch !== topic.epoch) this.#group.setOffsets([offsets]);
-      found.set(topic.name, offsets.commits);
+      if (offsets.fetchedBy?.includes(this.#client) === false)
+        this.#group.setOffsets([{ ...offsets, fetchedBy: withClient(offsets.fetchedBy, this.#client) }], 'server');
+      found.set(topic.name, resumableCommits(offsets, logStart));
     }
     return { topics: [...found] };
   }
@@ -172,8 +201,27 @@ export class GroupRequests {
     return readers !== before;
   }
 
-  /** A negative offset clears the commit: KafkaJS sends −2 after OFFSET_OUT_OF_RANGE, and expects that. */
-  #commit(requested: Commits): ErrorName[] {
+  get #client(): number {
+    return this.#access.client ?? 0;
+  }
+
+  /** Whether these positions may be from before a change of the partition count, and would skip records. */
+  #isStale({ name, partitions }: Commits[number], { generation }: members.MemberInGeneration): boolean {
+    const topic = this.#deps.topics.by('name').get(name);
+    const stored = topic && offsetsIn(this.#group.offsets, topic);
+    if (!topic || !stored || !mayRead(this.#denied, [name])) return false;
+    if (stored.epoch !== topic.epoch) return true;
+    if (generation >= 0 || stored.fetchedBy?.includes(this.#client) !== false) return false;
+    return partitions.some(
+      ({ partitionIndex, committedOffset }) => committedOffset > (stored.commits[partitionIndex]?.offset ?? -1),
+    );
+  }
+
+  /**
+   * Members and operators commit for the whole `group`. A negative offset clears the commit: KafkaJS sends −2 after
+   * OFFSET_OUT_OF_RANGE, and expects that.
+   */
+  #commit(requested: Commits, scope: 'group' | 'client'): ErrorName[] {
     const topics = this.#deps.topics.by('name');
     const changed = new Map<string, TopicOffsets>();
     const commit = (name: string, { partitionIndex: index, committedOffset, committedMetadata }: Commit): ErrorName => {
@@ -183,10 +231,13 @@ export class GroupRequests {
       const value = { offset: committedOffset, metadata: committedMetadata ?? '' };
       if (Buffer.byteLength(value.metadata) > METADATA_BYTES_MAX) return 'OFFSET_METADATA_TOO_LARGE';
       const stored = changed.get(name) ?? offsetsIn(this.#group.offsets, topic);
-      // No client has read the offsets since the partition count changed, so this position is from the old partitions.
-      if (stored && stored.epoch !== topic.epoch) return 'ILLEGAL_GENERATION';
-      const { id, epoch, commits } = currentOffsets(stored, topic, 0);
-      changed.set(name, { id, epoch, commits: commits.with(index, value.offset < 0 ? null : value) });
+      const offsets = currentOffsets(stored, topic, 0);
+      const before = offsets.commits[index];
+      const unread = before?.offset === value.offset ? before.unread : undefined;
+      const commits = offsets.commits.with(index, value.offset < 0 ? null : { ...value, unread });
+      const known = scope === 'client' ? offsets.fetchedBy : undefined;
+      const fetchedBy = known?.includes(this.#client) ? withClient(known, this.#client) : known;
+      changed.set(name, { ...offsets, commits, fetchedBy });
       return 'NONE';
     };
     const errors = requested.flatMap(({ name, partitions }) => partitions.map((one) => commit(name, one)));

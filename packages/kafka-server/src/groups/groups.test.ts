@@ -9,6 +9,7 @@ import {
   LeaveGroup,
   ListGroups,
   OffsetCommit,
+  OffsetDelete,
   OffsetFetch,
   SyncGroup,
 } from '@robustmq/kafka-wire/apis';
@@ -478,6 +479,40 @@ describe('partition counts', () => {
     expect([...(await standalone.offsets(2)), await standalone.commit(50)]).toEqual([20, 10, 'NONE']);
   });
 
+  async function repartition(partitions: number): Promise<void> {
+    await cluster.stop(1);
+    await cluster.start(1, { partitions });
+  }
+
+  test('a client without membership advances the converted offsets only after it has fetched them', async () => {
+    await cluster.start(1, { partitions: 4 });
+    const [stale, restarted] = [new Consumer(), new Consumer({ clientId: 'restarted' })];
+    for (const [partition, offset] of [40, 10, 20, 30].entries()) await stale.commit(offset, partition);
+    await repartition(3);
+    expect(await restarted.offsets(3)).toEqual([10, 10, 10]);
+    await repartition(3); // the fence is stored
+    expect([await restarted.commit(15, 1), await stale.commit(5, 2)]).toEqual(['NONE', 'NONE']);
+    expect([await stale.commit(40), await stale.commit(0, 3)]).toEqual(['ILLEGAL_GENERATION', 'ILLEGAL_GENERATION']);
+    expect(await restarted.offsets(3)).toEqual([10, 15, 5]);
+    await cluster.finish(cluster.node(1).groups.admin.reset({ groupId: 'lake', to: 'earliest' }));
+    expect(await stale.commit(40)).toBe('NONE');
+  });
+
+  test.each(['heartbeat', 'commit'] as const)(
+    'a member whose %s has failed cannot commit without its generation',
+    async (request) => {
+      await cluster.start(1, { partitions: 4 });
+      const member = new Consumer({ connection: {} });
+      await rebalance(member);
+      await repartition(3);
+      expect(await member[request](40)).toBe('UNKNOWN_MEMBER_ID');
+      Object.assign(member, { memberId: '', generationId: -1 });
+      expect([await member.offsets(), await member.commit(40)]).toEqual([[-1], 'UNKNOWN_MEMBER_ID']);
+      await rebalance(member);
+      expect(await member.commit(7)).toBe('NONE');
+    },
+  );
+
   test('nothing is committed while a node still serves the old count', async () => {
     await cluster.start(1);
     const lagging = { node: 2, rpc: '', addresses: {}, wanted: [['sensors', 2]], served: 0 };
@@ -645,6 +680,26 @@ describe('administration', () => {
       await pass(61);
     }
     expect(await cluster.finish(admin().list({ limit: 1 }))).toEqual([]);
+  });
+
+  test('OffsetDelete ends the lag in a stream to which no member subscribes', async () => {
+    const remove = async (name: string, options?: CallOptions) => {
+      const topics = [{ name, partitions: [{ partitionIndex: 0 }] }];
+      const response = await cluster.call(OffsetDelete, { groupId: 'lake', topics }, options);
+      return errorName(response.errorCode || at(at(response.topics, 0).partitions, 0).errorCode);
+    };
+    expect(await remove('secrets')).toBe('GROUP_ID_NOT_FOUND');
+    for (const topic of ['sensors', 'secrets']) await new Consumer({ topic }).commit(3);
+    await pair();
+    expect(await remove('sensors')).toBe('GROUP_SUBSCRIBED_TO_TOPIC');
+    expect(await remove('missing')).toBe('UNKNOWN_TOPIC_OR_PARTITION');
+    expect(await remove('secrets', { allowed: ['sensors'] })).toBe('TOPIC_AUTHORIZATION_FAILED');
+    expect(await remove('secrets', { allowed: ['secrets'] })).toBe('GROUP_AUTHORIZATION_FAILED');
+    expect([await committed(), await remove('secrets'), await committed()]).toEqual([
+      [3, undefined, 3],
+      'NONE',
+      [3, undefined],
+    ]);
   });
 
   test('lists the groups with their offsets across pages', async () => {

@@ -35,6 +35,9 @@ export interface NodeSettings {
 export interface CallOptions {
   readonly node?: number;
   readonly version?: number;
+  readonly clientId?: string;
+  /** Requests with the same object share a connection. */
+  readonly connection?: object;
   /** The streams that the client may read. Default: all. */
   readonly allowed?: readonly string[];
 }
@@ -156,7 +159,7 @@ export class SimulatedCluster {
 
   /** Sends a request without advancing the clock. */
   async send<A extends AnyApi>(api: A, body: RequestInput<A>, options: CallOptions = {}): Promise<ResponseOf<A>> {
-    const { node = 1, version = api.versions[1], allowed } = options;
+    const { node = 1, version = api.versions[1], allowed, clientId = 'app', connection = {} } = options;
     const handler = this.node(node).groups.handlers.find((one) => one.api === api);
     const reader: Partial<ClientReader> = {
       peer: { address: '192.0.2.1', port: 1, scope: 'remote' },
@@ -167,10 +170,10 @@ export class SimulatedCluster {
       signal: new AbortController().signal,
     };
     const context = {
-      reader: reader as ClientReader, // the groups use no other member
+      reader: Object.assign(connection, reader) as ClientReader, // the groups use no other member
       endpoint: { kind: 'tcp', host: 'local', port: 9092 },
       version,
-      clientId: 'app',
+      clientId,
       softwareName: '',
       hold: () => {},
     };

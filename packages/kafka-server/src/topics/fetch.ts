@@ -4,7 +4,7 @@
 //   - A scan stops as soon as one of its partitions is full. The others then continue from the same offset next time.
 //   - Skipped offsets at the end get an abort marker, because an empty batch makes some clients crash or spin.
 //   - librdkafka gets an empty batch: on close it commits a prefetched marker, past records that it has not delivered.
-//   - Clients of version 4 may deliver a marker as data, so they get a compacted batch. Some of them then advance by
+//   - Older clients may deliver a marker as data, so they get a compacted batch. Some of them then advance by
 //     only one offset, so the connection remembers how far it has scanned.
 
 import { setMaxListeners } from 'node:events';
@@ -16,8 +16,8 @@ import { nextTurn, pause } from '@robustmq/stdx/pause';
 import { type ApiHandler, byTopic, distinct, handlerOf, type RequestContext } from '../api/handler.js';
 import { SMALL_RESPONSE_BYTES } from '../api/response-budget.js';
 import type { Page, PageCache } from './page-cache.js';
-import { PartitionCursor } from './partition-cursor.js';
-import { openTopic, type Topic, type TopicDeps } from './topic-directory.js';
+import { type GapEncoding, PartitionCursor } from './partition-cursor.js';
+import { jumpedTo, openTopic, type Topic, type TopicDeps } from './topic-directory.js';
 
 /** What a connection keeps between its fetches. */
 interface FetchHistory {
@@ -38,11 +38,11 @@ interface RequestedTopic<Found = Topic> {
 }
 
 const MARKERS_SINCE_VERSION = 5;
+/** For a client that sends no name. kafka-go, which delivers markers as data, stops at version 10. */
+const UNNAMED_MARKERS_SINCE_VERSION = 11;
 /** Wrappers of librdkafka choose their own names, so this lists the other clients. Old ones send no name. */
 const MARKER_CLIENTS = ['', 'apache-kafka-java', 'kafka-python', 'sarama'];
 const TOPIC_IDS_SINCE_VERSION = 13;
-/** The offsets of a restored cluster start at the time of the restore, in microseconds. */
-const RESTORED_OFFSETS_PER_MS = 1000;
 const WAIT_MS_MAX = 30_000;
 /** A consumer that has caught up would send one Fetch per append, so it waits this long for further ones. */
 const LINGER_MS = 5;
@@ -158,9 +158,10 @@ class PendingFetch {
     try {
       // This broker may lag behind the writer, and a client that is told "out of range" resets its position.
       const isAhead = cursors.some(({ position }) => position > streams.endOf(topic));
-      const { start, restartOffset = 0 } = await topics.bounds(topic, isAhead ? 'current' : 'recent');
+      const bounds = await topics.bounds(topic, isAhead ? 'current' : 'recent');
+      const { start } = bounds;
       // A position from before a restart or restore continues at the start. A reset could skip the new records.
-      const resumedAt = Math.min(start, Math.max(restartOffset, this.#deps.restoredMs * RESTORED_OFFSETS_PER_MS));
+      const resumedAt = jumpedTo(bounds, this.#deps.restoredMs);
       for (const cursor of cursors) if (cursor.position >= 0 && cursor.position < resumedAt) cursor.position = start;
       requested.start = start;
       requested.end = streams.endOf(topic);
@@ -262,20 +263,26 @@ class PendingFetch {
   }
 
   #responseOf({ key, topic, cursors, start, end }: RequestedTopic<Topic | undefined>) {
-    const { stats, clock } = this.#deps;
-    const hasMarkers = this.#context.version >= MARKERS_SINCE_VERSION;
-    const marker = MARKER_CLIENTS.includes(this.#context.softwareName) ? 'marker' : 'empty batch';
+    const { topics, stats, clock } = this.#deps;
+    const encoding = gapEncodingFor(this.#context);
     const partitions = cursors.map((cursor) => {
       const { partition: partitionIndex, errorCode, collectedTo, position } = cursor;
-      if (!hasMarkers && errorCode === 0)
+      if (topic && errorCode === ErrorCode.OFFSET_OUT_OF_RANGE)
+        topics.outOfRange(topic, this.#context.clientId, position);
+      if (encoding === 'compacted batch' && errorCode === 0)
         this.#history.skipped.set(`${topic?.id} ${partitionIndex}`, { from: collectedTo, to: position });
-      const records = cursor.finish(hasMarkers ? marker : 'compacted batch', clock.wallTime());
+      const records = cursor.finish(encoding, clock.wallTime());
       stats.fetchedRecords += errorCode === 0 ? cursor.records : 0;
       stats.fetchedBytes += records.length;
       return { partitionIndex, errorCode, highWatermark: end, lastStableOffset: end, logStartOffset: start, records };
     });
     return { topic: key, topicId: key, partitions }; // each version has one of the two fields
   }
+}
+
+function gapEncodingFor({ version, softwareName }: RequestContext): GapEncoding {
+  if (version < (softwareName === '' ? UNNAMED_MARKERS_SINCE_VERSION : MARKERS_SINCE_VERSION)) return 'compacted batch';
+  return MARKER_CLIENTS.includes(softwareName) ? 'marker' : 'empty batch';
 }
 
 function rotated<Item>(items: readonly Item[], by: number): Item[] {

@@ -3,6 +3,8 @@
 import { type KafkaRecord, RecordSetWriter } from '@robustmq/kafka-wire';
 import type { DeliveredMessage, StreamRecord } from '@robustmq/mqtt-broker';
 
+export type GapEncoding = 'marker' | 'empty batch' | 'compacted batch';
+
 /** The writer needs room beyond the last record, or it doubles its buffer. */
 const SPARE_BYTES = 1024;
 /** Some clients crash on a null record set. */
@@ -67,7 +69,7 @@ export class PartitionCursor {
   }
 
   /** Returns the record set. It ends with the skipped offsets, or the client would never reach the partition's end. */
-  finish(skipWith: 'marker' | 'empty batch' | 'compacted batch', timeMs: number): Buffer {
+  finish(skipWith: GapEncoding, timeMs: number): Buffer {
     if (this.errorCode !== 0) return NO_RECORDS;
     this.#writer ??= new RecordSetWriter(0);
     if (this.position > this.collectedTo) {

@@ -28,30 +28,43 @@ export interface TopicDeps extends Runtime {
 export const RETRIABLE = ErrorCode.NOT_LEADER_OR_FOLLOWER;
 /** In a cluster, the bounds cost a call to the stream's writer. */
 const BOUNDS_CACHE_MS = 1000;
+/** By default, the offsets of a restored cluster start at the time of the restore, in microseconds. */
+const RESTORED_OFFSETS_PER_MS = 1000;
+/** Earlier releases recorded that time a little later than they chose the offsets. */
+const RESTORE_MS_MAX = 600_000;
 
 export class TopicDirectory {
   readonly #deps: Pick<TopicDeps, 'streams' | 'nodes' | 'clock'>;
   readonly #failures: RateLimitedLog;
-  readonly #topicIds = new Map<string, string>();
+  readonly #resets: RateLimitedLog;
+  /** Every topic that has been listed, by the id of its stream. */
+  readonly #listed = new Map<string, Topic>();
   readonly #bounds = new Map<string, { readonly atMs: number; readonly bounds: Promise<StreamBounds> }>();
 
   constructor(deps: Pick<TopicDeps, 'streams' | 'nodes' | 'clock' | 'logger'>) {
     this.#deps = deps;
     this.#failures = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#resets = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 3 });
   }
 
   list(): Topic[] {
     return this.#deps.streams.streams().map((stream) => {
       const { id, name } = stream;
       const { count: partitions, epoch } = this.#deps.nodes.countOf(name);
-      const topicId = this.#topicIds.get(id) ?? createHash('sha256').update(id).digest('hex').slice(0, 32);
-      this.#topicIds.set(id, topicId);
-      return { ...stream, topicId, partitions, epoch };
+      const topicId = this.#listed.get(id)?.topicId ?? createHash('sha256').update(id).digest('hex').slice(0, 32);
+      const topic = { ...stream, topicId, partitions, epoch };
+      this.#listed.set(id, topic);
+      return topic;
     });
   }
 
   by(key: 'name' | 'topicId'): ReadonlyMap<string, Topic> {
     return new Map(this.list().map((topic) => [topic[key], topic]));
+  }
+
+  /** Also finds a former stream that has become empty since this node started. */
+  withId(id: string): Topic | undefined {
+    return this.#listed.get(id);
   }
 
   /** Returns the bounds as the stream's writer confirms them, or recently did. Errors: StorageError. */
@@ -64,11 +77,24 @@ export class TopicDirectory {
     return bounds;
   }
 
+  outOfRange({ name }: Topic, clientId: string, offset: number): void {
+    this.#resets.log(
+      { stream: name, clientId, offset },
+      'a Kafka client asked for an offset that was deleted or does not exist yet, and applies its auto.offset.reset',
+    );
+  }
+
   /** Logs a storage failure, and returns its error code. */
   failed({ name }: Topic, error: unknown): number {
     this.#failures.log({ stream: name, error: errorMessage(error) }, 'a stream could not be read; Kafka clients retry');
     return RETRIABLE;
   }
+}
+
+/** Returns the offset to which a restart or restore has moved the stream, or 0 if older messages are still stored. */
+export function jumpedTo({ start, restartOffset = 0 }: StreamBounds, restoredMs: number): number {
+  const isPastRestore = start >= (restoredMs - RESTORE_MS_MAX) * RESTORED_OFFSETS_PER_MS;
+  return Math.min(start, Math.max(restartOffset, isPastRestore ? restoredMs * RESTORED_OFFSETS_PER_MS : 0));
 }
 
 /** Returns the client's filter for a topic that it has asked for, or an error code. */

@@ -4,6 +4,7 @@ import { ErrorCode, type RequestOf, type ResponseInput } from '@robustmq/kafka-w
 import * as api from '@robustmq/kafka-wire/apis';
 import type { ClientReader } from '@robustmq/mqtt-broker';
 import { type ApiHandler, byTopic, distinct, handlerOf, type RequestContext } from '../api/handler.js';
+import { newestRecords } from './newest-records.js';
 import { openTopic, RETRIABLE, type Topic, type TopicDeps } from './topic-directory.js';
 
 export const topicHandlers = (clusterId: string, deps: TopicDeps): ApiHandler[] => [
@@ -12,7 +13,7 @@ export const topicHandlers = (clusterId: string, deps: TopicDeps): ApiHandler[] 
     const brokers = deps.nodes.brokers(context.endpoint);
     return { brokers, clusterId, controllerId: brokers[0]?.nodeId, topics };
   }),
-  handlerOf(api.ListOffsets, (request, { reader }) => listOffsets(request, reader, deps)),
+  handlerOf(api.ListOffsets, (request, context) => listOffsets(request, context, deps)),
   handlerOf(api.DescribeConfigs, (request, { reader }) => describeConfigs(request, reader, deps)),
   // Some consoles need this API. The Java client reports a response without any directory as an authorization failure.
   handlerOf(api.DescribeLogDirs, () => ({ results: [{ errorCode: ErrorCode.NONE, logDir: 'streams', topics: [] }] })),
@@ -68,6 +69,8 @@ async function describeTopics(
 
 const LATEST = -1;
 const EARLIEST = -2;
+const MAX_TIMESTAMP = -3;
+const MAX_TIMESTAMP_SINCE_VERSION = 7;
 
 type FoundOffset = { readonly errorCode: number; readonly offset?: number; readonly timestamp?: number };
 
@@ -87,9 +90,23 @@ async function findOffset(topic: Topic, timestamp: number, { topics, streams }: 
   }
 }
 
+async function findNewest(
+  topic: Topic,
+  reader: ClientReader,
+  deps: TopicDeps,
+): Promise<(partition: number) => FoundOffset> {
+  const filter = await openTopic(reader, topic);
+  const found =
+    typeof filter === 'number'
+      ? filter
+      : await newestRecords(topic, filter, deps).catch((error: unknown) => deps.topics.failed(topic, error));
+  return (partition) =>
+    typeof found === 'number' ? { errorCode: found } : { errorCode: ErrorCode.NONE, ...found.get(partition) };
+}
+
 async function listOffsets(
   request: RequestOf<typeof api.ListOffsets>,
-  reader: ClientReader,
+  { reader, version }: RequestContext,
   deps: TopicDeps,
 ): Promise<ResponseInput<typeof api.ListOffsets>> {
   const known = deps.topics.by('name');
@@ -98,12 +115,16 @@ async function listOffsets(
     const topic = await readable(reader, known.get(name));
     const found = new Map<number, FoundOffset>();
     const partitions = new Map<number, FoundOffset>();
+    let newest: ((partition: number) => FoundOffset) | undefined;
     for (const { partitionIndex: index, timestamp } of wanted) {
       if (typeof topic === 'number') partitions.set(index, { errorCode: topic });
       else if (index < 0 || index >= topic.partitions)
         partitions.set(index, { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION });
       else if (partitions.has(index)) partitions.set(index, { errorCode: ErrorCode.INVALID_REQUEST });
-      else {
+      else if (timestamp === MAX_TIMESTAMP && version >= MAX_TIMESTAMP_SINCE_VERSION) {
+        newest ??= await findNewest(topic, reader, deps);
+        partitions.set(index, newest(index));
+      } else {
         const offset = found.get(timestamp) ?? (await findOffset(topic, timestamp, deps));
         found.set(timestamp, offset);
         partitions.set(index, offset);
