@@ -1,14 +1,10 @@
-// The dead letter format: the rejected message is published to `$refused/<bridge>/<topic>`, with these user properties
-// appended:
-//
-//   accepted-at   when the local broker accepted the message, in Unix milliseconds; omitted if unknown
-//   reason        why the message was rejected
+// Converts between a bridge's message and its dead letter. The broker's protocol/dead-letter-format.ts has the format.
 
-import type { PublishPacket } from '@robustmq/mqtt-broker/client';
+import { deadLetterPrefix, type PublishPacket, splitRejection, withRejection } from '@robustmq/mqtt-broker/client';
 import type { StreamEntry } from './stream-reader-interface.js';
 
-const ACCEPTED_AT = 'accepted-at';
-const REASON = 'reason';
+export { deadLetterPrefix };
+
 /** The broker appends this as the last user property if the bridge requests it. */
 const PUBLISHED_AT = 'published-at';
 
@@ -31,11 +27,8 @@ interface Resent extends PublishPacket {
   readonly refusedAtMs?: number;
 }
 
-export const deadLetterPrefix = (bridge: string): string => `$refused/${bridge}/`;
-
 export function toDeadLetter(bridge: string, { packet, why, publishedAtMs }: DeadLetter): PublishPacket {
-  const time = Number.isNaN(publishedAtMs) ? [] : [[ACCEPTED_AT, String(publishedAtMs)] as const];
-  const userProperties = [...(packet.properties?.userProperties ?? []), ...time, [REASON, why] as const];
+  const userProperties = withRejection(packet.properties?.userProperties ?? [], why, publishedAtMs);
   return {
     ...packet,
     qos: 1,
@@ -47,22 +40,18 @@ export function toDeadLetter(bridge: string, { packet, why, publishedAtMs }: Dea
 }
 
 export const isInbound = ({ properties }: Partial<Pick<StreamEntry, 'properties'>>): boolean =>
-  properties?.userProperties?.findLast(([name]) => name === REASON)?.[1].startsWith(INBOUND_REASON_PREFIX) === true;
+  splitRejection(properties?.userProperties ?? []).reason?.startsWith(INBOUND_REASON_PREFIX) === true;
 
 /** Restores the original message from a dead letter, as the local broker would have delivered it. */
 export function fromDeadLetter(bridge: string, letter: PublishPacket): Resent {
-  const all = letter.properties?.userProperties ?? [];
-  const reasonAt = all.findLastIndex(([name]) => name === REASON);
-  const [before, acceptedAt] = all[reasonAt - 1] ?? [];
-  const hasTime = before === ACCEPTED_AT && acceptedAt !== undefined && /^\d{1,15}$/.test(acceptedAt);
-  const addedByBroker = all.slice(reasonAt + 1);
+  const { before, acceptedAt, after: addedByBroker } = splitRejection(letter.properties?.userProperties ?? []);
   const dated = addedByBroker.map(
-    ([name, value]) => [name, name === PUBLISHED_AT && hasTime ? acceptedAt : value] as const,
+    ([name, value]) => [name, name === PUBLISHED_AT ? (acceptedAt ?? value) : value] as const,
   );
   return {
     ...letter,
     topicName: letter.topicName.slice(deadLetterPrefix(bridge).length),
-    properties: { ...letter.properties, userProperties: [...all.slice(0, reasonAt - Number(hasTime)), ...dated] },
+    properties: { ...letter.properties, userProperties: [...before, ...dated] },
     refusedAtMs: Number(addedByBroker.find(([name]) => name === PUBLISHED_AT)?.[1]),
   };
 }

@@ -18,6 +18,7 @@ export {
   type Warn,
   warnOfShadowed,
 } from '../protocol/config-entry-parser.js';
+export { deadLetterPrefix, splitRejection, withRejection } from '../protocol/dead-letter-format.js';
 export type { TextRule } from '../protocol/decode-utf8.js';
 export {
   ACK_BYTES,
@@ -67,6 +68,7 @@ export {
   type PublishShape,
 } from '../protocol/publish-frame.js';
 export { isFailure, ReasonCode } from '../protocol/reason-codes.js';
+export { resumeOffset, type StreamCheckpoint } from '../protocol/stream-checkpoint.js';
 export { covers, topicMatches } from '../protocol/topic-filter.js';
 export {
   capturesOf,

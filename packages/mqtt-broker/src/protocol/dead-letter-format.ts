@@ -1,0 +1,52 @@
+// The dead letter format of bridges and share groups. The message is published to `$refused/<bridge>/<topic>` or
+// `$refused/$share/<group>/<topic>`, with these user properties appended:
+//
+//   subscription  groups only: `$share/<group>/<filter>`; empty if the message was truncated
+//   publisher     groups only: the publisher's client id
+//   attempts      groups only: the number of failed deliveries
+//   accepted-at   when the local broker accepted the message, in Unix milliseconds; omitted if unknown
+//   reason        why the message was rejected
+//
+// They are read from the end, so a publisher's own properties cannot pass for them.
+
+type UserProperties = readonly (readonly [string, string])[];
+
+const ACCEPTED_AT = 'accepted-at';
+const REASON = 'reason';
+
+/** @internal */
+export const deadLetterPrefix = (consumer: string): string => `$refused/${consumer}/`;
+
+/** @internal `acceptedAtMs` is NaN if unknown. */
+export function withRejection(properties: UserProperties, reason: string, acceptedAtMs: number): UserProperties {
+  const time = Number.isNaN(acceptedAtMs) ? [] : [[ACCEPTED_AT, String(acceptedAtMs)] as const];
+  return [...properties, ...time, [REASON, reason]];
+}
+
+/** @internal The inverse of withRejection(). `after` are the properties that were appended on delivery. */
+export function splitRejection(all: UserProperties): {
+  readonly before: UserProperties;
+  readonly acceptedAt: string | undefined;
+  readonly reason: string | undefined;
+  readonly after: UserProperties;
+} {
+  const reasonAt = all.findLastIndex(([name]) => name === REASON);
+  const [name, time = ''] = all[reasonAt - 1] ?? [];
+  const hasTime = name === ACCEPTED_AT && /^\d{1,15}$/.test(time);
+  return {
+    before: all.slice(0, reasonAt - Number(hasTime)),
+    acceptedAt: hasTime ? time : undefined,
+    reason: all[reasonAt]?.[1],
+    after: all.slice(reasonAt + 1),
+  };
+}
+
+/** Returns whether a topic or filter lies within the dead letters of share groups. */
+export const isGroupDeadLetter = (topic: string): boolean => topic.startsWith('$refused/$share/');
+
+/** Returns the original topics of the groups' dead letters that a topic or filter matches, or undefined if none. */
+export function originalTopicOf(topic: string): string | undefined {
+  if (!topic.startsWith('$refused/')) return undefined;
+  const match = /^\$refused\/(?:#$|(?:\$share|\+)\/(?:#$|[^/]*\/(.*)))/s.exec(topic);
+  return match === null ? undefined : (match[1] ?? '#');
+}
