@@ -120,7 +120,7 @@ export class RejoiningBroker {
 
   async reconfigure(changes: Parameters<Broker['reconfigure']>[0]): Promise<void> {
     await this.call((broker) => broker.reconfigure(changes));
-    const { auth, limits } = this.#options;
+    const { auth, limits, engine } = this.#options;
     // A broker ignores changes of these limits, and so must its successor.
     const isFixed = ([name]: [string, unknown]) =>
       ['connectionsMax', 'packetBytesMax', 'connectPacketBytesMax'].includes(name);
@@ -132,6 +132,7 @@ export class RejoiningBroker {
       ...this.#options,
       auth: { ...auth, acl: { ...auth?.acl, rules: [...changes.rules] } },
       limits: Object.fromEntries(merged),
+      ...(changes.shareGroups && { engine: { ...engine, shareGroups: [...changes.shareGroups] } }),
     };
   }
 

@@ -48,6 +48,8 @@ import { connectionLimits, type LimitOptions, type ResolvedBrokerOptions, resolv
 import { requireDelayedTopic } from './protocol/delayed-topic.js';
 import { check, checkStrings, MqttError } from './protocol/errors.js';
 import { ReasonCode } from './protocol/reason-codes.js';
+import type { ShareGroupPolicy } from './routing/share-group-policy.js';
+import { registerShareGroupMetrics } from './share-group-metrics.js';
 import type { ConsumeOptions, StreamMessage } from './streams/in-process-consumers.js';
 import type { BrokerNumbers } from './sys/broker-stats.js';
 import { SysTopics } from './sys/sys-topics.js';
@@ -62,6 +64,8 @@ export interface Reconfiguration {
   readonly rules: readonly string[];
   /** Replaces `limits`. */
   readonly limits: LimitOptions;
+  /** Replaces `engine.shareGroups`. Default: unchanged. */
+  readonly shareGroups?: readonly (ShareGroupPolicy | string)[];
 }
 
 /** Where a listener accepts clients. */
@@ -179,6 +183,7 @@ export class Broker implements AsyncDisposable {
     };
     registerClusterMetrics(metrics, () => engine.clusterNumbers);
     registerBrokerMetrics(metrics, numbers);
+    registerShareGroupMetrics(metrics, engine.admin.shareGroups);
     registerListenerMetrics(metrics, this.#loads);
     const { sysIntervalMs: intervalMs } = options;
     this.#sys = new SysTopics({ engine, numbers, clock, logger, version: BROKER_VERSION, intervalMs });
@@ -543,12 +548,13 @@ export class Broker implements AsyncDisposable {
    * INVALID_OPTION, in which case nothing has changed.
    */
   async reconfigure(changes: Reconfiguration): Promise<void> {
-    const { rules, limits = {} } = check.object('changes', changes);
+    const { rules, limits = {}, shareGroups } = check.object('changes', changes);
     checkStrings('rules', rules);
     check.object('limits', limits);
     const { connects, engine } = this.#options;
     const { decoder } = this.#connectionDeps.limits;
     const resolved = resolveLimits(limits);
+    const applyShareGroups = shareGroups === undefined ? undefined : this.admin.shareGroups.prepare(shareGroups);
     await this.#access.reload(rules);
     this.#connectLimiter = new ConnectLimiter(
       { ...resolved, connectionsMax: connects.connectionsMax },
@@ -559,6 +565,7 @@ export class Broker implements AsyncDisposable {
       ...this.#connectionDeps,
       limits: { ...connectionLimits(resolved, engine), packetBytesMax, decoder },
     };
+    await applyShareGroups?.();
     for (const listener of this.#listeners) await listener.renew?.();
   }
 

@@ -42,13 +42,14 @@ export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps)
     }
   };
   const { rewrite = [], autoSubscribe = [], engine = {}, ...rest } = options;
-  const { streams = [], storageRules = [], watch = [], ...engineLimits } = engine;
+  const { streams = [], storageRules = [], watch = [], shareGroups = [], ...engineLimits } = engine;
   await check(() => resolveBrokerOptions({ ...rest, engine: engineLimits }));
   for (const line of rewrite) await check(() => resolveBrokerOptions({ rewrite: [line] }));
   for (const one of autoSubscribe) await check(() => resolveBrokerOptions({ autoSubscribe: [one] }));
   for (const rule of storageRules) await check(() => checkHolders({ storageRules: [rule] }, deps));
   for (const stream of streams) await check(() => checkHolders({ streams: [stream] }, deps));
   for (const entry of watch) await check(() => resolveBrokerOptions({ engine: { watch: [entry] } }));
+  for (const entry of shareGroups) await check(() => resolveBrokerOptions({ engine: { shareGroups: [entry] } }));
   // Counts and overlaps can only be checked on the complete options.
   if (problems.length === 0)
     await check(() => {

@@ -11,6 +11,7 @@ import { bytesOf, canBeSent } from './connection/hook-result-validation.js';
 import type { LocalMessage, MessageListener, SubscriptionScope } from './delivery/in-process-message-types.js';
 import type { SessionEngine } from './engine-api/engine-contract.js';
 import { RateLimitedEventLog } from './limits/rate-limited-event-log.js';
+import { isGroupDeadLetter } from './protocol/dead-letter-format.js';
 import { check, MqttError } from './protocol/errors.js';
 import { TEXT_BYTES_MAX } from './protocol/packet-writer.js';
 import { type MessageProperties, type QoS, VARIABLE_BYTE_INTEGER_MAX } from './protocol/packets.js';
@@ -84,8 +85,11 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
   check(message: ApplicationMessage): LocalMessage {
     const checked = checkedMessage(message, this.#limits);
     const { topicName } = checked;
-    if (!this.#presence || !topicName.replace(/^\$delayed\/\d+\//, '').startsWith(PRESENCE)) return checked;
-    const why = 'topics below $presence are reserved for the broker';
+    if (!topicName.startsWith('$')) return checked;
+    const target = topicName.replace(/^\$delayed\/\d+\//, '');
+    const isPresence = this.#presence && target.startsWith(PRESENCE);
+    if (!isPresence && !isGroupDeadLetter(target)) return checked;
+    const why = `topics below ${isPresence ? '$presence' : '$refused/$share'} are reserved for the broker`;
     throw new MqttError('TOPIC_NAME_INVALID', `publish() to ${shown(topicName)}: ${why}`);
   }
 

@@ -16,6 +16,7 @@ export type { EngineQueries } from './admin/engine-queries.js';
 /** @internal */
 export type { InspectedMessage } from './admin/message-inspection.js';
 export type { RewindOptions, RewindRefusal, RewindReport, RewindResult } from './admin/rewind-client.js';
+export type { ShareGroupAdmin, ShareGroupQuery, ShareGroupStatus } from './admin/share-group-admin.js';
 export {
   /** @deprecated Import it from the `internal` entry point. */
   installPlugins,
@@ -67,6 +68,7 @@ export type { Readers } from './connection/readers.js';
 export type { Redirect, RedirectHook } from './connection/server-redirect.js';
 export { createBroker } from './create-broker.js';
 export type { CreateBrokerOptions } from './create-broker-options.js';
+export type { DeadLetterCount } from './dead-letters/dead-letter-resender.js';
 export type {
   DeliveredMessage,
   LocalMessage,
@@ -132,6 +134,8 @@ export type {
 } from './protocol/packets.js';
 export { ReasonCode } from './protocol/reason-codes.js';
 export type { AckStats } from './publish/ack-latency.js';
+export type { ShareGroupPolicy } from './routing/share-group-policy.js';
+export type { ShareStrategyName } from './routing/share-strategy.js';
 /** @internal */
 export type { SilenceAlarm, SilenceCounts, SilenceReport, SilentTopic } from './silence/silence-report.js';
 export type { ConsumeOptions, StreamMessage } from './streams/in-process-consumers.js';

@@ -192,6 +192,7 @@ const ENGINE = {
   streams: ENTRIES,
   storageRules: ENTRIES,
   watch: TEXTS,
+  shareGroups: ENTRIES,
 };
 
 const HOOKS: KindsOf<BrokerHooks> = {

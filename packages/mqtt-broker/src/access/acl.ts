@@ -12,10 +12,12 @@
 //     `<group>/<filter>`.
 //   - First-level wildcards do not match topics that start with `$` [MQTT-4.7.2-1], so `allow all #` does not allow
 //     them. However, `deny all #` denies them, except for `$SYS`.
+//   - A share group's dead letter is readable only if its original topic is too.
 //   - An unparsable rule acts as `deny all #` at its position, so that a typo never grants access.
 //   - A rule change applies from the next check. Cached verdicts are valid for one generation of the rules.
 
 import { assert } from '@robustmq/stdx/assert';
+import { isGroupDeadLetter, originalTopicOf } from '../protocol/dead-letter-format.js';
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import { covers, levelsMeet, overlaps } from '../protocol/topic-filter.js';
 import {
@@ -136,6 +138,7 @@ export class Acl implements Authorizer {
     request?: Pick<SubscriptionRequest, 'topicFilter'>,
   ): Verdict {
     const verdict = this.#mayReadAll(client, topicFilter);
+    if (verdict === 'allow' && originalTopicOf(topicFilter) !== undefined) this.#cacheOf(client).readsPart = true;
     if (request?.topicFilter.startsWith(SHARE)) return this.mayShare(client, request.topicFilter) ? verdict : 'deny';
     if (verdict === 'allow' || request === undefined) return verdict;
     if (this.#grants === 'whole' || !hasWildcard(topicFilter) || !this.#mayReadPart(client, topicFilter)) return 'deny';
@@ -161,6 +164,8 @@ export class Acl implements Authorizer {
 
   /** Decides whether the client may receive a message on this topic. */
   mayRead(client: ClientIdentity, topicName: string): Verdict {
+    // A filter that matches dead letters is never known to be readable in full: `#` omits original topics with a `$`.
+    if (originalTopicOf(topicName) !== undefined && hasWildcard(topicName)) return 'deny';
     return this.#mayReadAll(client, topicName);
   }
 
@@ -179,9 +184,18 @@ export class Acl implements Authorizer {
   }
 
   #mayReadAll(client: ClientIdentity, topicFilter: string): Verdict {
+    if (this.#deniedOriginal(client, topicFilter) !== undefined) return 'deny';
     return (
       this.#decidingRule(client, 'subscribe', topicFilter, concernsFilter)?.rule.permission ?? this.#defaultFor(client)
     );
+  }
+
+  /** For dead letters of share groups, returns their original topic or filter unless the client may read all of it. */
+  #deniedOriginal(client: ClientIdentity, topic: string): string | undefined {
+    const original = isGroupDeadLetter(topic) ? originalTopicOf(topic) : undefined;
+    if (original === undefined) return undefined;
+    const decided = this.#decidingRule(client, 'subscribe', original, concernsFilter);
+    return (decided?.rule.permission ?? this.#defaultFor(client)) === 'deny' ? original : undefined;
   }
 
   #mayReadPart(client: ClientIdentity, topicFilter: string): boolean {
@@ -193,6 +207,8 @@ export class Acl implements Authorizer {
   whyDenied(client: ClientIdentity, action: 'publish' | 'subscribe', topic: string): string | undefined {
     const verdict = action === 'publish' ? this.mayPublish(client, topic) : this.#mayReadAll(client, topic);
     if (verdict === 'allow') return undefined;
+    const original = action === 'subscribe' ? this.#deniedOriginal(client, topic) : undefined;
+    if (original !== undefined) return `dead letters also need permission for their original topic, ${original}`;
     const concerns = action === 'publish' ? concernsName : concernsFilter;
     const decided = this.#decidingRule(client, action, topic, concerns);
     let cause = 'no access rule allows it';

@@ -1,5 +1,6 @@
 // The Authorizer interface, which decides who may publish and subscribe to which topics.
 
+import { isGroupDeadLetter } from '../protocol/dead-letter-format.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { PeerAddress } from '../transport/transport.js';
 import { isAlarm, isOwnState, isRefusedMessage, isReserved, PRESENCE } from './reserved-topics.js';
@@ -54,7 +55,9 @@ export const reservedTopicsAuthorizer: Authorizer = {
 /** The only authorizer that applies to this broker's bridges. They may bring in the alarms of another server. */
 export const bridgeAuthorizer: Authorizer = {
   mayPublish: (_, topicName) =>
-    isReserved(topicName) && !isRefusedMessage(topicName) && !isAlarm(topicName) ? 'deny' : 'allow',
+    isGroupDeadLetter(topicName) || (isReserved(topicName) && !isRefusedMessage(topicName) && !isAlarm(topicName))
+      ? 'deny'
+      : 'allow',
   maySubscribe: () => 'allow',
 };
 

@@ -47,6 +47,7 @@ import type { DeletionRecorder } from './deletion-recorder.js';
 import { peekQueue, type QueuePage, type QueueQueriesDeps, type QueueQuery } from './queue-queries.js';
 import { RetainedQueries } from './retained-queries.js';
 import type { RewindOptions, RewindResult } from './rewind-client.js';
+import type { ShareGroupAdmin } from './share-group-admin.js';
 import { StreamQueries, type StreamQueriesDeps } from './stream-queries.js';
 
 export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
@@ -58,6 +59,7 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly log: QueueQueriesDeps & StreamQueriesDeps;
   readonly events: EventLog;
   readonly deletionPreview: DeletionPreview;
+  readonly shareGroups: ShareGroupAdmin;
   readonly deletions: DeletionRecorder;
   readonly traces: PacketTraces;
   readonly disconnectClient: (
@@ -160,6 +162,11 @@ export class EngineQueries {
     this.bridges = new BridgeSessionQueries(bridgeDeps, this.portions);
     this.streams = new StreamQueries(deps.log);
     this.#clients = new ClientStatusQueries({ clock, events, replays, sessions: () => sessions.values() });
+  }
+
+  /** The shared subscriptions, with their members, backlog and dead letters. */
+  get shareGroups(): ShareGroupAdmin {
+    return this.#deps.shareGroups;
   }
 
   /** @internal */

@@ -13,9 +13,12 @@ import { DeletionRecorder } from '../admin/deletion-recorder.js';
 import { disconnectClient } from '../admin/disconnect-client.js';
 import { EngineQueries } from '../admin/engine-queries.js';
 import { rewindClient } from '../admin/rewind-client.js';
+import { ShareGroupAdmin } from '../admin/share-group-admin.js';
 import { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
+import { DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
+import { DeadLetterStore } from '../dead-letters/dead-letter-store.js';
 import { DelayedPublisher } from '../delayed/delayed-publisher.js';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
 import { DeliveryStats } from '../delivery/delivery-stats.js';
@@ -42,6 +45,7 @@ import { InProcessSubscribers } from '../publish/in-process-subscribers.js';
 import { PublishPath } from '../publish/publish-path.js';
 import { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
 import { UndeliveredRetainedTracker } from '../retained/undelivered-retained-tracker.js';
+import { ShareGroupPolicies } from '../routing/share-group-policy.js';
 import { createShareStrategy } from '../routing/share-strategy.js';
 import { SubscriptionIndex } from '../routing/subscription-index.js';
 import { Qos2SessionLog } from '../session/qos2-session-log.js';
@@ -158,6 +162,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // Matching a message to its subscribers, and delivery.
 
   const prng = createPrng(deps.seed ?? 'share');
+  // The settings of individual share groups, which a reload changes.
+  const sharePolicies = new ShareGroupPolicies(options.shareGroups);
   // The subscriptions by filter.
   const index = new SubscriptionIndex<Session, GroupMember>({
     strategyFor: (group, filter) => createShareStrategy(options.shareStrategy, prng.fork(`${group}/${filter}`)),
@@ -276,6 +282,27 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       replays.onStored(message, at);
       consumers.onGrown(at.shard);
     },
+  });
+  // Stores the messages that a share group gives up.
+  const deadLetters: DeadLetterStore = new DeadLetterStore({
+    clock,
+    logger,
+    events,
+    streams,
+    sharePolicies,
+    publishPath,
+  });
+  // Returns them to their group when an operator asks.
+  const resender = new DeadLetterResender({
+    clock,
+    logger,
+    meta,
+    tenant,
+    streams,
+    consumers,
+    sharePolicies,
+    endOf,
+    shares: { canResend: () => false, resend: async () => false },
   });
   // Accepts `$delayed/` messages, and publishes them when they are due.
   const delayed = new DelayedPublisher({
@@ -701,6 +728,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     layout,
     plan,
     index,
+    sharePolicies,
     offlineIndex,
     dispatched,
     cursors,
@@ -711,6 +739,17 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     writesSettled,
     catchUp: () => catchUp.all(),
     prepareRetention: (policies) => deletions.prepareRetention(policies),
+  });
+  // Reports and configures the share groups.
+  const shareGroups = new ShareGroupAdmin({
+    log,
+    index,
+    shares,
+    sharePolicies,
+    defaultStrategy: options.shareStrategy,
+    deadLetters,
+    resender,
+    streamChanges,
   });
   const rewindDeps = {
     clock,
@@ -742,6 +781,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     dispatcher,
     log,
     deletions,
+    shareGroups,
     deletionPreview: new DeletionPreview({ log, sessions: registry, shares, delayedStore }),
     disconnectClient: (clientId, what) => disconnectClient(clientId, what, { registry, lifecycle, deletions }),
     rewindClient: (clientId, rewind) => rewindClient(clientId, rewind, rewindDeps),
@@ -770,6 +810,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     clock,
     logger,
     streamChanges,
+    shareGroups,
+    resender,
+    deadLetters,
     presence,
     publishPath,
     retained,
@@ -814,6 +857,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     silence,
     presence,
     delayed,
+    resender,
     streamChanges,
     shards,
     registry,

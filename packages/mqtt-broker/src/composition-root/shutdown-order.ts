@@ -84,6 +84,9 @@ export interface EngineComponents {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly streamChanges: Closable;
+  readonly shareGroups: Closable;
+  readonly resender: Closable;
+  readonly deadLetters: Closable;
   readonly presence: AsyncClosable & { stop(): void };
   readonly publishPath: PublishPath;
   readonly retained: RetainedStore;
@@ -139,6 +142,8 @@ export async function closeEngine(
   await runAll([
     // 3. Stop the background work, and shorten the waits for storage and metadata.
     () => engine.streamChanges.close(),
+    () => engine.shareGroups.close(),
+    () => engine.resender.close(),
     () => engine.presence.stop(),
     () => void finishAppends(), // during a storage outage, retries would block the wills behind them
     () => engine.adoption.close(),
@@ -161,6 +166,7 @@ export async function closeEngine(
     () => engine.liveTopics.close(),
     () => publishPath.unfollow(), // stops reading the peers' messages from the log; it can still publish
     () => engine.shares.close(),
+    () => engine.deadLetters.close(), // a message whose dead letter is not stored holds back its group's cursor
     () => engine.replays.close(),
     () => engine.consumers.close(),
     () => engine.largeMessages.close(),

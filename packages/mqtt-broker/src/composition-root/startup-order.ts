@@ -2,6 +2,7 @@
 
 import type { ClusterFacade, PeerHandlers } from '../cluster/cluster-facade.js';
 import type { LowWatermarks } from '../cluster/low-watermarks.js';
+import type { DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
 import type { DelayedDuty, DelayedPublisher, StoreIncoming } from '../delayed/delayed-publisher.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
@@ -41,6 +42,7 @@ interface StartupComponents {
   readonly silence: SilenceWatch;
   readonly presence: Presence;
   readonly delayed: DelayedPublisher;
+  readonly resender: DeadLetterResender;
   readonly streamChanges: StreamChanges;
   readonly shards: MessageShards;
   readonly registry: SessionRegistry;
@@ -118,6 +120,7 @@ async function startServing(engine: StartupComponents): Promise<void> {
     if (session !== undefined) await unreleased.persist(session, packetId, at);
   };
   delayed.start(persistPacketId, duty);
+  engine.resender.start();
   await engine.presence.start();
 }
 

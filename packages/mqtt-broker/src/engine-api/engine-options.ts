@@ -1,11 +1,13 @@
 // The options of the session engine. Numeric and enumerated options are described in limits/option-tables.ts.
 
 import { inRange } from '@robustmq/stdx/option-ranges';
+import { withDeadLetterStream } from '../dead-letters/group-dead-letter.js';
 import { type OptionsOf, resolveOptions, SESSION_OPTIONS } from '../limits/option-tables.js';
 import { resolveStorageRules, type StorageRule } from '../log/storage-rules.js';
 import { type ResolvedStreamPolicy, resolveStreamPolicies, type StreamPolicy } from '../log/stream-config-parser.js';
 import type { Warn } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
+import { resolveShareGroups, type ShareGroupPolicy } from '../routing/share-group-policy.js';
 import { resolveWatchRules, type WatchRule } from '../silence/watch-rules.js';
 
 export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
@@ -31,6 +33,11 @@ export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
    */
   readonly watch?: readonly string[];
   /**
+   * Settings of individual share groups: `workers strategy=hash_topic ack_timeout=30s max_deliveries=5`, or the
+   * equivalent object. Set them on all brokers of a cluster. Default: none.
+   */
+  readonly shareGroups?: readonly (ShareGroupPolicy | string)[];
+  /**
    * Whether each client's state is retained at `$presence/<client id>`. Set it on all brokers of a cluster.
    * Default: false.
    */
@@ -39,8 +46,11 @@ export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
   readonly presenceExpirySeconds?: number;
 }
 
-export type ResolvedEngineOptions = Readonly<Required<Omit<EngineOptions, 'streams' | 'storageRules' | 'watch'>>> & {
+export type ResolvedEngineOptions = Readonly<
+  Required<Omit<EngineOptions, 'streams' | 'storageRules' | 'watch' | 'shareGroups'>>
+> & {
   readonly watch: readonly WatchRule[];
+  readonly shareGroups: readonly ShareGroupPolicy[];
   readonly storageRules: readonly StorageRule[];
   readonly streams: readonly ResolvedStreamPolicy[];
 };
@@ -50,6 +60,7 @@ const DEFAULTS = {
   streams: [],
   storageRules: [],
   watch: ['#'],
+  shareGroups: [],
   presence: false,
   presenceExpirySeconds: 86_400,
 } as const satisfies { readonly [Name in Exclude<keyof EngineOptions, keyof typeof SESSION_OPTIONS>]: unknown };
@@ -64,10 +75,12 @@ export function resolveEngineOptions(given: EngineOptions, warn?: Warn): Resolve
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(tenant)) throw refuse(`tenant "${tenant}": 1 to 64 of A-Z a-z 0-9 _ - are allowed`);
   const { presence = DEFAULTS.presence, presenceExpirySeconds: expiry = DEFAULTS.presenceExpirySeconds } = given;
   if (typeof presence !== 'boolean') throw refuse('presence must be true or false');
+  const shareGroups = resolveShareGroups(given.shareGroups ?? DEFAULTS.shareGroups);
   return {
     ...resolveOptions(SESSION_OPTIONS, given, ''),
     tenant,
-    streams: resolveStreamPolicies(streams, warn),
+    shareGroups,
+    streams: withDeadLetterStream(resolveStreamPolicies(streams, warn), shareGroups),
     storageRules: resolveStorageRules(storageRules, warn),
     watch: resolveWatchRules(given.watch ?? DEFAULTS.watch, warn),
     presence,

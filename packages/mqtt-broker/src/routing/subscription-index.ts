@@ -227,6 +227,10 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
     return this.#groupsOf.get(member);
   }
 
+  sharedGroups(): Set<SharedGroup<Member>> {
+    return new Set([...this.#groupsOf.values()].flatMap((groups) => [...groups]));
+  }
+
   removeShared(name: { readonly group: string; readonly filter: string }, member: Member): boolean {
     const groups = this.#shared.get(name.filter);
     const group = groups?.get(name.group);

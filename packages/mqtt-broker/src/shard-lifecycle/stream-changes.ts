@@ -15,6 +15,7 @@ import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { cannotLower, isPaused, nextRaiseStep, shardCountStatus, withoutRaise } from '../cluster/shard-count-plan.js';
 import { decodePlan, digestOf, nextStep, planKey, type StreamPlan, withEnds } from '../cluster/stream-plan.js';
 import { changesBetween, type StreamsStatus, statusOf } from '../cluster/stream-status.js';
+import { withDeadLetterStream } from '../dead-letters/group-dead-letter.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { MessageShardControl, StreamControl } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
@@ -27,6 +28,7 @@ import { outdatedBridges } from '../metadata/bridge-queues.js';
 import { PrefixWatcher } from '../metadata/prefix-watcher.js';
 import { MqttError } from '../protocol/errors.js';
 import type { PublishPath } from '../publish/publish-path.js';
+import type { ShareGroupPolicies, ShareGroupPolicy } from '../routing/share-group-policy.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { InProcessConsumers } from '../streams/in-process-consumers.js';
@@ -43,6 +45,7 @@ export interface StreamChangesDeps extends JoinedShards {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly index: SessionIndex;
+  readonly sharePolicies: ShareGroupPolicies;
   readonly offlineIndex: OfflineIndex;
   readonly dispatched: DispatchedOffsets;
   readonly cursors: CursorCommitter;
@@ -129,11 +132,26 @@ export class StreamChanges implements StreamControl {
   }
 
   async set(streams: readonly (StreamPolicy | string)[]): Promise<void> {
-    const { options, otherStorages, logger } = this.#deps;
-    const wanted = streamSetOf({ ...options, streams: resolveStreamPolicies(streams, (text) => logger.warn(text)) });
+    const { options, otherStorages, logger, sharePolicies } = this.#deps;
+    const configured = resolveStreamPolicies(streams, (text) => logger.warn(text));
+    const wanted = streamSetOf({ ...options, streams: withDeadLetterStream(configured, sharePolicies.all) });
     checkStreamChange(options.streams, wanted.streams);
     checkStorages(holdersOf(wanted, options), otherStorages);
     this.#wanted = wanted;
+    await this.#onConfigured();
+  }
+
+  /** Checks that the streams can store the dead letters of these groups. Errors: INVALID_OPTION. */
+  checkShareGroups(policies: readonly ShareGroupPolicy[]): void {
+    withDeadLetterStream(this.#wanted.streams, policies);
+  }
+
+  /** Adds or removes the default dead-letter stream. */
+  async onShareGroupsChanged(): Promise<void> {
+    const { options, sharePolicies } = this.#deps;
+    const streams = withDeadLetterStream(this.#wanted.streams, sharePolicies.all);
+    if (streams.length === this.#wanted.streams.length) return;
+    this.#wanted = streamSetOf({ ...options, streams });
     await this.#onConfigured();
   }
 

@@ -15,9 +15,11 @@ import { assertOwnBridges, readRestoreRecord } from '../node/restore-record.js';
 
 const hasBridges = ({ bridges }: Config): boolean => Object.keys(bridges).length > 0;
 
-/** Returns the dead-letter stream, which exists as long as any bridge or bridge queue does. */
-export const bridgeStreams = (config: Config, hasQueues = false): readonly string[] =>
-  hasQueues || hasBridges(config) ? ['refused keep=30d bytes=64MiB $refused/#'] : [];
+/** Adds the dead-letter stream while any bridge or bridge queue exists, unless the operator has configured it. */
+export function withBridgeStream(streams: readonly string[], config: Config, hasQueues: boolean): readonly string[] {
+  const isMissing = (hasQueues || hasBridges(config)) && !streams.some((entry) => /\s\$refused\/#\s*$/.test(entry));
+  return isMissing ? [...streams, 'refused keep=30d bytes=64MiB $refused/#'] : streams;
+}
 
 const storesDeadLetters = ({ streams }: RunningBroker): boolean =>
   streams.status.active.some(({ topicFilter }) => topicFilter === '$refused/#');

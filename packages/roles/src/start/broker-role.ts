@@ -23,7 +23,7 @@ import { addressKeyOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
 import { suggestedCommand } from '../terminal/format-shell-command.js';
 import { exampleCommands } from './banner-example-commands.js';
-import { bridgeStreams, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
+import { hasBridgeQueues, prepareBridges, startBridgeRole, withBridgeStream } from './bridge-role.js';
 import { type BrokerLifecycleDeps, type BrokerRoleDeps, runBrokers } from './broker-restart-loop.js';
 import { processCount, thisMachine } from './choose-process-count.js';
 import { addClusterControls } from './cluster-controls.js';
@@ -154,7 +154,7 @@ function reconfigurer(node: Node, broker: RunningBroker, { claim, meta }: Pick<B
   let hadQueues: boolean | undefined;
   const setStreams = async () => {
     const hasQueues = await hasBridgeQueues(config, meta.client, broker);
-    if (hasQueues !== hadQueues) await broker.streams.set([...topics.streams, ...bridgeStreams(config, hasQueues)]);
+    if (hasQueues !== hadQueues) await broker.streams.set(withBridgeStream(topics.streams, config, hasQueues));
     hadQueues = hasQueues;
   };
   const poll = async (signal: AbortSignal) => {
@@ -164,7 +164,11 @@ function reconfigurer(node: Node, broker: RunningBroker, { claim, meta }: Pick<B
   if (claim.join) poll(AbortSignal.any([claim.lost, context.stopSignal])).catch(() => {}); // a reload reports it
   return async (next: Config): Promise<void> => {
     const reloaded = withReloaded(config, next);
-    await broker.reconfigure({ rules: reloaded.mqtt.acl.rules, limits: optionsFromSettings(reloaded).limits });
+    await broker.reconfigure({
+      rules: reloaded.mqtt.acl.rules,
+      limits: optionsFromSettings(reloaded).limits,
+      shareGroups: reloaded.mqtt.topics.share_groups,
+    });
     [topics, hadQueues] = [reloaded.mqtt.topics, undefined];
     broker.admin.silence.configure(topics.watch);
     await setStreams();
@@ -223,9 +227,10 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
     limits: { ...limits, connectionsMax: connectionLimit(node) },
     engine: {
       ...engine,
-      streams: [...topics.streams, ...bridgeStreams(node.config, hasQueues)],
+      streams: withBridgeStream(topics.streams, node.config, hasQueues),
       storageRules: rulesOf(node.config),
       watch: topics.watch,
+      shareGroups: topics.share_groups,
       presence: mqtt.presence.enabled,
       presenceExpirySeconds: mqtt.presence.offline_expiry_seconds,
     },
@@ -235,6 +240,7 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
 const RELOADABLE = [
   'mqtt.acl.rules',
   'mqtt.cluster.message_shards',
+  'mqtt.topics.share_groups',
   'mqtt.topics.streams',
   'mqtt.topics.watch',
   ...CHANGEABLE_SETTINGS,
@@ -245,7 +251,12 @@ function withReloaded(config: Config, { mqtt: next }: Config): Config {
   const changed = Object.entries(next.limits).filter(([name]) => RELOADABLE.includes(`mqtt.limits.${name}`));
   const { mqtt } = config;
   const acl = { ...mqtt.acl, rules: next.acl.rules };
-  const topics = { ...mqtt.topics, streams: next.topics.streams, watch: next.topics.watch };
+  const topics = {
+    ...mqtt.topics,
+    streams: next.topics.streams,
+    watch: next.topics.watch,
+    share_groups: next.topics.share_groups,
+  };
   const cluster = { ...mqtt.cluster, message_shards: next.cluster.message_shards };
   return {
     ...config,
@@ -264,9 +275,9 @@ async function validateReloaded(node: Node, next: Config): Promise<void> {
     config: withReloaded(node.config, next),
     log: nullLogger,
   });
-  const { auth: { acl = {} } = {}, limits = {}, engine: { streams = [], watch = [] } = {} } = options;
+  const { auth: { acl = {} } = {}, limits = {}, engine: { streams = [], watch = [], shareGroups = [] } = {} } = options;
   const problems = await checkBroker(
-    { auth: { acl }, limits, engine: { streams, watch } },
+    { auth: { acl }, limits, engine: { streams, watch, shareGroups } },
     {
       clock: node.clock,
       logger: nullLogger,

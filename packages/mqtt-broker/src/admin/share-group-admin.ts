@@ -1,0 +1,213 @@
+// The operator's view of the share groups on one broker: its own members, and the backlog of the shards that it
+// coordinates. The figures of a cluster are the sums over its brokers.
+
+import { ageOf } from '@robustmq/stdx/clock';
+import { pause, waitAtMost } from '@robustmq/stdx/pause';
+import type { DeadLetterCount, DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
+import type { DeadLetterStore } from '../dead-letters/dead-letter-store.js';
+import { shareName } from '../delivery/subscriber-queue.js';
+import { check } from '../protocol/errors.js';
+import { parseTopicFilter } from '../protocol/topic-filter.js';
+import { resolveShareGroups, type ShareGroupPolicies, type ShareGroupPolicy } from '../routing/share-group-policy.js';
+import type { ShareStrategyName } from '../routing/share-strategy.js';
+import { Session } from '../session/session.js';
+import type { SessionIndex } from '../session/subscription-index-types.js';
+import type { StreamChanges } from '../shard-lifecycle/stream-changes.js';
+import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
+import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
+import type { GroupName } from '../shared-subscriptions/share-groups.js';
+import type { BacklogCounterDeps } from './backlog-counter.js';
+import { estimateBacklog, recordsIn } from './backlog-estimate.js';
+import { groupBacklog } from './backlog-snapshots.js';
+
+export interface ShareGroupAdminDeps {
+  readonly log: BacklogCounterDeps;
+  readonly index: SessionIndex;
+  readonly shares: ShareDispatcher;
+  readonly sharePolicies: ShareGroupPolicies;
+  readonly defaultStrategy: ShareStrategyName;
+  readonly deadLetters: DeadLetterStore;
+  readonly resender: DeadLetterResender;
+  readonly streamChanges: StreamChanges;
+}
+
+/** A shared subscription, with the members and the part of the backlog that one broker has. */
+export interface ShareGroupStatus extends ShareGroupPolicy {
+  /** `$share/<group>/<filter>` */
+  readonly name: string;
+  readonly topicFilter: string;
+  readonly strategy: ShareStrategyName;
+  /** `inflightCount` includes the member's other subscriptions. */
+  readonly members: readonly {
+    readonly clientId: string;
+    readonly isConnected: boolean;
+    readonly inflightCount: number;
+  }[];
+  /** The messages that no member has acknowledged, including those in flight. */
+  readonly backlog: number;
+  /** False if `backlog` is an estimate. */
+  readonly isExact: boolean;
+  /** 0 without a backlog. */
+  readonly oldestAgeMs: number;
+  readonly isResending: boolean;
+}
+
+export interface ShareGroupQuery {
+  /** Only the subscriptions with this group name. Default: all. */
+  readonly group?: string | undefined;
+  /** Only the subscriptions whose `name` sorts after this one. Default: all. */
+  readonly after?: string | undefined;
+  /** The maximum number of subscriptions. Default: all. */
+  readonly limit?: number | undefined;
+}
+
+type BacklogFigures = Pick<ShareGroupStatus, 'backlog' | 'isExact' | 'oldestAgeMs'>;
+
+interface Measurement {
+  readonly atMs: number;
+  /** The fraction of the records in the backlog's ranges that belong to the group. */
+  readonly density: number;
+  readonly oldestAgeMs: number;
+}
+
+const NO_BACKLOG: BacklogFigures = { backlog: 0, isExact: true, oldestAgeMs: 0 };
+/** Within the timeout of a query between nodes. */
+const LIST_MS_MAX = 700;
+const BACKGROUND = { intervalMs: 5000, budgetMs: 100 } as const;
+const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
+
+/** Lists the shared subscriptions of one broker, and resends their dead letters. */
+export class ShareGroupAdmin {
+  readonly #deps: ShareGroupAdminDeps;
+  readonly #measurements = new WeakMap<ShareBacklog, Measurement>();
+  readonly #closed = new AbortController();
+
+  /** @internal */
+  constructor(deps: ShareGroupAdminDeps) {
+    this.#deps = deps;
+  }
+
+  /** Sorted by name. In a cluster, add up the results of all brokers. Errors: INVALID_ARGUMENT. */
+  async list(query: ShareGroupQuery = {}): Promise<ShareGroupStatus[]> {
+    const { group, after = '', limit } = check.object('query', query);
+    check.string('group', group ?? '');
+    check.string('after', after);
+    check.integer('limit', limit ?? 0);
+    const names = [...this.#names()]
+      .filter(([key, name]) => key > after && (group ?? name.group) === name.group)
+      .sort(([one], [other]) => (one < other ? -1 : 1))
+      .slice(0, limit)
+      .map(([, name]) => name);
+    const measured = new Map<GroupName, BacklogFigures>();
+    await waitAtMost(this.#deps.log.clock, LIST_MS_MAX, this.#measureAll(names, LIST_MS_MAX, measured));
+    return names.map((name) => this.#statusOf(name, measured.get(name)));
+  }
+
+  /**
+   * Delivers the dead letters of `$share/<group>/<filter>` that have not been resent yet, to that subscription only.
+   * Resolves when the request is durable. Errors: INVALID_ARGUMENT, STREAM_NOT_KEPT, MetaError.
+   */
+  async resend(subscription: string): Promise<DeadLetterCount> {
+    const target = parseTopicFilter(check.string('subscription', subscription), LIMITS);
+    if (target.kind !== 'shared') throw check.error('subscription', subscription, '$share/<group>/<filter>');
+    return await this.#deps.resender.request(target);
+  }
+
+  /** @internal Validates new policies, and returns a function that applies them. Errors: INVALID_OPTION. */
+  prepare(entries: readonly (ShareGroupPolicy | string)[]): () => Promise<void> {
+    const { sharePolicies, streamChanges } = this.#deps;
+    const policies = resolveShareGroups(entries);
+    streamChanges.checkShareGroups(policies);
+    return () => {
+      sharePolicies.set(policies);
+      return streamChanges.onShareGroupsChanged();
+    };
+  }
+
+  /** @internal Like list(), but extrapolates from the last measurements instead of reading. */
+  current(): ShareGroupStatus[] {
+    return Array.from(this.#names().values(), (name) => this.#statusOf(name));
+  }
+
+  /** @internal The dead letters that this broker has stored since its start, for each configured group. */
+  deadLetterCounts(): ReadonlyMap<string, number> {
+    const { sharePolicies, deadLetters } = this.#deps;
+    return new Map(sharePolicies.all.map(({ group }) => [group, deadLetters.counts.get(group) ?? 0]));
+  }
+
+  /** @internal Keeps current() up to date until the broker closes. */
+  async measurePeriodically(): Promise<void> {
+    const { signal } = this.#closed;
+    for (; !signal.aborted; await pause(this.#deps.log.clock, BACKGROUND.intervalMs, signal, 'aligned'))
+      await this.#measureAll([...this.#names().values()], BACKGROUND.budgetMs);
+  }
+
+  /** @internal */
+  close(): void {
+    this.#closed.abort();
+  }
+
+  #names(): Map<string, GroupName> {
+    const { index, shares } = this.#deps;
+    const names = [...index.sharedGroups(), ...Array.from(shares.backlogs(), ({ name }) => name)];
+    return new Map(names.map((name) => [shareName(name), name]));
+  }
+
+  #statusOf(name: GroupName, figures = this.#extrapolate(name)): ShareGroupStatus {
+    const { index, sharePolicies, defaultStrategy, resender } = this.#deps;
+    const { strategy = defaultStrategy, ackTimeoutMs, deliveriesMax } = sharePolicies.get(name.group) ?? {};
+    const members = (index.groupOf(name)?.members ?? [])
+      .filter(({ session }) => session instanceof Session)
+      .map(({ session: { clientId, isConnected, inflightCount } }) => ({ clientId, isConnected, inflightCount }));
+    return {
+      name: shareName(name),
+      group: name.group,
+      topicFilter: name.filter,
+      strategy,
+      ackTimeoutMs,
+      deliveriesMax,
+      members,
+      ...figures,
+      isResending: resender.isResending(name),
+    };
+  }
+
+  /** Starts with the oldest measurement, so that every group gets its turn. Never rejects. */
+  async #measureAll(names: GroupName[], budgetMs: number, results?: Map<GroupName, BacklogFigures>): Promise<void> {
+    const { shares, log } = this.#deps;
+    const deadlineMs = log.clock.now() + budgetMs;
+    const due = names.flatMap((name) => {
+      const backlog = shares.find(name);
+      return backlog ? { name, backlog, atMs: this.#measurements.get(backlog)?.atMs ?? -1 } : [];
+    });
+    for (const { name, backlog } of due.sort((one, other) => one.atMs - other.atMs)) {
+      if (log.clock.now() >= deadlineMs || this.#closed.signal.aborted) return;
+      const figures = await this.#measure(backlog).catch(() => undefined); // extrapolated while storage is down
+      if (figures !== undefined) results?.set(name, figures);
+    }
+  }
+
+  async #measure(backlog: ShareBacklog): Promise<BacklogFigures> {
+    const { log } = this.#deps;
+    const { inMemory, stored } = groupBacklog(backlog);
+    const inMemorySinceMs = backlog.waiting.peek()?.message.publishedAtMs || Number.POSITIVE_INFINITY;
+    const parts = await Promise.all(stored.map((part) => estimateBacklog(part, log)));
+    const messages = parts.reduce((sum, part) => sum + part.messages, 0);
+    const records = stored.reduce((sum, part) => sum + recordsIn(part, log), 0);
+    const oldestAtMs = Math.min(inMemorySinceMs, ...parts.map((part) => part.oldestAtMs));
+    const oldestAgeMs = Number.isFinite(oldestAtMs) ? Math.max(0, Math.round(ageOf(log.clock, oldestAtMs))) : 0;
+    this.#measurements.set(backlog, { atMs: log.clock.now(), density: records ? messages / records : 1, oldestAgeMs });
+    return { backlog: inMemory + messages, isExact: parts.every((part) => part.isExact), oldestAgeMs };
+  }
+
+  #extrapolate(name: GroupName): BacklogFigures {
+    const { shares, log } = this.#deps;
+    const backlog = shares.find(name);
+    if (backlog === undefined) return NO_BACKLOG;
+    const { inMemory, stored } = groupBacklog(backlog);
+    const records = stored.reduce((sum, part) => sum + recordsIn(part, log), 0);
+    if (inMemory + records === 0) return NO_BACKLOG;
+    const { density = 1, oldestAgeMs = 0 } = this.#measurements.get(backlog) ?? {};
+    return { backlog: inMemory + Math.round(records * density), isExact: records === 0, oldestAgeMs };
+  }
+}

@@ -1,0 +1,210 @@
+// Resends the dead letters of a shared subscription. As with a bridge, they are read from their stream instead of
+// being republished, so no other subscriber receives them.
+//
+//   mqtt/<tenant>/resends/<group>/<filter>    a ResendRecord as JSON; a long name is hashed in the key
+//
+// Any broker records a request, and the group's coordinator carries it out. The checkpoint advances only after the
+// members have acknowledged a batch, so a crash repeats that batch and loses nothing.
+
+import { setMaxListeners } from 'node:events';
+import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import { MiB } from '@robustmq/stdx/byte-size';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { pause, waitAtMost } from '@robustmq/stdx/pause';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { retryUntilAborted } from '@robustmq/stdx/retry';
+import { filterInKey } from '../cluster/exclusive-subscription-locks.js';
+import type { StoredAt } from '../log/message-position.js';
+import type { StreamShards } from '../log/stream-shards.js';
+import { type Changes, PrefixWatcher } from '../metadata/prefix-watcher.js';
+import { MqttError } from '../protocol/errors.js';
+import { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { resumeOffset, type StreamCheckpoint } from '../protocol/stream-checkpoint.js';
+import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
+import type { GroupName } from '../shared-subscriptions/share-groups.js';
+import type { InProcessConsumers, StreamMessage } from '../streams/in-process-consumers.js';
+import { fromDeadLetter, GROUP_DEAD_LETTERS, groupPrefix, hasDeliveryLimit } from './group-dead-letter.js';
+
+export interface DeadLetterResenderDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly meta: MetaClient;
+  readonly tenant: string;
+  readonly streams: StreamShards;
+  readonly consumers: InProcessConsumers;
+  readonly sharePolicies: ShareGroupPolicies;
+  /** Returns the offset up to which a shard has been dispatched. */
+  readonly endOf: (shard: number) => number;
+  readonly shares: {
+    canResend(name: GroupName): boolean;
+    /** Resolves with true when the message is settled, or with false if this broker no longer has the group. */
+    resend(name: GroupName, message: OutgoingMessage): Promise<boolean>;
+  };
+}
+
+export interface DeadLetterCount {
+  readonly deadLetters: number;
+  /** False if counting ran out of time, so that there may be more. */
+  readonly isComplete: boolean;
+}
+
+interface ResendRecord extends GroupName {
+  readonly resent: StreamCheckpoint;
+  /** The end of the stream when the resend was requested; absent once it is complete. */
+  readonly until?: StoredAt | undefined;
+}
+
+const BATCH = { messages: 64, bytes: 4 * MiB } as const;
+const RETRY_MS = 1000;
+/** Within the timeout of a query between nodes. */
+const COUNT_MS_MAX = 700;
+
+export class DeadLetterResender {
+  readonly #deps: DeadLetterResenderDeps;
+  readonly #prefix: string;
+  readonly #log: RateLimitedLog;
+  readonly #closed = new AbortController();
+  /** The keys of the incomplete resends, and of those that have a loop. */
+  readonly #requested = new Set<string>();
+  readonly #running = new Set<string>();
+  #watcher: Promise<PrefixWatcher | undefined> | undefined;
+
+  constructor(deps: DeadLetterResenderDeps) {
+    this.#deps = deps;
+    this.#prefix = `mqtt/${deps.tenant}/resends/`;
+    this.#log = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    setMaxListeners(0, this.#closed.signal); // one for each resend
+  }
+
+  start(): void {
+    this.#watch();
+    this.#deps.sharePolicies.onChange(() => this.#watch());
+  }
+
+  close(): void {
+    this.#closed.abort();
+    void this.#watcher?.then((watcher) => watcher?.close());
+  }
+
+  isResending(name: GroupName): boolean {
+    return this.#requested.has(this.#keyOf(name));
+  }
+
+  /** Resolves when the request is durable. Errors: STREAM_NOT_KEPT, MetaError. */
+  async request(name: GroupName): Promise<DeadLetterCount> {
+    const { clock, streams, sharePolicies, endOf } = this.#deps;
+    const shard = streams.covering(GROUP_DEAD_LETTERS)?.shard;
+    if (shard === undefined || !hasDeliveryLimit(sharePolicies.all))
+      throw new MqttError('STREAM_NOT_KEPT', 'dead letters are available only while all nodes have a delivery limit');
+    const record = await this.#update(name, () => ({ until: { shard, offset: endOf(shard) } }));
+    const [count, late] = [{ deadLetters: 0, isComplete: false }, new AbortController()];
+    const countAll = async () => {
+      for await (const letter of this.#pending(record, late.signal))
+        if (fromDeadLetter(name, letter)) count.deadLetters++;
+      count.isComplete = true;
+    };
+    await waitAtMost(clock, COUNT_MS_MAX, Promise.allSettled([countAll()]));
+    late.abort();
+    return { ...count };
+  }
+
+  #watch(): void {
+    const { meta, clock, logger, sharePolicies } = this.#deps;
+    if (!hasDeliveryLimit(sharePolicies.all)) return;
+    const deps = { meta, clock, logger, onChange: (changes: Changes) => this.#onRecords(changes) };
+    const options = { clock, delays: RETRY_MS, signal: this.#closed.signal };
+    this.#watcher ??= retryUntilAborted(() => PrefixWatcher.open(this.#prefix, deps), options);
+  }
+
+  #onRecords(changes: Changes): void {
+    for (const [suffix, value] of changes) {
+      const [key, record] = [this.#prefix + suffix, decodeRecord(value)];
+      if (record?.until === undefined) this.#requested.delete(key);
+      else {
+        this.#requested.add(key);
+        if (!this.#running.has(key)) void this.#run(key, record);
+      }
+    }
+  }
+
+  /** Runs on every broker, because any may become the coordinator. */
+  async #run(key: string, name: GroupName): Promise<void> {
+    const { clock, shares } = this.#deps;
+    const { signal } = this.#closed;
+    this.#running.add(key);
+    while (this.#requested.has(key) && !signal.aborted) {
+      try {
+        if (shares.canResend(name) && (await this.#resendBatch(name)) === 'advanced') continue;
+      } catch (error) {
+        if (!signal.aborted) this.#log.log({ group: name.group }, `a resend is delayed: ${errorMessage(error)}`);
+      }
+      if (this.#requested.has(key)) await pause(clock, RETRY_MS, signal);
+    }
+    this.#running.delete(key);
+  }
+
+  async #resendBatch(name: GroupName): Promise<'advanced' | 'wait'> {
+    const { meta, streams, shares, endOf } = this.#deps;
+    const { signal } = this.#closed;
+    const record = decodeRecord((await meta.get(this.#keyOf(name)))?.value);
+    if (record?.until === undefined) return 'wait';
+    const { shard, offset: end } = record.until;
+    if (streams.covering(GROUP_DEAD_LETTERS)?.shard !== shard || endOf(shard) < end) return 'wait';
+    const batch: OutgoingMessage[] = [];
+    let [bytes, resent, isFull] = [0, record.resent, false];
+    for await (const letter of this.#pending(record, signal)) {
+      isFull = batch.length === BATCH.messages || bytes >= BATCH.bytes;
+      if (isFull) break;
+      resent = { next: letter.position + 1, last: { shard, publishedAtMs: letter.publishedAtMs } };
+      const original = fromDeadLetter(name, letter);
+      if (original === undefined) continue;
+      const message = new OutgoingMessage(original, 0, 'chunk');
+      message.own();
+      batch.push(message);
+      bytes += message.heldBytes;
+    }
+    const settled = await Promise.all(batch.map((message) => shares.resend(name, message)));
+    if (signal.aborted || settled.includes(false)) return 'wait';
+    await this.#update(name, ({ until }) => ({ resent, until: isFull || until?.offset !== end ? until : undefined }));
+    return 'advanced';
+  }
+
+  /** Yields the requested dead letters of the group, which include those of its other filters. */
+  async *#pending(record: ResendRecord, signal: AbortSignal): AsyncGenerator<StreamMessage> {
+    const filter = `${groupPrefix(record)}#`;
+    const read = (_: string, from: Date | { readonly position: number }) =>
+      this.#deps.consumers.consume(filter, { from, until: 'now', include: 'active', signal });
+    const position = await resumeOffset(record.resent, { filter, read });
+    if (position === undefined) return;
+    for await (const letter of read(filter, { position })) {
+      if (letter.position >= (record.until?.offset ?? 0)) return;
+      yield letter;
+    }
+  }
+
+  async #update(name: GroupName, change: (record: ResendRecord) => Partial<ResendRecord>): Promise<ResendRecord> {
+    const [{ meta }, key] = [this.#deps, this.#keyOf(name)];
+    const found = await meta.get(key);
+    const before = decodeRecord(found?.value) ?? { group: name.group, filter: name.filter, resent: { next: 0 } };
+    const record = { ...before, ...change(before) };
+    const value = Buffer.from(JSON.stringify(record));
+    const { succeeded } = await meta.transact({ when: [unchanged(key, found)], then: [{ put: { key, value } }] });
+    return succeeded ? record : await this.#update(name, change);
+  }
+
+  #keyOf({ group, filter }: GroupName): string {
+    return this.#prefix + filterInKey(`${group}/${filter}`);
+  }
+}
+
+/** An unreadable record counts as missing, so that the next resend starts at the oldest dead letter. */
+function decodeRecord(value: Buffer | undefined): ResendRecord | undefined {
+  try {
+    const record: ResendRecord | undefined = value && JSON.parse(value.toString());
+    return Number.isSafeInteger(record?.resent.next) ? record : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,84 @@
+// Stores the dead letters of share groups in their stream.
+
+import { setMaxListeners } from 'node:events';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { RateLimitedLog, shortText } from '@robustmq/stdx/rate-limited-log';
+import { retry } from '@robustmq/stdx/retry';
+import { StorageError } from '@robustmq/storage-adapter';
+import { isRefusedMessage } from '../access/reserved-topics.js';
+import { shareName } from '../delivery/subscriber-queue.js';
+import type { EventLog } from '../diagnostics/event-log.js';
+import type { StreamShards } from '../log/stream-shards.js';
+import { MqttError } from '../protocol/errors.js';
+import type { PublishPath } from '../publish/publish-path.js';
+import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
+import { type FailedMessage, GROUP_DEAD_LETTERS, toDeadLetter } from './group-dead-letter.js';
+
+export interface DeadLetterStoreDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly events: EventLog;
+  readonly streams: StreamShards;
+  readonly sharePolicies: ShareGroupPolicies;
+  readonly publishPath: Pick<PublishPath, 'publishLocal'>;
+}
+
+const RETRY_MS = 500;
+
+export class DeadLetterStore {
+  /** The dead letters stored since the start, by group name. Only configured groups have any. */
+  readonly counts = new Map<string, number>();
+  readonly #deps: DeadLetterStoreDeps;
+  readonly #log: RateLimitedLog;
+  readonly #closed = new AbortController();
+
+  constructor(deps: DeadLetterStoreDeps) {
+    this.#deps = deps;
+    this.#log = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    setMaxListeners(0, this.#closed.signal); // one for each waiting dead letter
+  }
+
+  /**
+   * Retries until the dead letter is stored. Rejects if the broker closes or the group loses its delivery limit first,
+   * in which case the group must keep the message.
+   */
+  async store(failed: FailedMessage): Promise<void> {
+    const { clock, events, sharePolicies } = this.#deps;
+    const { name, message, reason, attempts } = failed;
+    const fields = { group: name.group, topic: shortText(message.topicName), reason, attempts };
+    // A dead letter is already stored. Another would return to the group that consumes them, without end.
+    const isStored = isRefusedMessage(message.topicName);
+    if (!isStored) {
+      await retry(() => this.#publish(failed), {
+        clock,
+        delays: RETRY_MS,
+        signal: this.#closed.signal,
+        isRetryable: () => sharePolicies.get(name.group)?.deliveriesMax !== undefined,
+        onRetry: (error) => this.#log.log(fields, `a dead letter cannot be stored yet: ${errorMessage(error)}`),
+      });
+      this.counts.set(name.group, 1 + (this.counts.get(name.group) ?? 0));
+    }
+    const outcome = isStored ? 'remains a dead letter' : 'is stored as a dead letter';
+    this.#log.log(fields, `a message of a share group ${outcome}`);
+    events.add('dropped', { client: shareName(name), topic: message.topicName, reason: `${reason}; it ${outcome}` });
+  }
+
+  close(): void {
+    this.#closed.abort();
+  }
+
+  async #publish(failed: FailedMessage): Promise<void> {
+    const { streams, publishPath } = this.#deps;
+    // Without the stream, a dead letter would reach only its current subscribers.
+    if (streams.coveringThroughout(GROUP_DEAD_LETTERS) === undefined)
+      throw new MqttError('STREAM_NOT_KEPT', 'its stream is not active; give all nodes the same share group settings');
+    try {
+      await publishPath.publishLocal(toDeadLetter(failed, 'whole'));
+    } catch (error) {
+      if (!(error instanceof StorageError && error.code === 'RECORD_TOO_LARGE')) throw error;
+      await publishPath.publishLocal(toDeadLetter(failed, 'truncated'));
+    }
+  }
+}

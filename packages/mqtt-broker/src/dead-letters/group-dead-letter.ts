@@ -1,0 +1,94 @@
+// Converts between a share group's message and its dead letter (protocol/dead-letter-format.ts).
+
+import { shareName } from '../delivery/subscriber-queue.js';
+import type { ResolvedStreamPolicy } from '../log/stream-config-parser.js';
+import { deadLetterPrefix, splitRejection, withRejection } from '../protocol/dead-letter-format.js';
+import { MqttError } from '../protocol/errors.js';
+import type { Message } from '../protocol/message.js';
+import { TEXT_BYTES_MAX } from '../protocol/packet-writer.js';
+import { covers, overlaps } from '../protocol/topic-filter.js';
+import type { ShareGroupPolicy } from '../routing/share-group-policy.js';
+import type { GroupName } from '../shared-subscriptions/share-groups.js';
+
+export interface FailedMessage {
+  readonly name: GroupName;
+  readonly message: Message;
+  readonly reason: string;
+  readonly attempts: number;
+}
+
+type DeadLetter = Pick<Message, 'topicName' | 'payload' | 'qos' | 'retain' | 'properties'>;
+
+export const GROUP_DEAD_LETTERS = '$refused/$share/#';
+
+export const DEAD_LETTER_STREAM: ResolvedStreamPolicy = {
+  name: 'refused',
+  topicFilter: '$refused/#',
+  retentionMs: 30 * 86_400_000,
+  retentionBytes: 64 * 2 ** 20,
+  store: 'strict',
+};
+
+/** The length to which the payload and the topic are cut if the dead letter cannot be stored whole. */
+const TRUNCATED_LENGTH = 16_384;
+
+export const hasDeliveryLimit = (policies: readonly ShareGroupPolicy[]): boolean =>
+  policies.some(({ deliveriesMax }) => deliveriesMax !== undefined);
+
+/** Adds the default stream if dead letters can occur and no stream stores them. Errors: INVALID_OPTION. */
+export function withDeadLetterStream(
+  all: readonly ResolvedStreamPolicy[],
+  policies: readonly ShareGroupPolicy[],
+): readonly ResolvedStreamPolicy[] {
+  const streams = all.filter((stream) => stream !== DEAD_LETTER_STREAM);
+  if (!hasDeliveryLimit(policies) || streams.some((one) => covers(one.topicFilter, GROUP_DEAD_LETTERS))) return streams;
+  const { name, topicFilter } = DEAD_LETTER_STREAM;
+  const other = streams.find((one) => one.name === name || overlaps(one.topicFilter, topicFilter));
+  if (other === undefined) return [...streams, DEAD_LETTER_STREAM];
+  throw new MqttError(
+    'INVALID_OPTION',
+    `a delivery limit needs the stream ${name} (${topicFilter}) for dead letters, which conflicts with the stream ${other.name} (${other.topicFilter}): configure one stream for all of ${GROUP_DEAD_LETTERS}`,
+  );
+}
+
+export const groupPrefix = ({ group }: GroupName): string => deadLetterPrefix(`$share/${group}`);
+
+/** A dead letter does not expire with its message, because an operator may look for it days later. */
+export function toDeadLetter(failed: FailedMessage, size: 'whole' | 'truncated'): DeadLetter {
+  const { name, message, attempts } = failed;
+  const [topicName, subscription] = [groupPrefix(name) + message.topicName, shareName(name)];
+  const isWhole =
+    size === 'whole' && [topicName, subscription].every((one) => Buffer.byteLength(one) <= TEXT_BYTES_MAX);
+  const reason = isWhole ? failed.reason : `${failed.reason}; truncated, because the dead letter is too large`;
+  const added = [
+    ['subscription', isWhole ? subscription : ''],
+    ['publisher', message.publisherId],
+    ['attempts', String(attempts)],
+  ] as const;
+  const acceptedAtMs = Math.floor(message.publishedAtMs) || Number.NaN; // 0 unless it was stored or queued
+  const userProperties = withRejection([...(message.properties?.userProperties ?? []), ...added], reason, acceptedAtMs);
+  return {
+    topicName: isWhole ? topicName : topicName.slice(0, TRUNCATED_LENGTH),
+    payload: isWhole ? message.payload : message.payload.subarray(0, TRUNCATED_LENGTH),
+    qos: 1,
+    retain: false,
+    properties: { ...message.properties, userProperties },
+  };
+}
+
+/** Restores the original message. Returns undefined if the dead letter is truncated or of another subscription. */
+export function fromDeadLetter(name: GroupName, { topicName, payload, properties }: DeadLetter): Message | undefined {
+  const { before, acceptedAt = 0 } = splitRejection(properties?.userProperties ?? []);
+  const [subscription, publisherId = ''] = before.slice(-3).map(([, value]) => value);
+  if (subscription !== shareName(name)) return undefined;
+  return {
+    topicName: topicName.slice(groupPrefix(name).length),
+    payload,
+    qos: 1,
+    retain: false,
+    properties: { ...properties, userProperties: before.slice(0, -3) },
+    publisherId,
+    publishedAtMs: Number(acceptedAt),
+    expiresAtMs: undefined,
+  };
+}

@@ -1,0 +1,33 @@
+import { expect, it } from '@jest/globals';
+import { resolveShareGroups, type ShareGroupPolicy } from './share-group-policy.js';
+
+it('reads entries and objects', () => {
+  const entries = [' a max_deliveries=5  strategy=hash_topic\tack_timeout=1.1s', '"b *" ack_timeout=24h'];
+  expect(resolveShareGroups([...entries, { group: '$queue', deliveriesMax: 1 }])).toEqual([
+    { group: 'a', strategy: 'hash_topic', ackTimeoutMs: 1100, deliveriesMax: 5 },
+    { group: 'b *', ackTimeoutMs: 86_400_000 },
+    { group: '$queue', deliveriesMax: 1 },
+  ]);
+});
+
+it.each<[unknown, string]>([
+  ['workers', 'at least one option'],
+  ['strategy=sticky workers', 'the format is'],
+  ['workers: strategy=sticky', 'the format is'],
+  ['$share/workers/jobs/# strategy=sticky', 'it is workers'],
+  ['* max_deliveries=3', 'without wildcards'],
+  ['a,b max_deliveries=3', 'names one group'],
+  ['workers max_deliveries=3 jobs/#', '"jobs/#" is not an option'],
+  ['workers max_deliveries=3 max_deliveries=4', 'given twice'],
+  ['workers strategy=hash', 'one of round_robin'],
+  ['workers ack_timeout=30', 'from 100ms to 24h'],
+  ['workers ack_timeout=2d', 'from 100ms to 24h'],
+  ['workers max_deliveries=0', 'from 1 to 1000'],
+  ['workers max_deliveries=1e2', 'from 1 to 1000'],
+  ['first strategy=random', 'two entries'],
+  [{ group: 'workers', maxDeliveries: 3 }, 'maxDeliveries is not one of'],
+  [{ group: 'workers', ackTimeoutMs: '500' }, 'from 100ms to 24h'],
+  [null, 'shareGroups[1]'],
+])('refuses %j', (entry, why) => {
+  expect(() => resolveShareGroups(['first strategy=sticky', entry as ShareGroupPolicy])).toThrow(why);
+});
