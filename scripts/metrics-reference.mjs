@@ -19,6 +19,11 @@ const SECTIONS = [
     about: 'Only in clusters with [several active brokers](../cluster.md#delivery-guarantees).',
   },
   {
+    prefix: 'mqtt_share_group_',
+    head: 'Share groups',
+    about: "This node's part of each [`group`](../work-queues.md#monitor). Add up the nodes, and take the highest age.",
+  },
+  {
     prefix: 'mqtt_listener_process_',
     head: 'Listener processes',
     about:

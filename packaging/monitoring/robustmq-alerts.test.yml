@@ -223,6 +223,32 @@ tests:
               summary: "The Kafka consumer group lake lags by 10m 0s in sensors"
               description: "Run robust-server kafka groups. Delete the group if it is unused."
   - interval: 1m
+    input_series: # the backlog moves from a to b
+      - series: 'mqtt_share_group_oldest_message_age_seconds{job="robustmq",instance="a",group="workers"}'
+        values: 0+60x8 0x20
+      - series: 'mqtt_share_group_oldest_message_age_seconds{job="robustmq",instance="b",group="workers"}'
+        values: 0x8 540+60x5 0x14
+      - { series: 'mqtt_share_group_dead_letters_total{job="robustmq",instance="a",group="workers"}', values: 0x4 1x24 }
+    alert_rule_test:
+      - { alertname: RobustMQShareGroupLagging, eval_time: 10m }
+      - alertname: RobustMQShareGroupLagging
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { group: workers, severity: warning }
+            exp_annotations:
+              summary: "The share group workers lags by 12m 0s"
+              description: "Run robust-server groups list, and check the workers."
+      - { alertname: RobustMQShareGroupLagging, eval_time: 16m }
+      - { alertname: RobustMQShareGroupDeadLetters, eval_time: 4m }
+      - alertname: RobustMQShareGroupDeadLetters
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { group: workers, severity: warning }
+            exp_annotations:
+              summary: "Messages of the share group workers became dead letters"
+              description: "The log has the reasons (docs/work-queues.md#dead-letters)."
+      - { alertname: RobustMQShareGroupDeadLetters, eval_time: 25m }
+  - interval: 1m
     input_series:
       - { series: 'mqtt_silent_topics{job="robustmq",instance="a"}', values: 0x5 3x5 0x5 }
       - { series: 'mqtt_silent_topics{job="robustmq",instance="b"}', values: 0x17 }

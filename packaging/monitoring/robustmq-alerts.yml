@@ -131,6 +131,19 @@ groups:
         annotations:
           summary: "Messages of the bridge {{ $labels.bridge }} became dead letters"
           description: "The log has the reasons (docs/bridges.md#dead-letters)."
+      - alert: RobustMQShareGroupLagging
+        expr: max by (group) (mqtt_share_group_oldest_message_age_seconds{job="robustmq"}) > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The share group {{ $labels.group }} lags by {{ $value | humanizeDuration }}"
+          description: "Run robust-server groups list, and check the workers."
+      - alert: RobustMQShareGroupDeadLetters
+        expr: sum by (group) (increase(mqtt_share_group_dead_letters_total{job="robustmq"}[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Messages of the share group {{ $labels.group }} became dead letters"
+          description: "The log has the reasons (docs/work-queues.md#dead-letters)."
       - alert: RobustMQKafkaGroupLagging
         expr: max by (group, stream) (kafka_group_lag_seconds{job="robustmq"}) > 300
         for: 5m

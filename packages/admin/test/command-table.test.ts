@@ -127,6 +127,7 @@ const LINES = [
   ...['clients kick ID', 'clients forget ID', 'tokens create other --role view', 'tokens list', 'tokens revoke other'],
   ...['members list', 'journal nodes', 'brokers list', 'bridges list', 'brokers balance'],
   'journal replication',
+  'groups list',
 ];
 
 it('every command with a result has --json, and every other server command is run below or needs a cluster', () => {
@@ -135,9 +136,9 @@ it('every command with a result has --json, and every other server command is ru
     .filter(({ flags }) => 'url' in flags)
     .map(nameOf)
     .filter((name) => !LINES.some((line) => `${line} `.startsWith(`${name} `)));
-  expect(untested.filter((name) => !/^(members|meta|journal|brokers|bridges|backup|kafka) /.test(name)).sort()).toEqual(
-    ['decommission', 'stop', 'subscribe', 'trace'],
-  );
+  expect(
+    untested.filter((name) => !/^(members|meta|journal|brokers|bridges|backup|kafka|groups) /.test(name)).sort(),
+  ).toEqual(['decommission', 'stop', 'subscribe', 'trace']);
 });
 
 describe.each([

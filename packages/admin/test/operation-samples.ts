@@ -204,6 +204,8 @@ const CLUSTER: Samples = {
   },
   retryBridge: ofBridge,
   resendDeadLetters: ofBridge,
+  listShareGroups: { input: {} },
+  resendGroupDeadLetters: { input: { group: 'workers' }, output: { message } },
   assignBridgeQueue: { input: { name: 'old', to: 'cloud' }, output: { message } },
   deleteBridgeQueue: ofBridge,
   listNodes: { input: {} },

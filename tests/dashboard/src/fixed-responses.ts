@@ -211,6 +211,26 @@ const MESSAGES = {
     ],
     unreachableNodes: [],
   }),
+  'GET /share-groups': checked(api.ShareGroupList, {
+    items: [
+      {
+        subscription: '$share/workers/jobs/#',
+        group: 'workers',
+        topicFilter: 'jobs/#',
+        strategy: 'hash_topic',
+        ackTimeoutMs: 30_000,
+        maxDeliveries: 5,
+        memberCount: 1,
+        connectedMemberCount: 0,
+        members: [{ clientId: 'worker-1', nodeId: 1, connected: false, inflightMessages: 0 }],
+        backlogMessages: 12_400,
+        backlogIsEstimated: true,
+        oldestMessageAgeMs: 90_000,
+        resendingDeadLetters: false,
+      },
+    ],
+    unreachableNodes: [],
+  }),
   'GET /kafka/groups': checked(api.KafkaGroupList, {
     enabled: true,
     items: [

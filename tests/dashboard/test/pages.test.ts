@@ -38,6 +38,7 @@ const VIEWS = [
   ['#/access?of=tokens', 'grafana'],
   ['#/access?of=changes', 'drained node 2'],
   ['#/nodes', 'data_path'],
+  ['#/groups', 'about 12,400'],
   ['#/bridges', 'retrying in'],
   ['#/backups', 'Stored in'],
 ] as const;

@@ -13,6 +13,7 @@ import { Events } from '../pages/events.js';
 import { LoginPage } from '../pages/login.js';
 import { Nodes } from '../pages/nodes.js';
 import { Overview } from '../pages/overview.js';
+import { ShareGroups } from '../pages/share-groups.js';
 import { SilentTopics } from '../pages/silent-topics.js';
 import { Streams } from '../pages/streams.js';
 import { Topics } from '../pages/topics.js';
@@ -34,6 +35,7 @@ const VIEWS: Readonly<Record<Page, PageView>> = {
   overview: { title: 'Overview', View: Overview, subscribes: true },
   topics: { title: 'Topics', View: Topics, subscribes: true },
   clients: { title: 'Clients', View: Clients },
+  groups: { title: 'Share groups', View: ShareGroups },
   streams: { title: 'Streams', View: Streams },
   events: { title: 'Events', View: Events, subscribes: true },
   watch: { title: 'Silent topics', View: SilentTopics },

@@ -9,6 +9,7 @@ const NAMES: readonly (readonly [Page, string])[] = [
   ['overview', 'Overview'],
   ['topics', 'Topics'],
   ['clients', 'Clients'],
+  ['groups', 'Groups'],
   ['streams', 'Streams'],
   ['bridges', 'Bridges'],
   ['watch', 'Watch'],

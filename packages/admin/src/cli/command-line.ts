@@ -40,6 +40,7 @@ import { withErrorLines } from './node-commands.js';
 import { recoveryCommands } from './recovery-commands.js';
 import { retainedCommands } from './retained-commands.js';
 import type { App } from './server-app-interface.js';
+import { shareGroupCommands } from './share-group-commands.js';
 import { silentCommands } from './silent-commands.js';
 import { showStatus } from './status-command.js';
 import { tokenCommands } from './token-commands.js';
@@ -217,6 +218,7 @@ const COMMANDS: readonly AdminCommand[] = [
   ...clientCommands,
   ...withErrorLines(brokerCommands),
   ...memberCommands,
+  ...shareGroupCommands,
   ...bridgeCommands,
   kafkaCommand,
   importCommand,

@@ -13,6 +13,7 @@ export const GROUPS = {
   bridges: 'manage bridges, which forward messages to other systems',
   brokers: 'manage the nodes that serve MQTT clients',
   clients: 'list, inspect, disconnect and rewind clients',
+  groups: 'list share groups, and resend their dead letters',
   losses: 'list and confirm data losses that the broker has detected',
   journal: 'manage the journal nodes of a running cluster',
   kafka: 'list, reset or delete Kafka consumer groups',
@@ -30,7 +31,7 @@ const SERVER = {
 const ACCESS = { title: 'Control access', words: ['users', 'acl', 'bans', 'tokens', 'audit'] };
 const MESSAGES = {
   title: 'Work with messages and clients',
-  words: ['publish', 'subscribe', 'clients', 'topics', 'retained', 'bridges', 'kafka'],
+  words: ['publish', 'subscribe', 'clients', 'groups', 'topics', 'retained', 'bridges', 'kafka'],
 };
 const DIAGNOSIS = { title: 'Troubleshoot', words: ['why', 'events', 'trace', 'silent', 'losses'] };
 const CLUSTER = { title: 'Manage the cluster', words: ['members', 'meta', 'brokers', 'journal', 'decommission'] };

@@ -23,6 +23,7 @@ import { publish } from './publish.js';
 import { replicationOperations } from './replication.js';
 import { retainedMessageOperations } from './retained-messages.js';
 import { rewindSession } from './rewind.js';
+import { shareGroupOperations } from './share-groups.js';
 import { storedMessageOperations } from './stored-messages.js';
 import { subscriptionOperations } from './subscriptions.js';
 import { tokenOperations } from './tokens.js';
@@ -37,6 +38,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   ...clientOperations,
   rewindSession,
   ...subscriptionOperations,
+  ...shareGroupOperations,
   ...topicOperations,
   getTopicHistory,
   getMessageFlow,

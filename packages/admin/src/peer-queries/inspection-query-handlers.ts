@@ -1,9 +1,9 @@
 // Handles the queries of inspection-query-schemas.ts.
 
-import type { InspectedMessage, RunningBroker } from '@robustmq/mqtt-broker';
+import type { InspectedMessage, RunningBroker, ShareGroupStatus } from '@robustmq/mqtt-broker';
 import { runningBroker } from '@robustmq/roles';
 import { toTimestamp } from '../api-schemas/v2/common-fields.js';
-import type { Stream, WatchedTopic } from '../api-schemas/v2/index.js';
+import type { ShareGroup, Stream, WatchedTopic } from '../api-schemas/v2/index.js';
 import type { INSPECTION_QUERIES, PeerMessage } from './inspection-query-schemas.js';
 import { messageOf } from './message-to-json.js';
 import { brokerOf, type NodeWithHistory } from './node-status.js';
@@ -14,6 +14,9 @@ type Inspection = RunningBroker['admin'];
 type Handlers = {
   readonly [Name in keyof typeof INSPECTION_QUERIES]: (input: Input<Name>) => Promise<QueryResult<Name>>;
 };
+
+/** Divided among the groups of one response. */
+const LISTED_MEMBERS_MAX = 10_000;
 
 /** A standby has no sessions and watches no topics, which is no error. */
 export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
@@ -29,6 +32,11 @@ export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
     const groups = await runningBroker(node)?.admin.deletionPreview.shareGroups(names, budgetMs);
     return { groups: groups?.map(({ byShard: _, ...group }) => group) };
   },
+  'share group status': async (query) => {
+    const groups = await brokerOf(node).admin.shareGroups.list(query);
+    return { groups: groups.map((one) => toShareGroup(one, node.config.node_id, LISTED_MEMBERS_MAX / groups.length)) };
+  },
+  'resend to group': async ({ subscription }) => await brokerOf(node).admin.shareGroups.resend(subscription),
   'stream status': async () => {
     const status = runningBroker(node)?.streams.status;
     const pending = status?.pending && { changes: [...status.pending.changes], message: status.pending.reason };
@@ -73,6 +81,27 @@ const toPeer = (message: InspectedMessage): PeerMessage => ({
   ...messageOf(message, message.publishedAtMs),
   topic: message.topicName,
   expiresAtMs: message.expiresAtMs,
+});
+
+const toShareGroup = (status: ShareGroupStatus, nodeId: number, membersMax: number): ShareGroup => ({
+  subscription: status.name,
+  group: status.group,
+  topicFilter: status.topicFilter,
+  strategy: status.strategy,
+  ackTimeoutMs: status.ackTimeoutMs,
+  maxDeliveries: status.deliveriesMax,
+  memberCount: status.members.length,
+  connectedMemberCount: status.members.filter(({ isConnected }) => isConnected).length,
+  members: status.members.slice(0, membersMax).map((member) => ({
+    clientId: member.clientId,
+    nodeId,
+    connected: member.isConnected,
+    inflightMessages: member.inflightCount,
+  })),
+  backlogMessages: status.backlog,
+  backlogIsEstimated: !status.isExact,
+  oldestMessageAgeMs: status.oldestAgeMs,
+  resendingDeadLetters: status.isResending,
 });
 
 /** 0 stands for no limit. */

@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import { TopicMessage } from '../api-schemas/index.js';
-import { PendingStreamChange, Stream, WatchedTopic, WatchRule } from '../api-schemas/v2/index.js';
+import { PendingStreamChange, ShareGroup, Stream, WatchedTopic, WatchRule } from '../api-schemas/v2/index.js';
 
 const message = TopicMessage.extend({ topic: z.string(), expiresAtMs: z.number().optional() });
 const limits = { limit: z.number(), payloadBytesMax: z.number() };
@@ -49,6 +49,15 @@ export const INSPECTION_QUERIES = {
   'share groups': {
     input: z.object({ names: z.array(z.string()).optional(), budgetMs: z.number().optional() }),
     answer: z.object({ groups: z.array(messageCount.extend({ name: z.string(), members: z.number() })).optional() }),
+  },
+  /** The node's own members, and the backlog of the shards that it coordinates. */
+  'share group status': {
+    input: z.object({ group: z.string().optional(), after: z.string().optional(), limit: z.number().optional() }),
+    answer: z.object({ groups: z.array(ShareGroup) }),
+  },
+  'resend to group': {
+    input: z.object({ subscription: z.string() }),
+    answer: z.object({ deadLetters: z.number(), isComplete: z.boolean() }),
   },
   /** Reads no storage, so that it can select the node for the next two queries. */
   'stream status': {

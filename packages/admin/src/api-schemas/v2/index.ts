@@ -63,6 +63,7 @@ export {
 } from './overview.js';
 export { Reassignment, ReassignmentPreview, StartedReassignment } from './replication.js';
 export { DeletedMessages, RetainedMessage, RetainedMessageList } from './retained-messages.js';
+export { ShareGroup, ShareGroupList } from './share-groups.js';
 export {
   PendingStreamChange,
   QueuedMessage,

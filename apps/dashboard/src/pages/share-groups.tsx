@@ -1,0 +1,113 @@
+import type { JSX } from 'preact';
+import { Confirm } from '../components/confirm-button.js';
+import { type Column, DataTable } from '../components/data-table.js';
+import { PolledSection } from '../components/polled-section.js';
+import { change } from '../data/api-client.js';
+import type { ShareGroup, ShareGroupList, StreamList } from '../data/api-types.js';
+import { hasRole } from '../data/login-state.js';
+import { link, route } from '../data/router.js';
+import { useWholeList } from '../data/use-polling.js';
+import { describeUnreachable, duration, formatInteger, truncateMiddle } from '../format.js';
+
+const shortened = (text: string): JSX.Element => <bdi title={text}>{truncateMiddle(text, 36)}</bdi>;
+
+const columnsFor = (chosen: ShareGroup | undefined): Column<ShareGroup>[] => [
+  {
+    name: 'Group',
+    cell: ({ group, subscription: name }) => (
+      <a href={link('groups', { name })} aria-current={name === chosen?.subscription ? 'true' : undefined}>
+        {shortened(group)}
+      </a>
+    ),
+  },
+  { name: 'Topic filter', cell: ({ topicFilter }) => shortened(topicFilter) },
+  {
+    name: 'Connected',
+    isNumeric: true,
+    cell: ({ connectedMemberCount: connected, memberCount }) => (
+      <span class={connected === 0 ? 'lost-t' : ''}>{`${connected} of ${memberCount}`}</span>
+    ),
+  },
+  {
+    name: 'Backlog',
+    isNumeric: true,
+    cell: (group) => `${group.backlogIsEstimated ? 'about ' : ''}${formatInteger(group.backlogMessages)}`,
+  },
+  {
+    name: 'Oldest message',
+    isNumeric: true,
+    cell: (group) => (group.backlogMessages === 0 ? '–' : duration(group.oldestMessageAgeMs)),
+  },
+];
+
+const MEMBER_COLUMNS: readonly Column<ShareGroup['members'][number]>[] = [
+  { name: 'Member', cell: ({ clientId: id }) => <a href={link('clients', { id })}>{shortened(id)}</a> },
+  { name: 'State', cell: ({ connected }) => (connected ? 'connected' : 'offline') },
+  { name: 'Node', isNumeric: true, cell: ({ nodeId }) => nodeId },
+  { name: 'In flight', isNumeric: true, cell: ({ inflightMessages }) => formatInteger(inflightMessages) },
+];
+
+export function ShareGroups(): JSX.Element {
+  const polled = useWholeList<ShareGroupList>('/share-groups', 3000);
+  const { items = [], unreachableNodes = [] } = polled.data ?? {};
+  const name = route.value.query.get('name');
+  const chosen = items.find(({ subscription }) => name === null || subscription === name);
+  return (
+    <>
+      <h1 class="unseen">Share groups</h1>
+      <PolledSection title="Share groups" polled={polled}>
+        <DataTable columns={columnsFor(chosen)} items={items} keyOf={({ subscription }) => subscription} />
+        {unreachableNodes.length > 0 && <p class="dim after">{describeUnreachable(unreachableNodes)}</p>}
+        {polled.data && items.length + unreachableNodes.length === 0 && (
+          <p class="summary">
+            There are no share groups. Clients that subscribe to <code>$share/workers/jobs/#</code> form the group
+            “workers”, and each message goes to one of them.
+          </p>
+        )}
+      </PolledSection>
+      {chosen && <GroupDetail key={chosen.subscription} group={chosen} />}
+    </>
+  );
+}
+
+function GroupDetail({ group }: { group: ShareGroup }): JSX.Element {
+  const { subscription, strategy, ackTimeoutMs, maxDeliveries, members } = group;
+  return (
+    <section>
+      <div class="title">
+        <h2>{shortened(subscription)}</h2>
+      </div>
+      <DataTable columns={MEMBER_COLUMNS} items={members} keyOf={({ clientId, nodeId }) => `${nodeId} ${clientId}`} />
+      <p class="dim after">
+        Strategy: {strategy}. Acknowledgement timeout: {ackTimeoutMs ? `${ackTimeoutMs / 1000} s` : 'none'}. Delivery
+        limit: {maxDeliveries ?? 'none'}. {group.resendingDeadLetters && 'Dead letters are being resent.'}
+      </p>
+      {maxDeliveries !== undefined && hasRole('read') && <DeadLetters group={group.group} />}
+    </section>
+  );
+}
+
+function DeadLetters({ group }: { group: string }): JSX.Element {
+  const stream = useWholeList<StreamList>('/streams', 30_000).data?.items.find(
+    ({ state, topicFilter }) => state === 'active' && /^\$refused\/((\$share|\+)\/)?#$/.test(topicFilter),
+  );
+  return (
+    <>
+      {stream && (
+        <p class="after">
+          <a href={link('streams', { name: stream.name, filter: `$refused/$share/${group}/#` })}>Show dead letters</a>
+        </p>
+      )}
+      {hasRole('operate') && (
+        <div class="after">
+          <Confirm
+            label="Resend dead letters…"
+            question="Each dead letter that has not been resent yet is delivered again, to this group only."
+            verb="Resend"
+            act={() => change('POST', '/share-groups/{group}/resend', { group })}
+          />
+        </div>
+      )}
+    </>
+  );
+}

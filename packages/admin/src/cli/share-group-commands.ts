@@ -1,0 +1,85 @@
+// The `groups` commands.
+
+import { RuntimeError } from '@robustmq/node-runtime';
+import { formatDuration } from '@robustmq/roles';
+import type { ShareGroup, ShareGroupList } from '../api-schemas/v2/index.js';
+import type { CommandContext } from './command-context.js';
+import { type AdminCommand, serverCommand } from './command-definition.js';
+import { columns } from './text-output.js';
+
+const GROUP_ARG = {
+  group: { type: 'string', demandOption: true, describe: 'the name in $share/GROUP/FILTER' },
+} as const;
+
+const operations = () => import('../operations/share-groups.js');
+
+export const shareGroupCommands: readonly AdminCommand[] = [
+  serverCommand({
+    typed: 'groups list',
+    about: 'show the members, backlog and oldest message of each shared subscription',
+    examples: [{ typed: 'groups list', does: 'list the share groups of the whole cluster' }],
+    run: async (_, context) => {
+      const groups = await fetchGroups(undefined, context);
+      const rows = groups.map((one) => [one.group, one.topicFilter, ...statusCells(one), one.strategy]);
+      const heads = ['GROUP', 'FILTER', 'CONNECTED', 'BACKLOG', 'OLDEST', 'STRATEGY'];
+      context.result(groups, rows.length === 0 ? [] : columns([heads, ...rows]));
+      if (rows.length === 0) context.remark('no shared subscriptions');
+    },
+  }),
+  serverCommand({
+    typed: 'groups show <group>',
+    about: 'show the settings and members of a share group',
+    args: GROUP_ARG,
+    examples: [{ typed: 'groups show workers', does: 'find the member that holds unacknowledged messages' }],
+    run: async ({ group }, context) => {
+      const groups = await fetchGroups(group, context);
+      if (groups.length === 0)
+        throw new RuntimeError('USAGE', `no share group ${JSON.stringify(group)} was found; groups list has the names`);
+      context.result(groups, groups.flatMap((one) => ['', ...describeGroup(one)]).slice(1));
+    },
+  }),
+  serverCommand({
+    typed: 'groups resend <group>',
+    about: 'resend the dead letters of a share group to its members',
+    args: GROUP_ARG,
+    examples: [{ typed: 'groups resend workers', does: 'resend the dead letters that have not been resent yet' }],
+    run: async ({ group }, { client, report }) =>
+      report(await client.call((await operations()).resendGroupDeadLetters, { group })),
+  }),
+];
+
+async function fetchGroups(group: string | undefined, { client, remark }: CommandContext): Promise<ShareGroup[]> {
+  const { listShareGroups } = await operations();
+  const pages: ShareGroupList[] = [];
+  do pages.push(await client.call(listShareGroups, { group, limit: 1000, cursor: pages.at(-1)?.nextCursor }));
+  while (pages.at(-1)?.nextCursor !== undefined);
+  for (const node of new Set(pages.flatMap(({ unreachableNodes }) => unreachableNodes.map(({ nodeId }) => nodeId))))
+    remark(`node ${node} did not respond, so members and backlog may be missing`);
+  return pages.flatMap(({ items }) => items);
+}
+
+const statusCells = (group: ShareGroup): [connected: string, backlog: string, oldest: string] => [
+  `${group.connectedMemberCount} of ${group.memberCount}`,
+  `${group.backlogIsEstimated ? '~' : ''}${group.backlogMessages}${group.resendingDeadLetters ? ' (resending)' : ''}`,
+  group.backlogMessages === 0 ? '-' : formatDuration(group.oldestMessageAgeMs),
+];
+
+function describeGroup(group: ShareGroup): string[] {
+  const [connected, backlog, oldest] = statusCells(group);
+  const facts = [
+    ['Subscription', group.subscription],
+    ['Strategy', group.strategy],
+    ['Ack timeout', group.ackTimeoutMs === undefined ? 'none' : `${group.ackTimeoutMs / 1000} s`],
+    ['Delivery limit', String(group.maxDeliveries ?? 'none')],
+    ['Backlog', backlog],
+    ['Oldest message', oldest],
+    ['Connected', connected],
+  ];
+  const members = group.members.map((one) => [
+    one.clientId,
+    String(one.nodeId),
+    one.connected ? 'connected' : 'offline',
+    String(one.inflightMessages),
+  ]);
+  return [...columns(facts), '', ...columns([['MEMBER', 'NODE', 'STATE', 'IN FLIGHT'], ...members])];
+}

@@ -1,0 +1,91 @@
+// Shared subscriptions. Each broker reports its own members, and the backlog of the shards that it coordinates.
+
+import * as z from 'zod';
+import { PAGE, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { type ShareGroup, ShareGroupList } from '../api-schemas/v2/index.js';
+import { type PeerQueryFanOut, withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
+import type { Input } from '../peer-queries/peer-query-schemas.js';
+import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
+import { defineOperation } from './operation.js';
+import { notFound, unavailable } from './operation-error.js';
+import { decodeCursor, pageOf } from './paging.js';
+
+const groupName = z.string().min(1).max(65_535).describe('The name in `$share/GROUP/FILTER`.');
+
+const combine = (one: ShareGroup, other: ShareGroup): ShareGroup => ({
+  ...one,
+  memberCount: one.memberCount + other.memberCount,
+  connectedMemberCount: one.connectedMemberCount + other.connectedMemberCount,
+  members: [...one.members, ...other.members],
+  backlogMessages: one.backlogMessages + other.backlogMessages,
+  backlogIsEstimated: one.backlogIsEstimated || other.backlogIsEstimated,
+  oldestMessageAgeMs: Math.max(one.oldestMessageAgeMs, other.oldestMessageAgeMs),
+  resendingDeadLetters: one.resendingDeadLetters || other.resendingDeadLetters,
+});
+
+/** Also returns a node that serves clients. Errors: UNAVAILABLE. */
+async function findGroups(query: Input<'share group status'>, cluster: PeerQueryFanOut) {
+  const { answers, missing } = await cluster.query('share group status', query);
+  const [first] = answers;
+  if (first === undefined) throw unavailable(`No node is serving clients.${describeMissing(missing)}`);
+  const groups = new Map<string, ShareGroup>();
+  for (const part of answers.flatMap((answer) => answer.groups)) {
+    const known = groups.get(part.subscription);
+    groups.set(part.subscription, known ? combine(known, part) : part);
+  }
+  for (const { members } of groups.values()) members.sort((one, other) => (one.clientId < other.clientId ? -1 : 1));
+  return { groups: [...groups.values()], node: first.node, missing: withoutStandbys(missing) };
+}
+
+export const listShareGroups = defineOperation({
+  summary: 'Lists the shared subscriptions, with their members and backlog',
+  method: 'GET',
+  path: '/share-groups',
+  role: 'view',
+  needs: 'cluster',
+  input: z.strictObject({ group: groupName.optional(), ...PAGE }),
+  output: ShareGroupList,
+  run: async ({ group, cursor, limit }, { cluster }) => {
+    const { groups, missing } = await findGroups({ group, after: decodeCursor(cursor), limit: limit + 1 }, cluster);
+    return { ...pageOf(groups, { limit }, (one) => one.subscription), unreachableNodes: toUnreachableNodes(missing) };
+  },
+});
+
+export const resendGroupDeadLetters = defineOperation({
+  summary: 'Resends the dead letters of a share group to that group',
+  method: 'POST',
+  path: '/share-groups/{group}/resend',
+  role: 'operate',
+  needs: 'cluster',
+  input: z.strictObject({ group: groupName }),
+  run: async ({ group }, { cluster }) => {
+    const { groups, node, missing } = await findGroups({ group }, cluster);
+    if (groups.length === 0 && missing.length > 0)
+      throw unavailable(`No responding node has a member of the group ${group}.${describeMissing(missing)}`);
+    if (groups.length === 0)
+      throw notFound(
+        `The share group ${JSON.stringify(group)} has no members.`,
+        'Start a worker first. For $share/workers/jobs/#, the group is workers.',
+      );
+    if (groups.every(({ maxDeliveries }) => maxDeliveries === undefined))
+      throw notFound(
+        `The share group ${JSON.stringify(group)} has no delivery limit, and so no dead letter queue.`,
+        'Set max_deliveries in mqtt.topics.share_groups.',
+      );
+    const total = { deadLetters: 0, isComplete: true };
+    for (const { subscription } of groups) {
+      const response = await cluster.query('resend to group', { subscription }, node);
+      const [count] = response.answers;
+      if (count === undefined)
+        throw unavailable(`The resend to ${subscription} is not confirmed.${describeMissing(response.missing)}`);
+      total.deadLetters += count.deadLetters;
+      total.isComplete &&= count.isComplete;
+    }
+    if (total.deadLetters === 0 && total.isComplete) return { message: `${group} has no dead letters to resend.` };
+    const count = `${total.isComplete ? '' : 'at least '}${plural(total.deadLetters, 'dead letter')}`;
+    return { message: `Resending ${count} to ${group}.` };
+  },
+  audit: ({ group }) => `resent the dead letters of the share group ${group}`,
+});
+
+export const shareGroupOperations = { listShareGroups, resendGroupDeadLetters };
