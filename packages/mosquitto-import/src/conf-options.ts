@@ -110,7 +110,7 @@ const UNSUPPORTED: readonly (readonly [options: readonly string[], instead: stri
   [['retain_available'], 'not enforced; every client that may publish can retain messages', TRUE],
   [['retain_expiry_interval'], 'expired retained messages are always removed'],
   [['max_qos', 'maximum_qos'], 'not enforced; clients can use QoS 0, 1 and 2', /^2$/],
-  [['max_topic_alias'], 'a client can use 32 topic aliases'],
+  [['max_topic_alias'], 'see mqtt.limits.max_inbound_topic_aliases'],
   [['max_topic_alias_broker'], 'see mqtt.limits.max_outbound_topic_aliases'],
   [['sys_interval'], 'the interval of the $SYS topics is fixed'],
   [['set_tcp_nodelay'], 'TCP_NODELAY is always set', TRUE],

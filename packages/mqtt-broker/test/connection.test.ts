@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { CONNECTION_OPTIONS } from '../src/limits/option-tables.js';
 import { encodeConnect, PINGREQ } from '../src/protocol/encode.js';
 import type { ConnectPacket } from '../src/protocol/packets.js';
 import { encodePublish } from '../src/protocol/publish-frame.js';
@@ -366,6 +367,14 @@ describe('Topic aliases', () => {
     const stranger = await broker.connect();
     stranger.publish({ topicName: '', properties: { topicAlias: 3 } });
     expect((await stranger.receive('disconnect')).reasonCode).toBe(ReasonCode.topicAliasInvalid);
+  });
+
+  it('of an earlier connection are rejected with the setting that prevents them', async () => {
+    await using broker = await start();
+    const client = await broker.connect();
+    client.publish({ topicName: '', qos: 1, dup: true, properties: { topicAlias: 1 } });
+    const { properties } = await client.receive('disconnect');
+    expect(properties?.reasonString).toContain(`${CONNECTION_OPTIONS.topicAliasMaximum.setting} = 0`);
   });
 
   // [MQTT-3.2.2-17]

@@ -31,7 +31,11 @@ export class TopicAliases {
     }
     const topicName = this.#topicNames?.get(alias);
     if (topicName === undefined) {
-      throw new MqttError('TOPIC_ALIAS_INVALID', `topic alias ${alias} was used before it was bound to a topic`, {
+      // Paho for Java 1.2.5 uses aliases whenever they are offered, and resends a message without its topic.
+      const why = packet.dup
+        ? 'of a resent message belongs to an earlier connection; for such clients, set mqtt.limits.max_inbound_topic_aliases = 0'
+        : 'was used before it was bound to a topic';
+      throw new MqttError('TOPIC_ALIAS_INVALID', `topic alias ${alias} ${why}`, {
         clause: 'MQTT5 §3.3.2.3.4',
       });
     }

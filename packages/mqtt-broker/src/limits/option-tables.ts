@@ -195,6 +195,7 @@ export const CONNECTION_OPTIONS = {
   /** Default 32, because each alias keeps a topic name in memory. */
   topicAliasMaximum: {
     description: 'Maximum number of topic aliases that an MQTT 5 client may bind.',
+    setting: 'mqtt.limits.max_inbound_topic_aliases',
     standard: 32,
     low: 0,
     high: 65_535,
@@ -336,7 +337,7 @@ export const CHECK_OPTIONS = {
   },
   topic_alias: {
     description:
-      'A topic alias above the maximum (32) in a PUBLISH that also has a topic name. warn: the name is used and the ' +
+      'A topic alias above the maximum in a PUBLISH that also has a topic name. warn: the name is used and the ' +
       'alias is ignored.',
     setting: 'mqtt.checks.topic_alias',
     ...ENFORCE_OR_WARN,

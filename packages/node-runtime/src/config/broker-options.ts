@@ -23,7 +23,7 @@ export const BROKER_OPTIONS = {
       standard: 'enforce',
       choices: ['enforce', 'warn'],
       sentence:
-        'A topic alias above the maximum (32) in a PUBLISH that also has a topic name. warn: the name is used and the alias is ignored.',
+        'A topic alias above the maximum in a PUBLISH that also has a topic name. warn: the name is used and the alias is ignored.',
     },
     ack_kind: {
       standard: 'enforce',
@@ -106,6 +106,12 @@ export const BROKER_OPTIONS = {
       high: 32767,
       sentence:
         'Idle seconds after which the server probes a client with keep alive 0, and disconnects it if its host does not respond; 0 disables probing. Clients with a keep alive are not probed.',
+    },
+    max_inbound_topic_aliases: {
+      standard: 32,
+      low: 0,
+      high: 65535,
+      sentence: 'Maximum number of topic aliases that an MQTT 5 client may bind.',
     },
     max_outbound_topic_aliases: {
       standard: 32,
