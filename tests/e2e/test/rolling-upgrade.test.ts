@@ -5,16 +5,21 @@ import { afterEach, expect, it } from '@jest/globals';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
 import { LAST_RELEASE, launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { configureShards, untilShards } from '../src/message-shards.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const NODES = [1, 2, 3];
+const WITHOUT_MESSAGE_SHARDS = 'd31017c4';
 const WITHOUT_API_V2 = 'fbbe0072';
 /** A node that shuts down disconnects its clients at once. */
 const SETTINGS = { 'mqtt.cluster.drain_delay_seconds': '0' };
 const WORKER = { ...DASHBOARD, clientId: 'worker' };
 
-const releases = [LAST_RELEASE, WITHOUT_API_V2].map((release) => [release, launcherOf(release)]);
+const releases = [...new Set([LAST_RELEASE, WITHOUT_MESSAGE_SHARDS, WITHOUT_API_V2])].map((release) => [
+  release,
+  launcherOf(release),
+]);
 
 afterEach(cleanUp);
 
@@ -35,7 +40,11 @@ afterEach(cleanUp);
     const queued: string[] = [];
     const publishAtEachNode = async () => {
       for (const node of NODES) {
-        const client = await connect(cluster.urlOf(node), { protocolVersion: 5, reconnectPeriod: 0 });
+        const client = await connect(cluster.urlOf(node), {
+          clientId: 'press',
+          protocolVersion: 5,
+          reconnectPeriod: 0,
+        });
         const payload = `message ${queued.length}`;
         await client.publishAsync('plant/press', payload, { qos: 2 });
         queued.push(payload);
@@ -57,9 +66,14 @@ afterEach(cleanUp);
       const reload = await run(2, 'reload');
       if (release === WITHOUT_API_V2) expect(reload.stderr).toContain('runs an older version: restart it');
       else expect(reload).toMatchObject({ code: 0 });
-      expect(await run(1, 'status')).toMatchObject({ code: 0 });
+      const status = await run(1, 'status');
+      expect(status).toMatchObject({ code: 0 });
+      if (raises) expect(status.stdout).toContain('is pending: node 2 runs a previous version');
     };
 
+    // The upgraded nodes ask for more shards, which take effect after the last upgrade.
+    const raises = release === WITHOUT_MESSAGE_SHARDS;
+    const args = await configureShards(cluster, raises ? 3 : 1);
     await using load = await CheckedLoad.start(cluster.addresses, 1, LIGHT);
     await untilReplicated(cluster.http.values());
     await publishAtEachNode();
@@ -70,8 +84,12 @@ afterEach(cleanUp);
         expect(await runCommand(['stop', '--data-path', cluster.pathOf(node)])).toMatchObject({ code: 0, stderr: '' });
       }
       expect(await cluster.end(node, 'SIGTERM')).toBe(0);
-      await cluster.run(node, SETTINGS);
+      await cluster.run(node, SETTINGS, { args });
       await untilUpdated(cluster.http.get(node) ?? '', cluster.http.values());
+      await publishAtEachNode();
+    }
+    if (raises) {
+      await untilShards(cluster, 3, NODES);
       await publishAtEachNode();
     }
     await load.allGoOn();
@@ -80,6 +98,10 @@ afterEach(cleanUp);
     const hasAll = (payloads: readonly string[]) => queued.every((payload) => payloads.includes(payload));
     expect(await (await resume(cluster.urlOf(2))).until(hasAll)).toEqual(queued);
     expect(new Set(await (await resume(cluster.urlOf(3), WORKER)).until(hasAll))).toEqual(new Set(queued));
+    if (!raises) return;
+    // The release would append to a shard that is no longer current, so it must not start.
+    await cluster.end(3, 'SIGTERM');
+    await expect(cluster.run(3, SETTINGS, { launcher: launcher ?? '' })).rejects.toThrow('message_shards');
   },
   360_000,
 );

@@ -28,6 +28,10 @@ describe('active-active brokers under chaos', () => {
     expect(violationsOf(await simulate({ from: 442, seeds: 4, seconds: 15 }))).toEqual([]);
   });
 
+  it('keep them with several message shards, and while their number is raised', async () => {
+    expect(violationsOf(await simulate({ from: 870, seeds: 4, seconds: 15 }))).toEqual([]);
+  });
+
   rewindsAreCorrect(simulate);
 });
 

@@ -37,6 +37,8 @@ export interface BrokerLife {
   readonly batchSessionWrites?: boolean;
   /** The configured streams, if they change during the simulation. */
   readonly streams?: (BrokerObserver & { of(node: number): readonly string[] }) | undefined;
+  /** The configured number of message shards, if it is above 1 or is raised during the simulation. */
+  readonly shards?: (BrokerObserver & { of(node: number): number }) | undefined;
   /** Set if a client is rewound during the simulation. */
   readonly rewinder?: (BrokerObserver & { readonly streams: readonly string[] }) | undefined;
 }

@@ -19,6 +19,7 @@ import { holdMeetings } from './meetings.js';
 import { oneAtATime } from './one-at-a-time.js';
 import { Owners } from './owners.js';
 import { Rewinder } from './rewinder.js';
+import { ShardRaiser } from './shard-raiser.js';
 import { sideBySide } from './side-by-side.js';
 import { type ClientPlan, SimClient, type SimClientDeps } from './sim-client.js';
 import { META, SimNetwork, STORAGE } from './sim-network.js';
@@ -72,6 +73,8 @@ const LOST_FROM_SEED = 1_001;
 const CHECKPOINTS_FROM_SEED = 500;
 /** In each five hundred seeds, the streams of active-active brokers change from this seed on. */
 const STREAMS_FROM_SEED = 400;
+/** These seeds have several message shards, or raise their number. */
+const hasShards = (seed: number): boolean => (seed % 500 >= 350 && seed % 500 < STREAMS_FROM_SEED) || seed % 500 >= 480;
 /** In these of each 200 seeds, storage sends pages with the log ends, as the journal does. */
 const PAGE_SEEDS = { from: 70, to: 130 };
 /** In these of each 200 seeds, session writes wait to share a transaction, as on a server. */
@@ -106,6 +109,7 @@ class BrokerSimulation {
   readonly #clients: readonly SimClient[];
   readonly #clientDeps: SimClientDeps;
   readonly #streams: StreamChanger | undefined;
+  readonly #shards: ShardRaiser | undefined;
   readonly #rewinder: Rewinder | undefined;
   #phase: 'chaos' | 'healing' | 'verdict' = 'chaos';
   #violation: string | undefined;
@@ -115,7 +119,14 @@ class BrokerSimulation {
     const checkpoints = seed % 1000 >= CHECKPOINTS_FROM_SEED;
     const batchSessionWrites = isInRange(seed, GATHERING_SEEDS);
     const program: BrokerProgram = (life) =>
-      PROGRAMS[serving]({ ...life, checkpoints, batchSessionWrites, streams: this.#streams, rewinder: this.#rewinder });
+      PROGRAMS[serving]({
+        ...life,
+        checkpoints,
+        batchSessionWrites,
+        streams: this.#streams,
+        shards: this.#shards,
+        rewinder: this.#rewinder,
+      });
     this.#options = options;
     this.#prng = createPrng(seed);
     const setup = this.#prng.fork('setup');
@@ -151,6 +162,8 @@ class BrokerSimulation {
     if (seed >= REWINDS_FROM_SEED) this.#rewinder = this.#newRewinder();
     else if (hasStreams)
       this.#streams = new StreamChanger({ world, say, nodes: this.#nodes, prng: this.#prng.fork('streams') });
+    if (hasShards(seed))
+      this.#shards = new ShardRaiser({ world, say, nodes: this.#nodes, prng: this.#prng.fork('shards') });
     const violate = (what: string) => this.#violate(what);
     const calmSinceMs = () => this.#nemesis.calmSinceMs;
     const willsWaitUntilMs = (atMs: number) => this.#storage.willsWaitUntilMs(atMs);
@@ -159,7 +172,13 @@ class BrokerSimulation {
     const hasEnded = (process: string) => find(process) === undefined;
     const judging = { calmSinceMs, willsWaitUntilMs, heardAgainMs, hasEnded, ordered, hasStreams } as const;
     const isRewound = (arrival: Arrival) => this.#rewinder?.arrived(arrival) === true;
-    this.#history = new History({ nowMs: () => world.nowMs, violate, isRewound, ...judging });
+    this.#history = new History({
+      nowMs: () => world.nowMs,
+      violate,
+      isRewound,
+      hasShards: hasShards(seed),
+      ...judging,
+    });
     this.#clientDeps = {
       world,
       network: this.#network,
@@ -193,11 +212,13 @@ class BrokerSimulation {
     await this.#pass(3_000);
     this.#nemesis.start();
     this.#streams?.start();
+    this.#shards?.start();
     this.#rewinder?.start();
     await this.#pass(this.#options.seconds * 1000);
     this.#phase = 'healing';
     this.#nemesis.heal();
     this.#streams?.heal();
+    this.#shards?.heal();
     this.#rewinder?.heal();
     for (const client of this.#clients) client.settle();
     await this.#settle();
@@ -205,6 +226,7 @@ class BrokerSimulation {
     await this.#judge();
     if (this.#options.serving === 'together') {
       await this.#judgeLeftovers();
+      await this.#checkShards();
       await this.#judgeStreams();
       if (this.#violation === undefined) await this.#meet();
     }
@@ -326,6 +348,14 @@ class BrokerSimulation {
       this.#prng.fork(clientId),
     );
     return { client, retained };
+  }
+
+  async #checkShards(): Promise<void> {
+    const untilMs = this.#world.nowMs + HEALING_MS;
+    while (this.#shards !== undefined && this.#shards.pending().length > 0 && this.#violation === undefined) {
+      if (this.#world.nowMs >= untilMs) this.#violate(`the message shards were not raised: ${this.#shards.pending()}`);
+      await this.#pass(1_000);
+    }
   }
 
   async #judgeStreams(): Promise<void> {

@@ -4,7 +4,8 @@
 //     and every live subscription whose connection lasted to the end. A message that a partitioned broker acknowledged
 //     exists only on that broker, and is lost with it. A live subscription created during a partition receives the
 //     messages sent after it heals.
-//   - A message that was acknowledged before another of the same QoS was sent arrives first.
+//   - A message that was acknowledged before another of the same QoS was sent arrives first. With several message shards,
+//     that holds only for the same publisher.
 //   - A QoS 2 message arrives once.
 //   - The messages of a publisher arrive in order, across topics, for each QoS. The exception is a rejected message
 //     whose response was lost with the connection: the publisher resends it after later messages.
@@ -103,6 +104,8 @@ export interface HistoryDeps {
   readonly ordered: 'publisher' | 'connection';
   /** Whether topics are in different shards, between which there is no order. */
   readonly hasStreams?: boolean;
+  /** Whether publishers are in different shards. */
+  readonly hasShards?: boolean;
   /** Called for each delivery. Returns true if the client is rewound, and so may receive a message again. */
   readonly isRewound?: (arrival: Arrival) => boolean;
 }
@@ -187,16 +190,18 @@ export class History {
 
   /**
    * Checks that no message that was acknowledged before this one was sent arrives after it, regardless of the
-   * publisher.
+   * publisher if there is one shard.
    */
-  #checkEarlier({ payload, sentMs }: Message, { client, qos }: Arrival): void {
+  #checkEarlier({ publisher, payload, sentMs }: Message, { client, qos }: Arrival): void {
     const subscriptions = this.subscriptions.filter((one) => one.client === client && !one.isOver);
-    const key = `${client} ${qos}`;
+    const { hasShards } = this.#deps;
+    const key = `${client} ${qos} ${hasShards ? publisher : ''}`;
     let had = this.#wasDelivered.get(key) ?? 0;
     for (; had < this.#acknowledged.length; had++) {
       const earlier = at(this.#acknowledged, had);
       const { ackedMs = 0, delaySeconds } = earlier;
       if (ackedMs >= sentMs) break;
+      if (hasShards && earlier.publisher !== publisher) continue;
       if (delaySeconds > 0 || this.#arrived.get(client)?.has(earlier.payload)) continue;
       const isOwed = (one: Subscription) =>
         Math.min(earlier.qos, one.qos) === qos &&

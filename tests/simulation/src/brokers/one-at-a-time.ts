@@ -16,9 +16,17 @@ const OPTIONS = {
   },
 } as const;
 
-export function optionsOf({ checkpoints, rewinder }: BrokerLife) {
+export function optionsOf({ checkpoints, rewinder, shards, node }: BrokerLife) {
   const streams = rewinder?.streams ?? [];
-  return { ...OPTIONS, engine: { ...OPTIONS.engine, streams, indexCheckpointBytes: checkpoints ? 1 : 0 } };
+  return {
+    ...OPTIONS,
+    engine: {
+      ...OPTIONS.engine,
+      streams,
+      publisherShards: shards?.of(node) ?? 1,
+      indexCheckpointBytes: checkpoints ? 1 : 0,
+    },
+  };
 }
 
 /** Runs the broker as a server does, but without its configuration. */
@@ -34,6 +42,7 @@ export async function oneAtATime(life: BrokerLife): Promise<void> {
   const deps = { claim, steps, storage, meta, sessions: meta, clock, prng, logger };
   if (claim.lost.aborted) return;
   const broker = await startClaimedBroker(optionsOf(life), deps, claim.lost);
+  life.shards?.onStarted(life, broker);
   life.rewinder?.onStarted(life, broker);
   life.listen(MQTT_PORT, (transport) => broker.accept(transport));
   await Promise.race([aborted(claim.lost), aborted(life.stop)]);

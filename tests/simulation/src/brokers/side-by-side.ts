@@ -57,6 +57,7 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
   const broker = await Promise.race([start(), ended, stopped]);
   if (broker === undefined) return;
   life.streams?.onStarted(life, broker);
+  life.shards?.onStarted(life, broker);
   life.rewinder?.onStarted(life, broker);
   life.listen(MQTT_PORT, (transport) => broker.accept(transport));
   await Promise.race([ended, stopped]);
