@@ -490,12 +490,15 @@ export class CursorCommitter {
     lowest: number[],
     { owners, onLag }: { readonly owners: Iterable<CursorOwner>; readonly onLag: (owner: CursorOwner) => void },
   ): Promise<void> {
+    const { shards, storage } = this.#deps;
+    // If storage writes each offset separately, n shards allow n times the lag, so that the writes do not multiply.
+    const writesOf = (shard: number) => (storage.capabilities.packedOffsets ? 1 : (shards.generationOf?.(shard) ?? 1));
     await forEachTimeSliced(this.#deps.clock, owners, (owner) => {
       const committed = owner.committedAt ?? this.#deps.shards.starts;
       let lag = 0;
       for (const [shard, offset] of owner.needed().entries()) {
         lowest[shard] = Math.min(lowest[shard] ?? 0, offset);
-        lag += offset - (committed[shard] ?? 0);
+        lag += (offset - (committed[shard] ?? 0)) / writesOf(shard);
       }
       if (lag > COMMIT_LAG_MIN) onLag(owner);
     });

@@ -19,6 +19,7 @@ import { sendQoS0 } from '../delivery/send-publish.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
 import type { PausablePublisher } from '../limits/backlog.js';
+import { highestOffsets } from '../log/compact-offsets.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -126,7 +127,7 @@ export class Session implements GroupMember {
    * For each message shard, the highest offset at which a subscription started or was downgraded to QoS 0.
    * Subscriptions that have ended count too.
    */
-  #lastSince: Map<number, number> | undefined;
+  #lastSince: ReadonlyMap<number, number> | undefined;
   readonly #makeWriter: ((session: Session) => SessionRecordWriter) | undefined;
   #writer: SessionRecordWriter | undefined;
   link: LinkToClient | undefined;
@@ -256,10 +257,7 @@ export class Session implements GroupMember {
   }
 
   #recordChange(places: ReadonlyMap<number, number>): void {
-    for (const [shard, offset] of places) {
-      this.#lastSince ??= new Map();
-      this.#lastSince.set(shard, Math.max(this.#lastSince.get(shard) ?? 0, offset));
-    }
+    if (places.size > 0) this.#lastSince = highestOffsets(this.#lastSince, places);
   }
 
   drop(topicFilter: string): void {
