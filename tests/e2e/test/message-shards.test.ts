@@ -1,5 +1,9 @@
 // The number of message shards is raised twice on three nodes under load, while nodes are killed.
 
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { text } from 'node:stream/consumers';
 import { afterEach, expect, it } from '@jest/globals';
 import { CheckedLoad } from '../src/checked-load.js';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
@@ -13,10 +17,25 @@ const NODES = [1, 2, 3];
 afterEach(cleanUp);
 
 it("raises the message shards under load and kills, and keeps each publisher's order, also in a backup", async () => {
+  const bridged = new Set<string>();
+  await using target = createServer((request, response) => {
+    const onBody = (body: string) => {
+      for (const [payload] of body.matchAll(/message \d+/g)) bridged.add(payload);
+      response.end();
+      target.emit('bridged');
+    };
+    text(request).then(onBody, () => {}); // its node was killed
+  });
+  await once(target.listen(0, '127.0.0.1'), 'listening');
+  const bridge = {
+    'bridges.erp.url': `http://127.0.0.1:${(target.address() as AddressInfo).port}/`,
+    'bridges.erp.out': '["plant/#"]',
+    'bridges.erp.concurrency': '1',
+  };
   await using cluster = await ServingTogether.prepare(NODES);
   const args = await configureShards(cluster, 1);
   const command = (...words: string[]) => runCommand([...words, '--data-path', cluster.pathOf(1)]);
-  await Promise.all(NODES.map((node) => cluster.run(node, {}, { args })));
+  await Promise.all(NODES.map((node) => cluster.run(node, bridge, { args })));
   const offline = await connect(cluster.urlOf(3), DASHBOARD);
   await offline.subscribeAsync('plant/#', { qos: 2 });
   await offline.endAsync();
@@ -37,7 +56,7 @@ it("raises the message shards under load and kills, and keeps each publisher's o
   const { reconnects } = load;
   await configureShards(cluster, 3);
   expect((await command('reload')).stdout).toMatch(/pending: mqtt.cluster.message_shards: node 2 is configured with 1/);
-  expect((await command('status')).stdout).toMatch(/1 message shard; the change to 3 is pending: node 2/);
+  expect(JSON.parse((await command('status')).stdout).messageShards).toMatchObject({ active: 1, configured: 3 });
   await configureShards(cluster, 3, [2, 3]);
   await untilShards(cluster, 3, NODES);
   await publishAt(...urls);
@@ -53,7 +72,7 @@ it("raises the message shards under load and kills, and keeps each publisher's o
   for (const node of [2, 3]) {
     await cluster.end(node, 'SIGKILL');
     await load.allGoOn();
-    await cluster.run(node, {}, { args });
+    await cluster.run(node, bridge, { args });
     await untilShards(cluster, 4, NODES);
     await untilReplicated(cluster.http.values());
     await publishAt(...urls);
@@ -67,6 +86,8 @@ it("raises the message shards under load and kills, and keeps each publisher's o
   expect((await load.end()).faults).toEqual([]);
   const hasAll = (payloads: readonly string[]) => payloads.length >= queued.length;
   expect(await (await resume(cluster.urlOf(2))).until(hasAll)).toEqual(queued);
+  while (bridged.size < queued.length) await once(target, 'bridged');
+  expect([...bridged]).toEqual(queued);
   for (const node of NODES) await cluster.end(node, 'SIGKILL');
 
   // The restored node has the default setting, and keeps the four shards.

@@ -68,7 +68,7 @@ afterEach(cleanUp);
       else expect(reload).toMatchObject({ code: 0 });
       const status = await run(1, 'status');
       expect(status).toMatchObject({ code: 0 });
-      if (raises) expect(status.stdout).toContain('is pending: node 2 runs a previous version');
+      if (raises) expect(status.stdout).toContain('node 2 runs a previous version');
     };
 
     // The upgraded nodes ask for more shards, which take effect after the last upgrade.

@@ -278,14 +278,14 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'shards-by-topic',
     what: 'the messages of one publisher go to several message shards',
-    from: 350,
+    from: 351,
     file: `${BROKER}/publish/publish-path.ts`,
     changes: [['this.#shardOf(audience, message.publisherId);', 'this.#shardOf(audience, message.topicName);']],
   },
   {
     name: 'new-shards-overtake',
     what: 'after a raise, a session reads the new message shards before it has finished the old ones',
-    from: 350,
+    from: 351,
     file: `${BROKER}/log/message-shards.ts`,
     changes: [['< (this.#generations[later] ?? 0);', '< 0;']],
   },
