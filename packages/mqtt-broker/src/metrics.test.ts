@@ -16,6 +16,7 @@ import { LimitViolationReporter } from './limits/limit-violation-reporter.js';
 import { ProtocolChecks } from './limits/protocol-checks.js';
 import { registerBrokerMetrics, registerListenerMetrics } from './metrics.js';
 import { registerProcessMetrics } from './processes/process-metrics.js';
+import { registerShareGroupMetrics } from './share-group-metrics.js';
 
 describe('The metrics of the broker', () => {
   it('match the reference exactly', async () => {
@@ -46,6 +47,7 @@ describe('The metrics of the broker', () => {
     registerListenerMetrics(registry, []);
     registerClusterMetrics(registry, () => undefined);
     registerProcessMetrics(registry, () => []);
+    registerShareGroupMetrics(registry, { measurePeriodically: async () => {} } as never);
     bans.close();
     const text = await readFile(new URL('../../../docs/reference/metrics.md', import.meta.url), 'utf8');
     const documented = [...text.matchAll(/^\| `(mqtt_\w+)` +\| (\w+) +\|/gm)].map(
