@@ -190,7 +190,7 @@ export class ShareGroupAdmin {
   async #measure(backlog: ShareBacklog): Promise<BacklogFigures> {
     const { log } = this.#deps;
     const { inMemory, stored } = groupBacklog(backlog);
-    const inMemorySinceMs = backlog.waiting.peek()?.message.publishedAtMs || Number.POSITIVE_INFINITY;
+    const inMemorySinceMs = backlog.oldestInMemoryAtMs();
     const parts = await Promise.all(stored.map((part) => estimateBacklog(part, log)));
     const messages = parts.reduce((sum, part) => sum + part.messages, 0);
     const records = stored.reduce((sum, part) => sum + recordsIn(part, log), 0);

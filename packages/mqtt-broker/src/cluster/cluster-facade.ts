@@ -110,6 +110,7 @@ const GROUP_FRAMES: readonly number[] = [
   FrameType.lent,
   FrameType.lentFleeting,
   FrameType.returned,
+  FrameType.delegation,
 ];
 
 /**

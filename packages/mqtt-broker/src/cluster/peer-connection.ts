@@ -50,6 +50,9 @@ const REDIAL_MS = 250;
  */
 const QOS0_BYTES_MIN = 4 * MiB;
 
+/** Nobody waits for the confirmation of lent messages and their outcomes, so up to this much awaits another frame. */
+const DEFERRED_ACK_BYTES = 32 * 1024;
+
 /** Byte offset of the sender's wall time (milliseconds since 1970) in a heartbeat or its response. */
 const WALL_TIME_AT = 16;
 const IMPAIRED_AT = WALL_TIME_AT + 8;
@@ -117,6 +120,8 @@ export class PeerConnection {
   /** How many numbered frames from the peer this broker has applied, and how many of those it has confirmed. */
   #applied = 0;
   #acknowledged = 0;
+  /** The bytes of further frames whose confirmation may be deferred. */
+  #deferrableBytes = DEFERRED_ACK_BYTES;
   #heartbeat = 0;
   /** Send times of the unanswered heartbeats, by number. */
   readonly #heartbeats = new Map<number, Moment>();
@@ -342,6 +347,8 @@ export class PeerConnection {
 
   #onFrame(frame: BrokerFrame): void {
     const { type, content } = frame;
+    if (type === FrameType.lent || type === FrameType.returned) this.#deferrableBytes -= content.length;
+    else this.#deferrableBytes = 0;
     if (type === FrameType.beat) {
       this.#readHeartbeat(content);
       this.#frames?.send(FrameType.answer, this.#heartbeatOf(content.readUInt32BE(0)));
@@ -398,6 +405,8 @@ export class PeerConnection {
 
   /** Sends one cumulative acknowledgement for all frames of a read. */
   #sendAck(): void {
+    if (this.#deferrableBytes > 0) return;
+    this.#deferrableBytes = DEFERRED_ACK_BYTES;
     if (this.#acknowledged === this.#applied) return;
     assert(this.#applied > this.#acknowledged, 'an acknowledgement must cover new frames');
     this.#acknowledged = this.#applied;

@@ -76,6 +76,8 @@ import { PeerAppendFollower } from '../shard-lifecycle/peer-append-follower.js';
 import { StreamChanges } from '../shard-lifecycle/stream-changes.js';
 import { ForwardedMessageDelivery } from '../shared-subscriptions/forwarded-message-delivery.js';
 import { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
+import { MemberInboxes } from '../shared-subscriptions/member-inboxes.js';
+import { ShardDelegation } from '../shared-subscriptions/shard-delegation.js';
 import { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 import { SilenceWatch } from '../silence/silence-watch.js';
 import { InProcessConsumers } from '../streams/in-process-consumers.js';
@@ -164,10 +166,15 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   const prng = createPrng(deps.seed ?? 'share');
   // The settings of individual share groups, which a reload changes.
   const sharePolicies = new ShareGroupPolicies(options.shareGroups);
+  const pacing = { isEnabled: (): boolean => delegation.isEnabled, now: () => clock.now() };
+  const strategyFor = (group: string, filter: string) =>
+    createShareStrategy(
+      sharePolicies.get(group)?.strategy ?? options.shareStrategy,
+      prng.fork(`${group}/${filter}`),
+      pacing,
+    );
   // The subscriptions by filter.
-  const index = new SubscriptionIndex<Session, GroupMember>({
-    strategyFor: (group, filter) => createShareStrategy(options.shareStrategy, prng.fork(`${group}/${filter}`)),
-  });
+  const index = new SubscriptionIndex<Session, GroupMember>({ strategyFor });
   // Counts delivered and dropped messages.
   const stats: DeliveryStats = new DeliveryStats({
     limitReporter,
@@ -180,6 +187,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   const queueBudget = new QueueMemoryBudget(options.queuedNodeBytesMax, cluster.backlogs, outboundMemory);
   // Where the messages of offline subscribers are in the log.
   const offlineIndex = new OfflineIndex({ clock, logger }, ids.length);
+  // Queues and monitors the share group messages of each local member.
+  const inboxes = new MemberInboxes({ clock, stats, options: { inflightMax, queuedBytesMax } });
   // Picks the member of a share group that receives a message.
   const shares = new ShareDispatcher({
     options,
@@ -192,6 +201,20 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     log: { endOf, ends: () => dispatched.ends(), order: shards },
     storesAll: cluster.admitsPeers,
     groupsOf: (member) => index.groupsOf(member),
+    inboxes,
+    policies: sharePolicies,
+    strategyFor,
+    deadLetter: (letter): Promise<void> => deadLetters.store(letter), // created below
+  });
+  // Spreads the shards of share groups over the brokers.
+  const delegation = new ShardDelegation({
+    clock,
+    cluster,
+    index,
+    shares,
+    shards,
+    cursors,
+    ends: () => dispatched.ends(),
   });
   // The listeners of broker.subscribe().
   const inProcessSubscribers = new InProcessSubscribers(new RateLimitedLog(clock, logger, { level: 'warn' }));
@@ -274,7 +297,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     filterVersions: cluster.filterVersions,
     feedFilterOf: (shard) => {
       // The announced filters cover neither the readers of a stream nor the remote members of share groups.
-      const needsAll = !shards.trimmed.has(shard) || (index.sharedSize > 0 && shares.isCoordinator === 'here');
+      const needsAll = !shards.trimmed.has(shard) || (index.sharedSize > 0 && delegation.dispatches(shard));
       return needsAll ? undefined : { listener: cluster.epoch, version: cluster.announcer.version };
     },
     onDispatched: (message, at) => {
@@ -302,7 +325,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     consumers,
     sharePolicies,
     endOf,
-    shares: { canResend: () => false, resend: async () => false },
+    shares,
   });
   // Accepts `$delayed/` messages, and publishes them when they are due.
   const delayed = new DelayedPublisher({
@@ -413,6 +436,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   });
   // Delivers what a remote group coordinator sends for a local member.
   const forwarded = new ForwardedMessageDelivery({
+    inboxes,
     clock,
     stats,
     lowWatermarks,
@@ -422,7 +446,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   const groups: GroupCoordinator = new GroupCoordinator({
     clock,
     logger,
-    options: { tenant, inflightMax, queuedBytesMax },
+    options: { tenant, queuedBytesMax },
     cluster,
     lowWatermarks,
     index,
@@ -432,6 +456,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     handoverRecord,
     checkpoints,
     forwarded,
+    inboxes,
+    delegation,
     ends: () => dispatched.ends(),
     knownEnds: () => dispatched.knownEnds(),
     catchUp: () => catchUp.all(),
@@ -502,7 +528,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     changedSubscriptions,
     groups,
     shares,
-    forwarded,
+    inboxes,
     retainedReader,
     retainedOnSubscribe,
     pendingRetained,

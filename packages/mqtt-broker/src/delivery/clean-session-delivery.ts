@@ -8,7 +8,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { StoredAt } from '../log/message-position.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { ReasonCode } from '../protocol/reason-codes.js';
+import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import type {
   Assignment,
   DeliveryLink,
@@ -18,6 +18,7 @@ import type {
   SubscriptionGrant,
 } from './delivery-interfaces.js';
 import { lowerQoS } from './effective-qos.js';
+import { PacketIdState } from './packet-id-table.js';
 import { type Handshakes, outcomeOf, type Sending, sendPublish } from './send-publish.js';
 import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
 import { SubscriberQueue, type SubscriberQueueDeps } from './subscriber-queue.js';
@@ -109,9 +110,11 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     this.leave();
     const assignments = this.#assignments;
     this.#assignments = undefined;
-    for (const assignment of assignments?.values() ?? []) {
+    for (const [packetId, assignment] of assignments ?? []) {
+      const isReceived = this.#window.ids.stateOf(packetId) === PacketIdState.released;
       // A message that may have been received at QoS 2 must not be reassigned. [MQTT-4.8.2-5]
-      if (lowerQoS(assignment.message.qos, assignment.terms.qos) === 2) assignment.owner.settled(assignment.at);
+      if (lowerQoS(assignment.message.qos, assignment.terms.qos) === 2)
+        assignment.owner.settled(assignment.at, isReceived ? undefined : 'abandoned');
       else assignment.owner.returned(assignment);
     }
   }
@@ -153,9 +156,9 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     if (dropped > 0) this.#deps.stats.onRevoked(this.#session.clientId, { client: this.#session.clientId }, dropped);
   }
 
-  onPuback(packetId: number, _reason: ReasonCode): void {
+  onPuback(packetId: number, reason: ReasonCode): void {
     const effect = this.#link && this.#window.puback(packetId, this.#link);
-    if (effect === 'settled' || effect === 'cut-short') this.#settled(packetId);
+    if (effect === 'settled' || effect === 'cut-short') this.#settled(packetId, reason);
   }
 
   onPubrec(packetId: number, reason: ReasonCode): void {
@@ -163,7 +166,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     if (link === undefined) return;
     const effect = this.#window.pubrec(packetId, reason, link);
     if (effect === 'unknown' || effect === 'cut-short') sendPubrelForUnknown(link, packetId);
-    if (effect === 'settled' || effect === 'cut-short') this.#settled(packetId);
+    if (effect === 'settled' || effect === 'cut-short') this.#settled(packetId, reason);
     else if (effect === 'released' || effect === 'repeated') sendPubrel(link, packetId);
   }
 
@@ -177,14 +180,14 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     if (this.capacity > 0) this.#deps.onCapacity(this.#session);
   }
 
-  #settled(packetId: number): void {
+  #settled(packetId: number, reason: ReasonCode = ReasonCode.success): void {
     if (this.#assignments !== undefined) {
       const assignment = this.#assignments.get(packetId);
       if (assignment !== undefined) {
         this.#assignments.delete(packetId);
         this.#assignedBytes -= assignment.message.heldBytes;
         assert(this.#assignedBytes >= 0, 'assigned bytes must not be negative');
-        assignment.owner.settled(assignment.at);
+        assignment.owner.settled(assignment.at, isFailure(reason) ? reason : undefined);
       }
     }
     if (this.#waiting > 0) this.#drain();

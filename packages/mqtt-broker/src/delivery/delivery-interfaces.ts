@@ -25,12 +25,31 @@ export interface DeliveryLink {
   readonly profile: WireProfile;
 }
 
+/** The reason code of a negative acknowledgement, or `abandoned` for a QoS 2 message that ended with its session. */
+export type Rejection = ReasonCode | 'abandoned';
+
+/**
+ * Why a message was returned. `declined`: the member may not read it. `suspected`: the member failed with several
+ * messages in flight. Otherwise it failed with only this one.
+ */
+export type DeliveryFailure = 'declined' | 'suspected' | 'disconnected' | 'timeout';
+
+/** Asks the member's broker to follow a message until it is acknowledged (shared-subscriptions/member-inbox.ts). */
+export interface Monitoring {
+  /** 0 for no timeout. */
+  readonly timeoutMs: number;
+  /** Whether the message must be sent alone. */
+  readonly isSuspect: boolean;
+}
+
 /** Receives the outcome of messages that a share group has assigned to a member. */
 export interface AssignmentOwner {
   /** Called when the member has received the message, or the message can never be delivered. */
-  settled(at: StoredAt | undefined): void;
+  settled(at: StoredAt | undefined, rejection?: Rejection): void;
+  /** Called when a monitored QoS 2 message has become the session's own. It must not be reassigned if it is returned. */
+  transferred?(): void;
   /** Called when the member disconnected without acknowledging the message, which must be reassigned. */
-  returned(assignment: Assignment): void;
+  returned(assignment: Assignment, failure?: DeliveryFailure): void;
   /** Called when a hook on another broker has withheld the message from the member with this client id. */
   withheld?(assignment: Assignment, clientId: string): void;
   /** Whether even `keep` assignments are returned, because another subscription delivers their messages now. */
@@ -53,6 +72,7 @@ export interface Assignment {
   readonly isBurst?: boolean;
   /** Whether another client can get the message if a hook withholds it from this one. If not, it is settled. */
   readonly isShared?: boolean;
+  readonly monitoring?: Monitoring | undefined;
 }
 
 /** `refused`: the client cannot take the message now. `withheld`: a hook keeps a shared message from this client. */

@@ -53,6 +53,8 @@ export interface Inflight {
   readonly terms: SubscriptionGrant | undefined;
   /** The share group or replay assignment. Cleared when it is settled or the session takes ownership of the message. */
   assignment: Assignment | undefined;
+  /** A monitored assignment that the session owns, until the handshake or the connection ends. */
+  monitored?: Assignment | undefined;
   /** unsent → sent → releasing → released; `unsent` and `releasing` wait for the session log. */
   stage: 'unsent' | 'sent' | 'releasing' | 'released';
   /**
@@ -375,10 +377,26 @@ export class DurableInflight {
     assert(this.assignedBytes >= 0, 'assigned bytes must not be negative');
     entry.assignment = undefined;
     entry.message = undefined; // reread from the log when needed
-    assignment.owner.settled(at);
+    if (assignment.monitoring === undefined) assignment.owner.settled(at);
+    else {
+      entry.monitored = assignment;
+      this.assignedBytes += leasedBytesOf(entry);
+      assignment.owner.transferred?.();
+    }
+  }
+
+  /** Tells the share groups that they can stop waiting for the QoS 2 messages that stay with the offline session. */
+  endMonitoring(): void {
+    for (const entry of this.#entries.values()) {
+      const { monitored } = entry;
+      if (monitored === undefined) continue;
+      this.assignedBytes -= leasedBytesOf(entry);
+      entry.monitored = undefined;
+      monitored.owner.returned(monitored);
+    }
   }
 }
 
-function leasedBytesOf({ assignment }: Inflight): number {
+function leasedBytesOf({ monitored, assignment = monitored }: Inflight): number {
   return assignment === undefined ? 0 : assignment.message.heldBytes;
 }

@@ -23,7 +23,7 @@ import type { LogPositionsDeps } from '../log/unread-offset-tracker.js';
 import { UnreadOffsetTracker, type UnreadRange } from '../log/unread-offset-tracker.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
-import { ReasonCode } from '../protocol/reason-codes.js';
+import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import type {
   Assignment,
   DeliveryLink,
@@ -349,6 +349,7 @@ export class PersistentSessionDelivery
     if (this.#flight === undefined) return;
     const { window, inflight } = this.#flight;
     inflight.clearOutgoing();
+    inflight.endMonitoring();
     for (const { packetId, assignment } of inflight.takeReturnable()) {
       window.forget(packetId);
       assignment.owner.returned(assignment);
@@ -402,9 +403,9 @@ export class PersistentSessionDelivery
     // Nothing to do: reads use the current subscriptions, and resends check permissions.
   }
 
-  onPuback(packetId: number, _reason: ReasonCode): void {
+  onPuback(packetId: number, reason: ReasonCode): void {
     const effect = this.#link && this.#window.puback(packetId, this.#link);
-    if (effect === 'settled') this.#settled(packetId);
+    if (effect === 'settled') this.#settled(packetId, reason);
     else if (effect === 'cut-short') this.#completed(packetId);
   }
 
@@ -419,7 +420,7 @@ export class PersistentSessionDelivery
     const effect = this.#window.pubrec(packetId, reason, link);
     if (effect === 'unknown' || effect === 'cut-short') sendPubrelForUnknown(link, packetId);
     if (entry === undefined) return;
-    if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId);
+    if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId, reason);
     else if (effect === 'released') {
       this.#inflight.release(entry);
       this.#endIfOverdue(link, entry);
@@ -440,10 +441,10 @@ export class PersistentSessionDelivery
     if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId);
   }
 
-  #completed(packetId: number): void {
+  #completed(packetId: number, reason?: ReasonCode): void {
     const entry = this.#inflight.get(packetId);
     if (entry !== undefined) this.#inflight.complete(entry);
-    this.#settled(packetId);
+    this.#settled(packetId, reason);
   }
 
   onWritable(): void {
@@ -457,6 +458,7 @@ export class PersistentSessionDelivery
       for (const next of this.#inflight.takeOutgoing()) write(link, next.entry, next.frame);
       if (!this.#inflight.hasOutgoing) link.port.lineUp = undefined;
     }
+    if (link === undefined) this.#flight?.inflight.endMonitoring();
     if (this.#resend[0] === entry) this.#maybeRead();
   }
 
@@ -464,9 +466,10 @@ export class PersistentSessionDelivery
     if (this.#link !== undefined) sendPubrel(this.#link, packetId);
   }
 
-  #settled(packetId: number): void {
+  #settled(packetId: number, reason: ReasonCode = ReasonCode.success): void {
     const entry = this.#inflight.remove(packetId);
-    if (entry?.assignment) entry.assignment.owner.settled(entry.at);
+    const assignment = entry?.assignment ?? entry?.monitored;
+    if (assignment) assignment.owner.settled(assignment.at, isFailure(reason) ? reason : undefined);
     else if (entry?.at !== undefined) this.#deps.onProgress(entry.at.shard);
     else if (entry !== undefined) this.#deps.onRetainedTaken();
     if (this.#positions.hasUnread || this.#resend.length > 0) this.#maybeRead();

@@ -7,6 +7,9 @@ export interface GroupMember extends ShareMember {
   readonly lifetime: 'transient' | 'durable';
   /** True while the client is connected to any broker. */
   readonly isConnected: boolean;
+  /** Distinguishes the connections of a remote member. */
+  readonly connection?: number | undefined;
+  mayRead?(topicName: string): boolean;
   /**
    * Offers a message to the member. Returns `refused` if the member has no capacity or no read permission, and the
    * group then tries another member. The assignment's owner gets no callback for a message sent at QoS 0.

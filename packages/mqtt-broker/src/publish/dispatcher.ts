@@ -171,6 +171,7 @@ export class Dispatcher {
 
   #dispatchToGroups(message: OutgoingMessage, match: SessionMatch, at: StoredAt | undefined): void {
     for (const group of this.groupsOf(match)) this.#shares.dispatch(message, group, at);
+    if (at !== undefined) this.#shares.dispatchDelegated(message, match.groups, at);
   }
 
   /**
@@ -197,6 +198,7 @@ export class Dispatcher {
       const isRead = message.qos > 0 && this.#shares.backlogOf(group).isDurable;
       if (isRead === (path === 'log')) this.#shares.dispatch(message, group, isRead ? at : undefined);
     }
+    if (path === 'log' && at !== undefined) this.#shares.dispatchDelegated(message, match.groups, at);
     if (path === 'direct' && this.#inProcessSubscribers.size > 0) this.#inProcessSubscribers.notify(message);
   }
 

@@ -30,6 +30,10 @@ export interface ShareChoice<Session> {
 type Members<Session> = readonly { readonly session: Session }[];
 
 export interface ShareStrategy {
+  /** Returns the key whose messages must stay in order, if the strategy promises an order. */
+  readonly keyOf?: (message: ShareMessage) => string;
+  /** Whether the strategy's promise spans publishers, so that one broker must dispatch all shards. */
+  readonly needsOneDispatcher?: boolean;
   /** Returns the index of the chosen member, or -1 if none is eligible. */
   pick<Session extends ShareMember>(members: Members<Session>, choice: ShareChoice<Session>): number;
 }
@@ -48,19 +52,31 @@ export const SHARE_STRATEGIES = SESSION_OPTIONS.shareStrategy.choices;
 
 export type ShareStrategyName = (typeof SHARE_STRATEGIES)[number];
 
+const publisherOf = ({ publisherId }: ShareMessage): string => publisherId;
+const topicOf = ({ topicName }: ShareMessage): string => topicName;
+
+/** Lets round robin send runs of messages to one member, because each write to another broker has a fixed cost. */
+export interface RunPacing {
+  readonly isEnabled: () => boolean;
+  readonly now: () => number;
+}
+
+/** Runs are sized so that each member gets a turn in every `roundMs`. The rate is measured over `sampleMs` or more. */
+const RUN = { messagesMax: 64, roundMs: 250, sampleMs: 1000 };
+
 /** Creates the strategy for one group. Strategies are stateful, so groups do not share them. */
-export function createShareStrategy(name: ShareStrategyName, prng: Prng): ShareStrategy {
+export function createShareStrategy(name: ShareStrategyName, prng: Prng, pacing?: RunPacing): ShareStrategy {
   switch (name) {
     case 'round_robin':
-      return new RoundRobin();
+      return new RoundRobin(pacing);
     case 'random':
       return new Random(prng);
     case 'sticky':
       return new Sticky(prng);
     case 'hash_client':
-      return new Hashed((message) => message.publisherId);
+      return new Hashed(publisherOf);
     case 'hash_topic':
-      return new Hashed((message) => message.topicName);
+      return new Hashed(topicOf);
     case 'least_inflight':
       return new LeastInflight();
     case 'local_first':
@@ -85,12 +101,33 @@ function eligibleFrom<Session>(
 }
 
 class RoundRobin implements ShareStrategy {
+  readonly #pacing: RunPacing | undefined;
   #cursor = 0;
+  readonly #run = { length: 1, sent: 0 };
+  readonly #sample = { sinceMs: Number.NEGATIVE_INFINITY, messages: 0 };
+
+  constructor(pacing?: RunPacing) {
+    this.#pacing = pacing;
+  }
 
   pick<Session extends ShareMember>(members: Members<Session>, { eligible }: ShareChoice<Session>): number {
     const at = eligibleFrom(members, this.#cursor, eligible);
-    if (at >= 0) this.#cursor = at + 1;
+    if (at < 0) return at;
+    if (this.#pacing?.isEnabled() && members[at]?.session.canTakeMessage)
+      this.#measure(this.#pacing.now(), members.length);
+    if (++this.#run.sent >= this.#run.length) this.#run.sent = 0;
+    this.#cursor = this.#run.sent === 0 ? at + 1 : at;
     return at;
+  }
+
+  #measure(nowMs: number, members: number): void {
+    const sample = this.#sample;
+    sample.messages++;
+    if (nowMs - sample.sinceMs < RUN.sampleMs) return;
+    const perRound = (sample.messages * RUN.roundMs) / (nowMs - sample.sinceMs);
+    this.#run.length = Math.min(Math.floor(perRound / members), RUN.messagesMax);
+    sample.sinceMs = nowMs;
+    sample.messages = 0;
   }
 }
 
@@ -108,6 +145,7 @@ class Random implements ShareStrategy {
 }
 
 class Sticky implements ShareStrategy {
+  readonly needsOneDispatcher = true;
   readonly #prng: Prng;
   #favourite: ShareMember | undefined;
 
@@ -127,15 +165,17 @@ class Sticky implements ShareStrategy {
 
 /** Rendezvous hashing: when a member joins or leaves, only its own keys move. */
 class Hashed implements ShareStrategy {
-  readonly #keyOf: (message: ShareMessage) => string;
+  readonly keyOf: (message: ShareMessage) => string;
+  readonly needsOneDispatcher: boolean;
   readonly #seeds = new WeakMap<ShareMember, number>();
 
   constructor(keyOf: (message: ShareMessage) => string) {
-    this.#keyOf = keyOf;
+    this.keyOf = keyOf;
+    this.needsOneDispatcher = keyOf !== publisherOf;
   }
 
   pick<Session extends ShareMember>(members: Members<Session>, { message, eligible }: ShareChoice<Session>): number {
-    const key = hash32(this.#keyOf(message));
+    const key = hash32(this.keyOf(message));
     let best = -1;
     let bestScore = -1;
     for (let i = 0; i < members.length; i++) {

@@ -15,13 +15,13 @@ export interface SharedSubscription<Session> {
 export class SharedGroup<Session extends ShareMember> {
   readonly group: string;
   readonly filter: string;
-  readonly #strategy: ShareStrategy;
+  strategy: ShareStrategy;
   readonly #members: SharedSubscription<Session>[] = [];
 
   constructor(name: { readonly group: string; readonly filter: string }, strategy: ShareStrategy) {
     this.group = name.group;
     this.filter = name.filter;
-    this.#strategy = strategy;
+    this.strategy = strategy;
   }
 
   get members(): readonly SharedSubscription<Session>[] {
@@ -50,14 +50,18 @@ export class SharedGroup<Session extends ShareMember> {
    * Picks a member for the message, preferring members with capacity. Skips `tried`, the members that rejected the
    * message or disconnected with it in flight. Returns undefined if all members have been tried.
    */
-  pick(message: ShareMessage, tried?: ReadonlySet<Session>): SharedSubscription<Session> | undefined {
-    const ready = (member: Session) => member.canTakeMessage && tried?.has(member) !== true;
+  pick(
+    message: ShareMessage,
+    tried?: ReadonlySet<Session>,
+    canTake = (member: Session) => member.canTakeMessage,
+  ): SharedSubscription<Session> | undefined {
+    const ready = (member: Session) => canTake(member) && tried?.has(member) !== true;
     const untried = (member: Session) => tried?.has(member) !== true;
-    return this.#pickWhere(message, ready) ?? this.#pickWhere(message, untried);
+    return this.pickWhere(message, ready) ?? this.pickWhere(message, untried);
   }
 
-  #pickWhere(message: ShareMessage, eligible: (session: Session) => boolean): SharedSubscription<Session> | undefined {
-    const at = this.#strategy.pick(this.#members, { message, eligible });
+  pickWhere(message: ShareMessage, eligible: (session: Session) => boolean): SharedSubscription<Session> | undefined {
+    const at = this.strategy.pick(this.#members, { message, eligible });
     assert(at < this.#members.length, 'the strategy must pick a member');
     return at < 0 ? undefined : this.#members[at];
   }

@@ -10,8 +10,8 @@ import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { StaleRecordCleanup } from '../session/stale-record-cleanup.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
-import type { ForwardedMessageDelivery } from '../shared-subscriptions/forwarded-message-delivery.js';
 import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
+import type { MemberInboxes } from '../shared-subscriptions/member-inboxes.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import type { RetainedOnSubscribe } from '../subscribe/retained-on-subscribe.js';
@@ -24,7 +24,7 @@ interface SessionRoutingDeps {
   readonly changedSubscriptions: ChangedSubscriptions;
   readonly groups: GroupCoordinator;
   readonly shares: ShareDispatcher;
-  readonly forwarded: ForwardedMessageDelivery;
+  readonly inboxes: MemberInboxes;
   readonly retainedReader: PagedRetainedDelivery;
   readonly retainedOnSubscribe: RetainedOnSubscribe;
   readonly pendingRetained: UndeliveredRetainedTracker;
@@ -45,11 +45,11 @@ export class SessionRouting {
 
   /** Resumes delivery to a session that has free capacity or a connection again. */
   onCapacity(session: Session): void {
-    const { retainedReader, shares, replays, forwarded } = this.#deps;
+    const { retainedReader, shares, replays, inboxes } = this.#deps;
     retainedReader.resume(session);
+    inboxes.onCapacity(session);
     shares.onCapacity(session);
     replays.resume(session);
-    forwarded.onCapacity(session);
   }
 
   /** Called once CONNACK is queued, so that the session may send. */
@@ -65,7 +65,7 @@ export class SessionRouting {
   /** Called when the client has closed its connection while its packets are still being processed. */
   onLeaving(session: Session): void {
     this.#deps.groups.connected(session);
-    this.#deps.forwarded.onDisconnected(session);
+    this.#deps.inboxes.onDisconnected(session);
   }
 
   /** Called when a session outlives its connection. Commits its cursors. */
@@ -91,7 +91,7 @@ export class SessionRouting {
   onEnded(session: Session, link: LinkToClient | undefined): Promise<void> | undefined {
     assert(session.phase === 'ended', 'only an ended session can be removed');
     if (link !== undefined) this.#recordUnanswered(link);
-    this.#deps.forwarded.onDisconnected(session);
+    this.#deps.inboxes.onDisconnected(session);
     if (session.subscriptionCount > 0 || session.hasRecord || session.durable !== undefined)
       return this.#remove(session);
     this.#deps.retainedReader.forget(session);

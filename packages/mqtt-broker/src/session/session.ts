@@ -336,6 +336,10 @@ export class Session implements GroupMember {
     return this.link?.isStarted === true ? this.link.port : undefined;
   }
 
+  mayRead(topicName: string): boolean {
+    return this.link?.port.mayRead?.(topicName) !== false;
+  }
+
   take(assignment: Assignment, stats: DeliveryStats): OfferOutcome {
     const { message, terms } = assignment;
     const port = this.openPort;

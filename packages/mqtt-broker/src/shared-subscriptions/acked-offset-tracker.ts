@@ -13,17 +13,40 @@ export interface DeliveredOffsetsByShard {
   readonly left: readonly (readonly number[])[];
 }
 
+interface DeliveredOffsets {
+  readonly to: number;
+  readonly left: readonly number[];
+}
+
 export class AckedOffsetTracker {
-  readonly #to: readonly number[];
-  readonly #left: readonly ReadonlySet<number>[];
+  readonly #to: number[];
+  #left: ReadonlySet<number>[];
 
   constructor({ to, left }: DeliveredOffsetsByShard) {
-    this.#to = to;
+    this.#to = [...to];
     this.#left = left.map((offsets) => new Set(offsets));
   }
 
   has({ shard, offset }: StoredAt): boolean {
     return offset < (this.#to[shard] ?? 0) && this.#left[shard]?.has(offset) !== true;
+  }
+
+  /** Returns the tracked offsets of one shard from a position on, in order. */
+  from({ shard, offset }: StoredAt): DeliveredOffsets {
+    const to = Math.max(offset, this.#to[shard] ?? 0);
+    return {
+      to,
+      left: [...(this.#left[shard] ?? [])].filter((one) => one >= offset && one < to).sort((a, b) => a - b),
+    };
+  }
+
+  /** Returns a copy with other offsets for one shard. */
+  with(shard: number, { to, left }: DeliveredOffsets): AckedOffsetTracker {
+    const copy = new AckedOffsetTracker({ to: this.#to, left: [] });
+    copy.#left = [...this.#left];
+    copy.#to[shard] = to;
+    copy.#left[shard] = new Set(left);
+    return copy;
   }
 
   /**

@@ -14,6 +14,7 @@ it('A member stays in the group if it reconnects before its previous local sessi
     options: { inflightMax: 1 },
     shares: { isCoordinator: 'elsewhere' },
     index: { groupOf: () => ({}) },
+    delegation: { onBrokersChanged: () => {} },
     cluster,
   } as never);
   groups.onBrokersChanged();

@@ -1,9 +1,11 @@
 // Coordinates shared subscriptions across the cluster. The oldest listed broker is the group coordinator. It dispatches
-// the messages of all share groups to their members on all brokers.
+// the messages of all share groups to their members on all brokers, except for the shards that it delegates to its
+// peers (shard-delegation.ts).
 //
 //   - QoS 1 and 2 messages for groups are stored, so the next coordinator resumes from the groups' cursors. The
 //     publisher's broker forwards QoS 0 messages to the coordinator (cluster-facade.ts).
 //   - Each broker reports its members to the coordinator, and reports them all again when the coordinator changes.
+//     If shards are delegated, it also reports them to all other brokers.
 //   - SUBACK is delayed until the coordinator has persisted the group's cursor. The group therefore receives every
 //     message that is acknowledged after SUBACK.
 //   - A group's cursor is kept for a while after the last member has left. That member may have migrated to a broker
@@ -41,7 +43,9 @@ import type { Session } from '../session/session.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { ForwardedMessageDelivery } from './forwarded-message-delivery.js';
 import type { HandoverRecord } from './handover-record.js';
+import type { MemberInboxes } from './member-inboxes.js';
 import { RemoteMembers } from './remote-members.js';
+import type { ShardDelegation } from './shard-delegation.js';
 import { consumerOfGroup, type ShareBacklog } from './share-backlog.js';
 import type { ShareDispatcher } from './share-dispatcher.js';
 import type { GroupName } from './share-groups.js';
@@ -50,7 +54,7 @@ import type { StoredGroupNames } from './stored-group-names.js';
 export interface GroupCoordinatorDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly options: { readonly tenant: string; readonly inflightMax: number; readonly queuedBytesMax: number };
+  readonly options: { readonly tenant: string; readonly queuedBytesMax: number };
   readonly cluster: ClusterFacade;
   readonly lowWatermarks: LowWatermarks;
   readonly index: SessionIndex;
@@ -65,6 +69,8 @@ export interface GroupCoordinatorDeps {
     restoreGroup(backlog: ShareBacklog, cursors: readonly number[]): void;
   };
   readonly forwarded: ForwardedMessageDelivery;
+  readonly inboxes: MemberInboxes;
+  readonly delegation: ShardDelegation;
   /** Returns the offset up to which this broker has dispatched, by message shard. */
   readonly ends: () => readonly number[];
   /** Returns the highest log end known to this broker, by message shard. */
@@ -109,6 +115,8 @@ export class GroupCoordinator {
   #uncounted = 0;
   /** The epoch of the coordinator. */
   #coordinatorEpoch: number | undefined;
+  /** The epochs of the peers that get copies of the membership updates. */
+  #copiedTo: readonly number[] = [];
   #begin = () => {};
   /** Resolves when this broker becomes the coordinator or stops. */
   readonly #begun = new Promise<void>((resolve) => {
@@ -138,10 +146,8 @@ export class GroupCoordinator {
     return new Promise<void>((resolve, reject) => {
       if (age === 'new') member.refuse = reject;
       if (this.#coordinatorEpoch === this.#deps.cluster.epoch) this.#ensureCursor(name, age).then(resolve, reject);
-      else {
-        member.waiters.push(resolve);
-        this.#announceMember(member, age);
-      }
+      else member.waiters.push(resolve);
+      this.#announceMember(member, age);
     }).finally(() => {
       member.refuse = undefined;
     });
@@ -151,7 +157,9 @@ export class GroupCoordinator {
   joined(name: GroupName): void {
     const { index, shares } = this.#deps;
     const group = shares.isCoordinator === 'here' ? index.groupOf(name) : undefined;
-    if (group !== undefined) shares.wake(shares.backlogOf(group));
+    const backlog = group === undefined ? shares.find(name) : shares.backlogOf(group);
+    backlog?.queue.onMembersChanged();
+    backlog?.wake();
   }
 
   /** Notes that an operator's change is about to remove a local member. */
@@ -167,6 +175,8 @@ export class GroupCoordinator {
     this.#own.delete(keyOf(membership));
     for (const resolve of member?.waiters ?? []) resolve();
     this.#sendUpdate({ is: 'gone', ...membership, cause: member?.removalCause });
+    this.#deps.inboxes.onUnsubscribed(session);
+    if (session.isConnected) this.#sendUpdate({ is: 'room', clientId: session.clientId, ...this.#windowOf(session) });
     this.#forgetIfEmpty(membership, member?.removalCause);
     const rest = this.#deps.index.groupOf(membership);
     if (rest !== undefined && this.#deps.shares.isCoordinator === 'here')
@@ -177,7 +187,8 @@ export class GroupCoordinator {
     const { clientId, subscriptions } = session;
     for (const { target } of subscriptions.values()) {
       if (target.kind !== 'shared') continue;
-      this.#sendUpdate({ is: 'room', clientId, room: this.#capacityOf(session) });
+      this.#sendUpdate({ is: 'room', clientId, ...this.#windowOf(session) });
+      this.#deps.shares.onMemberChanged(session);
       return; // the window is the same for all groups
     }
   }
@@ -243,18 +254,22 @@ export class GroupCoordinator {
 
   /** Handles a change of the broker list. */
   onBrokersChanged(): void {
-    const { cluster } = this.#deps;
+    const { cluster, shares, delegation } = this.#deps;
+    delegation.onBrokersChanged();
     for (const [epoch, members] of this.#remote) {
       if (cluster.isListed(epoch)) continue;
       if (members.state !== 'ended') {
         members.end();
+        for (const name of members.memberships('all')) shares.find(name)?.queue.onMembersChanged();
         this.#withdraw(members, 'transient');
       }
       if (cluster.isRemembered(epoch)) continue; // its sessions may not be adopted yet
       this.#withdraw(members, 'all');
       this.#remote.delete(epoch);
     }
-    if (this.#ended.signal.aborted || this.#coordinatorEpoch === cluster.firstListed) return;
+    if (this.#ended.signal.aborted) return;
+    if (delegation.isEnabled) this.#copyToNewPeers();
+    if (this.#coordinatorEpoch === cluster.firstListed) return;
     this.#coordinatorEpoch = cluster.firstListed;
     if (this.#coordinatorEpoch === cluster.epoch) void this.#takeOver();
     else void this.#announceAll(this.#coordinatorEpoch);
@@ -263,6 +278,7 @@ export class GroupCoordinator {
   /** Errors: PROTOCOL_ERROR, TypeError, SyntaxError, RangeError. */
   onFrame({ type, content }: BrokerFrame, from: PeerConnection): void {
     if (type === FrameType.lent || type === FrameType.lentFleeting) this.#deps.forwarded.onForwarded(content, from);
+    else if (type === FrameType.delegation) this.#deps.delegation.onFrame(content, from);
     else if (type === FrameType.counted) this.#onCounted(decodeMembership(content));
     else if (type === FrameType.member) this.#onUpdate(decodeGroupUpdate(content), from);
     else {
@@ -275,14 +291,19 @@ export class GroupCoordinator {
 
   /** Stops dispatching. Resolves when members have acknowledged their messages, or after a timeout. */
   async close(): Promise<void> {
-    const { clock, shares, cluster } = this.#deps;
+    const { shares, delegation } = this.#deps;
     this.#ended.abort();
     shares.pause();
     this.#begin(); // pending members must not block the shutdown
     for (const { waiters } of this.#own.values()) for (const resolve of waiters.splice(0)) resolve();
+    await delegation.close(this.#awaitAcks());
+  }
+
+  async #awaitAcks(): Promise<void> {
+    const { clock, shares, cluster } = this.#deps;
     const endMs = clock.now() + UNACKNOWLEDGED_MS_MAX;
     // Only remote members are still connected.
-    const isWaiting = () => cluster.listed.length > 1 && [...shares.backlogs()].some(({ hasAssigned }) => hasAssigned);
+    const isWaiting = () => cluster.listed.length > 1 && shares.hasAssigned;
     while (isWaiting() && clock.now() < endMs) await pause(clock, RETRY_MS);
   }
 
@@ -426,12 +447,24 @@ export class GroupCoordinator {
   }
 
   #forgetIfEmpty(name: GroupName, cause: string | undefined): void {
-    const { index, shares, onDeleting } = this.#deps;
-    if (index.groupOf(name) !== undefined) return;
+    const { index, shares, delegation, onDeleting } = this.#deps;
     const backlog = shares.find(name);
-    if (backlog !== undefined && cause !== undefined) onDeleting(backlog, cause);
+    backlog?.queue.onMembersChanged();
+    if (backlog === undefined || index.groupOf(name) !== undefined) return;
+    if (cause !== undefined && !backlog.isDelegate) onDeleting(backlog, cause);
+    const revoked = delegation.revoke(backlog);
     shares.forget(name);
-    if (backlog?.isDurable) void this.#releaseCursor(backlog);
+    if (backlog.isDelegate || !backlog.isDurable) return;
+    if (revoked === undefined) {
+      void this.#releaseCursor(backlog);
+      return;
+    }
+    // A member that returns meanwhile waits for the final cursor.
+    const { consumer } = backlog;
+    this.#taking.set(
+      consumer,
+      revoked.then(() => this.#releaseCursor(backlog)).finally(() => this.#taking.delete(consumer)),
+    );
   }
 
   /**
@@ -478,18 +511,24 @@ export class GroupCoordinator {
     if (update.is === 'all') members.state = 'known';
     else if (update.is === 'room') {
       const member = members.get(update.clientId);
-      member?.connected(update.room);
-      if (member !== undefined && update.room > 0) shares.onCapacity(member);
+      if (member === undefined) return;
+      member.connected(update.room, update.connection);
+      shares.onMemberChanged(member);
+      if (update.room > 0) shares.onCapacity(member);
     } else if (update.is === 'gone') this.#remove(members, update, update.cause);
     else {
       const { clientId, group, filter, lifetime, room, age } = update;
       const { qos, retainAsPublished, subscriptionIdentifier } = update;
       const member = members.open(clientId, lifetime);
-      member.connected(room);
+      member.connected(room, update.connection);
       member.groups.set(keyOf(update), { group, filter });
       const subscription = { session: member, qos, retainAsPublished, subscriptionIdentifier };
       if (index.addShared({ group, filter }, subscription) === 'added') this.foreign++;
       assert(this.foreign <= index.sharedSize, 'remote members must not exceed the total');
+      if (age === 'copy') {
+        if (shares.isCoordinator === 'elsewhere') this.joined(update);
+        return;
+      }
       void this.#ensureCursor(update, age).then(() => {
         if (shares.isCoordinator === 'elsewhere') return;
         if (this.#ended.signal.aborted && !this.#hasCursor(update)) return; // left to the next coordinator
@@ -528,27 +567,45 @@ export class GroupCoordinator {
   }
 
   async #announceAll(isCoordinator: number): Promise<void> {
-    await forEachTimeSliced(this.#deps.clock, this.#own.values(), (member) => this.#announceMember(member, 'known'));
-    if (this.#coordinatorEpoch === isCoordinator) this.#sendUpdate({ is: 'all' });
+    await forEachTimeSliced(this.#deps.clock, this.#own.values(), (member) =>
+      this.#announceMember(member, 'known', [isCoordinator]),
+    );
+    if (this.#coordinatorEpoch === isCoordinator) this.#sendUpdate({ is: 'all' }, [isCoordinator]);
   }
 
-  #announceMember({ membership, subscription }: OwnMember, age: 'new' | 'known'): void {
+  #copyToNewPeers(): void {
+    const { clock, cluster } = this.#deps;
+    const epochs = cluster.listed
+      .map(({ epoch }) => epoch)
+      .filter((epoch) => epoch !== cluster.firstListed && cluster.peerOf(epoch));
+    const added = epochs.filter((epoch) => !this.#copiedTo.includes(epoch));
+    this.#copiedTo = epochs;
+    if (added.length > 0)
+      void forEachTimeSliced(clock, this.#own.values(), (member) => this.#announceMember(member, 'known', added));
+  }
+
+  #announceMember({ membership, subscription }: OwnMember, age: 'new' | 'known', to?: readonly number[]): void {
     const { session, qos, retainAsPublished, subscriptionIdentifier } = subscription;
     const { lifetime } = session;
     const terms = { qos, retainAsPublished, subscriptionIdentifier };
-    this.#sendUpdate({ is: 'come', ...membership, age, lifetime, ...terms, room: this.#capacityOf(session) });
+    this.#sendUpdate({ is: 'come', ...membership, age, lifetime, ...terms, ...this.#windowOf(session) }, to);
   }
 
-  /** Sends a membership update to the coordinator, if the coordinator is a peer. */
-  #sendUpdate(update: GroupUpdate): void {
-    if (this.#coordinatorEpoch !== undefined)
-      this.#deps.cluster.peerOf(this.#coordinatorEpoch)?.send(FrameType.member, encodeGroupUpdate(update));
+  /** Sends a membership update to those of the brokers that are peers. */
+  #sendUpdate(
+    update: GroupUpdate,
+    to: readonly (number | undefined)[] = [this.#coordinatorEpoch, ...this.#copiedTo],
+  ): void {
+    for (const epoch of to) {
+      const peer = epoch === undefined ? undefined : this.#deps.cluster.peerOf(epoch);
+      const isCopy = update.is === 'come' && epoch !== this.#coordinatorEpoch;
+      peer?.send(FrameType.member, encodeGroupUpdate(isCopy ? { ...update, age: 'copy' } : update));
+    }
   }
 
-  #capacityOf({ link }: Session): number {
-    return link === undefined || link.port.isLeaving
-      ? 0
-      : Math.min(link.port.receiveMaximum, this.#deps.options.inflightMax);
+  #windowOf(session: Session): { readonly room: number; readonly connection: number | undefined } {
+    const inbox = this.#deps.cluster.admitsPeers ? this.#deps.inboxes.open(session) : undefined;
+    return { room: inbox?.window ?? 0, connection: inbox?.connection };
   }
 }
 

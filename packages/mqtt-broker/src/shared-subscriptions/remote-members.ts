@@ -1,7 +1,7 @@
-// Represents the share group members on one peer, as seen by the group coordinator.
+// Represents the share group members on one peer, as seen by a broker that dispatches to them.
 //
 // Invariants:
-//   - The coordinator holds a lent message until the peer reports its outcome. If the peer stops first, the message is
+//   - This broker holds a lent message until the peer reports its outcome. If the peer stops first, the message is
 //     dispatched to other members.
 //   - At most one send window of messages is lent to a client. The peer queues the messages for which the window has no
 //     space.
@@ -71,8 +71,8 @@ export class RemoteMembers {
 
   forward(member: RemoteMember, assignment: Assignment): void {
     assert(this.state !== 'ended', 'messages must not be forwarded to a stopped broker');
-    const { message, terms, at } = assignment;
-    const { clientId } = member;
+    const { message, terms, at, monitoring } = assignment;
+    const { clientId, connection } = member;
     if (lowerQoS(message.qos, terms.qos) === 0) {
       const content = encodeForwarded(message, { number: 0, clientId, terms, at: undefined });
       this.#peer.sendFleeting(encodeFrame(FrameType.lentFleeting, content));
@@ -87,13 +87,17 @@ export class RemoteMembers {
     member.heldBytes += message.heldBytes;
     member.inflightCount++;
     assert(member.inflightCount <= member.room, 'forwarding must stay within the client’s window');
-    this.#peer.send(FrameType.lent, encodeForwarded(message, { number, clientId, terms, at }));
+    this.#peer.send(FrameType.lent, encodeForwarded(message, { number, clientId, terms, at, connection, monitoring }));
   }
 
   /** Ends a loan and returns its member, which can now accept another message. */
   onOutcome(number: number, outcome: ForwardOutcome): RemoteMember | undefined {
     const forwarding = this.#forwardings.get(number);
     if (forwarding === undefined) return undefined; // lent by an earlier coordinator
+    if (outcome === 'transferred') {
+      forwarding.assignment.owner.transferred?.();
+      return undefined;
+    }
     this.#forwardings.delete(number);
     const { member, assignment } = forwarding;
     if (outcome === 'declined') member.decline(assignment.message.topicName);
@@ -111,14 +115,15 @@ export class RemoteMembers {
     assert(this.#forwardings.size === 0, 'all forwarded messages must be returned');
   }
 
-  #end({ member, assignment }: Forwarding, outcome: ForwardOutcome): void {
+  #end({ member, assignment }: Forwarding, outcome: Exclude<ForwardOutcome, 'transferred'>): void {
     member.heldBytes -= assignment.message.heldBytes;
     assert(member.heldBytes >= 0, 'forwarded bytes must not be negative');
     member.inflightCount--;
     assert(member.inflightCount >= 0, 'a forwarded message must end only once');
     if (outcome === 'done') assignment.owner.settled(assignment.at);
     else if (outcome === 'withheld') assignment.owner.withheld?.(assignment, member.clientId);
-    else assignment.owner.returned(assignment);
+    else if (typeof outcome === 'number' || outcome === 'abandoned') assignment.owner.settled(assignment.at, outcome);
+    else assignment.owner.returned(assignment, outcome === 'returned' ? undefined : outcome);
   }
 }
 
@@ -131,6 +136,8 @@ export class RemoteMember implements GroupMember {
   readonly groups = new Map<string, { readonly group: string; readonly filter: string }>();
   /** The client's send window; 0 while it is offline. */
   room = 0;
+  /** Undefined if the peer's version cannot monitor messages. */
+  connection: number | undefined;
   inflightCount = 0;
   heldBytes = 0;
   #declined: Set<string> | undefined;
@@ -158,6 +165,10 @@ export class RemoteMember implements GroupMember {
     return 'taken';
   }
 
+  mayRead(topicName: string): boolean {
+    return this.#declined?.has(topicName) !== true;
+  }
+
   decline(topicName: string): void {
     if (this.#declined === undefined || this.#declined.size >= DECLINED_MAX) this.#declined = new Set();
     this.#declined.add(topicName);
@@ -165,7 +176,8 @@ export class RemoteMember implements GroupMember {
   }
 
   /** Called when the client connects or disconnects. Clears the cached authorization failures. */
-  connected(room: number): void {
+  connected(room: number, connection?: number): void {
+    this.connection = connection;
     this.room = room;
     this.#declined = undefined;
   }

@@ -8,7 +8,7 @@ it('A group that has released its cursor does not pin the log, even if its membe
   const options = { tenant: 'default', queuedMessagesMax: 10, queuedBytesMax: 1000 };
   const queueBudget = new QueueMemoryBudget(1000, backlogKinds(new ManualClock()));
   const group = { group: 'g', filter: 'jobs', members: [] };
-  const backlog = new ShareBacklog(group as never, { options, queueBudget } as never);
+  const backlog = new ShareBacklog(group as never, { options, queueBudget } as never, {} as never);
   backlog.assign({ shard: 1, offset: 7 });
   expect(backlog.needed()).toEqual([]);
 });

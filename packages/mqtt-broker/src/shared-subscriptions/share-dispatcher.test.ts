@@ -4,8 +4,10 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
 import { backlogKinds } from '../limits/backlog.js';
+import { ShareGroupPolicies } from '../routing/share-group-policy.js';
 import { createShareStrategy } from '../routing/share-strategy.js';
 import { SubscriptionIndex } from '../routing/subscription-index.js';
+import { MemberInboxes } from './member-inboxes.js';
 import { ShareDispatcher } from './share-dispatcher.js';
 
 const GROUPS = 1000;
@@ -48,6 +50,9 @@ function waitingGroups(workers: readonly Worker[]) {
     options: { tenant: 't', queuedMessagesMax: 10, queuedBytesMax: 1000 },
     groupsOf: (member: GroupMember) => index.groupsOf(member),
     queueBudget: new QueueMemoryBudget(1_000_000, backlogKinds(clock)),
+    policies: new ShareGroupPolicies(),
+    strategyFor: () => createShareStrategy('round_robin', createPrng(1)),
+    inboxes: new MemberInboxes({} as never),
     clock,
   } as never);
   for (let i = 0; i < GROUPS; i++) {

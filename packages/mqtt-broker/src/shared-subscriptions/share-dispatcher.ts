@@ -1,38 +1,25 @@
-// Dispatches each message of a shared subscription to one member of its group. (MQTT5 §4.8.2)
-//
-//   - Members that are offline or have a full send window are skipped. If all members are skipped, the message waits in
-//     the group's backlog until a member has capacity.
-//   - If a member disconnects, its QoS 1 messages go to another member. Its QoS 2 messages stay with it [MQTT-4.8.2-4]
-//     and are discarded with its session [MQTT-4.8.2-5]. A message that a member rejects is not redelivered.
-//     [MQTT-4.8.2-6]
-//   - A message that a hook withholds from a member goes to another. It is dropped if it is withheld from every
-//     connected member, because waiting for an offline member would block the group.
+// Dispatches the messages of shared subscriptions. A message goes to its group's queue (group-queue.ts), which assigns
+// it to a member. If the queue refuses it, it waits in the group's backlog until a member has capacity.
 
-import { assert } from '@robustmq/stdx/assert';
-import type { Clock } from '@robustmq/stdx/clock';
-import type { Assignment, AssignmentOwner, OfferOutcome, SubscriptionGrant } from '../delivery/delivery-interfaces.js';
-import { lowerQoS } from '../delivery/effective-qos.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
-import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
-import { type SubscriberQueueDeps, shareName } from '../delivery/subscriber-queue.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { StoredAt } from '../log/message-position.js';
 import { ShardReader } from '../log/shard-reader.js';
-import type { LogPositionsDeps, UnreadRange } from '../log/unread-offset-tracker.js';
+import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import { topicMatches } from '../protocol/topic-filter.js';
-import type { SharedGroup, SharedSubscription } from '../routing/shared-group.js';
-import type { CursorCommitter } from '../session/cursor-committer.js';
+import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
+import type { ShareStrategy } from '../routing/share-strategy.js';
+import type { SharedGroup } from '../routing/shared-group.js';
 import { ShareBacklog, type ShareBacklogDeps, type WaitingMessage } from './share-backlog.js';
+import type { GroupName } from './share-groups.js';
 
-export interface ShareDispatcherDeps extends SubscriberQueueDeps {
-  readonly options: ShareBacklogDeps['options'];
-  readonly clock: Clock;
+export interface ShareDispatcherDeps extends ShareBacklogDeps {
   readonly reader: CachedPageReader;
-  readonly log: Omit<LogPositionsDeps, 'places'>;
-  readonly offlineIndex: OfflineIndex;
-  readonly cursors: CursorCommitter;
+  readonly policies: ShareGroupPolicies;
+  /** Creates the strategy that the group's current policy names. */
+  readonly strategyFor: (group: string, filter: string) => ShareStrategy;
   /** Returns the groups to which the member belongs. */
   readonly groupsOf: (member: GroupMember) => ReadonlySet<SharedGroup<GroupMember>> | undefined;
   /**
@@ -46,20 +33,36 @@ export class ShareDispatcher {
   readonly #backlogs = new Map<string, ShareBacklog>();
   /** Backlogs that have messages to dispatch, by group. Checked when a member has capacity again. */
   readonly #working = new Map<SharedGroup<GroupMember>, ShareBacklog>();
-  /** The client ids of the members from which a hook has withheld a message. */
-  readonly #withheld = new WeakMap<OutgoingMessage, Set<string>>();
+  /** Saves building a key for each message. */
+  readonly #byGroup = new Map<SharedGroup<GroupMember>, ShareBacklog>();
   /** Whether this broker is the group coordinator. */
   isCoordinator: 'here' | 'elsewhere' = 'here';
   readonly storesAll: boolean;
-  #state: 'open' | 'paused' = 'open';
+  readonly #node = { isPaused: false, heldBytes: 0, wake: (backlog: ShareBacklog) => this.wake(backlog) };
 
   constructor(deps: ShareDispatcherDeps) {
     this.#deps = deps;
     this.storesAll = deps.storesAll;
+    deps.policies.onChange(() => {
+      for (const backlog of this.#backlogs.values()) {
+        this.#configure(backlog);
+        this.wake(backlog);
+      }
+    });
   }
 
-  backlogs(): Iterable<ShareBacklog> {
-    return this.#backlogs.values();
+  /** Yields the groups that this broker coordinates. */
+  *backlogs(): Iterable<ShareBacklog> {
+    for (const backlog of this.#backlogs.values()) if (!backlog.isDelegate) yield backlog;
+  }
+
+  get size(): number {
+    return this.#backlogs.size;
+  }
+
+  /** Whether members have unacknowledged stored messages from this broker. */
+  get hasAssigned(): boolean {
+    return [...this.#backlogs.values()].some(({ hasAssigned }) => hasAssigned);
   }
 
   /** Returns whether the group has a cursor and its messages are stored. Otherwise they are queued in memory. */
@@ -69,16 +72,24 @@ export class ShareDispatcher {
 
   /** Returns the group's backlog, creating it on first use. */
   backlogOf(group: SharedGroup<GroupMember>): ShareBacklog {
-    const key = backlogKey(group);
-    const known = this.#backlogs.get(key);
-    if (known !== undefined) {
-      if (known.group !== group && this.#working.delete(known.group)) this.#working.set(group, known);
-      known.group = group;
-      return known;
-    }
-    const backlog = new ShareBacklog(group, this.#deps);
-    this.#backlogs.set(key, backlog);
+    const known = this.#byGroup.get(group);
+    if (known !== undefined) return known;
+    const backlog = this.find(group) ?? new ShareBacklog(group, this.#deps, this.#node);
+    if (this.#working.delete(backlog.group)) this.#working.set(group, backlog);
+    this.#byGroup.delete(backlog.group);
+    backlog.group = group;
+    this.#backlogs.set(backlogKey(group), backlog);
+    this.#byGroup.set(group, backlog);
+    this.#configure(backlog);
     return backlog;
+  }
+
+  #configure({ group, queue }: ShareBacklog): void {
+    const strategy = this.#deps.strategyFor(group.group, group.filter);
+    // An unchanged strategy keeps its state.
+    if (strategy.constructor !== group.strategy.constructor || strategy.keyOf !== group.strategy.keyOf)
+      group.strategy = strategy;
+    queue.configure(this.#deps.policies.get(group.group));
   }
 
   find(name: { readonly group: string; readonly filter: string }): ShareBacklog | undefined {
@@ -93,7 +104,27 @@ export class ShareDispatcher {
     this.#working.delete(backlog.group);
     backlog.reader?.cancelRetry();
     backlog.waiting.clear();
+    backlog.queue.close();
+    this.#byGroup.delete(backlog.group);
     return backlog;
+  }
+
+  canResend(name: GroupName): boolean {
+    return this.isCoordinator === 'here' && !this.#node.isPaused && this.find(name) !== undefined;
+  }
+
+  /** Delivers a dead letter again. Resolves with true when it is settled, or false if the group is not here. */
+  async resend(name: GroupName, message: OutgoingMessage): Promise<boolean> {
+    return this.canResend(name) && (await this.find(name)?.queue.resend(message)) === true;
+  }
+
+  /** Dispatches a stored message to the groups whose coordinator has delegated its shard to this broker. */
+  dispatchDelegated(message: OutgoingMessage, groups: Iterable<SharedGroup<GroupMember>>, at: StoredAt): void {
+    if (this.isCoordinator === 'here' || message.qos === 0 || this.#byGroup.size === 0) return;
+    for (const group of groups) {
+      const backlog = this.#byGroup.get(group);
+      if (backlog?.isDelegate && backlog.holds(at.shard)) this.dispatch(message, group, at);
+    }
   }
 
   dispatch(message: OutgoingMessage, group: SharedGroup<GroupMember>, at: StoredAt | undefined): void {
@@ -108,16 +139,14 @@ export class ShareDispatcher {
     )
       return;
     const stored = backlog.isDurable ? at : undefined;
-    // Returned messages are dispatched before new ones.
-    const busy = backlog.returned.length > 0 || backlog.waiting.length > 0;
     if (message.qos === 0) {
-      if (this.#offerToMembers(backlog, { message, at: undefined }) === 'taken') return;
-      if (this.#offerToMembers(backlog, { message, at: undefined, isBurst: true }) === 'taken') return;
-      const dropped = { client: shareName(group), topic: message.topicName };
+      if (backlog.queue.offerQoS0(message) === 'taken') return;
+      const dropped = { client: backlog.shareName, topic: message.topicName };
       if (group.members.some(({ session }) => session.isConnected)) this.#deps.stats.onCongested(undefined, dropped);
       else this.#deps.stats.drop('congested', dropped); // not a limit: QoS 0 is not queued for offline members
-    } else if (busy || this.#offerToMembers(backlog, { message, at: stored }) === 'refused')
+    } else if (backlog.waiting.length > 0 || backlog.queue.offer(message, stored) === 'refused')
       this.#wait(backlog, { message, at: stored });
+    else if (backlog.queue.hasWaiting) this.#working.set(group, backlog);
   }
 
   /**
@@ -127,6 +156,7 @@ export class ShareDispatcher {
     backlog: ShareBacklog,
     { message, at }: { readonly message: OutgoingMessage; readonly at: StoredAt },
   ): boolean {
+    if (backlog.skips(at)) return false;
     const isHere = backlog.arrive();
     if (isHere && backlog.isLive(at.shard)) return true;
     if (message.qos === 0) return false;
@@ -147,9 +177,21 @@ export class ShareDispatcher {
     for (const group of groups.size < this.#working.size ? groups : [...this.#working.keys()]) {
       const backlog = groups.has(group) ? this.#working.get(group) : undefined;
       if (backlog === undefined) continue;
-      if (!member.canTakeMessage) return;
+      if (!this.#deps.inboxes.canTake(member)) return;
       this.#pump(backlog);
     }
+  }
+
+  /** Called when the member has connected or disconnected, or its permissions have changed. */
+  onMemberChanged(member: GroupMember): void {
+    for (const group of this.#deps.groupsOf(member) ?? []) this.#byGroup.get(group)?.queue.onMembersChanged();
+  }
+
+  /** Continues to dispatch a suspended shard, if that is possible yet. */
+  resume(backlog: ShareBacklog, shard: number): void {
+    if (!backlog.resume(shard) || !backlog.hasWork) return;
+    this.#working.set(backlog.group, backlog);
+    this.#read(backlog); // also without capacity, so that the cursor passes the records of other topics
   }
 
   /** Called when members of any group may have capacity again. */
@@ -159,14 +201,15 @@ export class ShareDispatcher {
 
   /** Stops dispatching to members. New messages are queued. */
   pause(): void {
-    this.#state = 'paused';
+    this.#node.isPaused = true;
   }
 
   close(): void {
     this.#working.clear();
-    for (const { waiting, reader } of this.#backlogs.values()) {
+    for (const { waiting, reader, queue } of this.#backlogs.values()) {
       reader?.cancelRetry();
       waiting.close();
+      queue.close();
     }
   }
 
@@ -179,87 +222,22 @@ export class ShareDispatcher {
 
   #wait(backlog: ShareBacklog, waiting: WaitingMessage): void {
     const wasCrowded = backlog.waiting.isCrowded;
+    if (waiting.message.publishedAtMs === 0) waiting.message.stamp(this.#deps.clock.wallTime());
     if (waiting.at !== undefined) backlog.markUnread(waiting.at);
     else if (backlog.waiting.push(waiting, backlog.name) === 'dropped') return;
     if (!wasCrowded && backlog.waiting.isCrowded) for (const { session } of backlog.group.members) session.expedite?.();
     this.#working.set(backlog.group, backlog);
   }
 
-  /** Offers the message to each member until one accepts it. A message that is dropped counts as taken. */
-  #offerToMembers(backlog: ShareBacklog, waiting: Offered): 'taken' | 'refused' {
-    if (this.#state === 'paused') return 'refused';
-    const { message } = waiting;
-    const tried = new Set<GroupMember>();
-    for (let left = backlog.group.members.length; left > 0; left--) {
-      const member = backlog.group.pick(message, tried);
-      if (member === undefined) break;
-      const { clientId } = member.session;
-      if (this.#withheld.get(message)?.has(clientId) !== true) {
-        const outcome = this.#offer(backlog, { member, waiting });
-        if (outcome === 'taken') return 'taken';
-        if (outcome === 'withheld') this.#withhold(message, clientId);
-      }
-      tried.add(member.session);
-    }
-    const withheld = this.#withheld.get(message);
-    const connected = withheld && backlog.group.members.filter(({ session }) => session.isConnected);
-    if (!connected?.length || connected.some(({ session }) => !withheld?.has(session.clientId))) return 'refused';
-    if (waiting.at !== undefined) this.#deps.cursors.moved(backlog, waiting.at.shard);
-    return 'taken';
-  }
-
-  #withhold(message: OutgoingMessage, clientId: string): void {
-    this.#withheld.set(message, (this.#withheld.get(message) ?? new Set<string>()).add(clientId));
-  }
-
-  #offer(
-    backlog: ShareBacklog,
-    { member, waiting }: { readonly member: SharedSubscription<GroupMember>; readonly waiting: Offered },
-  ): OfferOutcome {
-    const { session, qos, retainAsPublished, subscriptionIdentifier } = member;
-    const { message, at, isBurst = false } = waiting;
-    const subscriptionIdentifiers = subscriptionIdentifier === undefined ? undefined : [subscriptionIdentifier];
-    const terms: SubscriptionGrant = { qos, retainAsPublished, subscriptionIdentifiers };
-    const isAcknowledged = lowerQoS(message.qos, qos) > 0;
-    if (isAcknowledged) backlog.assign(at);
-    backlog.owner ??= this.#ownerFor(backlog);
-    const assignment: Assignment = {
-      owner: backlog.owner,
-      message,
-      terms,
-      at,
-      onDetach: 'return',
-      isBurst,
-      isShared: true,
-    };
-    const outcome = session.take(assignment, this.#deps.stats);
-    if (isAcknowledged && outcome !== 'taken') backlog.settle(at);
-    return outcome;
-  }
-
-  #ownerFor(backlog: ShareBacklog): AssignmentOwner {
-    return {
-      settled: (at) => {
-        backlog.settle(at);
-        if (at !== undefined) this.#deps.cursors.moved(backlog, at.shard);
-      },
-      withheld: (assignment, clientId) => {
-        this.#withhold(assignment.message, clientId);
-        assignment.owner.returned(assignment);
-      },
-      returned: ({ message, at }: Assignment) => {
-        if (this.#backlogs.get(backlogKey(backlog.name)) !== backlog) return; // the group is gone
-        backlog.returned.push({ message, at }); // stays assigned, which holds back the cursor
-        this.#working.set(backlog.group, backlog);
-        this.#deps.clock.setImmediate(() => this.#pump(backlog)); // wait until the member has returned all its messages
-      },
-    };
-  }
-
   #pump(backlog: ShareBacklog): void {
-    if (!this.#working.has(backlog.group) || this.#state === 'paused') return;
-    if (!backlog.group.members.some(({ session }) => session.canTakeMessage)) return;
+    if (!this.#working.has(backlog.group) || this.#node.isPaused) return;
+    if (!backlog.group.members.some(({ session }) => this.#deps.inboxes.canTake(session))) return;
     backlog.arrive();
+    if (backlog.reader?.isReading) backlog.queue.dispatchWaiting();
+    else this.#read(backlog);
+  }
+
+  #read(backlog: ShareBacklog): void {
     backlog.reader ??= this.#openReader(backlog);
     backlog.reader.start();
   }
@@ -273,7 +251,7 @@ export class ShareDispatcher {
         const isWanted = message.qos > 0 && topicMatches(backlog.name.filter, message.topicName);
         if (!isWanted || backlog.wasDelivered(at)) return 'taken';
         if (!checkExpiry(message, nowMs, this.#deps.stats, backlog.shareName)) return 'taken';
-        return this.#offerToMembers(backlog, { message, at });
+        return backlog.queue.offer(message, at);
       },
       moveTo: (at) => backlog.moveTo(at),
     });
@@ -284,7 +262,7 @@ export class ShareDispatcher {
    */
   #next(backlog: ShareBacklog): UnreadRange | undefined {
     if (!this.#working.has(backlog.group)) return undefined;
-    if (this.#dispatchReturned(backlog) === 'refused' || this.#dispatchQueued(backlog) === 'refused') return undefined;
+    if (backlog.queue.dispatchWaiting() === 'refused' || this.#dispatchQueued(backlog) === 'refused') return undefined;
     if (!backlog.hasWork) this.#working.delete(backlog.group);
     return backlog.next();
   }
@@ -292,22 +270,9 @@ export class ShareDispatcher {
   #dispatchQueued(backlog: ShareBacklog): 'taken' | 'refused' {
     const { waiting } = backlog;
     for (let next = waiting.peek(); next !== undefined; next = waiting.peek()) {
-      if (this.#checkExpiry(next, backlog) && this.#offerToMembers(backlog, next) === 'refused') return 'refused';
-      waiting.shift();
-    }
-    return 'taken';
-  }
-
-  #dispatchReturned(backlog: ShareBacklog): 'taken' | 'refused' {
-    const { returned } = backlog;
-    for (let next = returned.peek(); next !== undefined; next = returned.peek()) {
-      backlog.settle(next.at); // reassigned when a member accepts it
-      if (this.#checkExpiry(next, backlog) && this.#offerToMembers(backlog, next) === 'refused') {
-        backlog.assign(next.at); // must still hold back the cursor
+      if (this.#checkExpiry(next, backlog) && backlog.queue.offer(next.message, next.at) === 'refused')
         return 'refused';
-      }
-      if (next.at !== undefined) this.#deps.cursors.moved(backlog, next.at.shard);
-      assert(returned.shift() === next, 'returned messages must be dispatched in order');
+      waiting.shift();
     }
     return 'taken';
   }
@@ -316,8 +281,6 @@ export class ShareDispatcher {
     return checkExpiry(message, expiryNow(this.#deps.clock, message), this.#deps.stats, group);
   }
 }
-
-type Offered = WaitingMessage & Pick<Assignment, 'isBurst'>;
 
 function backlogKey({ group, filter }: { readonly group: string; readonly filter: string }): string {
   return `${group}/${filter}`; // group names contain no slash

@@ -1,0 +1,133 @@
+// Dispatches the shards that the group coordinator has delegated to this broker (shard-delegation.ts), and reports
+// their progress. A delegation ends with its coordinator, whose successor resumes from the committed cursors.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import type { ClusterFacade } from '../cluster/cluster-facade.js';
+import { type DelegationFrame, encodeDelegation } from '../cluster/delegation-frames.js';
+import { FrameType } from '../cluster/inter-broker-wire-format.js';
+import type { PeerConnection } from '../cluster/peer-connection.js';
+import type { SessionIndex } from '../session/subscription-index-types.js';
+import type { ShareBacklog } from './share-backlog.js';
+import type { ShareDispatcher } from './share-dispatcher.js';
+
+export interface DelegatedShardsDeps {
+  readonly clock: Clock;
+  readonly cluster: Pick<ClusterFacade, 'firstListed'>;
+  readonly index: Pick<SessionIndex, 'groupOf'>;
+  readonly shares: ShareDispatcher;
+  readonly shards: { readonly current: readonly number[] };
+  /** Returns the offset up to which this broker has dispatched, by message shard. */
+  readonly ends: () => readonly number[];
+}
+
+interface Delegation {
+  readonly id: number;
+  readonly coordinator: PeerConnection;
+  readonly backlog: ShareBacklog;
+  readonly shard: number;
+  reported: { readonly atMs: number; readonly changes: number; readonly end: number };
+  /** Set while this broker waits for acknowledgements in order to give the shard back. */
+  drain?: { readonly untilMs: number; readonly isForced: boolean } | undefined;
+}
+
+/** How long a broker waits for acknowledgements before a shard moves. */
+export const DRAIN_MS = 1_000;
+/** The minimum interval between reports. An idle group reports too, because its cursor holds back trimming. */
+const REPORT_MS = { active: 200, idle: 5_000 };
+
+export class DelegatedShards {
+  readonly #deps: DelegatedShardsDeps;
+  readonly #held = new Map<number, Delegation>();
+  /** The number of delegations of each shard. */
+  readonly #counts: number[] = [];
+  #isClosed = false;
+
+  constructor(deps: DelegatedShardsDeps) {
+    this.#deps = deps;
+  }
+
+  has(shard: number): boolean {
+    return (this.#counts[shard] ?? 0) > 0;
+  }
+
+  onFrame(frame: DelegationFrame, coordinator: PeerConnection): void {
+    const { clock, cluster, index, shares, shards } = this.#deps;
+    const { id } = frame;
+    if (frame.is !== 'delegate') {
+      const held = this.#held.get(id);
+      if (held?.coordinator !== coordinator) return;
+      held.backlog.suspend(held.shard);
+      held.drain = { untilMs: clock.now() + DRAIN_MS, isForced: frame.is === 'revoke' };
+      this.#checkOne(held);
+      return;
+    }
+    const { shard, progress } = frame;
+    const group = index.groupOf(frame);
+    const isReady = !this.#isClosed && coordinator.epoch === cluster.firstListed && shards.current.includes(shard);
+    if (group === undefined || !isReady || shares.find(frame)?.holds(shard)) {
+      coordinator.send(FrameType.delegation, encodeDelegation({ is: 'release', id, progress }));
+      return;
+    }
+    const backlog = shares.backlogOf(group);
+    if (!backlog.isDelegate) backlog.becomeDelegate();
+    backlog.setProgress(shard, progress);
+    const reported = { atMs: clock.now(), changes: -1, end: progress.end };
+    this.#held.set(id, { id, coordinator, backlog, shard, reported });
+    this.#counts[shard] = (this.#counts[shard] ?? 0) + 1;
+    shares.resume(backlog, shard);
+  }
+
+  /** Sends the reports that are due. Returns whether a shard is about to move. */
+  check(): boolean {
+    for (const held of this.#held.values()) this.#checkOne(held);
+    return [...this.#held.values()].some(({ drain }) => drain !== undefined);
+  }
+
+  onBrokersChanged(): void {
+    const { firstListed } = this.#deps.cluster;
+    for (const held of this.#held.values()) if (held.coordinator.epoch !== firstListed) this.#release(held);
+  }
+
+  releaseAll(backlog: ShareBacklog): void {
+    for (const held of this.#held.values()) if (held.backlog === backlog) this.#release(held);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const held of this.#held.values()) this.#release(held);
+  }
+
+  #checkOne(held: Delegation): void {
+    const { clock, shares, shards, ends } = this.#deps;
+    const { backlog, shard, drain, reported } = held;
+    const isWaiting = drain !== undefined && clock.now() < drain.untilMs;
+    if (drain !== undefined && (!backlog.hasAssignedIn(shard) || (drain.isForced && !isWaiting))) {
+      this.#release(held);
+      return;
+    }
+    if (isWaiting) return;
+    held.drain = undefined;
+    shares.resume(backlog, shard);
+    // The next generation of shards waits for the report that covers the end of this one.
+    const isAwaited = !shards.current.includes(shard) && reported.end < (ends()[shard] ?? 0);
+    const isActive = isAwaited || reported.changes !== backlog.changes;
+    if (clock.now() - reported.atMs >= (isActive ? REPORT_MS.active : REPORT_MS.idle))
+      this.#report(held, isActive ? 'progress' : 'idle');
+  }
+
+  #report(held: Delegation, is: 'progress' | 'idle' | 'release'): void {
+    const { id, coordinator, backlog, shard } = held;
+    if (is !== 'release' && !coordinator.isHeard) return; // the reports would accumulate
+    const progress = backlog.progressOf(shard);
+    held.reported = { atMs: this.#deps.clock.now(), changes: backlog.changes, end: progress.end };
+    coordinator.send(FrameType.delegation, encodeDelegation({ is, id, progress }));
+  }
+
+  #release(held: Delegation): void {
+    const { id, backlog, shard } = held;
+    this.#report(held, 'release');
+    this.#held.delete(id);
+    this.#counts[shard] = (this.#counts[shard] ?? 0) - 1;
+    if (backlog.giveUp(shard) === 'last') this.#deps.shares.forget(backlog.name);
+  }
+}

@@ -1,0 +1,211 @@
+// Passes the share group messages of all dispatching brokers to one connection of a local member. Only here is it
+// known what the member has in flight, so timeouts and failed attempts are determined here.
+//
+// Invariants:
+//   - Messages are sent in the order of their arrival, so no broker starves another. Each broker queues at most one
+//     send window.
+//   - A suspect is the only monitored message in flight. A failure is attributed to a message only if it was alone.
+//   - A message's timeout starts when it becomes the oldest unacknowledged one, so a large window does not time out a
+//     member that works steadily.
+
+import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { Assignment, AssignmentOwner, DeliveryFailure, OfferOutcome } from '../delivery/delivery-interfaces.js';
+import type { DeliveryStats } from '../delivery/delivery-stats.js';
+import { lowerQoS } from '../delivery/effective-qos.js';
+import { checkExpiry } from '../delivery/message-expiry.js';
+import { expiryNow } from '../protocol/outgoing-message.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import type { Session } from '../session/session.js';
+
+export interface MemberInboxDeps {
+  readonly clock: Clock;
+  readonly stats: DeliveryStats;
+  readonly options: { readonly inflightMax: number; readonly queuedBytesMax: number };
+}
+
+export class MemberInbox {
+  readonly #session: Session;
+  readonly #deps: MemberInboxDeps;
+  /** Distinguishes the member's connections to this broker. */
+  connection: number;
+  readonly #waiting = new BoundedQueue<{ readonly assignment: Assignment; readonly isLocal: boolean }>(
+    Number.MAX_SAFE_INTEGER,
+  );
+  /** This broker's part of the queue. It gets a turn for each message of a peer that had to wait. */
+  readonly #local = { turns: 0, messages: 0, bytes: 0 };
+  /** The monitored messages in flight, and those of them with a timeout, oldest first. */
+  readonly #inflight = new Set<Assignment>();
+  readonly #timed = new Set<Assignment>();
+  #suspect: Assignment | undefined;
+  #oldest: { readonly assignment: Assignment; readonly dueMs: number } | undefined;
+  #timer: { readonly timer: Timer; readonly dueMs: number } | undefined;
+  /** The outcome of the messages in flight, once the connection is ending. */
+  #failure: DeliveryFailure | undefined;
+
+  constructor(session: Session, connection: number, deps: MemberInboxDeps) {
+    this.#session = session;
+    this.connection = connection;
+    this.#deps = deps;
+  }
+
+  /** Whether offerLocal() would accept a message. */
+  get hasCapacity(): boolean {
+    return this.#isOpen || this.#hasTurn;
+  }
+
+  get #isOpen(): boolean {
+    return this.#waiting.length === 0 && this.#suspect === undefined && this.#session.canTakeMessage;
+  }
+
+  get #hasTurn(): boolean {
+    const { turns, messages, bytes } = this.#local;
+    return turns > 0 && messages < this.window && bytes <= this.#deps.options.queuedBytesMax;
+  }
+
+  get window(): number {
+    return Math.min(this.#session.link?.port.receiveMaximum ?? 0, this.#deps.options.inflightMax);
+  }
+
+  /** Offers a message that this broker dispatches. */
+  offerLocal(assignment: Assignment): OfferOutcome {
+    const { message, terms } = assignment;
+    if (lowerQoS(message.qos, terms.qos) === 0) return this.#session.take(assignment, this.#deps.stats);
+    if (this.#isOpen && this.#mayJoin(assignment)) return this.#send(assignment);
+    if (!this.hasCapacity || !this.#session.mayRead(message.topicName)) return 'refused';
+    message.own();
+    this.#local.turns = Math.max(0, this.#local.turns - 1);
+    this.#local.messages++;
+    this.#local.bytes += message.heldBytes;
+    this.#waiting.push({ assignment, isLocal: true });
+    return 'taken';
+  }
+
+  /** Accepts a message that a peer dispatches. */
+  add(assignment: Assignment): void {
+    if (this.#waiting.length === 0 && this.#deliver(assignment) === 'taken') return;
+    assignment.message.own();
+    this.#local.turns = Math.min(this.#local.turns + 1, this.window);
+    this.#waiting.push({ assignment, isLocal: false });
+  }
+
+  drain(): void {
+    for (let next = this.#waiting.peek(); next !== undefined; next = this.#waiting.peek()) {
+      if (this.#deliver(next.assignment) === 'refused') return;
+      this.#shift();
+    }
+  }
+
+  /** Returns the unsent messages to their groups. */
+  returnWaiting(): void {
+    for (let next = this.#shift(); next !== undefined; next = this.#shift()) next.owner.returned(next);
+  }
+
+  close(): void {
+    this.#timer?.timer.cancel();
+    this.#timed.clear();
+    this.returnWaiting();
+  }
+
+  #shift(): Assignment | undefined {
+    const first = this.#waiting.shift();
+    if (first?.isLocal) {
+      this.#local.messages--;
+      this.#local.bytes -= first.assignment.message.heldBytes;
+    }
+    return first?.assignment;
+  }
+
+  #mayJoin({ monitoring }: Assignment): boolean {
+    return this.#suspect === undefined && (monitoring?.isSuspect !== true || this.#inflight.size === 0);
+  }
+
+  #deliver(assignment: Assignment): 'taken' | 'refused' {
+    const { clock, stats } = this.#deps;
+    const { message, owner, at } = assignment;
+    const session = this.#session;
+    if (!checkExpiry(message, expiryNow(clock, message), stats, session.clientId)) owner.settled(at);
+    else if (session.groupGrantFor(message) === undefined)
+      owner.returned(assignment); // the client has left the group
+    else if (!session.mayRead(message.topicName)) owner.returned(assignment, 'declined');
+    else {
+      const outcome = this.#mayJoin(assignment) ? this.#send(assignment) : 'refused';
+      if (outcome !== 'withheld') return outcome;
+      owner.withheld?.(assignment, session.clientId);
+    }
+    return 'taken';
+  }
+
+  #send(assignment: Assignment): OfferOutcome {
+    const { monitoring } = assignment;
+    const { stats } = this.#deps;
+    if (monitoring === undefined) return this.#session.take(assignment, stats);
+    this.#inflight.add(assignment);
+    if (monitoring.isSuspect) this.#suspect = assignment;
+    if (monitoring.timeoutMs > 0 && this.#timed.add(assignment).size === 1) this.#timeOldest();
+    const outcome = this.#session.take({ ...assignment, owner: this.#monitor(assignment) }, stats);
+    if (outcome !== 'taken') this.#forget(assignment);
+    return outcome;
+  }
+
+  #monitor(assignment: Assignment): AssignmentOwner {
+    const { owner } = assignment;
+    const fail = (): DeliveryFailure => {
+      this.#failure ??= this.#inflight.size === 1 ? 'disconnected' : 'suspected';
+      return this.#failure;
+    };
+    return {
+      transferred: () => owner.transferred?.(),
+      settled: (at, rejection) => {
+        if (rejection === 'abandoned') fail();
+        this.#forget(assignment);
+        owner.settled(at, rejection);
+      },
+      returned: () => {
+        const failure = fail();
+        this.#forget(assignment);
+        owner.returned(assignment, failure);
+      },
+    };
+  }
+
+  #forget(assignment: Assignment): void {
+    this.#inflight.delete(assignment);
+    if (this.#suspect === assignment) this.#suspect = undefined;
+    if (this.#timed.delete(assignment) && this.#oldest?.assignment === assignment) this.#timeOldest();
+  }
+
+  #timeOldest(): void {
+    const [assignment] = this.#timed;
+    this.#oldest = assignment && {
+      assignment,
+      dueMs: this.#deps.clock.now() + (assignment.monitoring?.timeoutMs ?? 0),
+    };
+    if (this.#oldest !== undefined) this.#arm(this.#oldest.dueMs);
+  }
+
+  /** Keeps an earlier timer, so that an acknowledgement costs no timer operation. */
+  #arm(dueMs: number): void {
+    const { clock } = this.#deps;
+    if (this.#timer !== undefined && this.#timer.dueMs <= dueMs) return;
+    this.#timer?.timer.cancel();
+    // After a pause of this process, the acknowledgements that have arrived are read first.
+    const timer = clock.setTimer(Math.max(0, Math.ceil(dueMs - clock.now())), () => {
+      this.#timer = undefined;
+      clock.setImmediate(() => this.#checkTimeout());
+    });
+    this.#timer = { timer, dueMs };
+  }
+
+  #checkTimeout(): void {
+    if (this.#oldest === undefined || this.#timed.size === 0) return;
+    const { assignment, dueMs } = this.#oldest;
+    if (this.#deps.clock.now() < dueMs) {
+      this.#arm(dueMs);
+      return;
+    }
+    this.#failure ??= this.#inflight.size === 1 ? 'timeout' : 'suspected';
+    const text = `a message was not acknowledged within its share group's ack_timeout of ${assignment.monitoring?.timeoutMs} ms`;
+    this.#session.link?.port.disconnect(ReasonCode.quotaExceeded, text);
+  }
+}
