@@ -6,6 +6,7 @@ import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { newCode } from '../src/http-api/login-sessions.js';
 import { jsonText } from '../src/http-api/sanitize-json-response.js';
 import { AuditLog } from '../src/operations/audit-log.js';
+import { BAN_SECONDS_MAX } from '../src/operations/bans.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
 const PERSISTENT = { properties: { sessionExpiryInterval: 86_400 }, cleanStart: false } as const;
@@ -54,6 +55,7 @@ it.each<[string, RequestInit, string]>([
   ['/clients/100%', {}, 'clientId: is not percent-encoded UTF-8: write % as %25'],
   ['/clients/a?clientId=b', {}, 'clientId: is in both the path and the query: write - in the path'],
   ['/clients?limit=ten', {}, 'limit: Invalid input: expected number, received string'],
+  ['/journal/nodes/-1/resume', { method: 'POST', body: '{}' }, 'nodeId: Too small: expected number to be >=0'],
   ['/clients?cursor=plain', {}, 'cursor: must be the nextCursor of a previous response'],
   ['/clients?connected=true&deliveryState=offline', {}, 'deliveryState: contradicts connected=true'],
   ['/sessions/plain?dryRun=yes', { method: 'DELETE' }, 'dryRun: must be true or false'],
@@ -65,6 +67,16 @@ it.each<[string, RequestInit, string]>([
   const response = await raw(path, init);
   expect(response.headers.get('content-type')).toMatch(/^application\/problem\+json/);
   expect(await response.json()).toMatchObject({ type: 'urn:robustmq:error:INVALID_REQUEST', status: 400, detail });
+});
+
+it.each(['/nodes/rebalance', '/cluster/members/transfer-leadership'])('allows only POST for %s', async (path) => {
+  const { status, headers } = await raw(path);
+  expect([status, headers.get('allow')]).toEqual([405, 'POST']);
+});
+
+it('has no pattern with an octal escape or a lookaround, which OpenAPI tools cannot use', async () => {
+  const patterns = (await (await raw('/openapi.json')).text()).match(/"pattern": ?"[^"]*"/g);
+  expect(patterns?.filter((pattern) => /\\0|\(\?<?[=!]/.test(pattern))).toEqual([]);
 });
 
 it('does not apply a POST to /api/v1 with dryRun in its query', async () => {
@@ -243,4 +255,10 @@ it('refuses a path to which a proxy may have decoded the id of another item', as
     );
   expect([await statusOf('/users/ann'), await statusOf('/bans/client/pump')]).toEqual([400, 400]);
   expect([await statusOf('/users/-?username=ann'), await statusOf('/users/bob')]).toEqual([200, 200]);
+});
+
+it('stores a ban of the longest duration that the schema allows', async () => {
+  const body = JSON.stringify({ kind: 'client', value: 'forever', durationSeconds: BAN_SECONDS_MAX });
+  expect((await raw('/bans', { method: 'POST', body })).status).toBe(201);
+  expect(await get('/bans/client/forever')).toMatchObject({ expiresAt: expect.stringMatching(/^4\d{3}-/) });
 });

@@ -76,10 +76,13 @@ export interface ApiVersion {
 export function findRoute({ prefix, routes, notFoundHint }: ApiVersion, { url = '', method }: IncomingMessage) {
   const path = url.split('?')[0] ?? '';
   const given = path.split('/');
-  const found = routes.flatMap((route) => {
+  const matches = routes.flatMap((route) => {
     const segments = match((prefix + route.path).split('/'), given);
     return segments === undefined ? [] : [{ route, segments }];
   });
+  // The name of an action, as in /nodes/rebalance, may also be a topic or another name, but never a node id.
+  const isAction = matches.some(({ segments }) => Object.keys(segments).length === 0);
+  const found = matches.filter(({ segments }) => !(isAction && 'nodeId' in segments));
   if (found.length === 0)
     throw new OperationError('ROUTE_NOT_FOUND', `The route ${shortText(path)} does not exist.`, {
       hint: notFoundHint(routes, path),

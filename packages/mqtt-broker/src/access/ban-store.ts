@@ -6,6 +6,8 @@ import { BAN_KINDS, type Ban, banKey, bansPrefix, checkBan, decodeBan, encodeBan
 
 /** How long an expired ban stays in the metadata, to allow for clock skew. */
 const RETAIN_EXPIRED_MS = 60_000;
+/** A longer ban is stored without a lease, because a lease cannot last 300 years. */
+const LEASED_MS_MAX = 100 * 365 * 86_400_000;
 
 /**
  * Adds, removes and lists bans from any process that can reach the metadata service. Changes apply to all nodes
@@ -40,7 +42,8 @@ export class BanStore {
     const forMs = ban.untilMs === undefined ? undefined : ban.untilMs - nowMs;
     if (forMs !== undefined && !(forMs > 0))
       throw new MqttError('INVALID_OPTION', 'the ban would expire before it starts');
-    const lease = forMs === undefined ? {} : { lease: (await this.#meta.grantLease(forMs + RETAIN_EXPIRED_MS)).id };
+    const isLeased = forMs !== undefined && forMs <= LEASED_MS_MAX;
+    const lease = isLeased ? { lease: (await this.#meta.grantLease(forMs + RETAIN_EXPIRED_MS)).id } : {};
     const put = { key, value: encodeBan({ ...ban, forMs }), ...lease };
     const { results } = await this.#meta.transact({ when: [], then: [{ get: { key } }, { put }] });
     const [found] = results.flatMap((result) => ('get' in result ? result.get.kvs : []));

@@ -19,7 +19,7 @@ export function toTimestamp(ms: number | undefined): string | undefined {
   return ms === undefined ? undefined : new Date(ms).toISOString();
 }
 
-export const nodeId = z.number().int().describe('The id of a node.');
+export const nodeId = z.number().int().min(0).describe('The id of a node.');
 
 export const sessionNodeId = nodeId.describe('The node that has the session, and the connection if there is one.');
 
@@ -32,7 +32,8 @@ export const HALF_CHARACTER = 'contains half of a surrogate pair, which UTF-8 ca
 
 export const topicName = z
   .string()
-  .regex(/^[^+#\0]+$/, 'a topic name must not be empty or contain the wildcards + and #')
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: OpenAPI tools in other languages do not understand \0
+  .regex(/^[^+#\x00]+$/, 'a topic name must not be empty or contain the wildcards + and #')
   .refine(isWellFormed, HALF_CHARACTER)
   .describe('A topic name, without + and #.');
 
