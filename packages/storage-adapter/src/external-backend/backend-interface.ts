@@ -131,6 +131,8 @@ export interface ExternalEngine {
    */
   commitOffsets(group: string, offsets: readonly GroupOffset[], generation: number): Promise<void>;
   committedOffsets(group: string): Promise<readonly GroupOffset[]>;
+  /** Reads many groups in one request. Results are in input order. Default: a request per group. */
+  committedOffsetsOf?(groups: readonly string[]): Promise<readonly (readonly GroupOffset[])[]>;
   deleteGroup(group: string): Promise<void>;
   /** Returns each shard's log end in order, or undefined for a missing shard. */
   endsOf(shards: readonly ShardId[]): Promise<readonly (number | undefined)[]>;

@@ -310,6 +310,10 @@ export class ExternalShardStorage extends ShardStorage {
     return this.#engine.committedOffsets(group);
   }
 
+  protected override _committedOffsetsOf(groups: readonly string[]): Promise<readonly (readonly GroupOffset[])[]> {
+    return this.#engine.committedOffsetsOf?.(groups) ?? super._committedOffsetsOf(groups);
+  }
+
   protected override _deleteGroup(group: string): Promise<void> {
     return this.#engine.deleteGroup(group);
   }

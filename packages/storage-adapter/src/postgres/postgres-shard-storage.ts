@@ -328,11 +328,20 @@ class PostgresEngine implements ExternalEngine {
   }
 
   async committedOffsets(group: string): Promise<readonly GroupOffset[]> {
-    const rows = await this.#connections.query(`SELECT shard, off FROM ${this.#schema}.group_offset WHERE grp = $1`, [
-      hashOf(group),
-    ]);
+    return (await this.committedOffsetsOf([group])).flat();
+  }
+
+  async committedOffsetsOf(groups: readonly string[]): Promise<readonly (readonly GroupOffset[])[]> {
+    const rows = await this.#connections.query(
+      `SELECT n, shard, off FROM unnest($1::bytea[]) WITH ORDINALITY AS wanted(grp, n)
+       JOIN ${this.#schema}.group_offset USING (grp)`,
+      [groups.map((group) => hashOf(group))],
+    );
+    const found = groups.map((): GroupOffset[] => []);
     // Both were validated on commit.
-    return rows.map(({ shard, off }) => ({ shard: String(shard) as ShardId, offset: Number(off) as Offset }));
+    for (const { n, shard, off } of rows)
+      found[Number(n) - 1]?.push({ shard: String(shard) as ShardId, offset: Number(off) as Offset });
+    return found;
   }
 
   async deleteGroup(group: string): Promise<void> {
