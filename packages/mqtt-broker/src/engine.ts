@@ -156,6 +156,7 @@ interface StatsSources {
   readonly publishPath: PublishPath;
   readonly stats: DeliveryStats;
   readonly cursors: CursorCommitter;
+  readonly adoption: { readonly pending: number };
   readonly counter: RecordCounter;
   readonly losses: DataLossReporter;
   readonly silence: SilenceWatch;
@@ -190,6 +191,7 @@ export function engineStats(sources: StatsSources): EngineStats {
     messagesStored: publishPath.stored,
     lossesUnconfirmed: losses.unconfirmed,
     cursorLagMs: cursors.lagMs,
+    sessionsAwaitingAdoption: sources.adoption.pending,
     silence: silence.counts,
     logMessages,
     logBytes: publishPath.stored === 0 ? 0 : Math.round((logMessages * publishPath.storedBytes) / publishPath.stored),

@@ -25,6 +25,13 @@ export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerN
   const { engine } = numbers;
   for (const [count, name, help] of SILENCE_GAUGES) metrics.gauge({ name, help }, () => engine().silence[count]);
   metrics.gauge({ name: 'mqtt_sessions', help: 'Sessions known to this node.' }, () => engine().sessions);
+  metrics.gauge(
+    {
+      name: 'mqtt_sessions_awaiting_adoption',
+      help: 'Sessions of stopped brokers that have no new owner yet (estimate).',
+    },
+    () => engine().sessionsAwaitingAdoption,
+  );
   metrics.gauge({ name: 'mqtt_sessions_online', help: 'Sessions with a connection.' }, () => engine().sessionsOnline);
   metrics.gauge({ name: 'mqtt_subscriptions', help: 'Subscriptions of all sessions.' }, () => engine().subscriptions);
   metrics.gauge({ name: 'mqtt_retained_messages', help: 'Retained messages.' }, () => engine().retainedMessages);

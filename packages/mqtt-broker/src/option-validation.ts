@@ -126,6 +126,8 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   keepsClockSteps: internal(BOOLEAN),
   batchSessionWrites: internal(BOOLEAN),
   gathersWrites: internal(BOOLEAN),
+  servesDuringAdoption: internal(BOOLEAN),
+  memoryPressure: internal(FUNCTION),
 };
 
 const AUTH: KindsOf<AuthOptions> = {

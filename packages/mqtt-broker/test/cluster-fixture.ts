@@ -6,9 +6,11 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../src/access/policy-permissions.js';
 import { ClusterFacade } from '../src/cluster/cluster-facade.js';
+import { EventLog } from '../src/diagnostics/event-log.js';
+import { PacketTraces } from '../src/diagnostics/packet-traces.js';
 import type { Engine } from '../src/engine.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
-import { LimitViolationReporter } from '../src/limits/limit-violation-reporter.js';
+import { LimitViolationReporter, type MemoryPressure } from '../src/limits/limit-violation-reporter.js';
 import { ReplacedBrokerCheck } from '../src/metadata/replaced-broker-check.js';
 import { KillableMeta, KillableStorage } from '../src/testing/crash-simulating-stores.js';
 import { transportPair } from '../src/testing/transport-pair.js';
@@ -47,6 +49,11 @@ export class Cluster {
 
   /** The contents of a second storage, named `cold`. */
   cold: MemoryShards | undefined;
+
+  servesDuringAdoption = false;
+
+  /** By node. Default: normal. */
+  readonly memoryPressure = new Map<number, MemoryPressure>();
 
   /** `one`: a standalone broker. */
   mode: 'one' | 'many';
@@ -115,9 +122,15 @@ export class Cluster {
       ...(this.mode === 'many' ? many : {}),
     };
     const storages = this.cold && { cold: new MemoryShardStorage({ clock, shards: this.cold }) };
+    const traces = new PacketTraces(clock);
+    const events = new EventLog(clock, traces);
     const starting = createTestEngine(resolveEngineOptions(options), {
       ...deps,
       storages,
+      servesDuringAdoption: this.servesDuringAdoption,
+      limitReporter: new LimitViolationReporter(clock, logger, events, () => this.memoryPressure.get(node) ?? 'normal'),
+      traces,
+      events,
     });
     const engine = await this.during(starting);
     const life = { node, engine, cluster, storage, meta, transports };

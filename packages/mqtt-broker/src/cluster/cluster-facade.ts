@@ -330,20 +330,21 @@ export class ClusterFacade {
     return [...(this.#peers?.values() ?? [])].reduce((sum, { sessions }) => sum + sessions, 0);
   }
 
-  /** Whether the filters of all peers were received and the sessions of all stopped brokers were adopted. */
+  /** Whether the filters of all peers were received and all stopped brokers are fenced. */
   get isReady(): boolean {
     const peers = [...(this.#peers?.values() ?? [])];
-    return this.isSettled && peers.every((peer) => this.#known.has(peer));
+    return !this.isSettling && peers.every((peer) => this.#known.has(peer));
   }
 
-  /** Resolves once `isReady` or `isClosed` holds. */
-  whenReady(): Promise<void> {
-    if (this.#isClosed || this.isReady) return Promise.resolve();
+  /** Resolves once `isReady` and the condition hold, or `isClosed`. Replaces an earlier wait. */
+  whenReady(condition = () => true): Promise<void> {
     return new Promise((resolve) => {
       this.#onReady = () => {
+        if (!this.#isClosed && !(this.isReady && condition())) return;
         this.#onReady = undefined;
         resolve();
       };
+      this.#onReady();
     });
   }
 
@@ -500,7 +501,7 @@ export class ClusterFacade {
 
   #notifyChange(): void {
     this.#engine?.onChange();
-    if (this.#onReady !== undefined && this.isReady) this.#onReady();
+    this.#onReady?.();
   }
 
   #checkMissingFilters(): void {

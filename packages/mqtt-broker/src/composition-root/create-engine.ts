@@ -113,6 +113,7 @@ export interface CreateEngineDeps {
   // See StartBrokerDeps.
   readonly onProgress?: ((text: string) => void) | undefined;
   readonly batchSessionWrites?: boolean | undefined;
+  readonly servesDuringAdoption?: boolean | undefined;
 }
 
 /** Resolves when the broker may accept clients. Errors: StorageError, MetaError, MqttError INVALID_OPTION. */
@@ -667,9 +668,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     sessionLogs: sessionLogManager,
     lowWatermarks,
     onAdopted: scanBacklog,
-    onReturned: () => {
-      if (offlineIndex.needsScan) scanBacklog();
-    },
+    limitReporter,
     onProgress,
   });
   // Gets the session of a CONNECT from another broker.
@@ -706,6 +705,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // Admits a CONNECT, and creates its SessionPacketHandler.
   const connectCoordinator = new ConnectCoordinator({
     sessionsMax: options.sessionsMax,
+    adoption,
     cluster,
     limitReporter,
     registry,
@@ -814,6 +814,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   });
   const readStats = () =>
     engineStats({
+      adoption,
       registry,
       lifecycle,
       index,
@@ -872,6 +873,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     traces,
   };
   await startEngine(recoveredState, {
+    clock,
+    servesDuringAdoption: deps.servesDuringAdoption ?? false,
     recovery,
     cursors,
     backlogScan,

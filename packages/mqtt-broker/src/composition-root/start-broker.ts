@@ -45,7 +45,7 @@ import { EventLog } from '../diagnostics/event-log.js';
 import { PacketTraces } from '../diagnostics/packet-traces.js';
 import type { Engine } from '../engine.js';
 import { InProcessPubSub } from '../in-process-pubsub.js';
-import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import { LimitViolationReporter, type MemoryPressure } from '../limits/limit-violation-reporter.js';
 import { ProtocolChecks } from '../limits/protocol-checks.js';
 import { TimeSlicedQueue } from '../limits/time-sliced-queue.js';
 import { TimerWheel } from '../limits/timer-wheel.js';
@@ -106,6 +106,13 @@ export interface StartBrokerDeps {
    * metadata is replicated. Default: false.
    */
   readonly batchSessionWrites?: boolean;
+  /**
+   * Whether a starting broker accepts clients while it adopts the sessions of stopped brokers. This requires a storage
+   * that never reuses an offset, even after it has lost records. Default: false.
+   */
+  readonly servesDuringAdoption?: boolean;
+  /** Returns how scarce memory is. Called for each new session or subscription. Default: always `normal`. */
+  readonly memoryPressure?: (() => MemoryPressure) | undefined;
   /** Whether the caller logs and stores the steps of `clock`, with persistClockSteps(). Default: the broker does. */
   readonly callerTracksClockSteps?: boolean;
   /** Called with a startup progress message after each page of stored data is read. Default: none. */
@@ -237,7 +244,7 @@ async function openBroker(
   // The recent events, such as refusals and dropped messages.
   const events = deps.reached?.events ?? new EventLog(clock, traces);
   // Counts and logs the limits that were reached.
-  const limitReporter = deps.reached ?? new LimitViolationReporter(clock, logger, events);
+  const limitReporter = deps.reached ?? new LimitViolationReporter(clock, logger, events, deps.memoryPressure);
 
   // The cluster, access control and the engine.
 
@@ -299,6 +306,7 @@ async function openBroker(
     permissions,
     cluster,
     batchSessionWrites: deps.batchSessionWrites ?? deps.gathersWrites,
+    servesDuringAdoption: deps.servesDuringAdoption,
     seed: prng && String(prng.between(0, Number.MAX_SAFE_INTEGER)),
     onProgress,
   });

@@ -1,5 +1,7 @@
 // The startup order of the engine, once create-engine.ts has created its components under the same names.
 
+import type { Clock } from '@robustmq/stdx/clock';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import type { ClusterFacade, PeerHandlers } from '../cluster/cluster-facade.js';
 import type { LowWatermarks } from '../cluster/low-watermarks.js';
 import type { DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
@@ -12,7 +14,6 @@ import { MqttError } from '../protocol/errors.js';
 import type { PublishPath } from '../publish/publish-path.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
-import { STANDALONE_EPOCH } from '../session/session-record.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { BacklogScan } from '../session-lifecycle/backlog-scan.js';
 import type { IndexCheckpoints } from '../session-lifecycle/index-checkpoints.js';
@@ -30,7 +31,13 @@ import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.j
 import type { SilenceWatch } from '../silence/silence-watch.js';
 import { closeEngine, type EngineComponents } from './shutdown-order.js';
 
+/** A small fleet is adopted within this time, and is then complete when the first client or operator arrives. */
+const ADOPTION_WAIT_MS = 2000;
+
 interface StartupComponents {
+  readonly clock: Clock;
+  /** See StartBrokerDeps. */
+  readonly servesDuringAdoption: boolean;
   readonly recovery: SessionRecovery;
   readonly cursors: CursorCommitter;
   readonly backlogScan: BacklogScan;
@@ -103,13 +110,23 @@ function startCursors(engine: StartupComponents): void {
   });
 }
 
-/** Clients are accepted once this broker has the filters of its peers and the sessions of stopped brokers. */
+/**
+ * Clients are accepted once this broker has the filters of its peers, and every session names a known broker. Until the
+ * sessions of stopped brokers are adopted, it stores every QoS 1 and 2 message, and CONNECT adopts on demand.
+ */
 async function startServing(engine: StartupComponents): Promise<void> {
   const { lowWatermarks, dispatched, cluster, adoption, silence, delayed, registry, unreleased } = engine;
   await lowWatermarks.publish(dispatched.ends());
   const duty = cluster.admitsPeers ? followPeers(engine) : undefined;
   cluster.start(peerHandlers(engine));
-  await adoption.run(STANDALONE_EPOCH);
+  await cluster.whenReady(); // brokers that start together then compute the same shares
+  if (cluster.isClosed) return;
+  const waitUntilMs = engine.clock.now() + ADOPTION_WAIT_MS;
+  await adoption.start();
+  const adopted = cluster.whenReady(() => cluster.isSettled);
+  if (engine.servesDuringAdoption)
+    await waitAtMost(engine.clock, Math.max(0, waitUntilMs - engine.clock.now()), adopted);
+  else await adopted;
   await cluster.whenReady();
   if (cluster.isClosed) return;
   await cluster.serve();

@@ -55,6 +55,8 @@ export class OfflineIndex {
   additions = 0;
   /** Changes whenever offsets may have been dropped from a filter. */
   drops = 0;
+  /** Starts or requests the next scan, because a connected client needs it. */
+  onScanNeeded = (): void => {};
 
   constructor(deps: { readonly clock: Clock; readonly logger: Logger }, shards: number) {
     this.#clock = deps.clock;
@@ -93,11 +95,6 @@ export class OfflineIndex {
       const isKnown = known !== undefined && known.from <= offset && to <= known.to; // true for most sessions
       if (offset < to && !isKnown) this.#unscannedNext[shard]?.merge([{ from: offset, to }]);
     }
-  }
-
-  /** Whether there are so many unscanned records that a session should not read them itself. */
-  get needsScan(): boolean {
-    return this.#unscannedFrom([], this.#scans + 1) > SELF_READ_RECORDS_MAX;
   }
 
   get isScanning(): boolean {
@@ -146,10 +143,11 @@ export class OfflineIndex {
   }
 
   #awaitsScan(since: readonly number[], last: number): boolean {
-    const search = this.#scan;
-    if (search === undefined) return false;
     const records = this.#unscannedFrom(since, last);
     if (records <= SELF_READ_RECORDS_MAX) return false;
+    if (last > this.#scans) this.onScanNeeded();
+    const search = this.#scan;
+    if (search === undefined) return false;
     if (records <= search.selfReadBudget * SELF_READ_FRACTION) {
       search.selfReadBudget -= records;
       assert(search.selfReadBudget >= 0, 'the read budget must not be negative');

@@ -159,6 +159,8 @@ export interface EngineStats {
   readonly lossesUnconfirmed: number;
   /** How long the oldest acknowledgement of a subscriber has been waiting for its cursor commit. */
   readonly cursorLagMs: number;
+  /** An estimate of the sessions of stopped brokers that no broker has adopted yet. */
+  readonly sessionsAwaitingAdoption: number;
   /** Messages in the log that are queued for sessions or retained by streams. */
   readonly logMessages: number;
   /** @deprecated Use `logMessages`. */

@@ -26,6 +26,7 @@ export const LIMIT_SETTINGS = {
   retention: 'journal.retention_ms, journal.retention_total_bytes, journal.retention_bytes',
   delayed: 'mqtt.topics.max_delayed_messages, mqtt.topics.max_delayed_bytes',
   retained: 'mqtt.limits.max_retained_messages, mqtt.limits.max_retained_bytes',
+  memory: 'NODE_OPTIONS=--max-old-space-size',
   brokers: 'mqtt.cluster.max_unconfirmed_bytes',
 } as const;
 
@@ -33,13 +34,23 @@ export type LimitName = keyof typeof LIMIT_SETTINGS;
 
 export const LIMIT_NAMES = Object.keys(LIMIT_SETTINGS) as readonly LimitName[]; // the object's own keys
 
+/** At `high`, the broker refuses new stored state. At `critical`, it also refuses clients that it has no session for. */
+export type MemoryPressure = 'normal' | 'high' | 'critical';
+
 /** Counts each time a limit is reached, and logs at most one line per limit every ten seconds. */
 export class LimitViolationReporter {
   /** The broker's event log, which records reached limits as well as all other client events. */
   readonly events: EventLog;
   readonly #lines: RateLimitedEventLog<LimitName>;
+  readonly #memoryPressure: () => MemoryPressure;
 
-  constructor(clock: Clock, logger: Logger, events = new EventLog(clock)) {
+  constructor(
+    clock: Clock,
+    logger: Logger,
+    events = new EventLog(clock),
+    memoryPressure = (): MemoryPressure => 'normal',
+  ) {
+    this.#memoryPressure = memoryPressure;
     this.events = events;
     this.#lines = new RateLimitedEventLog(clock, (limit, fields) =>
       logger.warn({ limit, ...fields, setting: LIMIT_SETTINGS[limit] }, `a limit is reached: ${limit}`),
@@ -57,6 +68,14 @@ export class LimitViolationReporter {
     const { clientId, username, address, topic } = who as Readonly<Record<string, unknown>>;
     const named = { client: textOf(clientId), user: textOf(username), address: textOf(address), topic: textOf(topic) };
     this.events.add('limit', { ...named, reason: limit });
+  }
+
+  /** Returns whether the memory pressure has reached this level, and if so reports the limit. */
+  lacksMemory(level: 'high' | 'critical', who: object | (() => object)): boolean {
+    const pressure = this.#memoryPressure();
+    if (pressure !== level && pressure !== 'critical') return false;
+    this.report('memory', who);
+    return true;
   }
 
   countOf(limit: LimitName): number {

@@ -125,7 +125,9 @@ export class OffsetRanges {
     const last = bounds.length - 1;
     const end = last > this.#head ? bounds[last] : undefined;
     assert(end === undefined || from >= (bounds[last - 1] ?? 0), 'offsets must be added in order', from);
-    if (end === undefined || from - end > this.#gap) bounds.push(from, to);
+    if (bounds.length === 0)
+      this.#bounds = [from, to]; // push() would reserve 17 slots
+    else if (end === undefined || from - end > this.#gap) bounds.push(from, to);
     else if (to > end) bounds[last] = to;
   }
 }

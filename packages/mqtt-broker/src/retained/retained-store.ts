@@ -70,6 +70,9 @@ interface Changes {
   last: StoreCallbacks;
 }
 
+/** While memory is low, the retained message of a known topic may still grow by this much. */
+const UPDATE_GROWTH_BYTES = 256;
+
 export interface RetainedStoreDeps extends CompactedShardCacheDeps {
   readonly options: {
     readonly tenant: string;
@@ -227,7 +230,14 @@ export class RetainedStore {
     const full = this.size >= retainedMessagesMax && replaced === undefined;
     const freed =
       replaced === undefined || this.#shown.has(message.topicName) ? 0 : sizeOf(message.topicName, replaced);
-    if (!full && this.#bytes - freed + sizeOf(message.topicName, message.payload) <= retainedBytesMax) return 'room';
+    const growth = sizeOf(message.topicName, message.payload) - freed;
+    const level = replaced === undefined || growth > UPDATE_GROWTH_BYTES ? 'high' : 'critical';
+    const who = { topic: message.topicName, clientId: message.publisherId };
+    if (growth > 0 && this.#deps.limitReporter.lacksMemory(level, who)) {
+      this.refused++;
+      return 'full';
+    }
+    if (!full && this.#bytes + growth <= retainedBytesMax) return 'room';
     this.#sweep.expedite();
     this.refused++;
     this.#deps.limitReporter.report('retained', {

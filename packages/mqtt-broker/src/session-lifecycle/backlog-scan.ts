@@ -42,13 +42,16 @@ export class BacklogScan {
   readonly #deps: BacklogScanDeps;
   readonly #ended = new AbortController();
   #state: 'idle' | 'running' = 'idle';
+  #isRequested = false;
 
   constructor(deps: BacklogScanDeps) {
     this.#deps = deps;
+    deps.offlineIndex.onScanNeeded = () => void this.run();
   }
 
-  /** Scans until no range is left or close() is called. Logs failures and retries. */
+  /** Scans the ranges that have been added so far, unless close() is called. Logs failures and retries. */
   async run(): Promise<void> {
+    this.#isRequested = true;
     if (this.#state === 'running') return;
     this.#state = 'running';
     do await this.#scanAll();
@@ -56,15 +59,16 @@ export class BacklogScan {
     this.#state = 'idle';
   }
 
-  /** Returns whether sessions added during the scan need another scan. Only those sessions wait for it. */
+  /** Returns whether another scan is requested and needed. Sessions that merely keep arriving do not repeat it. */
   #needsRescan(): boolean {
     if (this.#ended.signal.aborted) return false;
     const { offlineIndex, onFinished } = this.#deps;
-    const continues = offlineIndex.beginNext();
+    const continues = this.#isRequested && offlineIndex.beginNext();
+    this.#isRequested = false;
     offlineIndex.endScan();
     if (continues) offlineIndex.beginScan();
-    onFinished();
-    return continues;
+    onFinished(); // a session that is still waiting requests its scan
+    return continues || this.#isRequested;
   }
 
   #finish(): void {

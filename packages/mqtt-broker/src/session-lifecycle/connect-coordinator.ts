@@ -22,6 +22,7 @@ import type { SessionRegistry } from './session-registry.js';
 interface ConnectCoordinatorDeps {
   /** The limit on persistent sessions in the cluster. */
   readonly sessionsMax: number;
+  readonly adoption: { readonly pending: number };
   readonly cluster: Pick<ClusterFacade, 'takeover' | 'remoteSessions'>;
   readonly limitReporter: LimitViolationReporter;
   readonly registry: SessionRegistry;
@@ -100,6 +101,7 @@ export class ConnectCoordinator {
   async #fetchAndAttach(request: AttachRequest): Promise<AttachOutcome> {
     const { clientId, cleanStart } = request.connect;
     const { username } = request.port;
+    this.#checkMemory('critical', clientId);
     const fetched = await this.#deps.fetcher.fetch({ clientId, cleanStart, username }, request.ticket);
     let outcome: 'taken' | 'returned' = 'returned';
     try {
@@ -136,11 +138,17 @@ export class ConnectCoordinator {
     return { sessionPresent: resumed !== undefined, link };
   }
 
-  /** Errors: QUOTA_EXCEEDED if the cluster has reached its limit on persistent sessions. */
+  #checkMemory(level: 'high' | 'critical', clientId: string): void {
+    if (this.#deps.limitReporter.lacksMemory(level, { clientId }))
+      throw new MqttError('QUOTA_EXCEEDED', 'the server is low on memory and accepts no new sessions');
+  }
+
+  /** Errors: QUOTA_EXCEEDED if the cluster has reached its limit on persistent sessions, or is low on memory. */
   #create({ connect: { clientId }, sessionExpirySeconds }: AttachRequest): Session {
     const { registry, cluster, factory, limitReporter, sessionsMax } = this.#deps;
     if (sessionExpirySeconds === 0) return factory.create(clientId, 'transient');
-    const sessions = registry.durable + cluster.remoteSessions;
+    this.#checkMemory('high', clientId);
+    const sessions = registry.durable + cluster.remoteSessions + this.#deps.adoption.pending;
     if (sessions < sessionsMax) return factory.create(clientId, 'durable');
     limitReporter.report('sessions', { clientId, sessions, bound: sessionsMax });
     throw new MqttError('QUOTA_EXCEEDED', 'the session limit is reached');

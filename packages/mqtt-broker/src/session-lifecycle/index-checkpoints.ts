@@ -240,8 +240,9 @@ export class IndexCheckpoints {
 
   /** Starts a checkpoint in the background if one is due. */
   writeIfDue(): void {
-    const { clock, offlineIndex } = this.#deps;
+    const { clock, cluster, offlineIndex } = this.#deps;
     if (this.#writing !== undefined || clock.now() < this.#notBeforeMs) return;
+    if (!cluster.isSettled) return; // the next adopted session would invalidate it
     if (offlineIndex.isScanning || !this.#isDue()) return;
     this.#writing = this.#write().finally(() => {
       this.#writing = undefined;

@@ -13,6 +13,8 @@ import { OPERATIONS_MAX } from './meta-write-batcher.js';
 const SOON_MS = 1000;
 /** Long enough for devices that wake up every few minutes. */
 const LATE_MS = 300_000;
+/** A large fleet cannot be written within the shutdown deadline. The rest is recovered as after a crash. */
+const CLOSE_MS_MAX = 4000;
 const EXPIRY_DIVISOR = 100;
 /** Writes per batch: the capacity of one transaction. The event loop runs between batches. */
 const BATCH_SIZE = OPERATIONS_MAX;
@@ -51,7 +53,7 @@ export class DeferredOfflineWrites<Session> {
     return this.#writes.soon.withdraw(session) || this.#writes.late.withdraw(session);
   }
 
-  /** Flushes all pending writes. */
+  /** Flushes the pending writes, for a limited time. */
   async close(): Promise<void> {
     await Promise.all([this.#writes.soon.close(), this.#writes.late.close()]);
   }
@@ -64,6 +66,7 @@ class DelayedWrites<Session> {
   /** The due time of each session's write, earliest first. */
   readonly #due = new Map<Session, number>();
   #timer: Timer | 'closed' | undefined;
+  #deadlineMs = Number.POSITIVE_INFINITY;
 
   constructor(
     clock: Clock,
@@ -92,6 +95,7 @@ class DelayedWrites<Session> {
   async close(): Promise<void> {
     if (this.#timer !== 'closed') this.#timer?.cancel();
     this.#timer = 'closed';
+    this.#deadlineMs = this.#clock.now() + CLOSE_MS_MAX;
     await this.#writeUntil(Number.POSITIVE_INFINITY);
   }
 
@@ -110,6 +114,7 @@ class DelayedWrites<Session> {
 
   #take(untilMs: number): Session[] {
     const some: Session[] = [];
+    if (this.#clock.now() >= this.#deadlineMs) return some;
     for (const [session, dueMs] of this.#due) {
       if (dueMs > untilMs || some.length === BATCH_SIZE) break;
       some.push(session);

@@ -223,8 +223,8 @@ function decodeRewind(written: unknown): RewindRecord {
 
 /** The record fields that adoption needs for every session of a stopped broker. */
 export interface OwnedRecord extends Pick<SessionRecord, 'holder' | 'born'> {
-  /** `connected` if the client was connected and no will is due, otherwise `away`. */
-  readonly client: 'connected' | 'away';
+  /** `will` if the record has a will. Otherwise, whether the client was connected. */
+  readonly client: 'will' | 'connected' | 'away';
 }
 
 /** Reads the owner from a record. Returns no owner for a corrupt record, which is reported when it is fully decoded. */
@@ -233,7 +233,8 @@ export function holderIn(bytes: Buffer): OwnedRecord {
     const written = JSON.parse(bytes.toString('latin1')) as WrittenSession; // numbers, checked below
     const { at, since, born, offlineSince, will, late } = written;
     const holder = at === undefined ? undefined : { broker: wholeNumber(at, 'at'), since: wholeNumber(since, 'since') };
-    const client = (offlineSince ?? will ?? late) === undefined ? 'connected' : 'away';
+    const presence = offlineSince === undefined ? 'connected' : 'away';
+    const client = (will ?? late) === undefined ? presence : 'will';
     return { holder, born: wholeNumber(born, 'born'), client };
   } catch {
     return { holder: undefined, born: 0, client: 'away' };

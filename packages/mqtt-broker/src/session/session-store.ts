@@ -243,6 +243,8 @@ export class SessionStore {
         const subscription = readSubscription(number, value);
         const known = found.get(clientId);
         if (known === undefined) found.set(clientId, [subscription]);
+        else if (known.length < 8)
+          found.set(clientId, known.concat(subscription)); // push() reserves 17 slots
         else known.push(subscription);
       }
     return found;
@@ -360,18 +362,16 @@ export class SessionStore {
     }
   }
 
-  /** Returns the sessions whose owner matches the predicate, by client id. */
-  async ownedBy(
-    isMeant: (holder: SessionHolder | undefined) => boolean,
+  /** Adds each session to the map that `listOf` returns for its owner, if any. */
+  async groupByOwner(
+    listOf: (holder: SessionHolder | undefined) => Map<string, OwnedSession> | undefined,
     onProgress?: OnProgress,
-  ): Promise<Map<string, OwnedSession>> {
-    const held = new Map<string, OwnedSession>();
+  ): Promise<void> {
     for await (const kvs of this.#pagesBelow(this.#prefix, { onProgress }))
       for (const { key, value } of kvs) {
         const { holder, born, client } = holderIn(value);
-        if (isMeant(holder)) held.set(key.slice(this.#prefix.length), { since: holder?.since ?? born, client });
+        listOf(holder)?.set(key.slice(this.#prefix.length), { since: holder?.since ?? born, client });
       }
-    return held;
   }
 
   /** Reads a client's session record. An unreadable record is quarantined, as at startup. */
@@ -545,9 +545,8 @@ function subscriptionsOf({ born }: SessionRecord, beside: readonly FoundSubscrip
     if ('why' in one) throw new TypeError(one.why);
     return one.born === born ? one.subscription : undefined;
   });
-  const [only] = own;
-  if (own.length === 1 && only !== undefined) return [only]; // the common case; a grown array reserves 17 slots
-  return own.filter((one) => one !== undefined).sort((one, other) => one.number - other.number);
+  const current = own.filter((one) => one !== undefined);
+  return current.toSorted((one, other) => one.number - other.number); // a copy, because a grown array reserves 17 slots
 }
 
 /**

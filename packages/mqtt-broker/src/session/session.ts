@@ -71,6 +71,15 @@ export interface ActiveSubscription {
   readonly target: SubscriptionTarget;
 }
 
+type HeldSubscriptions =
+  | SubscriptionRecord
+  | SubscriptionRecord[]
+  | ActiveSubscription
+  | Map<string, ActiveSubscription>;
+
+/** Up to this many subscriptions are held as a list, from which each access builds a Map. */
+const LISTED_MAX = 8;
+
 /**
  * After this many subscriptions a session reuses numbers, because keys have room for three digits (session-store.ts).
  */
@@ -109,9 +118,10 @@ export class Session implements GroupMember {
   readonly lifetime: 'transient' | 'durable';
   /**
    * Holds a single subscription, which is the common case, or a Map by topic filter. A Map with one entry would take
-   * 184 bytes. If the single subscription is a plain one, only its record is held.
+   * 184 bytes. If the single subscription is a plain one, only its record is held. The same applies to a few plain
+   * subscriptions, once they are stored.
    */
-  #subscriptions: SubscriptionRecord | ActiveSubscription | Map<string, ActiveSubscription> | undefined;
+  #subscriptions: HeldSubscriptions | undefined;
   /** Cache of the granted options by topic, used while reading the log. Cleared when a subscription changes. */
   #grants: Map<string, SubscriptionGrant | undefined> | undefined;
   #incoming: IncomingPackets | undefined;
@@ -224,6 +234,7 @@ export class Session implements GroupMember {
   /** Cheaper than `subscriptions.size`, which allocates a Map for a single subscription. */
   get subscriptionCount(): number {
     if (this.#subscriptions === undefined) return 0;
+    if (Array.isArray(this.#subscriptions)) return this.#subscriptions.length;
     return this.#subscriptions instanceof Map ? this.#subscriptions.size : 1;
   }
 
@@ -263,6 +274,7 @@ export class Session implements GroupMember {
   drop(topicFilter: string): void {
     const held = this.subscriptions.get(topicFilter);
     if (held === undefined) return;
+    if (Array.isArray(this.#subscriptions)) this.#subscriptions = byFilter(this.#subscriptions);
     if (this.#subscriptions instanceof Map) this.#subscriptions.delete(topicFilter);
     else this.#subscriptions = undefined;
     this.subscriptionsAtQoS0 -= countAtQoS0(held.record);
@@ -302,7 +314,14 @@ export class Session implements GroupMember {
   takeUnsaved(): SubscriptionChanges {
     const unsaved = this.#unsaved ?? NOTHING_UNSAVED;
     this.#unsaved = undefined;
+    this.#compact();
     return unsaved;
+  }
+
+  #compact(): void {
+    if (!(this.#subscriptions instanceof Map) || this.#subscriptions.size > LISTED_MAX) return;
+    const held = [...this.#subscriptions.values()];
+    if (held.every(({ target }) => target.kind === 'plain')) this.#subscriptions = held.map(({ record }) => record);
   }
 
   /** Restores changes that could not be written. Newer changes take precedence. */
@@ -511,12 +530,13 @@ export function grantAt(
 
 const countAtQoS0 = (record: SubscriptionRecord | undefined): number => (record?.qos === 0 ? 1 : 0);
 
-function byFilter(
-  held: SubscriptionRecord | ActiveSubscription | Map<string, ActiveSubscription>,
-): Map<string, ActiveSubscription> {
+function byFilter(held: HeldSubscriptions): Map<string, ActiveSubscription> {
   if (held instanceof Map) return held;
-  const only = 'record' in held ? held : { record: held, target: { kind: 'plain', filter: held.topicFilter } as const };
-  return new Map([[only.record.topicFilter, only]]);
+  const map = new Map<string, ActiveSubscription>();
+  if ('record' in held) return map.set(held.record.topicFilter, held);
+  for (const record of Array.isArray(held) ? held : [held])
+    map.set(record.topicFilter, { record, target: { kind: 'plain', filter: record.topicFilter } });
+  return map;
 }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };

@@ -1,7 +1,8 @@
 // Adopts the sessions of a stopped broker. Each remaining broker adopts a share of them.
 //
-//   - The client id and the broker list determine which broker adopts a session. After a delay, any broker may adopt
-//     any remaining session. This is safe, because only the session record decides ownership.
+//   - The client id and the broker list determine which broker adopts a session. A broker adopts a peer's share only
+//     if that share stops shrinking. This is safe, because only the session record decides ownership.
+//   - A broker whose memory is exhausted adopts nothing. The messages of the remaining sessions stay in the log.
 //   - If a client reconnects first, the broker it connects to adopts its session immediately. Clients that were
 //     connected get a grace period in which to reconnect. If another broker adopted such a session first, the session
 //     would have to migrate again.
@@ -9,15 +10,19 @@
 //     scanned at the start, and again after peers have adopted sessions.
 
 import { assert } from '@robustmq/stdx/assert';
+import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
 import { retryUntilAborted } from '@robustmq/stdx/retry';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import type { LowWatermarks } from '../../cluster/low-watermarks.js';
+import type { LimitViolationReporter } from '../../limits/limit-violation-reporter.js';
 import { capOffsets, refersToLostMessages } from '../../session/load-sessions.js';
+import { OPERATIONS_MAX } from '../../session/meta-write-batcher.js';
 import type { Session } from '../../session/session.js';
 import { type SessionHolder, STANDALONE_EPOCH } from '../../session/session-record.js';
 import { isFenced } from '../../session/session-record-writer.js';
@@ -33,25 +38,29 @@ export interface OrphanSessionAdoptionDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly cluster: ClusterFacade;
+  readonly limitReporter: Pick<LimitViolationReporter, 'lacksMemory'>;
   readonly registry: Pick<SessionRegistry, 'withLock' | 'get'>;
   readonly receiver: SessionReceiver;
   readonly catchUp: LogEndCatchUp;
   readonly checkpoints: Pick<IndexCheckpoints, 'load'>;
-  readonly store: Pick<SessionStore, 'ownedBy' | 'read' | 'readWithSubscriptions' | 'readMany' | 'write'>;
+  readonly store: Pick<
+    SessionStore,
+    'groupByOwner' | 'read' | 'readWithSubscriptions' | 'readMany' | 'write' | 'writeWaitedMs'
+  >;
   readonly cursors: SessionPrefetchDeps['cursors'];
   readonly consumerOf: SessionPrefetchDeps['consumerOf'];
   readonly sessionLogs: Pick<SessionLogManager, 'recover' | 'remove' | 'endsNow'>;
   readonly lowWatermarks: Pick<LowWatermarks, 'of' | 'forget'>;
   /** Called after sessions were adopted, because they may have queued messages. */
   readonly onAdopted: () => void;
-  /** Called after a session was adopted because its client connected to this broker. */
-  readonly onReturned: () => void;
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
 }
 
-/** Sessions adopted concurrently: enough to keep storage and the metadata service busy. */
-const CONCURRENCY = 64;
+/** Sessions adopted concurrently. They fill several transactions, because the first of a batch may be almost empty. */
+const BATCH_SIZE = 4 * OPERATIONS_MAX;
+/** While writes are queued for this long, a small batch leaves the metadata service to the connecting clients. */
+const BUSY = { waitedMs: 1000, batchSize: 64 };
 /** A client reconnects about a second after losing its connection. A large fleet takes longer. */
 const GRACE_MS = 2000;
 const GRACE_MS_MAX = 15_000;
@@ -61,15 +70,19 @@ const POLL_MS = 250;
  * quickly.
  */
 const RETRY_MS = { first: 50, longest: 500 };
-/** How long each broker adopts only its own share. */
-const OWN_MS = 1300;
-/** Before all records are scanned again, this many sessions from the peers' shares are checked as a sample. */
+/** How long the peers may show no progress. It grows with their shares, because the sample is then coarser. */
+const STALL = { msMin: 1300, msPerSession: 0.5 };
+/** The peers' progress is sampled at this many sessions across their shares, and as many at the end. */
 const SAMPLE_SIZE = 16;
+
+/** The sessions of stopped brokers, by broker epoch and client id. */
+type OwnedSessions = Map<number, Map<string, OwnedSession>>;
 
 /** A snapshot of the state that a stopped broker left. */
 interface OrphanedState extends StoppedBrokerState {
   /** The stopped broker's sessions, by client id. */
   readonly held: ReadonlyMap<string, OwnedSession>;
+  /** The sessions of the clients that were connected, and are expected to reconnect. */
   readonly prepared: SessionPrefetch;
   /** The log end offsets of the message shards after the broker stopped. A higher offset refers to a lost message. */
   readonly ends: readonly number[];
@@ -84,19 +97,43 @@ export class OrphanSessionAdoption {
   readonly #clients = new Map<number, ReadonlyMap<string, OwnedSession>>();
   readonly #running = new Map<number, Promise<void>>();
   readonly #ended = new AbortController();
+  /** The number of sessions that this broker has adopted, by the epoch of a stopped broker. */
+  readonly #takenOf = new Map<number, number>();
+  readonly #scans = new SerialQueue();
+  /** The scan of the session records that has not started yet. All stopped brokers share it. */
+  #nextScan: { readonly owned: OwnedSessions; readonly done: Promise<void> } | undefined;
+  /** The value of `taken` at the start of the last scan. */
+  #takenAtScan = -1;
+  #sharesInProgress = 0;
+  #isStarted = false;
   taken = 0;
 
   constructor(deps: OrphanSessionAdoptionDeps) {
     this.#deps = deps;
   }
 
+  /** An estimate of the sessions that no broker has adopted yet. It assumes that the peers keep pace. */
+  get pending(): number {
+    const { ended, listed } = this.#deps.cluster;
+    const leftOf = (epoch: number) =>
+      (this.#clients.get(epoch)?.size ?? 0) - (this.#takenOf.get(epoch) ?? 0) * listed.length;
+    return ended.reduce((sum, { epoch }) => sum + Math.max(0, leftOf(epoch)), 0);
+  }
+
+  /** Starts adopting. Resolves when the sessions that name no known broker are adopted. Never rejects. */
+  start(): Promise<void> {
+    this.#isStarted = true;
+    this.check();
+    return this.#runOnce(STANDALONE_EPOCH);
+  }
+
   /** Starts adopting the sessions of all stopped brokers. */
   check(): void {
-    for (const { epoch } of this.#deps.cluster.ended) void this.run(epoch);
+    if (this.#isStarted) for (const { epoch } of this.#deps.cluster.ended) void this.#runOnce(epoch);
   }
 
   /** Resolves when no session record names the stopped broker and its state is deleted. Never rejects. */
-  run(epoch: number): Promise<void> {
+  #runOnce(epoch: number): Promise<void> {
     if (epoch === this.#deps.cluster.epoch) return Promise.resolve(); // this broker continues that instance
     const running = this.#running.get(epoch) ?? this.#run(epoch).finally(() => this.#running.delete(epoch));
     this.#running.set(epoch, running);
@@ -104,13 +141,14 @@ export class OrphanSessionAdoption {
   }
 
   /**
-   * Adopts the session of a connecting client from a stopped broker. Returns undefined if a peer adopted it first.
+   * Adopts one session from a stopped broker. Returns undefined if a peer adopted it first.
    * Requires the client lock. Errors: MetaError, StorageError.
    */
-  async adopt(clientId: string, epoch: number): Promise<Session | undefined> {
-    const session = await this.#takeFound(clientId, epoch);
-    if (session !== undefined) this.#deps.onReturned();
-    return session;
+  async adopt(clientId: string, epoch: number, batch?: SessionPrefetch): Promise<Session | undefined> {
+    const session = await this.#takePrepared(clientId, epoch, batch);
+    if (session !== undefined) return session;
+    const stored = await this.#deps.store.readWithSubscriptions(clientId);
+    return stored && (await this.#take(stored, epoch));
   }
 
   /**
@@ -121,23 +159,14 @@ export class OrphanSessionAdoption {
     for (const { epoch } of this.#deps.cluster.ended) {
       if (epoch !== holder && this.#clients.get(epoch)?.has(clientId) !== true) continue;
       const session = await this.#takePrepared(clientId, epoch);
-      if (session === undefined) continue;
-      this.#deps.onReturned();
-      return session;
+      if (session !== undefined) return session;
     }
     return undefined;
   }
 
-  async #takeFound(clientId: string, epoch: number): Promise<Session | undefined> {
-    const session = await this.#takePrepared(clientId, epoch);
-    if (session !== undefined) return session;
-    const stored = await this.#deps.store.readWithSubscriptions(clientId);
-    return stored && (await this.#take(stored, epoch));
-  }
-
-  async #takePrepared(clientId: string, epoch: number): Promise<Session | undefined> {
+  async #takePrepared(clientId: string, epoch: number, batch?: SessionPrefetch): Promise<Session | undefined> {
     const { prepared } = await this.#orphanedBy(epoch);
-    const found = await prepared.take(clientId);
+    const found = await (batch ?? prepared).take(clientId);
     return found && (await this.#take(found.stored, epoch, found.places));
   }
 
@@ -152,6 +181,7 @@ export class OrphanSessionAdoption {
     if (session === undefined) return undefined;
     orphaned.takenMs = this.#deps.clock.now();
     this.taken++;
+    this.#takenOf.set(epoch, (this.#takenOf.get(epoch) ?? 0) + 1);
     this.#deps.onProgress?.(`taking over the sessions of stopped brokers, ${this.taken} so far`);
     return session;
   }
@@ -203,17 +233,12 @@ export class OrphanSessionAdoption {
     await retryUntilAborted(adopt, { clock, delays: RETRY_MS.longest, signal, onRetry });
   }
 
-  /** Adopts the sessions that need no grace period: the client was already offline, or a will is due. */
+  /** Adopts the sessions that need no grace period: first those with a will, then those of offline clients. */
   async #takeOffline(epoch: number): Promise<void> {
-    const { clock } = this.#deps;
-    const { signal } = this.#ended;
-    const peerShares = await this.#takeShare(epoch, clientsOf(await this.#orphanedBy(epoch), 'away'), 'own');
-    const peersFromMs = clock.now() + OWN_MS;
-    while (!signal.aborted && clock.now() < peersFromMs) {
-      if (!(await this.#hasOrphans(peerShares, epoch))) return;
-      await pause(clock, POLL_MS, signal);
+    for (const client of ['will', 'away'] as const) {
+      const peerShares = await this.#takeShare(epoch, clientsOf(await this.#orphanedBy(epoch), client), 'own');
+      if ((await this.#awaitPeers(epoch, peerShares)) === 'stalled') await this.#takeStalled(epoch, peerShares);
     }
-    await this.#takeShare(epoch, peerShares, 'all');
   }
 
   /**
@@ -229,8 +254,8 @@ export class OrphanSessionAdoption {
   }
 
   /**
-   * Returns whether the grace period applies. It does not while a broker is joining, because that broker must know all
-   * sessions.
+   * Returns whether the grace period applies. It does not while a broker is joining, because its clients cannot
+   * reconnect yet.
    */
   #mayWait(beganMs: number): boolean {
     const { clock, cluster } = this.#deps;
@@ -241,21 +266,40 @@ export class OrphanSessionAdoption {
   async #takeRemaining(epoch: number, beganMs: number): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this.#ended;
-    let peerShares: readonly string[] = [];
-    let takenAtScan = -1;
-    let peersFromMs = Number.POSITIVE_INFINITY;
     for (let round = 0; !signal.aborted; round++) {
-      if (!this.#mayWait(beganMs)) peersFromMs = Math.min(peersFromMs, clock.now() + OWN_MS);
-      const part = clock.now() < peersFromMs ? 'own' : 'all';
-      if (part === 'all' || !(await this.#hasOrphans(peerShares, epoch))) {
-        // If nothing was adopted since the last scan, this scan is only a poll and reports no progress.
-        const found = await this.#find(epoch, this.taken > takenAtScan ? this.#deps.onProgress : undefined);
-        takenAtScan = this.taken;
-        if (found.length === 0) return;
-        peerShares = await this.#takeShare(epoch, found, part);
-      }
+      const found = await this.#find(epoch);
+      if (found.length === 0) return;
+      const peerShares = await this.#takeShare(epoch, found, 'own');
+      const peers = await this.#awaitPeers(epoch, peerShares, () => this.#mayWait(beganMs));
+      if (peers === 'stalled') await this.#takeStalled(epoch, peerShares);
       await pause(clock, Math.min(RETRY_MS.first * 2 ** round, RETRY_MS.longest), signal);
     }
+  }
+
+  /** Waits while the peers adopt their shares, or may be in their grace period. */
+  async #awaitPeers(epoch: number, shares: readonly string[], isInGrace = () => false): Promise<'done' | 'stalled'> {
+    const { clock, store } = this.#deps;
+    const { signal } = this.#ended;
+    const stride = Math.ceil(shares.length / SAMPLE_SIZE);
+    const stallMs = STALL.msMin + shares.length * STALL.msPerSession;
+    let sample = shares.filter((_, i) => i % stride === 0 || i >= shares.length - SAMPLE_SIZE);
+    let progressMs = clock.now();
+    for (let round = 0; !signal.aborted; round++) {
+      const stored = await Promise.all(sample.map((clientId) => store.read(clientId)));
+      const left = sample.filter((_, i) => stored[i] !== undefined && this.#isOrphanOf(stored[i].record.holder, epoch));
+      if (left.length === 0) break;
+      if (left.length < sample.length || isInGrace()) progressMs = clock.now();
+      else if (clock.now() - progressMs >= stallMs) return 'stalled';
+      sample = left;
+      await pause(clock, Math.min(RETRY_MS.first * 2 ** round, Math.max(POLL_MS, stallMs / SAMPLE_SIZE)), signal);
+    }
+    return 'done';
+  }
+
+  /** Adopts the rest of the peers' shares from the end, so that a peer that is merely slow conflicts only once. */
+  async #takeStalled(epoch: number, peerShares: readonly string[]): Promise<void> {
+    const left = new Set(await this.#find(epoch));
+    await this.#takeShare(epoch, peerShares.filter((clientId) => left.has(clientId)).reverse(), 'all');
   }
 
   async #forget(epoch: number): Promise<void> {
@@ -267,45 +311,81 @@ export class OrphanSessionAdoption {
       await lowWatermarks.forget(epoch);
       await cluster.forget(epoch);
     }
+    this.#takenOf.delete(epoch);
     this.#orphaned.delete(epoch); // last, or a late client would reload everything
   }
 
   /** Returns the client ids whose records name the stopped broker. */
-  async #find(epoch: number, onProgress: OrphanSessionAdoptionDeps['onProgress']): Promise<string[]> {
+  async #find(epoch: number): Promise<string[]> {
     const { held } = await this.#orphanedBy(epoch);
-    return held.size === 0 ? [] : [...(await this.#ownedBy(epoch, onProgress)).keys()];
+    const isForgotten = epoch !== STANDALONE_EPOCH && !this.#deps.cluster.isRemembered(epoch); // by a peer
+    return held.size === 0 || isForgotten ? [] : [...(await this.#ownedBy(epoch)).keys()];
   }
 
-  #ownedBy(epoch: number, onProgress?: OrphanSessionAdoptionDeps['onProgress']): Promise<Map<string, OwnedSession>> {
-    return this.#deps.store.ownedBy((holder) => this.#isOrphanOf(holder, epoch), onProgress);
+  async #ownedBy(epoch: number): Promise<ReadonlyMap<string, OwnedSession>> {
+    this.#nextScan ??= this.#queueScan(new Map());
+    const { owned, done } = this.#nextScan;
+    const sessions = owned.get(epoch) ?? new Map<string, OwnedSession>();
+    owned.set(epoch, sessions);
+    await done;
+    return sessions;
   }
 
-  /** Returns whether the stopped broker still owns sessions, judging by the first few client ids. */
-  async #hasOrphans(clientIds: readonly string[], epoch: number): Promise<boolean> {
-    const kept = await Promise.all(clientIds.slice(0, SAMPLE_SIZE).map((clientId) => this.#deps.store.read(clientId)));
-    return kept.some((one) => one !== undefined && this.#isOrphanOf(one.record.holder, epoch));
+  #queueScan(owned: OwnedSessions) {
+    const { cluster, store, onProgress } = this.#deps;
+    const listOf = (holder: SessionHolder | undefined) =>
+      holder !== undefined && cluster.isListed(holder.broker) ? undefined : owned.get(this.instanceOf(holder));
+    const done = this.#scans.run(async () => {
+      await undefined; // the other stopped brokers join this scan
+      this.#nextScan = undefined;
+      // If nothing was adopted since the last scan, this scan is only a poll and reports no progress.
+      const report = this.taken > this.#takenAtScan ? onProgress : undefined;
+      this.#takenAtScan = this.taken;
+      await store.groupByOwner(listOf, report);
+    });
+    return { owned, done };
   }
 
   /** Adopts this broker's share of the sessions, or all of them. Returns the client ids left to peers. */
   async #takeShare(epoch: number, found: readonly string[], part: 'own' | 'all'): Promise<readonly string[]> {
-    const { cluster, registry } = this.#deps;
-    const brokers = cluster.listed.map((broker) => broker.epoch);
-    const isMine = (clientId: string) => part === 'all' || chosenFor(clientId, brokers) === cluster.epoch;
-    const mine = found.filter(isMine);
-    const { signal } = this.#ended;
-    const { prepared } = await this.#orphanedBy(epoch);
-    prepared.expect(mine);
-    for (let i = 0; i < mine.length && !signal.aborted; i += CONCURRENCY) {
-      const some = mine.slice(i, i + CONCURRENCY);
-      await Promise.all(some.map((clientId) => registry.withLock(clientId, () => this.#takeAbsent(clientId, epoch))));
+    const { cluster, store, onAdopted } = this.#deps;
+    const peerShares: string[] = [];
+    this.#sharesInProgress++;
+    try {
+      for (let next = 0; next < found.length && !this.#ended.signal.aborted; ) {
+        // Shares are computed per batch, because brokers join one after another when a cluster restarts.
+        const brokers = cluster.listed.map((broker) => broker.epoch);
+        const size = store.writeWaitedMs > BUSY.waitedMs ? BUSY.batchSize : BATCH_SIZE;
+        const batch: string[] = [];
+        while (next < found.length && batch.length < size) {
+          const clientId = at(found, next++);
+          (part === 'all' || chosenFor(clientId, brokers) === cluster.epoch ? batch : peerShares).push(clientId);
+        }
+        await this.#takeBatch(epoch, batch);
+      }
+    } finally {
+      if (--this.#sharesInProgress === 0 && found.length > 0) onAdopted();
     }
-    this.#deps.onAdopted();
-    return found.filter((clientId) => !isMine(clientId));
+    return peerShares;
   }
 
-  async #takeAbsent(clientId: string, epoch: number): Promise<void> {
-    // else CONNECT adopted it
-    if (this.#deps.registry.get(clientId) === undefined) await this.#takeFound(clientId, epoch);
+  async #takeBatch(epoch: number, batch: readonly string[]): Promise<void> {
+    const { clock, cluster, registry, limitReporter } = this.#deps;
+    const { signal } = this.#ended;
+    const isNeeded = () => !signal.aborted && (epoch === STANDALONE_EPOCH || cluster.isRemembered(epoch));
+    while (isNeeded() && limitReporter.lacksMemory('critical', () => ({ refused: 'sessions of a stopped broker' })))
+      await pause(clock, RETRY_MS.longest, signal);
+    if (!isNeeded()) return;
+    // The records are read now, because each that a peer has adopted since its read costs a conflict.
+    const prefetch = this.#newPrefetch(epoch);
+    prefetch.expect(batch);
+    const take = async (clientId: string) => registry.get(clientId) ?? (await this.adopt(clientId, epoch, prefetch));
+    await Promise.all(batch.map((clientId) => registry.withLock(clientId, () => take(clientId))));
+  }
+
+  #newPrefetch(epoch: number): SessionPrefetch {
+    const { store, cursors, consumerOf } = this.#deps;
+    return new SessionPrefetch({ store, cursors, consumerOf }, ({ record }) => this.#isOrphanOf(record.holder, epoch));
   }
 
   #isOrphanOf(holder: SessionHolder | undefined, epoch: number): boolean {
@@ -322,13 +402,11 @@ export class OrphanSessionAdoption {
   }
 
   async #read(epoch: number): Promise<OrphanedState> {
-    const { clock, cluster, sessionLogs, lowWatermarks, catchUp, store, cursors, consumerOf } = this.#deps;
-    const held = await this.#ownedBy(epoch, this.#deps.onProgress);
+    const { clock, cluster, sessionLogs, lowWatermarks, catchUp } = this.#deps;
+    const held = await this.#ownedBy(epoch);
     this.#clients.set(epoch, held); // can only shrink: the stopped broker writes nothing
     const lostAtMs = cluster.ended.find((instance) => instance.epoch === epoch)?.lostAtMs;
-    const prepared = new SessionPrefetch({ store, cursors, consumerOf }, ({ record }) =>
-      this.#isOrphanOf(record.holder, epoch),
-    );
+    const prepared = this.#newPrefetch(epoch);
     const orphaned = {
       lostAtMs,
       recovered: new Map(),
@@ -349,6 +427,7 @@ export class OrphanSessionAdoption {
     await catchUp.to(ends);
     prepared.expect(clientsOf(orphaned, 'connected'));
     void prepared.readAhead(this.#ended.signal);
+    prepared.expect(clientsOf(orphaned, 'will'));
     const within = lowWatermark.map((offset, shard) => Math.min(offset, ends[shard] ?? offset));
     return { ...orphaned, recovered: sessions, lowWatermark: within, checkpoint, ends, takenMs: clock.now() };
   }

@@ -20,7 +20,9 @@ export interface SessionPrefetchDeps {
   readonly consumerOf: (clientId: string) => string;
 }
 
-const BATCH_SIZE = 500;
+const BATCH_SIZE = 512;
+/** About as many pages as can be read before the first client reconnects. Others are read for their first client. */
+const READ_AHEAD_PAGES = 20;
 /** Limit on prefetched sessions, about 60 MB. Further sessions are read when their clients connect. */
 const SESSIONS_MAX = 100_000;
 
@@ -46,7 +48,7 @@ export class SessionPrefetch {
     this.#isOrphaned = isOrphaned;
   }
 
-  /** Registers sessions for prefetching. `clientIds` must be in metadata key order. */
+  /** Registers sessions for prefetching. `clientIds` must be sorted by key, in either direction. */
   expect(clientIds: readonly string[]): void {
     const missing = clientIds.filter((clientId) => !this.#pages.has(clientId) && !this.#sessions.has(clientId));
     for (let i = 0; i < missing.length; i += BATCH_SIZE) {
@@ -55,9 +57,9 @@ export class SessionPrefetch {
     }
   }
 
-  /** Prefetches all registered sessions. */
+  /** Prefetches the first registered sessions. */
   async readAhead(signal: AbortSignal): Promise<void> {
-    for (const page of new Set(this.#pages.values())) {
+    for (const page of [...new Set(this.#pages.values())].slice(0, READ_AHEAD_PAGES)) {
       if (signal.aborted) return;
       await this.#read(page);
     }
