@@ -35,7 +35,36 @@ if [ -z "${NODE_COMPILE_CACHE:-}" ] && [ -n "${HOME:-}" ] && [ -O "$HOME" ] && [
   is_small $(du -sk "$compiled" 2>/dev/null) || rm -rf "$compiled" 2>/dev/null || true # another process may be writing to it
   export NODE_COMPILE_CACHE="$compiled"
 fi
+# Lowers $memory to the limits, in MiB, in the file $3 of the cgroup $2 and its ancestors below the mount point $1.
+limit_by_cgroup() {
+  group=${2%/}/.
+  while [ "$group" != "${group%/*}" ]; do
+    group=${group%/*}
+    [ -r "$1$group/$3" ] && read -r bytes <"$1$group/$3" || continue
+    case $bytes in '' | *[!0-9]* | ????????????????*) continue ;; esac # unlimited
+    [ "$memory" -gt 0 ] && [ "$memory" -le $((bytes / 1048576)) ] || memory=$((bytes / 1048576))
+  done
+}
+memory=0
+if [ -r /proc/meminfo ]; then
+  read -r _ kib _ </proc/meminfo && memory=$((kib / 1024))
+elif bytes=$(sysctl -n hw.memsize 2>/dev/null); then
+  memory=$((bytes / 1048576))
+fi
+if [ -r /proc/self/cgroup ]; then
+  while IFS=: read -r _ controllers member; do
+    case ,$controllers, in
+      ,,) for file in memory.max memory.high; do limit_by_cgroup /sys/fs/cgroup "$member" $file; done ;;
+      *,memory,*) limit_by_cgroup /sys/fs/cgroup/memory "$member" memory.limit_in_bytes ;;
+    esac
+  done </proc/self/cgroup
+fi
+# Node limits its heap to 4 GiB on any machine. The heap gets three quarters of the memory, less 256 MiB for caches and
+# code. Up to 1 GiB it gets half, and at least 256 MiB, as in Node.
+heap=$((memory > 1024 ? memory * 3 / 4 - 256 : memory > 512 ? memory / 2 : 256))
+case "${NODE_OPTIONS:-} ${ROBUSTMQ_NODE_OPTIONS:-}" in *max[-_]old[-_]space[-_]size* | *max[-_]heap[-_]size*) heap= ;; esac
+[ "$memory" -gt 0 ] || heap=
 # The young generation holds in-flight messages; with the default 16 MiB, they survive a scavenge and are copied. Its
 # initial size is large too, because growing from 1 MiB causes constant collections when many clients connect at startup.
 # V8 gets one helper thread for compilation and GC, because four would starve the event loop on a small machine.
-exec "$node" ${ROBUSTMQ_NODE_OPTIONS---min-semi-space-size=16 --max-semi-space-size=32 --v8-pool-size=1} "$bundle" "$@"
+exec "$node" ${heap:+--max-old-space-size=$heap} ${ROBUSTMQ_NODE_OPTIONS---min-semi-space-size=16 --max-semi-space-size=32 --v8-pool-size=1} "$bundle" "$@"

@@ -29,6 +29,7 @@ export async function startEmbeddedBroker(
   const deps = {
     claim,
     isImpaired: impairmentOf(node),
+    memoryPressure: node.facts.memoryAlarms?.pressure,
     steps,
     onProgress: steps.progress,
     timestampSource: 'several machines',

@@ -1,11 +1,15 @@
-import { setFlagsFromString } from 'node:v8';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 
 /** The poll intervals for the client count, while clients are connecting and otherwise. */
 const POLL_INTERVAL_MS = { busy: 100, idle: 500 };
 /** The number of new clients that triggers a minor GC. Copying their objects takes a few milliseconds. */
 const CLIENT_BATCH_SIZE = 100;
+
+/** Collecting a larger heap in one pause takes long enough to start an election. */
+const FULL_GC_BYTES_MAX = 256 * MiB;
 
 export type Steps = 'large steps' | 'small steps';
 
@@ -34,7 +38,7 @@ export function growHeapIn(steps: Steps): void {
  * 100,000 retained messages, each such pause takes about 40 ms.
  */
 export function promoteLiveObjects(): void {
-  collector()();
+  if (getHeapStatistics().used_heap_size < FULL_GC_BYTES_MAX) collector()();
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { Health, NodeMetrics } from '@robustmq/node-runtime';
 import type { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
+import { heapLimitBytes, type MemoryMonitor } from '../memory/memory-monitor.js';
 import type { BackupMonitor } from './backup-monitor.js';
 import { healthProblems } from './health-problems.js';
 
@@ -11,6 +12,17 @@ export function registerHealthMetric(metrics: NodeMetrics, health: Health): void
       help: 'Health checks that fail or are degraded, including the check for failed nodes and lost redundancy.',
     },
     async () => healthProblems(await health.report()).length,
+  );
+}
+
+export function registerMemoryMetrics(metrics: NodeMetrics, memory: Pick<MemoryMonitor, 'liveUsage'>): void {
+  metrics.gauge({ name: 'memory_heap_limit_bytes', help: 'The limit of the JavaScript heap.' }, heapLimitBytes);
+  metrics.gauge(
+    {
+      name: 'memory_live_ratio',
+      help: 'The fraction of the memory limit in use after the last full garbage collection. From 0.6, new sessions are refused.',
+    },
+    () => memory.liveUsage,
   );
 }
 

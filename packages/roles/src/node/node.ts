@@ -28,22 +28,26 @@ import type { UnreachableNodeTracker } from '../broker-election/unreachable-node
 import { explainForeignFiles, preserveOwnership, serviceAccountOf } from '../data-directory/file-ownership.js';
 import { removeStaleServerFile, writeServerFile } from '../data-directory/server-address-file.js';
 import type { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
+import { MemoryMonitor } from '../memory/memory-monitor.js';
 import { applyRecovery } from '../recovery/apply-recovery.js';
 import { repairWithoutLoss } from '../recovery/lossless-repair.js';
 import { RecoveryRequestWatch } from '../recovery/recovery-request.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
 import type { BackupMonitor } from './backup-monitor.js';
-import { addressesOf, type BrokerInstance } from './broker-instance.js';
+import { addressesOf, type BrokerInstance, clientCount } from './broker-instance.js';
 import { watchGrpcCertificates } from './certificate-files.js';
 import type { ClusterHealth } from './cluster-health.js';
 import type { ClusterNodes } from './cluster-nodes.js';
 import { type Reload, type Reloadable, reloadOnSighup } from './config-reload.js';
+import type { MemoryAlarms } from './memory-alarms.js';
 import {
   registerAuditMetric,
   registerBackupMetric,
   registerFaultToleranceMetric,
   registerHealthMetric,
+  registerMemoryMetrics,
 } from './metrics.js';
+import { watchShutdown } from './stalled-shutdown.js';
 import type { MetadataStatus } from './status-descriptions.js';
 
 /** A dashboard file, as bundled by scripts/pages.mjs. */
@@ -84,6 +88,7 @@ export interface Node {
   readonly context: Required<RunContext>;
   /**
    * Aborts when a recovery request arrives (recovery-request.ts). The node must then restart without its lost peers.
+   * Also aborts when a shutdown stops waiting for its peers (stalled-shutdown.ts).
    */
   readonly recoveryRequested: AbortSignal;
   /** Generated at every start. Peers request it to check that this same process is still alive. */
@@ -124,6 +129,10 @@ export interface NodeFacts {
   members?: () => Omit<MetadataStatus, 'offline'>;
   /** The state of the cluster's backups, once the metadata is connected. */
   backups?: BackupMonitor;
+  /** Undefined in an application, whose heap the node does not manage. */
+  memory?: MemoryMonitor;
+  /** The nodes that are low on memory, once this node is registered. */
+  memoryAlarms?: MemoryAlarms;
   /** The audit entries that could not be written. */
   auditFailures?: number;
   /** Nodes that were removed from the metadata membership. Undefined without the meta role. */
@@ -203,7 +212,14 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
 
   // A run ends on a signal, a component failure or a recovery request.
   using requests = new RecoveryRequestWatch(config.data_path, { disk, clock: systemClock });
-  const recoveryRequested = embedded ? AbortSignal.any([requests.given, embedded.forceClose]) : requests.given;
+  const stalled = new AbortController();
+  const closed = new AbortController();
+  using _closed = { [Symbol.dispose]: () => closed.abort() };
+  const recoveryRequested = AbortSignal.any([
+    requests.given,
+    stalled.signal,
+    ...(embedded ? [embedded.forceClose] : []),
+  ]);
   const context = { ...ofProcess, fail: (error: unknown) => void (recoveryRequested.aborted || ofProcess.fail(error)) };
   const signal = AbortSignal.any([context.stopSignal, recoveryRequested]);
 
@@ -237,6 +253,8 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
     reread: {},
     facts: {},
   };
+  if (!embedded) node.facts.memory = new MemoryMonitor(systemClock, closed.signal);
+  if (node.facts.memory) registerMemoryMetrics(node.metrics, node.facts.memory);
   registerHealthMetric(node.metrics, node.health);
   registerFaultToleranceMetric(node.metrics, node.facts);
   registerAuditMetric(node.metrics, node.facts);
@@ -246,8 +264,22 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
   try {
     return await serveUntilStopped(options, node, { quiet, onReady: ownership.transfer });
   } finally {
+    if (context.stopSignal.aborted) void abortIfStalled(node, stalled, closed.signal);
     await writeServerFile(node, addressesOf(node)); // before closing anything, so that `stop` waits instead of signaling again
   }
+}
+
+async function abortIfStalled(node: Node, stalled: AbortController, signal: AbortSignal): Promise<void> {
+  const { clock, config, health, log, steps } = node;
+  // Clients that are being drained still need the storage.
+  const isUnavailable = async () => clientCount(node) === 0 && (await health.fails(['metadata', 'shards']));
+  const outcome = await watchShutdown({ clock, deadlineMs: config.shutdown.deadline_ms, isUnavailable, signal });
+  if (outcome === 'complete') return;
+  log.warn(
+    { activity: steps.activity },
+    'stopping without the final writes, because the metadata or storage does not respond in time. No acknowledged message is lost, but some may be delivered again',
+  );
+  stalled.abort();
 }
 
 async function serveUntilStopped(

@@ -59,6 +59,7 @@ async function startBrokerRole(
   const deps = {
     claim,
     isImpaired: impairmentOf(node),
+    memoryPressure: node.facts.memoryAlarms?.pressure,
     steps: node.steps,
     onProgress: node.steps.progress,
     onWarnings: await reportWarnings(node, checks),

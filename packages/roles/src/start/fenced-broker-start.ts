@@ -19,6 +19,7 @@ export interface ClaimedBrokerDeps
     | 'storage'
     | 'storages'
     | 'onProgress'
+    | 'memoryPressure'
     | 'openListener'
     | 'onClosed'
     | 'beforeListening'
@@ -51,6 +52,7 @@ export async function startClaimedBroker(
   const broker = await startBroker(options, {
     ...deps,
     callerTracksClockSteps: true,
+    servesDuringAdoption: true, // open-storages.ts ensures that offsets are not reused
     batchSessionWrites: join !== undefined,
     meta: claim.fenced(meta),
     sessions: claim.fenced(sessions),

@@ -23,6 +23,7 @@ import { BackupMonitor } from '../node/backup-monitor.js';
 import { addressesOf, clientCount, runningBroker } from '../node/broker-instance.js';
 import { ClusterHealth } from '../node/cluster-health.js';
 import { ClusterNodes } from '../node/cluster-nodes.js';
+import { MemoryAlarms } from '../node/memory-alarms.js';
 import { type Node, runsRole } from '../node/node.js';
 import { AddressConflicts } from '../node/unreachable-address-warnings.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
@@ -153,8 +154,26 @@ export async function startRegistration(
   const address = new AddressConflicts(config, (text) => log.warn(text));
   void node.facts.nodes.follow(untilStopped, (nodes) => address.check(nodes));
   void node.facts.silentNodes.follow(untilStopped);
+  node.facts.memoryAlarms = memoryAlarmsOf(node, meta);
+  void node.facts.memoryAlarms.follow(untilStopped);
   if (journal) void followRemovedNodes({ meta, clock, removed }, untilStopped);
   return registration;
+}
+
+function memoryAlarmsOf(node: Node, meta: MetaClient): MemoryAlarms {
+  const { config, clock, log, health, facts, steps } = node;
+  const memory = runsRole(node, 'meta') || runsRole(node, 'broker') ? facts.memory : undefined;
+  return new MemoryAlarms({
+    nodeId: config.node_id,
+    meta,
+    clock,
+    log,
+    health,
+    localPressure: () => memory?.pressure ?? 'normal',
+    isLoading: () =>
+      (steps.activity !== undefined && health.standsBy === undefined) ||
+      (runningBroker(node)?.stats.sessionsAwaitingAdoption ?? 0) > 0,
+  });
 }
 
 /** Sets up the reports on the whole cluster, and returns the function that updates them. */

@@ -1,0 +1,47 @@
+import { expect, it } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import type { MemoryPressure } from '@robustmq/mqtt-broker';
+import { Health } from '@robustmq/node-runtime';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { EXPECTED_NODES, forgetNode } from '../broker-election/unreachable-node-tracker.js';
+import { healthProblems } from './health-problems.js';
+import { MemoryAlarms } from './memory-alarms.js';
+
+it.each(['has restarted with enough memory', 'is forgotten'])(
+  'An alarm outlasts a crash, until its node %s',
+  async (end) => {
+    const clock = new ManualClock();
+    const meta = createMemoryMeta({ clock });
+    let isLoading = true;
+    const start = async (nodeId: number, pressure: MemoryPressure) => {
+      const health = new Health({ checks: [], clock });
+      const alarms = new MemoryAlarms({
+        nodeId,
+        meta,
+        clock,
+        health,
+        log: nullLogger,
+        localPressure: () => pressure,
+        isLoading: () => isLoading,
+      });
+      const stop = new AbortController();
+      await meta.put(EXPECTED_NODES + nodeId, Buffer.alloc(0));
+      void alarms.follow(stop.signal);
+      return { health, alarms, stop };
+    };
+    const [full, broker] = [await start(1, 'critical'), await start(2, 'normal')];
+    const seen = async () => {
+      for (let i = 0; i < 5; i++) await clock.advanceAndSettle(1000);
+      return [broker.alarms.pressure(), ...healthProblems(await broker.health.report())];
+    };
+    const alarm = ['high', expect.stringContaining('node 1 is low on memory')];
+    expect(await seen()).toEqual(alarm);
+    full.stop.abort();
+    if (end !== 'is forgotten') await start(1, 'normal');
+    expect(await seen()).toEqual(alarm);
+    isLoading = false;
+    if (end === 'is forgotten') await forgetNode(meta, 1);
+    expect(await seen()).toEqual(['normal']);
+  },
+);

@@ -1,0 +1,102 @@
+// Shares memory pressure between nodes. Every metadata node holds all sessions, and every broker all filters and
+// retained messages, so all brokers refuse new state while one of them is low on memory.
+//
+//   memory-alarms/<node>    empty
+//
+// The key has no lease, because a node that has crashed must be able to restart with the cluster's state. It is ignored
+// once the node is stopped gracefully or forgotten.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import type { MemoryPressure } from '@robustmq/mqtt-broker';
+import type { Health } from '@robustmq/node-runtime';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import { pause } from '@robustmq/stdx/pause';
+import { EXPECTED_NODES } from '../broker-election/unreachable-node-tracker.js';
+import { WatchedRead } from '../broker-election/watched-read.js';
+
+const MEMORY_ALARMS = 'memory-alarms/';
+const POLL_INTERVAL_MS = 1000;
+
+interface MemoryAlarmsDeps {
+  readonly nodeId: number;
+  readonly meta: MetaClient;
+  readonly clock: Clock;
+  readonly log: Pick<Logger, 'warn' | 'info'>;
+  readonly health: Pick<Health, 'part'>;
+  readonly localPressure: () => MemoryPressure;
+  /** Whether sessions are still being loaded or adopted. An earlier alarm of this node lasts until then. */
+  readonly isLoading: () => boolean;
+}
+
+export class MemoryAlarms {
+  readonly #deps: MemoryAlarmsDeps;
+  /** The nodes that have a stored alarm. */
+  #nodes: readonly number[] = [];
+  #check: ReturnType<Health['part']> | undefined;
+
+  constructor(deps: MemoryAlarmsDeps) {
+    this.#deps = deps;
+  }
+
+  /** The pressure that applies to this node's broker. */
+  readonly pressure = (): MemoryPressure => {
+    const local = this.#deps.localPressure();
+    return local === 'normal' && this.#nodes.length > 0 ? 'high' : local;
+  };
+
+  /** Stores this node's alarm and reads those of the others, until the signal aborts. */
+  async follow(signal: AbortSignal): Promise<void> {
+    using stored = new WatchedRead<readonly number[]>([MEMORY_ALARMS, EXPECTED_NODES], this.#deps);
+    while (!signal.aborted) {
+      try {
+        this.#nodes = await stored.get(() => this.#read(signal), signal);
+        await this.#store(signal);
+      } catch {
+        // The health check reports that the metadata is unavailable.
+      }
+      this.#report();
+      await pause(this.#deps.clock, POLL_INTERVAL_MS, signal, 'aligned');
+    }
+  }
+
+  async #read(signal: AbortSignal): Promise<readonly number[]> {
+    const { meta } = this.#deps;
+    const nodes: number[] = [];
+    for (const { key } of (await meta.range({ prefix: MEMORY_ALARMS }, { signal })).kvs) {
+      const node = Number(key.slice(MEMORY_ALARMS.length));
+      if ((await meta.get(EXPECTED_NODES + node, { signal })) !== undefined) nodes.push(node);
+    }
+    return nodes;
+  }
+
+  async #store(signal: AbortSignal): Promise<void> {
+    const { nodeId, meta, localPressure, isLoading } = this.#deps;
+    const key = MEMORY_ALARMS + nodeId;
+    const isLow = localPressure() !== 'normal';
+    if (isLow === this.#nodes.includes(nodeId)) return;
+    if (isLow) await meta.put(key, Buffer.alloc(0), { signal });
+    else if (!isLoading()) await meta.delete({ key }, { signal });
+  }
+
+  #report(): void {
+    const { health, log } = this.#deps;
+    if (this.pressure() === 'normal') {
+      if (this.#check !== undefined) log.info('no node is low on memory: new sessions are accepted again');
+      this.#check?.end();
+      this.#check = undefined;
+    } else if (this.#check === undefined) {
+      log.warn(this.#describe());
+      this.#check = health.part();
+      this.#check.bind('memory', () => ({ ok: true, degraded: true, detail: this.#describe() }));
+    }
+  }
+
+  #describe(): string {
+    const { nodeId, localPressure } = this.#deps;
+    const nodes = this.#nodes.length === 0 ? [nodeId] : this.#nodes;
+    const who = nodes.length === 1 ? `node ${nodes[0]} is` : `nodes ${nodes.join(', ')} are`;
+    const sessions = localPressure() === 'critical' ? 'sessions' : 'persistent sessions';
+    return `${who} low on memory, so new ${sessions}, subscriptions, and retained and delayed messages are refused. Add memory or raise --max-old-space-size, or delete unused sessions and retained messages; see docs/sizing.md`;
+  }
+}
