@@ -94,6 +94,33 @@ describe('a backup in format 1', () => {
 });
 
 describe('a restore', () => {
+  it.each([undefined, 1000])(
+    'with the offset gap %s applies it to streams only, and names the option',
+    async (offsetGap) => {
+      const store = new DirectoryStore(FORMAT_1);
+      const manifest = await openBackup(store);
+      const clock = new ManualClock({ wallTimeMs: manifest.createdMs + 1 });
+      const { separation } = await restoreBackup(configWith(), manifest, { store, clock, offsetGap });
+      expect(separation).toEqual([expect.stringContaining('--offset-gap')]);
+      const { config } = configWith();
+      await using standalone = await openStandalone(config, { directory: join(config.data_path, 'meta'), disk });
+      const options = { directory: join(config.data_path, 'journal'), nodeId: 5 };
+      const journal = await startJournal(options, { disk, clock: systemClock, meta: standalone.meta.client });
+      const shards = await Promise.all(manifest.shards.map(({ name }) => journal.storage.describeShard(name)));
+      await journal.close();
+      expect(shards.map(({ end }) => end)).toEqual(
+        manifest.shards.map(({ name, end }) =>
+          offsetGap && name.includes('/streams/') ? end + offsetGap : clock.wallTime() * 1000,
+        ),
+      );
+    },
+  );
+
+  it.each([0, -1, 1.5, Number.NaN, 1e13])('refuses the offset gap %s', async (offsetGap) => {
+    const restoring = restoreCluster(configWith(), { from: FORMAT_1, offsetGap }, undefined as never); // prints nothing
+    await expect(restoring).rejects.toThrow('--offset-gap must be a whole number');
+  });
+
   it('gets a tier prefix outside those of the original cluster and of other restores', async () => {
     const { config } = configWith('journal.tier.bucket=old-messages', 'journal.tier.prefix=site/');
     const prefixes = [await readTierPrefix(createMemoryMeta({ clock: new ManualClock() }).connect(), config)];

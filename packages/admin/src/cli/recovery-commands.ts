@@ -76,6 +76,11 @@ export const recoveryCommands: readonly AdminCommand[] = [
         describe: 'a journal directory of an old node, or a copy of it; can be repeated. It is not modified',
       },
       'take-over': TAKE_OVER_FLAG,
+      'offset-gap': {
+        type: 'number',
+        describe:
+          'skip only this many offsets in each stream, for Kafka batch readers; must exceed the messages that any stream has received since the backup',
+      },
     },
     examples: [
       { typed: 'restore --from /backup', does: 'the newest backup, into an empty data directory' },

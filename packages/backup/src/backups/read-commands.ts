@@ -166,13 +166,17 @@ async function checkOne(
 
 export async function restoreCommand(
   loaded: LoadedConfig,
-  { from, takeOver }: { readonly from: string; readonly takeOver: boolean },
+  {
+    from,
+    takeOver,
+    offsetGap,
+  }: { readonly from: string; readonly takeOver: boolean; readonly offsetGap?: number | undefined },
   terminal: OfflineTerminal,
 ): Promise<ExitCode> {
   const { store, name } = openSource(from, loaded, terminal.stop);
   const manifest = await openBackup(store, name);
   const restoring = withProgress('restoring', { store, manifest }, terminal);
-  const restored = await restoreBackup(loaded, manifest, { store: restoring, clock, takeOver });
+  const restored = await restoreBackup(loaded, manifest, { store: restoring, clock, takeOver, offsetGap });
   const { counts, settings } = restored;
   const { cluster_name: cluster } = loaded.config;
   const differences = differingSettings({ backup: settings, here: printConfig(loaded) });

@@ -26,6 +26,8 @@ export interface RestoreBackupDeps {
   readonly clock: Clock;
   /** See SeparationOptions. Default: false. */
   readonly takeOver?: boolean | undefined;
+  /** See RestoreSource. */
+  readonly offsetGap?: number | undefined;
 }
 
 export interface RestoredBackup extends RestoredNode {
@@ -43,7 +45,7 @@ const CLOCK_SKEW_MS_MAX = 300_000;
 export async function restoreBackup(
   loaded: LoadedConfig,
   manifest: Manifest,
-  { store, clock, takeOver = false }: RestoreBackupDeps,
+  { store, clock, takeOver = false, offsetGap }: RestoreBackupDeps,
 ): Promise<RestoredBackup> {
   const { config } = loaded;
   assertBuiltInStores(config);
@@ -77,7 +79,7 @@ export async function restoreBackup(
     try {
       await writeFile(file, readFile(store, manifest.metadata), { mode: 0o600 });
       const snapshot = { file, groups: config.meta.groups };
-      const source = { snapshot, messages: { from: [], backup }, takeOver, clock, finish };
+      const source = { snapshot, messages: { from: [], backup }, takeOver, offsetGap, clock, finish };
       const restored = await restoreNode(loaded, directories, source);
       return { ...restored, counts: counter.counts, ageWarnings: ageWarningsOf(config, counter), settings };
     } finally {

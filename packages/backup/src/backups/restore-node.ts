@@ -13,11 +13,14 @@ import {
 import type { Clock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { describeSeparation, separateCluster } from './separate-cluster.js';
+import { isStream } from './shard-kinds.js';
 
 export interface RestoreSource {
   readonly snapshot: Pick<RestoreOptions, 'file' | 'groups'>;
   readonly messages: Pick<JournalRestoreOptions, 'from' | 'backup'>;
   readonly takeOver: boolean;
+  /** The number of offsets that each stream skips. Default: they continue at the Unix time in microseconds. */
+  readonly offsetGap?: number | undefined;
   readonly clock: Clock;
   /** Runs after the messages are restored, while the metadata is still open. */
   readonly finish?: (meta: MetaService) => Promise<void>;
@@ -34,7 +37,7 @@ export interface RestoredNode {
 export async function restoreNode(
   loaded: LoadedConfig,
   { disk, metaDirectory: directory, journalDirectory }: EmptyDirectories,
-  { snapshot, messages, takeOver, clock, finish }: RestoreSource,
+  { snapshot, messages, takeOver, offsetGap, clock, finish }: RestoreSource,
 ): Promise<RestoredNode> {
   const { config } = loaded;
   const identity = { nodeId: config.node_id, clusterName: config.cluster_name };
@@ -46,17 +49,31 @@ export async function restoreNode(
     const record = await separateCluster(config, client, {
       takeOver,
       hasTieredSegments: false,
-      nowMs: clock.wallTime(),
+      nowMs: messages.backup?.pause.toMs ?? clock.wallTime(),
     });
     const replicationFactor = await replicationFactorForNewShards(loaded, client);
-    const options = { ...messages, ...identity, directory: journalDirectory, replicationFactor };
+    let hasStreams = false;
+    const gapOf = (shard: string): number | undefined => {
+      hasStreams ||= isStream(shard);
+      return isStream(shard) ? offsetGap : undefined;
+    };
+    const options = { ...messages, ...identity, directory: journalDirectory, replicationFactor, offsetGap: gapOf };
     const journal = await restoreJournal(client, options, { disk, clock });
     await finish?.(standalone.meta);
-    return { state, journal, replicationFactor, separation: describeSeparation(config, record, takeOver) };
+    const separation = [
+      ...describeSeparation(config, record, takeOver),
+      ...(hasStreams ? [describeGap(offsetGap)] : []),
+    ];
+    return { state, journal, replicationFactor, separation };
   } catch (error) {
     throw metaDirectoryError(error);
   }
 }
+
+const describeGap = (offsetGap: number | undefined): string =>
+  offsetGap === undefined
+    ? 'stream offsets continue at the Unix time in microseconds. Kafka batch readers that split the offset range, such as Trino, fail on that gap: for them, empty the data directory and restore again with --offset-gap (docs/backup.md#stream-offsets)'
+    : `each stream skips ${offsetGap} offsets (--offset-gap). If one has advanced further since the backup, offsets are reused, and its consumers may skip messages`;
 
 /** The last lines of the output of `restore`. */
 export function nextSteps(

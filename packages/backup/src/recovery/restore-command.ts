@@ -12,19 +12,28 @@ import { restoreCommand } from '../backups/read-commands.js';
 import { nextSteps, type RestoredNode, restoreNode } from '../backups/restore-node.js';
 import { assertMayRestore } from '../backups/separate-cluster.js';
 
+/** Far below the offsets that a later restore derives from the clock. */
+const OFFSET_GAP_MAX = 1e12;
+
 export interface RestoreClusterFlags {
   readonly from: string;
   readonly takeOver?: boolean | undefined;
+  readonly offsetGap?: number | undefined;
   readonly journal?: readonly string[] | undefined;
 }
 
 export async function restoreCluster(
   loaded: LoadedConfig,
-  { from, journal = [], takeOver = false }: RestoreClusterFlags,
+  { from, journal = [], takeOver = false, offsetGap }: RestoreClusterFlags,
   terminal: OfflineTerminal,
 ): Promise<ExitCode> {
+  if (offsetGap !== undefined && !(Number.isInteger(offsetGap) && offsetGap >= 1 && offsetGap <= OFFSET_GAP_MAX))
+    throw new RuntimeError(
+      'USAGE',
+      `--offset-gap must be a whole number from 1 to ${OFFSET_GAP_MAX}, and exceed the messages that any stream has received since the backup`,
+    );
   if (isBackupSource(from)) {
-    if (journal.length === 0) return await restoreCommand(loaded, { from, takeOver }, terminal);
+    if (journal.length === 0) return await restoreCommand(loaded, { from, takeOver, offsetGap }, terminal);
     throw new RuntimeError(
       'USAGE',
       `${from} is not a snapshot file, which --journal requires. A backup needs no --journal`,
@@ -43,7 +52,7 @@ export async function restoreCluster(
         });
       const old = journal.map((directory, at) => ({ segments: join(directory, 'segments'), wal: walCopyOf(at) }));
       const snapshot = { file: from, groups: loaded.config.meta.groups };
-      const source = { snapshot, messages: { from: old }, takeOver, clock };
+      const source = { snapshot, messages: { from: old }, takeOver, offsetGap, clock };
       return await restoreNode(loaded, directories, source);
     } finally {
       for (const at of journal.keys()) await rm(walCopyOf(at), { recursive: true, force: true });

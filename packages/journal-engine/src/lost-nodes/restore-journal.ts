@@ -53,6 +53,11 @@ export interface JournalRestoreOptions {
   readonly from: readonly SourceDirectories[];
   /** Supplies the records instead of `from`. Default: none. */
   readonly backup?: JournalBackup;
+  /**
+   * Returns how many offsets a shard skips after its restored records. Offsets are reused unless that exceeds all that
+   * it has assigned since. Default, and for an empty shard: it continues at the Unix time in microseconds.
+   */
+  readonly offsetGap?: ((shard: string) => number | undefined) | undefined;
 }
 
 export interface JournalBackup {
@@ -109,6 +114,7 @@ export async function restoreJournal(
       home: { node, incarnation },
       replication: options.replicationFactor,
       atMs: clock.wallTime(),
+      offsetGap: options.offsetGap,
     });
     for (const { record } of shards) {
       const own = found.filter(({ name }) => name.shardUid === record.uid);
@@ -202,17 +208,28 @@ class ShardRestorer {
   readonly #home: Replica;
   readonly #replication: number;
   readonly #atMs: number;
+  readonly #offsetGap: JournalRestoreOptions['offsetGap'];
   readonly lost: LostRange[] = [];
   records = 0;
 
   constructor(
     files: DirectoryFiles,
-    { home, replication, atMs }: { readonly home: Replica; readonly replication: number; readonly atMs: number },
+    {
+      home,
+      replication,
+      atMs,
+      offsetGap,
+    }: Pick<JournalRestoreOptions, 'offsetGap'> & {
+      readonly home: Replica;
+      readonly replication: number;
+      readonly atMs: number;
+    },
   ) {
     this.#files = files;
     this.#home = home;
     this.#replication = replication;
     this.#atMs = atMs;
+    this.#offsetGap = offsetGap;
   }
 
   /** Restores one shard. `known` lists its segments in the metadata. */
@@ -246,7 +263,7 @@ class ShardRestorer {
     const knownEnd = Math.max(foundEnd, ...known.map((segment) => segment.end ?? segment.base));
     recordLost(foundEnd, knownEnd);
     const lastEpoch = Math.max(old.epoch, ...chain.map(({ segment }) => segment.name.epoch));
-    const base = restoredOffset(knownEnd, { backupMs: this.#atMs, nowMs: this.#atMs });
+    const base = this.#nextOffset(name, segments, knownEnd, { fromMs: this.#atMs, toMs: this.#atMs });
     return this.#reopen({ ...old, epoch: lastEpoch }, segments, base);
   }
 
@@ -267,8 +284,15 @@ class ShardRestorer {
     const segments = await builder.finish();
     const knownEnd = known.reduce((most, segment) => Math.max(most, segment.end ?? segment.base), end);
     const pauses = withPause(old.pauses ?? [], pause);
-    const base = restoredOffset(knownEnd, { backupMs: pause.fromMs, nowMs: pause.toMs });
+    const base = this.#nextOffset(old.name, segments, knownEnd, pause);
     return this.#reopen({ ...old, epoch: old.epoch + segments.length, pauses }, segments, base);
+  }
+
+  #nextOffset(shard: string, segments: readonly SegmentRecord[], end: number, pause: RetentionPause): number {
+    const gap = segments.length > 0 ? this.#offsetGap?.(shard) : undefined;
+    if (gap === undefined) return restoredOffset(end, { backupMs: pause.fromMs, nowMs: pause.toMs });
+    check.integer('offsetGap', gap, { low: 1 });
+    return end + gap;
   }
 
   /** Appends a hole, and an open segment that starts at `base`. */
