@@ -248,7 +248,7 @@ module.exports = {
     layer('kafka-wire', ['stdx'], 'the codec knows neither side of a connection'),
     layer(
       'kafka-server',
-      ['stdx', 'kafka-wire', 'mqtt-broker/src/index\\.ts', META_CLIENT],
+      ['stdx', 'kafka-wire', 'mqtt-broker/src/(index|internal)\\.ts', META_CLIENT],
       'it reads streams through the broker',
     ),
     ...order('kafka-server', ['api', 'connection', 'cluster', 'topics', 'groups']),

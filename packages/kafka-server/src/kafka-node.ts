@@ -29,7 +29,8 @@ export interface KafkaNodeOptions extends NodeOptions, Pick<GroupDeps, 'restored
   readonly limits?: Partial<Limits>;
 }
 
-export interface KafkaNodeDeps extends Pick<GroupDeps, 'meta' | 'forward' | 'randomId' | 'clock' | 'logger'> {
+export interface KafkaNodeDeps
+  extends Pick<GroupDeps, 'meta' | 'deletions' | 'forward' | 'randomId' | 'clock' | 'logger'> {
   readonly broker: Pick<Broker, 'readers' | 'clusterId'> & NodeDirectoryDeps['broker'];
   readonly lease: NodeDirectoryDeps['lease'];
   readonly metrics: MetricsRegistry;
@@ -44,7 +45,7 @@ export interface KafkaNode extends AsyncDisposable {
 /** Errors: ADDRESS_IN_USE, INVALID_OPTION, MetaError. */
 export async function startKafkaNode(options: KafkaNodeOptions, deps: KafkaNodeDeps): Promise<KafkaNode> {
   const { listeners, advertise, defaultHost, restoredMs } = options;
-  const { broker, meta, lease, forward, randomId, clock, logger, metrics } = deps;
+  const { broker, meta, deletions, lease, forward, randomId, clock, logger, metrics } = deps;
   const { streams } = broker.readers;
   const clusterId = await broker.clusterId();
   const limits = { ...DEFAULT_LIMITS, ...options.limits };
@@ -66,6 +67,7 @@ export async function startKafkaNode(options: KafkaNodeOptions, deps: KafkaNodeD
     topics,
     rules: broker.readers,
     meta,
+    deletions,
     forward,
     randomId,
     restoredMs,

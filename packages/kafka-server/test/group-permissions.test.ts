@@ -36,8 +36,8 @@ async function start() {
     const client = Object.assign(server.connect(), { clientId });
     await client.logIn(username, 'secret');
     const member = { groupId: 'g', generationId: -1, memberId: '', groupInstanceId: null };
-    const topics = [
-      { name: 'sensors', partitions: [{ partitionIndex: 0, committedOffset: 0, committedMetadata: '' }] },
+    const topicsAt = (committedOffset: number) => [
+      { name: 'sensors', partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: '' }] },
     ];
     const protocols = [{ name: 'range', metadata: SUBSCRIPTION }];
     const join = {
@@ -48,8 +48,9 @@ async function start() {
       protocols,
     };
     return {
-      commit: async () =>
-        (await finish(client.request(OffsetCommit, { ...member, topics }))).topics[0]?.partitions[0]?.errorCode,
+      commit: async (offset = 0) =>
+        (await finish(client.request(OffsetCommit, { ...member, topics: topicsAt(offset) }))).topics[0]?.partitions[0]
+          ?.errorCode,
       join: async () => (await finish(client.request(JoinGroup, join, 3))).errorCode,
       delete: async () => (await finish(client.request(DeleteGroups, { groupsNames: ['g'] }))).results[0]?.errorCode,
       count: async () => (await finish(client.request(ListGroups, {}))).groups.length,
@@ -86,6 +87,21 @@ test.each([
   await (await server.as(owner)).commit();
   const other = await server.as(user);
   expect([await other.commit(), await other.count(), await other.delete(), await other.join()]).toEqual([0, 1, 0, 0]);
+});
+
+test.each([
+  ['ann', 7],
+  ['fleet@8', 8],
+  ['tenant', 9],
+])('the lag of %s counts only the device %i', async (user, device) => {
+  await using server = await start();
+  await (await server.as(user)).commit();
+  await server.publish(['sensors/1/temp']);
+  await server.mqtt.advance('5s');
+  expect(server.metric('kafka_group_lag_seconds')).toMatchObject([{ value: 0 }]);
+  await server.publish([`sensors/${device}/temp`]);
+  await server.mqtt.advance('5s');
+  expect(server.metric('kafka_group_lag_seconds')).toMatchObject([{ value: expect.closeTo(5, 0) }]);
 });
 
 test('a group is protected before its first commit', async () => {

@@ -12,6 +12,7 @@ import { Fetch, SaslAuthenticate, SaslHandshake } from '@robustmq/kafka-wire/api
 import { LeaseRenewer } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import type { ClientTransport, PeerAddress, TransportReceiver } from '@robustmq/mqtt-broker';
+import { DeletionStore } from '@robustmq/mqtt-broker/internal';
 import { TestBroker, type TestBrokerOptions } from '@robustmq/mqtt-broker/testing';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -240,6 +241,7 @@ export async function startMemoryServer({
           },
         },
       },
+      deletions: new DeletionStore(meta),
       lease: new LeaseRenewer({ ttlMs: 10_000, renewEveryMs: 3000 }, { meta, clock }),
       meta,
       forward: () => Promise.reject(new Error('no peers')),

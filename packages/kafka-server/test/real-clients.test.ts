@@ -15,6 +15,7 @@ import { Metadata } from '@robustmq/kafka-wire/apis';
 import { LeaseRenewer } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import { AccessStore, type Broker, startBroker } from '@robustmq/mqtt-broker';
+import { DeletionStore } from '@robustmq/mqtt-broker/internal';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
@@ -60,6 +61,7 @@ const startNode = (options: Pick<KafkaNodeOptions, 'listeners' | 'advertise' | '
     {
       broker,
       meta,
+      deletions: new DeletionStore(meta),
       lease: new LeaseRenewer({ ttlMs: 10_000, renewEveryMs: 3000 }, { meta, clock }),
       forward: () => Promise.reject(new Error('no peers')),
       randomId: randomUUID,

@@ -55,6 +55,13 @@ export function KafkaGroups(): JSX.Element | null {
         <ErrorText error={error} />
         {data.items.length === 0 && <p class="dim">There are no consumer groups.</p>}
         <DataTable columns={columns} items={data.items} keyOf={({ groupId }) => groupId} />
+        {data.items.flatMap(({ groupId, warnings = [] }) =>
+          warnings.map((warning) => (
+            <p key={`${groupId} ${warning}`} class="after">
+              <Name text={groupId} />: {warning}
+            </p>
+          )),
+        )}
       </section>
       {chosen && <GroupDetail key={chosen.groupId} group={chosen} onChanged={refetch} />}
     </>

@@ -73,10 +73,12 @@ async function listGroups({ client, result, remark }: CommandContext): Promise<u
     });
   });
   result(items, rows.length === 0 ? [] : columns([['GROUP', 'STREAM', 'MEMBERS', ...POSITION_HEADS], ...rows]));
+  for (const { groupId, warnings = [] } of items)
+    for (const warning of warnings) remark(`warning: ${groupId}: ${warning}`);
   if (rows.length === 0) remark(enabled ? 'no consumer groups' : 'no running node has a Kafka listener (kafka.bind)');
 }
 
-function formatGroup({ groupId, state, members, partitions }: KafkaGroup): string[] {
+function formatGroup({ groupId, state, members, partitions, warnings = [] }: KafkaGroup): string[] {
   const names = new Map(members.map((one) => [one.memberId, `${one.instanceId ?? one.clientId} at ${one.host}`]));
   const rows = partitions.map((one) => [
     one.stream,
@@ -85,7 +87,11 @@ function formatGroup({ groupId, state, members, partitions }: KafkaGroup): strin
     names.get(one.memberId ?? '') ?? '-',
   ]);
   const title = `${groupId}: ${state}, ${members.length} ${members.length === 1 ? 'member' : 'members'}`;
-  return [title, ...columns([['STREAM', 'PARTITION', ...POSITION_HEADS, 'MEMBER'], ...rows])];
+  return [
+    title,
+    ...columns([['STREAM', 'PARTITION', ...POSITION_HEADS, 'MEMBER'], ...rows]),
+    ...warnings.map((warning) => `warning: ${warning}`),
+  ];
 }
 
 const POSITION_HEADS = ['OFFSET', 'LAG', 'OLDEST UNREAD'];
@@ -94,10 +100,11 @@ const POSITION_HEADS = ['OFFSET', 'LAG', 'OLDEST UNREAD'];
 function positionCells(partitions: KafkaGroup['partitions']): string[] {
   const offsets = partitions.flatMap(({ committedOffset }) => committedOffset ?? []);
   const lags = partitions.flatMap(({ offsetLag }) => offsetLag ?? []);
+  const isKnown = lags.some((lag) => lag > 0) || (lags.length > 0 && lags.length >= offsets.length);
   const seconds = Math.max(0, ...partitions.map(({ lagSeconds }) => lagSeconds ?? 0));
   return [
     offsets.length === 0 ? '-' : String(Math.min(...offsets)),
-    lags.length === 0 ? '-' : String(Math.max(...lags)),
+    isKnown ? String(Math.max(...lags)) : '-',
     seconds === 0 ? '-' : formatDuration(seconds * 1000),
   ];
 }

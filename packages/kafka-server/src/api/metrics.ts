@@ -58,7 +58,7 @@ export function registerKafkaMetrics(metrics: MetricsRegistry, stats: KafkaStats
   gauge('kafka_buffered_bytes', 'Responses that are not sent yet. Above 112 MiB, fetches wait.', () => budget.bytes);
   counter('kafka_rebalances_total', 'Completed rebalances of Kafka consumer groups.', () => stats.rebalances);
   gauge('kafka_group_members', 'Members of a consumer group, by group.', () => stats.groups.map((one) => one.members));
-  gauge('kafka_group_lag_seconds', 'Age of the oldest uncommitted message, or 0, by group and stream.', () =>
+  gauge('kafka_group_lag_seconds', 'Age of the oldest readable, uncommitted message, or 0, by group and stream.', () =>
     stats.groups.flatMap((one) => one.lags),
   );
 }

@@ -30,16 +30,6 @@ export interface TopicOffsets extends Omit<Layout, 'partitions'> {
   readonly reportedTo?: number | undefined;
 }
 
-export interface PartitionReport {
-  readonly stream: string;
-  readonly partition: number;
-  readonly memberId?: string | undefined;
-  readonly committedOffset?: number | undefined;
-  readonly endOffset?: number | undefined;
-  readonly offsetLag?: number | undefined;
-  readonly lagSeconds?: number | undefined;
-}
-
 export const offsetsIn = (offsets: readonly TopicOffsets[], { id }: Layout): TopicOffsets | undefined =>
   offsets.find((one) => one.id === id);
 

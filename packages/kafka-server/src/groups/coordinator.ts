@@ -3,10 +3,12 @@
 import { ageOf } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
-import { offsetsIn, type PartitionReport } from './committed-offsets.js';
+import { offsetsIn } from './committed-offsets.js';
 import { Group, type GroupDeps } from './group.js';
 import { type GroupRequest, GroupRequests, type GroupResult } from './group-requests.js';
 import { claimGroup, countGroups, type StoredGroup } from './group-store.js';
+import type { TopicLag } from './lag-scanner.js';
+import { RetentionMonitor } from './retention-monitor.js';
 
 const GROUPS_MAX = 1_000;
 /** A request for a group that does not exist also loads it, until it is released. */
@@ -18,6 +20,7 @@ const IDLE_MS = 30_000;
 
 export class Coordinator {
   isClosed = false;
+  readonly retention: RetentionMonitor;
   readonly #deps: GroupDeps;
   readonly #warnings: RateLimitedLog;
   readonly #loaded = new Map<string, Group>();
@@ -25,6 +28,7 @@ export class Coordinator {
 
   constructor(deps: GroupDeps) {
     this.#deps = deps;
+    this.retention = new RetentionMonitor((id) => this.#open(id), deps);
     this.#warnings = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 3 });
   }
 
@@ -38,9 +42,12 @@ export class Coordinator {
       if (group && mayCreate && !group.exists && (await this.#isFull(id))) return { error: 'POLICY_VIOLATION' };
       if (!group?.isOpen || !nodes.isSettled) return { error: 'COORDINATOR_NOT_AVAILABLE' };
       group.update();
+      const { offsets } = group;
       const pending = new GroupRequests(group, { allowed, readers, client }, this.#deps)[kind](input as never); // the input of this kind
       group.update();
       const result = await pending;
+      // A consumer that retention has overtaken resets its position, and may commit it before the next sweep.
+      if (group.offsets !== offsets) void this.retention.check({ id, offsets });
       if (kind === 'heartbeat' || kind === 'delete' || (await group.save())) return result;
     } catch (error) {
       this.#warnings.log({ group: id }, `a consumer group is unavailable: ${errorMessage(error)}`);
@@ -68,23 +75,47 @@ export class Coordinator {
 
   /**
    * Moves commits past the offsets in which the lag scan found no record of their partition. Otherwise retention would
-   * delete the committed offset of a quiet partition, and its consumer would reset its position.
+   * delete the committed offset of a quiet partition, and its consumer would reset its position. A commit stops at a
+   * denied record, which the group may be allowed to read later, and stores the result of the scan instead.
    */
-  async advanceCommits({ id, offsets }: StoredGroup, partitions: readonly PartitionReport[]): Promise<void> {
-    const { topics, streams, nodes } = this.#deps;
-    for (const { stream, partition, committedOffset: from, endOffset = 0, offsetLag = endOffset } of partitions) {
-      const topic = topics.by('name').get(stream);
-      const offset = endOffset - offsetLag;
-      if (!topic || from === undefined || offset <= from || offsetsIn(offsets, topic)?.epoch !== topic.epoch) continue;
-      if (from < (await streams.bounds(topic)).start) continue; // the client must learn that records may be deleted
-      const group = await this.#open(id);
-      const current = group && offsetsIn(group.offsets, topic);
-      const commit = current?.epoch === topic.epoch ? current.commits[partition] : undefined;
-      // Metadata may describe the records relative to its offset.
-      if (!group || !current || !nodes.isSettled || commit?.offset !== from || commit.metadata !== '') continue;
-      group.setOffsets([{ ...current, commits: current.commits.with(partition, { offset, metadata: '' }) }], 'server');
-      void group.save();
-    }
+  async advanceCommits({ id, offsets }: StoredGroup, { topic, bounds, commits, scans }: TopicLag): Promise<void> {
+    if (!bounds || offsetsIn(offsets, topic)?.epoch !== topic.epoch) return;
+    // The lag of a partition without a commit starts at the commits of the others.
+    const limit = Math.min(...scans.flatMap((scan, partition) => (scan && !commits[partition] ? scan.offset : [])));
+    const advanced = commits.map((commit, partition) => {
+      const scan = scans[partition];
+      if (!commit || !scan) return commit;
+      // Below the log start, the client must learn that records are deleted. Metadata may depend on its offset.
+      const isFixed = commit.offset < bounds.start || commit.metadata !== '';
+      const offset = isFixed
+        ? commit.offset
+        : Math.max(commit.offset, Math.min(scan.deniedOffset ?? scan.offset, limit));
+      const isKnown = scan.offset > offset || scan.appendedAtMs !== undefined;
+      return {
+        offset,
+        metadata: commit.metadata,
+        unread: isKnown ? { offset: scan.offset, appendedAtMs: scan.appendedAtMs } : undefined,
+      };
+    });
+    if (JSON.stringify(advanced) === JSON.stringify(commits)) return;
+    const group = await this.#open(id);
+    const current = group && offsetsIn(group.offsets, topic);
+    if (!group || current?.epoch !== topic.epoch || !this.#deps.nodes.isSettled) return;
+    const merged = current.commits.map((commit, partition) => {
+      const scanned = commits[partition];
+      return commit?.offset === scanned?.offset && commit?.metadata === scanned?.metadata
+        ? (advanced[partition] ?? null)
+        : commit;
+    });
+    group.setOffsets([{ ...current, commits: merged }], 'server');
+    void group.save();
+  }
+
+  /** Makes the members of this generation join again. Errors: MetaError. */
+  async rebalance({ id, generation }: StoredGroup): Promise<void> {
+    const group = await this.#open(id);
+    group?.membership.reassign(generation, this.#deps.clock.now());
+    group?.update();
   }
 
   /** The members stay stored for the next coordinator. */

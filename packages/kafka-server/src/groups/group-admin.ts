@@ -1,24 +1,14 @@
 // Lists, describes, resets and deletes consumer groups for an operator. No access rules apply. The arguments and
 // results are those of the HTTP API, whose schemas describe their fields.
 
-import { assignedPartitions, type ErrorName } from '@robustmq/kafka-wire';
-import { ageOf } from '@robustmq/stdx/clock';
-import type { Topic } from '../topics/topic-directory.js';
-import { currentOffsets, offsetsIn, type PartitionReport, type TopicOffsets } from './committed-offsets.js';
+import type { ErrorName } from '@robustmq/kafka-wire';
+import { currentOffsets, offsetsIn } from './committed-offsets.js';
 import type { GroupDeps } from './group.js';
+import { type GroupReport, reportOf } from './group-report.js';
 import type { GroupInput, GroupResult, RequestKind } from './group-requests.js';
 import type { GroupRouter } from './group-router.js';
-import { listGroups, type StoredGroup } from './group-store.js';
-import { LagScanner } from './lag-scanner.js';
-import { type GroupState, topicsOf } from './membership.js';
-
-export interface GroupReport {
-  readonly groupId: string;
-  readonly state: GroupState;
-  readonly lagSeconds: number | undefined;
-  readonly members: { memberId: string; instanceId: string | undefined; clientId: string; host: string }[];
-  readonly partitions: PartitionReport[];
-}
+import { listGroups } from './group-store.js';
+import type { LagScanner, ScannedGroup } from './lag-scanner.js';
 
 interface ChangeRequest {
   readonly groupId: string;
@@ -42,23 +32,32 @@ export class GroupAdmin {
   readonly #deps: GroupDeps;
   readonly #scanner: LagScanner;
 
-  constructor(route: GroupRouter, deps: GroupDeps) {
+  constructor(route: GroupRouter, scanner: LagScanner, deps: GroupDeps) {
     this.#route = route;
     this.#deps = deps;
-    this.#scanner = new LagScanner(deps);
+    this.#scanner = scanner;
   }
 
   /** Returns the groups after `after`, ordered by id, as of their last completed rebalance. */
   async list({ after, limit }: { after?: string | undefined; limit: number }): Promise<GroupReport[]> {
     const reports: GroupReport[] = [];
     for await (const stored of listGroups(this.#deps.meta, after))
-      if (reports.push(await this.report(stored)) === limit) break;
+      if (reports.push(await this.#report(stored)) === limit) break;
     return reports;
   }
 
   async describe({ groupId: id }: { groupId: string }): Promise<GroupReport | Refusal> {
-    const { error, state, members = [], offsets = [] } = await this.#send(id, 'describe', null);
-    return error ? refusalOf(id, error) : await this.report({ id, members, offsets }, state);
+    const {
+      error,
+      state = 'Empty',
+      generation = 0,
+      members = [],
+      offsets = [],
+      readers,
+    } = await this.#send(id, 'describe', null);
+    return error
+      ? refusalOf(id, error)
+      : { ...(await this.#report({ id, generation, members, offsets, readers })), state };
   }
 
   /** Naming a stream may create the group. */
@@ -108,47 +107,8 @@ export class GroupAdmin {
     return result.error ? refusalOf(groupId, result.error) : report;
   }
 
-  async report(
-    { id, members, offsets }: Pick<StoredGroup, 'id' | 'members' | 'offsets'>,
-    state: GroupState = members.length === 0 ? 'Empty' : 'Stable',
-  ): Promise<GroupReport> {
-    const subscribed = topicsOf(members);
-    const owners = new Map<string, string>();
-    for (const { memberId, assignment } of members)
-      for (const { topic, partitions } of assignedPartitions(Buffer.from(assignment, 'base64')))
-        for (const partition of partitions) owners.set(`${topic} ${partition}`, memberId);
-    const partitions: PartitionReport[] = [];
-    for (const topic of this.#deps.topics.list()) {
-      const stored = offsetsIn(offsets, topic);
-      if (stored === undefined && !subscribed.includes(topic.name)) continue;
-      for (const position of await this.#positions(topic, stored))
-        partitions.push({ ...position, memberId: owners.get(`${topic.name} ${position.partition}`) });
-    }
-    const lags = partitions.flatMap(({ lagSeconds }) => lagSeconds ?? []);
-    const described = members.map(({ memberId, instanceId, clientId, host }) => ({
-      memberId,
-      instanceId: instanceId ?? undefined,
-      clientId,
-      host,
-    }));
-    const lagSeconds = lags.length === 0 ? undefined : Math.max(...lags);
-    return { groupId: id, state, lagSeconds, members: described, partitions };
-  }
-
-  /** If the stream cannot be read, the offsets are still reported. */
-  async #positions(topic: Topic, stored: TopicOffsets | undefined): Promise<PartitionReport[]> {
-    const { streams, clock } = this.#deps;
-    const bounds = await streams.bounds(topic).catch(() => undefined);
-    const committed = currentOffsets(stored, topic, bounds?.start ?? 0).commits.map((commit) => commit?.offset);
-    const unread = bounds && (await this.#scanner.scan(topic, bounds, committed).catch(() => undefined));
-    return committed.map((committedOffset, partition) => {
-      const position = { stream: topic.name, partition, committedOffset, endOffset: bounds?.end };
-      const oldest = unread?.[partition] ?? 'unknown';
-      if (oldest === 'unknown' || !bounds) return position;
-      if (oldest === 'none') return { ...position, offsetLag: 0, lagSeconds: 0 };
-      const lagSeconds = Math.max(0, ageOf(clock, oldest.appendedAtMs)) / 1000;
-      return { ...position, offsetLag: Math.max(1, bounds.end - oldest.offset), lagSeconds };
-    });
+  async #report(group: ScannedGroup): Promise<GroupReport> {
+    return reportOf(group, await this.#scanner.measure(group), this.#deps);
   }
 
   #send<Kind extends RequestKind>(group: string, kind: Kind, input: GroupInput<Kind>): Promise<GroupResult<Kind>> {

@@ -21,7 +21,7 @@ type Rules = Pick<Readers, 'readsAllOf'>;
 const isSameClient = (one: GroupReader, other: GroupReader): boolean =>
   one.username === other.username && one.clientId === other.clientId;
 
-const scopeOf = (reader: GroupReader, topic: Topic) => ({
+export const scopeOf = (reader: GroupReader, topic: Topic): GroupReader & Pick<Topic, 'topicFilters'> => ({
   ...reader,
   topicFilters: reader.topicFilters ?? topic.topicFilters,
 });

@@ -164,11 +164,11 @@ export class GroupRequests {
     return { topics: [...found] };
   }
 
-  describe(_: null): Result<members.Generation & { state: members.GroupState; offsets: readonly TopicOffsets[] }> {
-    const { exists, offsets } = this.#group;
+  describe(_: null): Result<members.Generation & { state: members.GroupState } & Pick<Group, 'offsets' | 'readers'>> {
+    const { exists, offsets, readers } = this.#group;
     const { state, current } = this.#membership;
     if (!maySee(this.#denied, current.members, offsets)) return DENIED;
-    return exists ? { ...current, state, offsets } : { error: 'GROUP_ID_NOT_FOUND' };
+    return exists ? { ...current, state, offsets, readers } : { error: 'GROUP_ID_NOT_FOUND' };
   }
 
   async delete(_: null): Promise<Result> {

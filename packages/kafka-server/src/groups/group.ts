@@ -8,6 +8,7 @@
 
 import type { Compare, MetaClient } from '@robustmq/meta-raft/client';
 import type { Readers } from '@robustmq/mqtt-broker';
+import type { DeletionStore } from '@robustmq/mqtt-broker/internal';
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Timer } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
@@ -25,7 +26,8 @@ const USED_RESOLUTION_MS = 3_600_000;
 
 export interface GroupDeps extends TopicDeps {
   readonly meta: MetaClient;
-  readonly rules: Pick<Readers, 'readsAllOf'>;
+  readonly rules: Pick<Readers, 'readsAllOf' | 'readableBy' | 'permissionChanges'>;
+  readonly deletions: Pick<DeletionStore, 'accumulate'>;
   /** Sends JSON to another node, and resolves with its JSON response. */
   readonly forward: (to: { node: number; rpc: string }, request: string, signal: AbortSignal) => Promise<string>;
   /** Returns an id that cannot be guessed. */

@@ -13,6 +13,7 @@ import {
   OffsetFetch,
   SyncGroup,
 } from '@robustmq/kafka-wire/apis';
+import type { ClientReader } from '@robustmq/mqtt-broker';
 import { at } from '@robustmq/stdx/at';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { createPrng } from '@robustmq/stdx/prng';
@@ -670,6 +671,144 @@ describe('administration', () => {
     await pass(61);
     expect(await committed()).toEqual([5, 20]); // 5 stays, so that its consumer learns of the deleted records
   });
+
+  test('a quiet partition far behind hides no lag, and unknown lag is not 0', async () => {
+    const consumer = new Consumer();
+    cluster.append(deviceIn(0), 20_000);
+    await consumer.commit(0, 1);
+    await consumer.commit(20_000, 0);
+    expect(await cluster.finish(admin().describe({ groupId: 'lake' }))).toMatchObject({ lagSeconds: undefined });
+    cluster.append(deviceIn(0), 3);
+    expect((await lags()).map(([offsets]) => offsets)).toEqual([3, undefined]);
+  });
+
+  test('a partition that the members have never committed has lag', async () => {
+    const [consumer] = await pair();
+    cluster.append(deviceIn(0), 5);
+    await consumer.commit(5, 0);
+    cluster.append(deviceIn(1), 3);
+    await pass(70);
+    expect((await lags()).flat()).toEqual([0, 0, 3, 70]);
+  });
+
+  test('denied records are no lag, and remain unread for a corrected rule', async () => {
+    cluster.denied = [deviceIn(0)];
+    for (const partition of [1, 0]) cluster.append(deviceIn(partition), 5);
+    await new Consumer().commit(0);
+    await pass(61);
+    expect([(await lags())[0], (await committed())[0]]).toEqual([[0, 0], 5]);
+    cluster.denied = [];
+    expect((await lags())[0]).toEqual([5, 61]);
+  });
+
+  const losses = async () => (await cluster.deletions.list()).map(({ messages }) => messages);
+  async function restart(restoredMs = 0): Promise<void> {
+    await cluster.stop(1);
+    await cluster.start(1, { partitions: 2, restoredMs });
+  }
+
+  test('unread records that retention deletes are reported once, in one entry', async () => {
+    for (const partition of [1, 0]) cluster.append(deviceIn(partition), 50);
+    await new Consumer().commit(10);
+    for (const start of [0, 40, 60, 70]) {
+      cluster.log.start = start;
+      await pass(6);
+    }
+    expect(await cluster.deletions.confirm()).toMatchObject([{ messages: 20, queues: [{ name: 'sensors' }] }]);
+    expect(cluster.warnings[0]).toContain('retention deleted messages before the Kafka consumer group "lake"');
+    await restart();
+    await pass(6);
+    expect([await new Consumer().offsets(), await new Consumer().commit(100), await losses()]).toEqual([
+      [10],
+      'NONE',
+      [],
+    ]);
+  });
+
+  test('a deletion is reported if the consumer commits past it before the next sweep', async () => {
+    cluster.append(deviceIn(0), 50);
+    await new Consumer().commit(10);
+    cluster.log.start = 30;
+    await new Consumer().commit(50);
+    await pass(1);
+    expect(await losses()).toEqual([20]);
+  });
+
+  test('a deletion is reported after a failed write, and after its stream has gone', async () => {
+    cluster.append(deviceIn(0), 50);
+    await new Consumer().commit(10);
+    jest.spyOn(cluster.deletions, 'accumulate').mockRejectedValueOnce(new Error('no quorum'));
+    cluster.log.start = 30;
+    await pass(11);
+    expect(await losses()).toEqual([20]);
+    cluster.log.start = 50;
+    cluster.streams = [];
+    await pass(6);
+    expect(await losses()).toEqual([40]);
+  });
+
+  test('deleting only denied records and those of other partitions reports nothing, and resets no consumer', async () => {
+    cluster.denied = [deviceIn(0)];
+    cluster.append(deviceIn(0), 50);
+    await new Consumer().commit(0, 0);
+    await new Consumer().commit(0, 1, 'metadata');
+    await pass(61);
+    await restart();
+    cluster.log.start = 30;
+    expect(await new Consumer().offsets(2)).toEqual([30, 30]);
+    await pass(6);
+    expect(await losses()).toEqual([]);
+  });
+
+  test('the gap of a restore is no deletion', async () => {
+    await new Consumer().commit(0);
+    const nowMs = cluster.clock.wallTime();
+    Object.assign(cluster.log, { start: nowMs * 1000, end: nowMs * 1000 });
+    await restart(nowMs);
+    await pass(6);
+    expect(await losses()).toEqual([]);
+  });
+
+  test('a rename warns once about its groups and its partitions', async () => {
+    const consumers = await pair();
+    cluster.streams = [
+      { ...streamOf('sensors'), state: 'former' },
+      { ...streamOf('new'), topicFilters: ['sensors/#'] },
+    ];
+    await pass(11, ...consumers);
+    const renamed = expect.stringContaining('receives no more messages: subscribe to new');
+    expect(cluster.warnings).toEqual([expect.stringContaining('add "new=2" to kafka.partitions'), renamed]);
+    const report = () => cluster.finish(admin().describe({ groupId: 'lake' }));
+    expect(await report()).toMatchObject({ warnings: [renamed] });
+    cluster.streams.shift();
+    expect(await report()).toMatchObject({ warnings: [expect.stringContaining('is not a stream')] });
+  });
+
+  test.each([
+    [[0], 3],
+    [[0, 1], 0],
+  ])(
+    'a leader that assigns %j of two partitions is disconnected and assigns again %i times',
+    async (partitions, times) => {
+      const writer = new ByteWriter().u16(0).u32(1).u16(7).raw(Buffer.from('sensors')).u32(partitions.length);
+      for (const partition of partitions) writer.u32(partition);
+      const assignment = writer.finish().toString();
+      const closed: string[] = [];
+      for (const clientId of ['app', 'other'])
+        cluster.node(1).stats.clients.add({
+          clientId,
+          peer: { address: '192.0.2.1' },
+          close: (): void => void closed.push(clientId),
+        } as ClientReader);
+      const leader = new Consumer();
+      for (let seconds = 0; seconds < 100; seconds++) {
+        if ((await leader.heartbeat()) !== 'NONE')
+          await cluster.finish(leader.join().then(() => leader.sync([[leader, assignment]])));
+        await pass(1);
+      }
+      expect([closed, leader.generationId]).toEqual([Array(times).fill('app'), 1 + times]);
+    },
+  );
 
   test('a group whose commits only follow the log expires', async () => {
     await new Consumer().commit(0, 1);

@@ -199,6 +199,11 @@ export class Membership {
     this.#rebalance(nowMs);
   }
 
+  /** Starts a rebalance if this generation is still stable. */
+  reassign(generation: number, nowMs: number): void {
+    if (this.#state === 'Stable' && this.#generation === generation) this.#rebalance(nowMs);
+  }
+
   /** Applies the timeouts. */
   tick(nowMs: number): void {
     const idle = [...this.#sessions.values()].filter((session) => !isWaiting(session));

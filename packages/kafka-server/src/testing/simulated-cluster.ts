@@ -13,6 +13,7 @@ import {
 import { LeaseRenewer } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import type { ClientReader, StreamInfo, StreamReader, StreamRecord } from '@robustmq/mqtt-broker';
+import { DeletionStore } from '@robustmq/mqtt-broker/internal';
 import { assert } from '@robustmq/stdx/assert';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -45,6 +46,7 @@ export interface CallOptions {
 interface SimulatedNode {
   readonly directory: NodeDirectory;
   readonly groups: RunningGroups;
+  readonly stats: KafkaStats;
   readonly gauges: Map<string, () => number | readonly MetricSample[]>;
   /** How often its connections were closed for a change of the partitions. */
   readonly disconnects: { count: number };
@@ -63,6 +65,10 @@ export const streamOf = (name: string, id = name, retentionMs = 1000): StreamInf
 export class SimulatedCluster {
   readonly clock = new ManualClock({ wallTimeMs: Date.UTC(2026, 0) });
   readonly meta = createMemoryMeta({ clock: this.clock });
+  readonly deletions = new DeletionStore(this.meta);
+  readonly warnings: string[] = [];
+  /** The MQTT topics that no client may read. */
+  denied: string[] = [];
   streams = [streamOf('sensors'), streamOf('secrets')];
   /** The log of every stream. */
   readonly log = { start: 0, end: 0, records: [] as StreamRecord[] };
@@ -98,7 +104,7 @@ export class SimulatedCluster {
         return view();
       },
     };
-    const logger = nullLogger;
+    const logger = { ...nullLogger, warn: (...parts: unknown[]) => void this.warnings.push(String(parts.at(-1))) };
     const lease = new LeaseRenewer({ ttlMs: 10_000, renewEveryMs: 3000 }, { meta, clock });
     const directory = new NodeDirectory(
       { node, rpc: '', partitions: new Map([['sensors', partitions]]) },
@@ -116,7 +122,12 @@ export class SimulatedCluster {
         this.paused.has(to.node)
           ? new Promise((_, reject) => signal.addEventListener('abort', reject))
           : this.node(to.node).groups.onForwarded(request),
-      rules: { readsAllOf: () => true },
+      deletions: this.deletions,
+      rules: {
+        readsAllOf: () => true,
+        readableBy: () => (topicName) => !this.denied.includes(topicName),
+        permissionChanges: () => this.denied.length,
+      },
       randomId: () => String(this.#ids++),
       restoredMs,
       clock,
@@ -125,7 +136,7 @@ export class SimulatedCluster {
       stats,
       budget,
     });
-    this.#nodes.set(node, { directory, groups, gauges, disconnects });
+    this.#nodes.set(node, { directory, groups, stats, gauges, disconnects });
     await directory.start({ tcp });
     await clock.advanceAndSettle(0);
   }

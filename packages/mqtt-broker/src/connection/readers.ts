@@ -1,8 +1,10 @@
 // The broker's interface for a server that lets clients read streams over another protocol than MQTT.
 
+import { OFFLINE_CLIENT } from '../access/policy-permissions.js';
 import { type ReadScope, readsAllOf } from '../access/read-scope.js';
 import { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import { refusalLog } from '../limits/refused-connection-log.js';
+import { topicMatches } from '../protocol/topic-filter.js';
 import type { StreamReader } from '../streams/stream-reader.js';
 import type { Accept, Listener } from '../transport/listener-interface.js';
 import { type ListenerOptions, resolveListener } from '../transport/listener-options.js';
@@ -17,6 +19,10 @@ export interface Readers {
   open(peer: PeerAddress): ClientReader;
   /** @internal Returns whether the current access rules let `one` read every topic that `other` may read. */
   readsAllOf(one: ReadScope, other: ReadScope): boolean;
+  /** @internal Returns a test for the topics that the current access rules let a client read. */
+  readableBy(scope: ReadScope): (topicName: string) => boolean;
+  /** @internal Returns a number that grows with each change of the permissions. */
+  permissionChanges(): number;
   /** Opens listeners in this process, with TLS and the PROXY protocol. Errors: ADDRESS_IN_USE, INVALID_OPTION. */
   listen(options: ListenOptions): Promise<{ readonly all: readonly Omit<Listener, 'url'>[]; close(): Promise<void> }>;
 }
@@ -37,6 +43,13 @@ export const createReaders = (streams: StreamReader, deps: ClientReaderDeps): Re
     const acl = deps.connections.permissions?.acl;
     return acl === undefined || readsAllOf(acl, one, other);
   },
+  readableBy: ({ clientId, username, loginPermissions, topicFilters }) => {
+    const client = { ...OFFLINE_CLIENT, clientId, username, loginPermissions };
+    return (topicName) =>
+      topicFilters.some((filter) => topicMatches(filter, topicName)) &&
+      deps.connections.permissions?.mayRead(client, topicName) !== 'deny';
+  },
+  permissionChanges: () => deps.connections.permissions?.changes ?? 0,
   async listen({ listeners, connectionsMax, onRefused, accept }) {
     const { clock, logger, limits, refusals, limitReporter } = deps.connections;
     const sockets = new OpenSocketLimiter(connectionsMax, onRefused);

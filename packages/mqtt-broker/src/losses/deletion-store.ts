@@ -1,7 +1,9 @@
-// Records of undelivered messages that were deleted by an operator's change. They are stored in the metadata until an
-// operator confirms them. Unlike damage (data-loss-record.ts), they are no health problem.
+// Records of undelivered messages that were deleted by an operator's change, or by retention before a Kafka consumer
+// group read them. They are stored in the metadata until an operator confirms them. Unlike damage
+// (data-loss-record.ts), they are no health problem.
 //
 //   mqtt/<tenant>/deletions/<Unix milliseconds, 15 digits>-<writer>
+//   mqtt/<tenant>/deletions/total-<subject>
 //       {"atMs":…,"cause":"…","messages":1000,"isExact":true,"queues":[{"name":"billing","messages":1000}]}
 
 import { type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
@@ -57,9 +59,21 @@ export class DeletionStore {
     await this.#mergeOldest().catch(() => {}); // the next record tries again
   }
 
+  /** Adds to one record per `subject`, for a cause that keeps deleting. Returns false after a concurrent change. */
+  async accumulate(deletion: Deletion, subject: string): Promise<boolean> {
+    const key = `${this.#prefix}total-${subject}`;
+    const found = await this.#meta.get(key);
+    const value = encode(found ? mergeDeletions(decode(found), deletion) : deletion);
+    const { succeeded } = await this.#meta.transact({ when: [unchanged(key, found)], then: [{ put: { key, value } }] });
+    if (!found) await this.#mergeOldest().catch(() => {}); // the next record tries again
+    return succeeded;
+  }
+
   /** Returns the records, oldest first. */
   async list(): Promise<Deletion[]> {
-    return (await this.#meta.range({ prefix: this.#prefix })).kvs.map(decode);
+    return (await this.#meta.range({ prefix: this.#prefix })).kvs
+      .map(decode)
+      .sort((one, other) => one.atMs - other.atMs);
   }
 
   /** Deletes and returns the records. */

@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { firstOffsetAt } from '@robustmq/journal-engine/client';
 import { LeaseRenewer } from '@robustmq/meta-raft/client';
 import { type ListenerOptions, MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
+import { DeletionStore } from '@robustmq/mqtt-broker/internal';
 import { type Config, formatAddress, isWildcard, listenError, RuntimeError } from '@robustmq/node-runtime';
 import { GroupForwarder } from '@robustmq/node-runtime/rpc-nodes';
 import { assert } from '@robustmq/stdx/assert';
@@ -76,6 +77,7 @@ export async function startKafkaRole(
     {
       broker,
       meta,
+      deletions: new DeletionStore(meta),
       lease: new LeaseRenewer({ ttlMs: LEASE_MS, renewEveryMs: LEASE_MS / 3 }, { meta, clock }),
       forward: (to, request, signal) => forwarder.forward(to.rpc, to.node, request, signal),
       randomId: randomUUID,

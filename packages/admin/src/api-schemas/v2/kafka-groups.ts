@@ -4,7 +4,9 @@ import { listOf, Preview, Result } from './common-fields.js';
 const lagSeconds = z
   .number()
   .optional()
-  .describe('The age of the oldest message that is not committed; 0 if there is none. Absent while it is unknown.');
+  .describe(
+    'The age of the oldest readable message that is not committed; 0 if there is none. Absent while it is unknown.',
+  );
 
 export const KafkaGroup = z.object({
   groupId: z.string(),
@@ -32,6 +34,7 @@ export const KafkaGroup = z.object({
       lagSeconds,
     }),
   ),
+  warnings: z.array(z.string()).optional().describe('Present if the group reads a removed, renamed or missing stream.'),
 });
 export type KafkaGroup = z.infer<typeof KafkaGroup>;
 
