@@ -39,6 +39,8 @@ export interface BrokerLife {
   readonly streams?: (BrokerObserver & { of(node: number): readonly string[] }) | undefined;
   /** The configured number of message shards, if it is above 1 or is raised during the simulation. */
   readonly shards?: (BrokerObserver & { of(node: number): number }) | undefined;
+  /** The settings of share groups. Applies to active-active brokers. */
+  readonly shareGroups?: readonly string[] | undefined;
   /** Set if a client is rewound during the simulation. */
   readonly rewinder?: (BrokerObserver & { readonly streams: readonly string[] }) | undefined;
 }

@@ -25,6 +25,7 @@ import { type ClientPlan, SimClient, type SimClientDeps } from './sim-client.js'
 import { META, SimNetwork, STORAGE } from './sim-network.js';
 import { SimNode } from './sim-node.js';
 import { StreamChanger } from './stream-changer.js';
+import { WorkQueue } from './work-queue.js';
 
 export interface BrokerSimulationOptions {
   readonly seed: number;
@@ -83,6 +84,8 @@ const GATHERING_SEEDS = { from: 72, to: 130 };
 const isInRange = (seed: number, { from, to }: typeof PAGE_SEEDS): boolean => seed % 200 >= from && seed % 200 < to;
 /** From this seed on, a client is rewound. The remainder of the seed selects the other variants. */
 const REWINDS_FROM_SEED = 10_000;
+/** From this seed on, the clients of active-active brokers form a work queue. Odd seeds have several message shards. */
+const WORK_QUEUE_FROM_SEED = 100_000;
 /** All clients must be served within this time after the last fault. */
 const HEALING_MS = 60_000;
 /** The mean packet delay during race scenarios, which varies the arrival order. */
@@ -111,6 +114,7 @@ class BrokerSimulation {
   readonly #streams: StreamChanger | undefined;
   readonly #shards: ShardRaiser | undefined;
   readonly #rewinder: Rewinder | undefined;
+  readonly #workQueue: WorkQueue | undefined;
   #phase: 'chaos' | 'healing' | 'verdict' = 'chaos';
   #violation: string | undefined;
 
@@ -126,6 +130,7 @@ class BrokerSimulation {
         streams: this.#streams,
         shards: this.#shards,
         rewinder: this.#rewinder,
+        shareGroups: this.#workQueue?.shareGroups,
       });
     this.#options = options;
     this.#prng = createPrng(seed);
@@ -159,10 +164,11 @@ class BrokerSimulation {
       machines,
     });
     const hasStreams = seed >= REWINDS_FROM_SEED || (serving === 'together' && seed % 500 >= STREAMS_FROM_SEED);
-    if (seed >= REWINDS_FROM_SEED) this.#rewinder = this.#newRewinder();
+    if (serving === 'together' && seed >= WORK_QUEUE_FROM_SEED) this.#workQueue = this.#newWorkQueue();
+    else if (seed >= REWINDS_FROM_SEED) this.#rewinder = this.#newRewinder();
     else if (hasStreams)
       this.#streams = new StreamChanger({ world, say, nodes: this.#nodes, prng: this.#prng.fork('streams') });
-    if (hasShards(seed))
+    if (this.#workQueue ? seed % 2 === 1 : hasShards(seed))
       this.#shards = new ShardRaiser({ world, say, nodes: this.#nodes, prng: this.#prng.fork('shards') });
     const violate = (what: string) => this.#violate(what);
     const calmSinceMs = () => this.#nemesis.calmSinceMs;
@@ -192,7 +198,18 @@ class BrokerSimulation {
       claimsMs: this.#storage.claimsMs,
     };
     const plans = [...drawClients(setup.fork('clients'), serving), ...(this.#rewinder ? [this.#rewinder.plan] : [])];
-    this.#clients = plans.map((plan) => this.#client(plan));
+    this.#clients = this.#workQueue ? [] : plans.map((plan) => this.#client(plan));
+  }
+
+  #newWorkQueue(): WorkQueue {
+    return new WorkQueue({
+      world: this.#world,
+      network: this.#network,
+      nodes: this.#nodes.map(({ host }) => host.id),
+      prng: this.#prng.fork('work queue'),
+      violate: (what) => this.#violate(what),
+      say: (who, text) => this.#say(who, text),
+    });
   }
 
   #newRewinder(): Rewinder {
@@ -209,6 +226,7 @@ class BrokerSimulation {
   async run(): Promise<BrokerSimulationReport> {
     for (const node of this.#nodes) this.#world.schedule(0, { source: 'script', fire: () => node.start() });
     for (const client of this.#clients) client.start();
+    void this.#workQueue?.start();
     await this.#pass(3_000);
     this.#nemesis.start();
     this.#streams?.start();
@@ -220,6 +238,10 @@ class BrokerSimulation {
     this.#streams?.heal();
     this.#shards?.heal();
     this.#rewinder?.heal();
+    if (this.#workQueue !== undefined) {
+      await this.#checkWorkQueue(this.#workQueue);
+      return this.#report();
+    }
     for (const client of this.#clients) client.settle();
     await this.#settle();
     this.#phase = 'verdict';
@@ -350,6 +372,18 @@ class BrokerSimulation {
     return { client, retained };
   }
 
+  async #checkWorkQueue(queue: WorkQueue): Promise<void> {
+    void queue.heal();
+    const untilMs = this.#nemesis.calmSinceMs + HEALING_MS;
+    await this.#pass(QUIET_MS);
+    while (queue.pending().length > 0 && this.#violation === undefined) {
+      if (this.#world.nowMs >= untilMs)
+        this.#violate(`neither handled nor a dead letter: ${queue.pending().slice(0, 5)}`);
+      await this.#pass(1_000);
+    }
+    queue.end();
+  }
+
   async #checkShards(): Promise<void> {
     const untilMs = this.#world.nowMs + HEALING_MS;
     while (this.#shards !== undefined && this.#shards.pending().length > 0 && this.#violation === undefined) {
@@ -400,7 +434,7 @@ class BrokerSimulation {
       events: this.#world.events,
       calls: {
         published: this.#history.messages.size,
-        acknowledged: this.#history.acknowledged,
+        acknowledged: (this.#workQueue ?? this.#history).acknowledged,
         arrived: this.#history.arrivals,
         connects: sum(this.#clients.map(({ connects }) => connects)),
       },

@@ -37,7 +37,11 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
   const stopped = aborted(life.stop);
   const start = async () => {
     const options = optionsOf(life);
-    const engine = { ...options.engine, streams: life.streams?.of(node) ?? options.engine.streams };
+    const engine = {
+      ...options.engine,
+      shareGroups: life.shareGroups ?? [],
+      streams: life.streams?.of(node) ?? options.engine.streams,
+    };
     const started = await startBroker(
       { ...options, engine },
       {

@@ -37,6 +37,9 @@ export interface ToldConnect {
   readonly resumes?: boolean;
   /** Retained at QoS 1 when its connection is lost. */
   readonly will?: Pick<ToldMessage, 'topic' | 'payload'>;
+  readonly receiveMaximum?: number;
+  /** Takes over the acknowledgement of QoS 1 messages. */
+  readonly onMessage?: (payload: string, acknowledge: (reason: ReasonCode) => void) => void;
 }
 
 export interface ToldMessage {
@@ -58,6 +61,7 @@ export class ToldClient {
   /** The callbacks for unacknowledged packets, by packet id. */
   readonly #waiting = new Map<number, (reason: ReasonCode) => void>();
   #packetId = 0;
+  #onMessage: ToldConnect['onMessage'];
   #onConnack: (reason: ReasonCode | 'closed') => void = () => {};
   /** The received messages, in order. */
   readonly got: string[] = [];
@@ -70,13 +74,14 @@ export class ToldClient {
 
   /** Returns the reason if the connection is refused, or `closed` if there was no CONNACK. */
   static async connect(deps: ToldClientDeps, connect: ToldConnect): Promise<ToldClient | ReasonCode | 'closed'> {
-    const { to, clientId, expirySeconds = 0, resumes = false, will } = connect;
+    const { to, clientId, expirySeconds = 0, resumes = false, will, receiveMaximum } = connect;
     const socket = await deps.network.dial({ to, port: MQTT_PORT });
     if (socket === 'refused') return 'closed';
     const client = new ToldClient(deps, socket, clientId);
     const answered = new Promise<ReasonCode | 'closed'>((resolve) => {
       client.#onConnack = resolve;
     });
+    client.#onMessage = connect.onMessage;
     client.#listen();
     socket.write(
       encodeConnect({
@@ -94,7 +99,7 @@ export class ToldClient {
         },
         username: undefined,
         password: undefined,
-        properties: { sessionExpiryInterval: expirySeconds },
+        properties: { sessionExpiryInterval: expirySeconds, ...(receiveMaximum && { receiveMaximum }) },
       }),
     );
     const reason = await answered;
@@ -192,11 +197,13 @@ export class ToldClient {
   #onPublish({ payload, qos, packetId }: PublishPacket): void {
     this.#deps.say(this.clientId, `gets ${payload}, packet ${packetId}`);
     this.got.push(payload.toString());
-    if (qos > 0) this.#acknowledge(qos === 1 ? PacketType.puback : PacketType.pubrec, packetId);
+    if (qos === 1 && this.#onMessage)
+      this.#onMessage(payload.toString(), (reason) => this.#acknowledge(PacketType.puback, packetId, reason));
+    else if (qos > 0) this.#acknowledge(qos === 1 ? PacketType.puback : PacketType.pubrec, packetId);
   }
 
-  #acknowledge(type: AckType, packetId: number): void {
-    const bytes = encodeAck(type, { packetId, reasonCode: ReasonCode.success }, PLAIN_PROFILE[5]);
+  #acknowledge(type: AckType, packetId: number, reasonCode: ReasonCode = ReasonCode.success): void {
+    const bytes = encodeAck(type, { packetId, reasonCode }, PLAIN_PROFILE[5]);
     if (bytes) this.#socket.write(bytes);
   }
 }

@@ -1,0 +1,212 @@
+// The order, timeouts and delivery limits of share groups, and the delegation of their shards.
+
+import { afterEach, describe, expect, it } from '@jest/globals';
+import type { EngineOptions } from '../src/engine-api/engine-options.js';
+import { ReasonCode } from '../src/protocol/reason-codes.js';
+import { Cluster, hold, type Life } from './cluster-fixture.js';
+import { durable } from './engine-fixture.js';
+import type { ClientOptions, ScriptedClient } from './scripted-client.js';
+
+let cluster: Cluster;
+let lives: Life[];
+
+afterEach(() => cluster.close());
+
+const on = (n: number) => lives.at(n) as Life;
+const byDevice = (payloads: readonly string[]) => payloads.toSorted((a, b) => a.charCodeAt(0) - b.charCodeAt(0));
+const ack = (client: ScriptedClient, n: number, reason: ReasonCode = ReasonCode.success) =>
+  client.link.onPuback(client.received.at(n)?.packetId ?? 0, reason);
+
+async function start(nodes: number, options: EngineOptions): Promise<void> {
+  cluster = new Cluster(options, nodes === 1 ? 'one' : 'many');
+  lives = [];
+  for (let node = 1; node <= nodes; node++) lives.push(await cluster.start(node));
+}
+
+async function join(options: ClientOptions, life = on(-1), filter = '$share/g/t/#'): Promise<ScriptedClient> {
+  const client = await cluster.connect(life, options);
+  client.subscribe(filter, { qos: 2 });
+  await cluster.pass(50);
+  return client;
+}
+
+/** Each device is a letter, and publishes numbered messages on its own topic. */
+async function devices(ids: string, life = on(0)) {
+  const clients: ScriptedClient[] = [];
+  for (const clientId of ids) clients.push(await cluster.connect(life, { clientId }));
+  const sent: string[] = [];
+  const publish = async (each: number, qos: 0 | 1 | 2 = 1) => {
+    for (let n = 0; n < each; n++)
+      for (const client of clients) {
+        const { clientId } = client.options;
+        client.publish(`t/${clientId}`, clientId + sent.length, { qos });
+        sent.push(clientId + sent.length);
+      }
+    await cluster.pass(50);
+  };
+  return { sent, publish };
+}
+
+describe.each([
+  ['local clean', 1, 0],
+  ['local persistent', 1, 60],
+  ['remote clean', 2, 0],
+  ['remote persistent', 2, 60],
+])('with %s members', (_, nodes, expirySeconds) => {
+  const worker = (clientId: string, options: Partial<ClientOptions> = {}) =>
+    join({ clientId, expirySeconds, acks: 'manual', ...options });
+
+  /** Returns a function that lists the dead letters. An offline member keeps the group. */
+  async function limited(settings: string): Promise<() => string[]> {
+    await start(nodes, { shareGroups: [`g ${settings}`] });
+    await cluster.during((await join(durable('standby'))).disconnect());
+    const { received } = await join({ clientId: 'operator' }, on(0), '$refused/#');
+    return () => received.map(({ payload, properties }) => `${payload} ${properties?.userProperties?.join(' ')}`);
+  }
+
+  it('a message waits for its full member, while the others continue', async () => {
+    await start(nodes, { shareGroups: ['g strategy=hash_topic'] });
+    const [slow, fast] = [await worker('slow', { receiveMaximum: 1 }), await worker('fast', { acks: 'auto' })];
+    const { sent, publish } = await devices('abcdefgh');
+    await publish(3);
+    const rest = sent.filter((one) => !fast.payloads.some((other) => other[0] === one[0]));
+    expect([rest.length > 0, fast.payloads.length > 0, rest.length + fast.payloads.length]).toEqual([true, true, 24]);
+    for (const n of rest.keys()) {
+      ack(slow, n);
+      await cluster.pass(1);
+    }
+    expect(slow.payloads).toEqual(rest);
+  });
+
+  it.each([1, 2] as const)('a key moves only after its QoS %i messages are acknowledged', async (qos) => {
+    await start(nodes, { shareStrategy: 'hash_client' });
+    const old = await worker('old');
+    const { sent, publish } = await devices('abcdefgh');
+    await publish(1, qos);
+    const added = await worker('added');
+    await publish(1, qos);
+    expect(added.payloads).toEqual([]);
+    for (const { packetId } of old.received) old.link[qos === 1 ? 'onPuback' : 'onPubrec'](packetId, 0);
+    await cluster.pass(50);
+    if (qos === 2) for (const { packetId } of old.received) old.link.onPubcomp(packetId, 0);
+    await cluster.pass(50);
+    expect(added.payloads).not.toEqual([]);
+    expect(byDevice([...old.payloads, ...added.payloads])).toEqual(byDevice(sent));
+  });
+
+  it('a timeout spares a member that makes progress, and reassigns only QoS 1', async () => {
+    await start(nodes, { shareGroups: ['g ack_timeout=1s'] });
+    const stuck = await worker('stuck');
+    const { publish } = await devices('a');
+    for (const qos of [1, 2, 1] as const) await publish(1, qos);
+    const other = await worker('other', { acks: 'auto' });
+    await cluster.pass(500);
+    ack(stuck, 0);
+    await cluster.pass(990);
+    expect(stuck.state).toBe('open');
+    await cluster.pass(50);
+    expect([stuck.closedWith, other.payloads]).toEqual([ReasonCode.quotaExceeded, ['a2']]);
+  });
+
+  it('only the poison message becomes a dead letter, after it has failed alone', async () => {
+    const deadLetters = await limited('max_deliveries=2 strategy=hash_topic');
+    await (await devices('a')).publish(3);
+    for (const expected of [['a0', 'a1', 'a2'], ['a0'], ['a0']]) {
+      const crashing = await worker('w');
+      expect([crashing.payloads, deadLetters()]).toEqual([expected, []]);
+      await cluster.during(crashing.drop());
+    }
+    expect((await worker('w', { acks: 'auto' })).payloads).toEqual(['a1', 'a2']);
+    expect(deadLetters()).toEqual([expect.stringMatching(/^a0 .*attempts,2.*disconnected/)]);
+  });
+
+  it('a negative acknowledgement and a timeout are the reasons of their dead letters', async () => {
+    const deadLetters = await limited('max_deliveries=1 ack_timeout=1s');
+    const member = await worker('w');
+    const { publish } = await devices('a');
+    for (const qos of [1, 2, 1] as const) await publish(1, qos);
+    ack(member, 0, ReasonCode.payloadFormatInvalid);
+    member.link.onPubrec(member.received[1]?.packetId ?? 0, ReasonCode.unspecifiedError);
+    await cluster.pass(1_100);
+    expect(deadLetters()).toEqual(
+      [/^a0 .*0x99/, /^a1 .*0x80/, /^a2 .*ack_timeout/].map((one) => expect.stringMatching(one)),
+    );
+  });
+});
+
+it('leaves further messages in the log when too many wait for one member', async () => {
+  await start(1, { shareStrategy: 'hash_topic' });
+  const members = [];
+  for (const id of 'xy') members.push(await join(durable(id, { acks: 'manual', receiveMaximum: 1 })));
+  const publisher = await cluster.connect(on(0), { clientId: 'p' });
+  for (let n = 0; n < 35; n++) publisher.publish('t/large', 'x'.repeat(2 ** 19));
+  await (await devices('abcdefgh')).publish(1);
+  const [idle, busy] = members.toSorted((a, b) => a.received.length - b.received.length);
+  expect(idle?.payloads).toEqual([]);
+  for (let n = 0; n < 4; n++) {
+    ack(busy as ScriptedClient, n);
+    await cluster.pass(10);
+  }
+  expect(idle?.payloads).toHaveLength(1);
+});
+
+describe('with several shards', () => {
+  it('peers dispatch their shards while the coordinator cannot read the log', async () => {
+    await start(4, { publisherShards: 4 });
+    const member = await join(durable('w'));
+    const { sent, publish } = await devices('abcdefgh', on(1));
+    await cluster.pass(500);
+    const releases = [hold(on(0), 'endsWaitFor'), hold(on(0), 'readsWaitFor')];
+    await publish(1);
+    expect(member.payloads).toHaveLength(6);
+    for (const release of releases) release();
+    await cluster.pass(50);
+    expect(byDevice(member.payloads)).toEqual(sent);
+  });
+
+  it.each([2, 4])('%i brokers share a Receive Maximum of 1 without starving a shard', async (nodes) => {
+    await start(nodes, { publisherShards: 4 });
+    const member = await join(durable('w', { acks: 'manual', receiveMaximum: 1 }));
+    await cluster.pass(500);
+    await (await devices('abcd')).publish(20);
+    for (let n = 0; n < 20; n++) {
+      expect(member.received).toHaveLength(n + 1);
+      ack(member, n);
+      await cluster.pass(1);
+    }
+    expect(new Set(member.payloads.slice(-10).map(([device]) => device)).size).toBe(4);
+  });
+
+  it('nothing is repeated when brokers join and stop, or the only member moves', async () => {
+    await start(3, { publisherShards: 4, shareStrategy: 'hash_client' });
+    const members = [await join(durable('w'))];
+    const { sent, publish } = await devices('abcd', on(2));
+    for (const change of [
+      async () => lives.push(await cluster.start(4)),
+      async () => members.push(await cluster.connect(on(3), durable('w'))),
+      () => cluster.stop(on(1)),
+      () => cluster.stop(on(0)),
+    ]) {
+      await publish(2);
+      await change();
+      await publish(2);
+      await cluster.pass(3_000);
+      expect(byDevice(members.flatMap(({ payloads }) => payloads))).toEqual(byDevice(sent));
+    }
+  });
+
+  it('a member that never acknowledges blocks neither a move nor a raise', async () => {
+    await start(2, { publisherShards: 2 });
+    const member = await join(durable('w', { acks: 'manual' }));
+    const { sent, publish } = await devices('abcd');
+    await cluster.pass(500);
+    await publish(1);
+    for (const { engine } of lives) void engine.publisherShards.set(4);
+    await cluster.pass(500);
+    await publish(1);
+    lives.push(await cluster.start(3, { publisherShards: 4 }));
+    await publish(1);
+    await cluster.pass(8_000);
+    expect(byDevice(member.payloads)).toEqual(byDevice(sent));
+  });
+});
