@@ -120,6 +120,26 @@ describe.each([
     expect(deadLetters()).toEqual([expect.stringMatching(/^a0 .*attempts,2.*disconnected/)]);
   });
 
+  it('a poison message of another subscription does not count against a group message', async () => {
+    const deadLetters = await limited('max_deliveries=1');
+    const crashing = await worker('w');
+    crashing.subscribe('other');
+    await cluster.pass(50);
+    (await cluster.connect(on(0), { clientId: 'p' })).publish('other', 'poison');
+    await (await devices('a')).publish(1);
+    await cluster.during(crashing.drop());
+    expect([crashing.payloads, (await worker('next')).payloads, deadLetters()]).toEqual([['poison', 'a0'], ['a0'], []]);
+  });
+
+  it('a key moves on when its member disconnects with a QoS 2 message', async () => {
+    const deadLetters = await limited('max_deliveries=1 strategy=hash_topic');
+    const first = await worker('first', { receiveMaximum: 1 });
+    await (await devices('a')).publish(2, 2);
+    await cluster.during(first.drop());
+    expect((await worker('next')).payloads).toEqual(['a1']);
+    expect(deadLetters()).toEqual(expirySeconds > 0 ? [] : [expect.stringMatching(/^a0 .*session ended/)]);
+  });
+
   it('a negative acknowledgement and a timeout are the reasons of their dead letters', async () => {
     const deadLetters = await limited('max_deliveries=1 ack_timeout=1s');
     const member = await worker('w');
@@ -132,6 +152,17 @@ describe.each([
       [/^a0 .*0x99/, /^a1 .*0x80/, /^a2 .*ack_timeout/].map((one) => expect.stringMatching(one)),
     );
   });
+});
+
+it('extends a timeout while the broker has not read the packets of the member', async () => {
+  await start(1, { shareGroups: ['g ack_timeout=1s'] });
+  const member = await join({ clientId: 'w', acks: 'manual' });
+  member.isBehind = true;
+  await (await devices('a')).publish(1);
+  await cluster.pass(5_000);
+  expect(member.state).toBe('open');
+  await cluster.pass(60_000);
+  expect(member.state).toBe('closed');
 });
 
 it('leaves further messages in the log when too many wait for one member', async () => {

@@ -73,6 +73,11 @@ assert(LAST_PACKETS_MS > CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'this 
 
 /** Reason codes whose cause is logged elsewhere: once per takeover, or once per shutdown. */
 const LOGGED_ELSEWHERE: ReadonlySet<ReasonCode> = new Set([ReasonCode.sessionTakenOver, ReasonCode.serverShuttingDown]);
+const REDIRECTS: ReadonlySet<ReasonCode> = new Set([
+  ReasonCode.serverShuttingDown,
+  ReasonCode.useAnotherServer,
+  ReasonCode.serverMoved,
+]);
 /** Reason codes that do not indicate an error. */
 const GRACEFUL: ReadonlySet<ReasonCode> = new Set([...LOGGED_ELSEWHERE, ReasonCode.administrativeAction]);
 
@@ -184,6 +189,8 @@ export class Connection
   get congested(): boolean {
     return this.writeBuffer.congested || this.isLeaving;
   }
+
+  declare isRedirected?: boolean;
 
   get isLeaving(): boolean {
     return this.writeBuffer.closed || this.#packets.isFinishing;
@@ -589,6 +596,7 @@ export class Connection
 
   /** Sends a final CONNACK or DISCONNECT if the phase and protocol version call for one, and closes the connection. */
   #endWithPacket(reason: ReasonCode, end: End, reasonString?: string, packet?: 'omit'): void {
+    if (REDIRECTS.has(reason)) this.isRedirected = true;
     const { phase } = this.#state;
     if (phase === 'closing' || phase === 'closed') return;
     const { version } = this.#packets;

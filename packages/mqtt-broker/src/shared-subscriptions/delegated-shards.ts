@@ -92,9 +92,10 @@ export class DelegatedShards {
     for (const held of this.#held.values()) if (held.backlog === backlog) this.#release(held);
   }
 
-  close(): void {
+  /** Waits for the confirmations, because the coordinator ignores a broker that has left the list. */
+  async close(): Promise<void> {
     this.#isClosed = true;
-    for (const held of this.#held.values()) this.#release(held);
+    await Promise.all([...this.#held.values()].map((held) => new Promise<void>((done) => this.#release(held, done))));
   }
 
   #checkOne(held: Delegation): void {
@@ -115,17 +116,17 @@ export class DelegatedShards {
       this.#report(held, isActive ? 'progress' : 'idle');
   }
 
-  #report(held: Delegation, is: 'progress' | 'idle' | 'release'): void {
+  #report(held: Delegation, is: 'progress' | 'idle' | 'release', onSent?: () => void): void {
     const { id, coordinator, backlog, shard } = held;
     if (is !== 'release' && !coordinator.isHeard) return; // the reports would accumulate
     const progress = backlog.progressOf(shard);
     held.reported = { atMs: this.#deps.clock.now(), changes: backlog.changes, end: progress.end };
-    coordinator.send(FrameType.delegation, encodeDelegation({ is, id, progress }));
+    coordinator.send(FrameType.delegation, encodeDelegation({ is, id, progress }), 'while-heard', onSent);
   }
 
-  #release(held: Delegation): void {
+  #release(held: Delegation, onSent?: () => void): void {
     const { id, backlog, shard } = held;
-    this.#report(held, 'release');
+    this.#report(held, 'release', onSent);
     this.#held.delete(id);
     this.#counts[shard] = (this.#counts[shard] ?? 0) - 1;
     if (backlog.giveUp(shard) === 'last') this.#deps.shares.forget(backlog.name);

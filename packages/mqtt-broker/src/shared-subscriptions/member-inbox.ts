@@ -4,7 +4,7 @@
 // Invariants:
 //   - Messages are sent in the order of their arrival, so no broker starves another. Each broker queues at most one
 //     send window.
-//   - A suspect is the only monitored message in flight. A failure is attributed to a message only if it was alone.
+//   - A suspect is sent alone. A failure is attributed to a message only if it was alone, and the broker did not cause it.
 //   - A message's timeout starts when it becomes the oldest unacknowledged one, so a large window does not time out a
 //     member that works steadily.
 
@@ -14,6 +14,7 @@ import type { Assignment, AssignmentOwner, DeliveryFailure, OfferOutcome } from 
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
+import type { SessionPort } from '../delivery/session-connection-interface.js';
 import { expiryNow } from '../protocol/outgoing-message.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Session } from '../session/session.js';
@@ -24,9 +25,15 @@ export interface MemberInboxDeps {
   readonly options: { readonly inflightMax: number; readonly queuedBytesMax: number };
 }
 
+/** How long a suspect waits for the messages of other subscriptions, which may always have some in flight. */
+const ISOLATION_MS_MAX = 5_000;
+/** How long a timeout is extended while the broker has not read the member's packets. */
+const UNREAD_MS_MAX = 60_000;
+
 export class MemberInbox {
   readonly #session: Session;
   readonly #deps: MemberInboxDeps;
+  readonly #port: SessionPort | undefined;
   /** Distinguishes the member's connections to this broker. */
   connection: number;
   readonly #waiting = new BoundedQueue<{ readonly assignment: Assignment; readonly isLocal: boolean }>(
@@ -38,6 +45,8 @@ export class MemberInbox {
   readonly #inflight = new Set<Assignment>();
   readonly #timed = new Set<Assignment>();
   #suspect: Assignment | undefined;
+  /** Set while a suspect waits for unmonitored messages. */
+  #isolation: Timer | 'timed out' | undefined;
   #oldest: { readonly assignment: Assignment; readonly dueMs: number } | undefined;
   #timer: { readonly timer: Timer; readonly dueMs: number } | undefined;
   /** The outcome of the messages in flight, once the connection is ending. */
@@ -45,6 +54,7 @@ export class MemberInbox {
 
   constructor(session: Session, connection: number, deps: MemberInboxDeps) {
     this.#session = session;
+    this.#port = session.link?.port;
     this.connection = connection;
     this.#deps = deps;
   }
@@ -103,6 +113,7 @@ export class MemberInbox {
 
   close(): void {
     this.#timer?.timer.cancel();
+    this.#endIsolation();
     this.#timed.clear();
     this.returnWaiting();
   }
@@ -117,7 +128,20 @@ export class MemberInbox {
   }
 
   #mayJoin({ monitoring }: Assignment): boolean {
-    return this.#suspect === undefined && (monitoring?.isSuspect !== true || this.#inflight.size === 0);
+    if (this.#suspect !== undefined) return false;
+    if (monitoring?.isSuspect !== true) return true;
+    if (this.#inflight.size > 0) return false;
+    if (this.#session.inflightCount === 0 || this.#isolation === 'timed out') return true;
+    this.#isolation ??= this.#deps.clock.setTimer(ISOLATION_MS_MAX, () => {
+      this.#isolation = 'timed out';
+      this.drain();
+    });
+    return false;
+  }
+
+  #endIsolation(): void {
+    if (this.#isolation !== 'timed out') this.#isolation?.cancel();
+    this.#isolation = undefined;
   }
 
   #deliver(assignment: Assignment): 'taken' | 'refused' {
@@ -140,19 +164,22 @@ export class MemberInbox {
     const { monitoring } = assignment;
     const { stats } = this.#deps;
     if (monitoring === undefined) return this.#session.take(assignment, stats);
+    if (!monitoring.isSuspect || this.#session.inflightCount === 0) this.#endIsolation();
+    const mayBeAlone = monitoring.isSuspect || this.#session.inflightCount === this.#inflight.size;
     this.#inflight.add(assignment);
     if (monitoring.isSuspect) this.#suspect = assignment;
     if (monitoring.timeoutMs > 0 && this.#timed.add(assignment).size === 1) this.#timeOldest();
-    const outcome = this.#session.take({ ...assignment, owner: this.#monitor(assignment) }, stats);
+    const outcome = this.#session.take({ ...assignment, owner: this.#monitor(assignment, mayBeAlone) }, stats);
     if (outcome !== 'taken') this.#forget(assignment);
     return outcome;
   }
 
-  #monitor(assignment: Assignment): AssignmentOwner {
+  #monitor(assignment: Assignment, mayBeAlone: boolean): AssignmentOwner {
     const { owner } = assignment;
-    const fail = (): DeliveryFailure => {
+    const fail = (): DeliveryFailure | undefined => {
+      if (this.#port?.isRedirected) return undefined;
       this.#failure ??= this.#inflight.size === 1 ? 'disconnected' : 'suspected';
-      return this.#failure;
+      return mayBeAlone ? this.#failure : 'suspected';
     };
     return {
       transferred: () => owner.transferred?.(),
@@ -200,12 +227,14 @@ export class MemberInbox {
   #checkTimeout(): void {
     if (this.#oldest === undefined || this.#timed.size === 0) return;
     const { assignment, dueMs } = this.#oldest;
-    if (this.#deps.clock.now() < dueMs) {
-      this.#arm(dueMs);
+    const nowMs = this.#deps.clock.now();
+    const timeoutMs = assignment.monitoring?.timeoutMs ?? 0;
+    if (nowMs < dueMs || (this.#port?.isBehind && nowMs < dueMs + UNREAD_MS_MAX)) {
+      this.#arm(nowMs < dueMs ? dueMs : nowMs + Math.min(timeoutMs, 1_000));
       return;
     }
     this.#failure ??= this.#inflight.size === 1 ? 'timeout' : 'suspected';
-    const text = `a message was not acknowledged within its share group's ack_timeout of ${assignment.monitoring?.timeoutMs} ms`;
-    this.#session.link?.port.disconnect(ReasonCode.quotaExceeded, text);
+    const text = `a message was not acknowledged within its share group's ack_timeout of ${timeoutMs} ms`;
+    this.#port?.disconnect(ReasonCode.quotaExceeded, text);
   }
 }

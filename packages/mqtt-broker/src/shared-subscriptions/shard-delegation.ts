@@ -114,7 +114,7 @@ export class ShardDelegation {
   async close(drained: Promise<void>): Promise<void> {
     this.#closed.abort();
     await Promise.all([drained, this.#revoke([...this.#delegated.values()])]);
-    this.#held.close();
+    await this.#held.close();
   }
 
   async #revoke(placements: readonly Placement[]): Promise<void> {
@@ -144,7 +144,7 @@ export class ShardDelegation {
     );
     let isMoving = false;
     for (const backlog of shares.backlogs()) {
-      if (backlog.committedAt === undefined || backlog.isOffline) continue;
+      if (backlog.committedAt === undefined || !backlog.arrive()) continue;
       const placements = this.#placements.get(backlog) ?? [];
       this.#placements.set(backlog, placements);
       for (const shard of shards.ids.keys()) {

@@ -124,10 +124,6 @@ export class ShareBacklog implements CursorOwner {
     this.#deliveredAhead = deliveredAhead;
   }
 
-  get isOffline(): boolean {
-    return this.#positions?.isOffline === true;
-  }
-
   get isDelegate(): boolean {
     return this.#delegated !== undefined;
   }

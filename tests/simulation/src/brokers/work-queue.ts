@@ -116,29 +116,31 @@ export class WorkQueue {
           else acknowledge(kind === 'valid' ? ReasonCode.success : ReasonCode.unspecifiedError);
         });
       };
-      const client = await this.#connect({ ...session, receiveMaximum: prng.pick([1, 3, 20]), onMessage }, FILTER);
+      const client = await this.#tryConnect({ ...session, receiveMaximum: prng.pick([1, 3, 20]), onMessage }, FILTER);
       const untilMs = this.#deps.world.nowMs + prng.between(200, 8_000);
-      while (client.isOpen && state !== 'crash' && this.#deps.world.nowMs < untilMs) await this.#pause(50);
+      while (client?.isOpen && state !== 'crash' && this.#deps.world.nowMs < untilMs) await this.#pause(50);
       state = 'crash';
-      client.leave();
+      client?.leave();
       await this.#pause(prng.pick([0, 20, 500]));
     }
   }
 
   /** Tries random machines until one accepts the connection and the subscription. */
   async #connect(connect: Omit<ToldConnect, 'to'>, filter?: string): Promise<ToldClient> {
+    return (await this.#tryConnect(connect, filter)) ?? (await this.#connect(connect, filter));
+  }
+
+  async #tryConnect(connect: Omit<ToldConnect, 'to'>, filter?: string): Promise<ToldClient | undefined> {
     const { prng, nodes } = this.#deps;
-    for (;;) {
-      const connecting = ToldClient.connect(this.#deps, { ...connect, to: prng.pick(nodes) }).catch(() => undefined);
-      const client = await this.#inTime(connecting);
-      if (
-        client instanceof ToldClient &&
-        (filter === undefined || (await this.#inTime(client.subscribe(filter, 1))) === 1)
-      )
-        return client;
-      void connecting.then((late) => late instanceof ToldClient && late.leave());
-      await this.#pause(100);
-    }
+    const connecting = ToldClient.connect(this.#deps, { ...connect, to: prng.pick(nodes) }).catch(() => undefined);
+    const client = await this.#inTime(connecting);
+    if (
+      client instanceof ToldClient &&
+      (filter === undefined || (await this.#inTime(client.subscribe(filter, 1))) === 1)
+    )
+      return client;
+    void connecting.then((late) => late instanceof ToldClient && late.leave());
+    return await this.#pause(100);
   }
 
   #inTime<T>(response: Promise<T>): Promise<T | undefined> {
