@@ -1,4 +1,4 @@
-// Shared subscriptions. Each broker reports its own members, and the backlog of the shards that it coordinates.
+// Shared subscriptions. Each broker reports its own members, and the backlogs if it is the group coordinator.
 
 import * as z from 'zod';
 import { PAGE, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';

@@ -50,7 +50,7 @@ export const INSPECTION_QUERIES = {
     input: z.object({ names: z.array(z.string()).optional(), budgetMs: z.number().optional() }),
     answer: z.object({ groups: z.array(messageCount.extend({ name: z.string(), members: z.number() })).optional() }),
   },
-  /** The node's own members, and the backlog of the shards that it coordinates. */
+  /** The node's own members, and the backlogs if it is the group coordinator. */
   'share group status': {
     input: z.object({ group: z.string().optional(), after: z.string().optional(), limit: z.number().optional() }),
     answer: z.object({ groups: z.array(ShareGroup) }),

@@ -1,13 +1,14 @@
-// The operator's view of the share groups on one broker: its own members, and the backlog of the shards that it
-// coordinates. The figures of a cluster are the sums over its brokers.
+// The operator's view of the share groups on one broker: its own members, and the backlogs if it is the group
+// coordinator. The figures of a cluster are the sums over its brokers.
 
 import { ageOf } from '@robustmq/stdx/clock';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { DeadLetterCount, DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
 import type { DeadLetterStore } from '../dead-letters/dead-letter-store.js';
+import { CleanSessionDelivery } from '../delivery/clean-session-delivery.js';
 import { shareName } from '../delivery/subscriber-queue.js';
 import { check } from '../protocol/errors.js';
-import { parseTopicFilter } from '../protocol/topic-filter.js';
+import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
 import { resolveShareGroups, type ShareGroupPolicies, type ShareGroupPolicy } from '../routing/share-group-policy.js';
 import type { ShareStrategyName } from '../routing/share-strategy.js';
 import { Session } from '../session/session.js';
@@ -153,6 +154,12 @@ export class ShareGroupAdmin {
     return new Map(names.map((name) => [shareName(name), name]));
   }
 
+  /** The coordinator's backlog includes the shards that it has delegated. */
+  #backlogOf(name: GroupName): ShareBacklog | undefined {
+    const backlog = this.#deps.shares.find(name);
+    return backlog?.isDelegate ? undefined : backlog;
+  }
+
   #statusOf(name: GroupName, figures = this.#extrapolate(name)): ShareGroupStatus {
     const { index, sharePolicies, defaultStrategy, resender } = this.#deps;
     const { strategy = defaultStrategy, ackTimeoutMs, deliveriesMax } = sharePolicies.get(name.group) ?? {};
@@ -174,10 +181,10 @@ export class ShareGroupAdmin {
 
   /** Starts with the oldest measurement, so that every group gets its turn. Never rejects. */
   async #measureAll(names: GroupName[], budgetMs: number, results?: Map<GroupName, BacklogFigures>): Promise<void> {
-    const { shares, log } = this.#deps;
+    const { log } = this.#deps;
     const deadlineMs = log.clock.now() + budgetMs;
     const due = names.flatMap((name) => {
-      const backlog = shares.find(name);
+      const backlog = this.#backlogOf(name);
       return backlog ? { name, backlog, atMs: this.#measurements.get(backlog)?.atMs ?? -1 } : [];
     });
     for (const { name, backlog } of due.sort((one, other) => one.atMs - other.atMs)) {
@@ -190,7 +197,7 @@ export class ShareGroupAdmin {
   async #measure(backlog: ShareBacklog): Promise<BacklogFigures> {
     const { log } = this.#deps;
     const { inMemory, stored } = groupBacklog(backlog);
-    const inMemorySinceMs = backlog.oldestInMemoryAtMs();
+    const inMemorySinceMs = this.#oldestInMemoryAtMs(backlog);
     const parts = await Promise.all(stored.map((part) => estimateBacklog(part, log)));
     const messages = parts.reduce((sum, part) => sum + part.messages, 0);
     const records = stored.reduce((sum, part) => sum + recordsIn(part, log), 0);
@@ -200,9 +207,23 @@ export class ShareGroupAdmin {
     return { backlog: inMemory + messages, isExact: parts.every((part) => part.isExact), oldestAgeMs };
   }
 
+  /** An unstored message that was sent at once has no time, which saves a clock read. It ages from now on. */
+  #oldestInMemoryAtMs(backlog: ShareBacklog): number {
+    let oldestAtMs = backlog.oldestInMemoryAtMs();
+    for (const { session } of backlog.isDurable ? [] : backlog.group.members) {
+      if (!(session instanceof Session && session.delivery instanceof CleanSessionDelivery)) continue;
+      for (const { message } of session.delivery.assignments()) {
+        if (!topicMatches(backlog.name.filter, message.topicName)) continue;
+        if (message.publishedAtMs === 0) message.stamp(this.#deps.log.clock.wallTime());
+        oldestAtMs = Math.min(oldestAtMs, message.publishedAtMs);
+      }
+    }
+    return oldestAtMs;
+  }
+
   #extrapolate(name: GroupName): BacklogFigures {
-    const { shares, log } = this.#deps;
-    const backlog = shares.find(name);
+    const { log } = this.#deps;
+    const backlog = this.#backlogOf(name);
     if (backlog === undefined) return NO_BACKLOG;
     const { inMemory, stored } = groupBacklog(backlog);
     const records = stored.reduce((sum, part) => sum + recordsIn(part, log), 0);

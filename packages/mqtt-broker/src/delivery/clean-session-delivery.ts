@@ -85,6 +85,11 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     return { inflight: [], unlistedInflight: this.inflight, inMemory, unread: new Map(), grantFor: () => undefined };
   }
 
+  /** The unacknowledged messages of share groups, oldest first. */
+  assignments(): Iterable<Assignment> {
+    return this.#assignments?.values() ?? [];
+  }
+
   get #waiting(): number {
     return this.#queue === undefined ? 0 : this.#queue.length;
   }
