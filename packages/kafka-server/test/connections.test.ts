@@ -225,12 +225,12 @@ describe('a connection', () => {
     expect(errorCode).toBe(ErrorCode.UNSUPPORTED_VERSION);
     for (const [apiKey, minVersion, maxVersion] of [
       [18, 0, 3],
-      [3, 0, 10],
+      [3, 0, 12],
       [1, 4, 13],
       [0, 3, 9],
     ])
       expect(apiKeys).toContainEqual({ apiKey, minVersion, maxVersion });
-    await expect(server.connect().request(Metadata, { topics: null }, 11)).rejects.toThrow('closed');
+    await expect(server.connect().request(Metadata, { topics: null }, 13)).rejects.toThrow('closed');
     await expect(server.connect().request({ ...Metadata, key: 19 }, { topics: null })).rejects.toThrow('closed');
   });
 

@@ -364,6 +364,21 @@ describe('the other APIs', () => {
     ]);
   });
 
+  it('Metadata finds a topic by its id, hides the name of a denied one, and refuses an invalid name', async () => {
+    await using server = await startMemoryServer({
+      auth: { acl: { rules: ['deny subscribe secret/#', 'allow all #'] } },
+    });
+    await using unrestricted = await startMemoryServer();
+    const ids = (await unrestricted.connect().request(Metadata, { topics: null })).topics.map((one) => one.topicId);
+    const topics = [...[...ids, 'f'.repeat(32)].map((topicId) => ({ topicId, name: null })), { name: 'sensors/#' }];
+    expect((await server.connect().request(Metadata, { topics })).topics).toMatchObject([
+      { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, name: null, topicId: ids[0] },
+      { errorCode: ErrorCode.NONE, name: 'sensors' },
+      { errorCode: ErrorCode.UNKNOWN_TOPIC_ID, name: null },
+      { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION },
+    ]);
+  });
+
   it('a renamed stream remains a topic until it is empty, and a changed filter continues the topic', async () => {
     await using server = await startMemoryServer();
     const client = server.connect();

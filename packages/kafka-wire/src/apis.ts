@@ -57,7 +57,7 @@ export const SaslAuthenticate = defineApi({
 export const Metadata = defineApi({
   name: 'Metadata',
   key: 3,
-  versions: [0, 10],
+  versions: [0, 12],
   flexibleSince: 9,
   request: {
     /** Null requests all topics. In version 0, an empty array does. */
@@ -73,7 +73,8 @@ export const Metadata = defineApi({
     controllerId: since(1, int32, -1),
     topics: structs({
       errorCode: int16,
-      name: string,
+      /** Null for a topic that was requested by its id and is unknown or denied. */
+      name: nullable(string),
       topicId: since(10, uuid),
       isInternal: since(1, boolean),
       partitions: structs({
@@ -144,7 +145,7 @@ export const Fetch = defineApi({
 export const ListOffsets = defineApi({
   name: 'ListOffsets',
   key: 2,
-  versions: [1, 7],
+  versions: [1, 8],
   flexibleSince: 6,
   request: {
     replicaId: since(0, int32, -1),
@@ -415,13 +416,14 @@ export const OffsetDelete = defineApi({
 export const DescribeGroups = defineApi({
   name: 'DescribeGroups',
   key: 15,
-  versions: [0, 5],
+  versions: [0, 6],
   flexibleSince: 5,
   request: { groups: array(string), includeAuthorizedOperations: since(3, boolean) },
   response: {
     throttleTimeMs: since(1, int32),
     groups: structs({
       errorCode: int16,
+      errorMessage: since(6, nullable(string)),
       groupId: string,
       groupState: string,
       protocolType: string,
@@ -442,13 +444,18 @@ export const DescribeGroups = defineApi({
 export const ListGroups = defineApi({
   name: 'ListGroups',
   key: 16,
-  versions: [0, 4],
+  versions: [0, 5],
   flexibleSince: 3,
-  request: { statesFilter: since(4, array(string)) },
+  request: { statesFilter: since(4, array(string)), typesFilter: since(5, array(string)) },
   response: {
     throttleTimeMs: since(1, int32),
     errorCode: int16,
-    groups: structs({ groupId: string, protocolType: string, groupState: since(4, string) }),
+    groups: structs({
+      groupId: string,
+      protocolType: string,
+      groupState: since(4, string),
+      groupType: since(5, string),
+    }),
   },
 });
 

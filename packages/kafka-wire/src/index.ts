@@ -22,3 +22,4 @@ export {
   RecordSetWriter,
   recordBytesMax,
 } from './record-batch.js';
+export { isTopicName } from './topic-name.js';

@@ -5,7 +5,7 @@
 //     batch only if it has the same producer id, sequence number and length.
 //   - A rejected batch is bisected until the offending records are found.
 
-import { encodeRecordBatch, type KafkaRecord, type ProducerId } from '@robustmq/kafka-wire';
+import { encodeRecordBatch, isTopicName, type KafkaRecord, type ProducerId } from '@robustmq/kafka-wire';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
@@ -16,7 +16,6 @@ import type { KafkaCluster } from './kafka-cluster.js';
 import { ClosedByServer } from './kafka-connection.js';
 import { partitionOf } from './partitioner.js';
 import type { TopicMetadata } from './topic-metadata.js';
-import { isTopicName } from './topic-name-validation.js';
 
 type Outcome =
   | { readonly kind: 'written' }

@@ -66,7 +66,7 @@ export function metadataRequest(names: readonly string[], version: 1 | 4): Kafka
       const leaders: number[] = [];
       // The error of a partition also shows in its leader id.
       for (const { partitionIndex, leaderId } of partitions) leaders[partitionIndex] = leaderId;
-      return { errorCode, name, leaders };
+      return { errorCode, name: name ?? '', leaders };
     }),
   }));
 }

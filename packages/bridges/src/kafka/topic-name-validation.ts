@@ -1,9 +1,8 @@
-// Validates Kafka topic names, which may contain only letters, digits, `.`, `_` and `-`.
+// Validates the destinations of routes as Kafka topic names.
 
-const NAME = /^(?!\.{1,2}$)[\w.-]{1,249}$/;
+import { isTopicName } from '@robustmq/kafka-wire';
+
 const PLACEHOLDER = /\$\{\d+\}/g;
-
-export const isTopicName = (name: string): boolean => NAME.test(name);
 
 /** Whether a route destination is a valid topic name once its placeholders are filled. */
 export const mayBeTopicName = (name: string): boolean => isTopicName(name.replace(PLACEHOLDER, 'x'));

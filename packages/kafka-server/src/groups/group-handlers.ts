@@ -32,6 +32,7 @@ const PROTOCOLS_MAX = 32;
 /** Bounds the client ids that a group stores with its readers. */
 const CLIENT_ID_CHARACTERS_MAX = 256;
 const PROTOCOL_TYPE = 'consumer';
+const GROUP_TYPE = 'classic';
 const GROUP_KEY_TYPE = 0;
 const NO_BROKER = { nodeId: -1, host: '', port: -1 };
 
@@ -270,7 +271,8 @@ const describeGroups: Serve<typeof api.DescribeGroups> = async (request, caller)
     // During a rebalance, the protocol and the assignments are outdated.
     const protocol = state === 'Stable' ? elected : undefined;
     return {
-      errorCode: isMissing ? 0 : codeOf(error),
+      errorCode: isMissing && caller.context.version < 6 ? 0 : codeOf(error),
+      errorMessage: isMissing ? 'the group does not exist' : null,
       groupId,
       groupState: state ?? (isMissing ? 'Dead' : ''),
       protocolType: state === undefined ? '' : PROTOCOL_TYPE,
@@ -288,7 +290,9 @@ const describeGroups: Serve<typeof api.DescribeGroups> = async (request, caller)
 };
 
 /** Clients ask every broker and concatenate the results, so each broker lists only its own groups. */
-const listOwnGroups: Serve<typeof api.ListGroups> = async ({ statesFilter }, caller) => {
+const listOwnGroups: Serve<typeof api.ListGroups> = async ({ statesFilter, typesFilter }, caller) => {
+  if (typesFilter.length > 0 && !typesFilter.some((type) => type.toLowerCase() === GROUP_TYPE))
+    return { errorCode: 0, groups: [] };
   const { meta, nodes, clock } = caller.deps;
   const { endpoint } = caller.context;
   const unavailable = { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, groups: [] };
@@ -303,7 +307,7 @@ const listOwnGroups: Serve<typeof api.ListGroups> = async ({ statesFilter }, cal
       const access = await caller.accessTo(id);
       if (access === 'COORDINATOR_NOT_AVAILABLE') return unavailable;
       if (typeof access !== 'string' && maySee(deniedTopics(access, readers, caller.deps), members, offsets))
-        groups.push({ groupId: id, protocolType: PROTOCOL_TYPE, groupState });
+        groups.push({ groupId: id, protocolType: PROTOCOL_TYPE, groupState, groupType: GROUP_TYPE });
     }
   } catch {
     return unavailable;

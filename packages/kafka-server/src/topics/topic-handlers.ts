@@ -1,6 +1,6 @@
 // Serves the requests that describe topics, and refuses those that write to them.
 
-import { ErrorCode, type RequestOf, type ResponseInput } from '@robustmq/kafka-wire';
+import { ErrorCode, isTopicName, type RequestOf, type ResponseInput } from '@robustmq/kafka-wire';
 import * as api from '@robustmq/kafka-wire/apis';
 import type { ClientReader } from '@robustmq/mqtt-broker';
 import { type ApiHandler, byTopic, distinct, handlerOf, type RequestContext } from '../api/handler.js';
@@ -34,6 +34,13 @@ async function readable(reader: ClientReader, topic: Topic | undefined): Promise
   return typeof filter === 'number' ? filter : topic;
 }
 
+/** Clients wait for an unknown topic, but report an invalid name at once, such as an MQTT filter. */
+const describable = async (reader: ClientReader, name: string, topic: Topic | undefined): Promise<Topic | number> =>
+  isTopicName(name) ? await readable(reader, topic) : ErrorCode.INVALID_TOPIC_EXCEPTION;
+
+const TOPIC_IDS_SINCE_VERSION = 12;
+const NO_TOPIC_ID = '0'.repeat(32);
+
 /** The bits of the ACL operations READ, DESCRIBE and DESCRIBE_CONFIGS. */
 const TOPIC_OPERATIONS = (1 << 3) | (1 << 8) | (1 << 10);
 
@@ -48,12 +55,16 @@ async function describeTopics(
   const named = version === 0 && request.topics?.length === 0 ? null : request.topics;
   const topicAuthorizedOperations = request.includeTopicAuthorizedOperations ? TOPIC_OPERATIONS : undefined;
   const described = [];
-  for (const name of new Set(named?.map((one) => one.name ?? '') ?? known.keys())) {
-    const found = known.get(name);
+  const byId = topics.by('topicId');
+  for (const one of distinct(named ?? topics.list(), ({ name, topicId }) => name || topicId)) {
+    const isById = !one.name && one.topicId !== NO_TOPIC_ID && version >= TOPIC_IDS_SINCE_VERSION;
+    const found = isById ? byId.get(one.topicId) : known.get(one.name ?? '');
+    const name = found?.name ?? one.name ?? '';
     if (named === null && found && (await reader.authorize(found)) === 'deny') continue;
-    const topic = await readable(reader, found);
+    const topic = isById && !found ? ErrorCode.UNKNOWN_TOPIC_ID : await describable(reader, name, found);
     if (typeof topic === 'number') {
-      described.push({ errorCode: topic === RETRIABLE ? ErrorCode.LEADER_NOT_AVAILABLE : topic, name, partitions: [] });
+      const errorCode = topic === RETRIABLE ? ErrorCode.LEADER_NOT_AVAILABLE : topic;
+      described.push({ errorCode, ...(isById ? { name: null, topicId: one.topicId } : { name }), partitions: [] });
       continue;
     }
     const leaderId = nodes.brokerFor(name, endpoint).nodeId;
@@ -69,6 +80,7 @@ async function describeTopics(
 
 const LATEST = -1;
 const EARLIEST = -2;
+const EARLIEST_LOCAL = -4;
 const MAX_TIMESTAMP = -3;
 const MAX_TIMESTAMP_SINCE_VERSION = 7;
 
@@ -77,7 +89,8 @@ type FoundOffset = { readonly errorCode: number; readonly offset?: number; reado
 /** All partitions of a topic have the same answer, because a fetch skips the records of other partitions. */
 async function findOffset(topic: Topic, timestamp: number, { topics, streams }: TopicDeps): Promise<FoundOffset> {
   const errorCode = ErrorCode.NONE;
-  if (timestamp < EARLIEST) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }; // defined by later versions
+  // Later versions define further values.
+  if (timestamp < EARLIEST && timestamp !== EARLIEST_LOCAL) return { errorCode: ErrorCode.UNSUPPORTED_VERSION };
   try {
     const { start, end } = await topics.bounds(topic);
     if (timestamp < 0) return { errorCode, offset: timestamp === LATEST ? end : start };
@@ -157,7 +170,10 @@ async function describeConfigs(
   const resources = distinct(request.resources, (one) => `${one.resourceType} ${one.resourceName}`);
   const results = [];
   for (const { resourceType, resourceName, configurationKeys: keys } of resources) {
-    const topic = resourceType === TOPIC_RESOURCE ? await readable(reader, known.get(resourceName)) : ErrorCode.NONE;
+    const topic =
+      resourceType === TOPIC_RESOURCE
+        ? await describable(reader, resourceName, known.get(resourceName))
+        : ErrorCode.NONE;
     const configs = (typeof topic === 'number' ? [] : configsOf(topic))
       .filter(({ name }) => !keys?.length || keys.includes(name))
       .map((config) => ({ ...config, readOnly: true, configSource: DYNAMIC_TOPIC_CONFIG }));
