@@ -1,6 +1,7 @@
 // Runs the session-related part of CONNECT for an authenticated client: takes the client lock, fetches the session if a
 // peer may have it, takes over the client id, and connects the session or a new one.
 
+import { isBridge } from '../access/bridge-client-id.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { type ConnectTicket, overtaken } from '../cluster/session-takeover.js';
 import { type AttachOutcome, type AttachRequest, CLOSED_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
@@ -138,8 +139,9 @@ export class ConnectCoordinator {
     return { sessionPresent: resumed !== undefined, link };
   }
 
+  /** Bridges are exempt: they are few, and must be able to move between nodes. */
   #checkMemory(level: 'high' | 'critical', clientId: string): void {
-    if (this.#deps.limitReporter.lacksMemory(level, { clientId }))
+    if (!isBridge(clientId) && this.#deps.limitReporter.lacksMemory(level, { clientId }))
       throw new MqttError('QUOTA_EXCEEDED', 'the server is low on memory and accepts no new sessions');
   }
 

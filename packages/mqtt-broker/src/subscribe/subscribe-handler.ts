@@ -397,7 +397,8 @@ export class SubscribeHandler {
       return { reasonCode: ReasonCode.implementationSpecificError, why: 'no single stream covers it' };
     if (before === undefined && this.#isFull(session)) return refused(ReasonCode.quotaExceeded);
     const level = session.lifetime === 'durable' ? 'high' : 'critical';
-    if (before === undefined && this.#deps.limitReporter.lacksMemory(level, { clientId: session.clientId }))
+    const isExempt = before !== undefined || isBridge(session.clientId);
+    if (!isExempt && this.#deps.limitReporter.lacksMemory(level, { clientId: session.clientId }))
       return { reasonCode: ReasonCode.quotaExceeded, why: 'the server is low on memory' };
     if (target.kind === 'exclusive' && this.#isHeldByAnother(target.filter, session))
       return { reasonCode: ReasonCode.quotaExceeded, why: 'another client holds it exclusively' };
