@@ -47,6 +47,7 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
       {
         cluster: place,
         batchSessionWrites: life.batchSessionWrites === true,
+        servesDuringAdoption: true,
         storage,
         meta,
         sessions: meta,
