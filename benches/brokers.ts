@@ -4,7 +4,7 @@ import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
-import { findPeer } from './peers.js';
+import { findPeer, jetStreamConfig, type NatsPeer } from './peers.js';
 import { freePort, launch, pinned, poll, SERVER_CORE, stop, waitForPort } from './processes.js';
 import { connectPacket, runClient } from './raw-clients.js';
 import { EARLIER, OURS } from './samples.js';
@@ -148,20 +148,21 @@ export function withPlugin(source: string): readonly [ours: BrokerKind, aedes: B
   return [loading(robustmq(), config), loading(aedes, (module) => [module])];
 }
 
-/** Returns one of three NATS nodes, which serve MQTT from streams with three replicas. */
-export function natsNode(program: string, routePorts: readonly number[], index: number): BrokerKind {
+/** Returns a NATS node that serves MQTT from streams with a replica on each node. Without routes, it runs alone. */
+export function natsNode(peer: NatsPeer, routePorts: readonly number[] = [], index = 0): BrokerKind {
   return {
-    name: 'NATS',
+    name: peer.name,
+    isNative: true,
     command: async (port, directory) => {
       const routes = routePorts.map((route) => `"nats://127.0.0.1:${route}"`).join(', ');
       const lines = [
         `server_name: node${index}`,
         `listen: 127.0.0.1:${await freePort()}`,
-        `jetstream { store_dir: "${directory}" }`,
-        `cluster { name: bench, listen: 127.0.0.1:${routePorts[index]}, routes: [${routes}] }`,
-        `mqtt { listen: 127.0.0.1:${port}, stream_replicas: 3, max_ack_pending: 1000, ack_wait: "60s" }`,
+        jetStreamConfig(peer, directory),
+        routes && `cluster { name: bench, listen: 127.0.0.1:${routePorts[index]}, routes: [${routes}] }`,
+        `mqtt { listen: 127.0.0.1:${port}, stream_replicas: ${routePorts.length || 1}, max_ack_pending: 1000, ack_wait: "60s" }`,
       ];
-      return [program, '-c', writeConfig(directory, lines)];
+      return [peer.program, '-c', writeConfig(directory, lines)];
     },
   };
 }
@@ -174,7 +175,7 @@ export const bareForwarder: BrokerKind = {
   },
 };
 
-function writeConfig(directory: string, lines: readonly string[]): string {
+export function writeConfig(directory: string, lines: readonly string[]): string {
   const file = join(directory, 'broker.conf');
   writeFileSync(file, `${lines.join('\n')}\n`);
   return file;

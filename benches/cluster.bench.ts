@@ -1,9 +1,9 @@
 // Measures three nodes that run all roles, beside three NATS nodes: messages, sessions, idle cost and failover.
-// A single node runs the same durable workloads.
+// A single node of each runs the same durable workloads.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Broker, type BrokerKind, natsNode, robustmq } from './brokers.js';
-import { findPeer } from './peers.js';
+import { findNats } from './peers.js';
 import { cpuMicroseconds, elapsedMs, freePort, pinToClientCore, poll } from './processes.js';
 import {
   concurrently,
@@ -22,11 +22,14 @@ const TAKEOVERS = 50;
 const RECONNECT_DELAY_MS = 50;
 const CONCURRENCY = 32;
 /** V8 collects the garbage of the startup during the first half minute. */
-const IDLE = { settleMs: 45_000, measureMs: 10_000 };
+const IDLE = { settleMs: 35_000, measureMs: 10_000 };
 /** Lets a cluster finish the previous workload. Without it, NATS closes connections of sessions that move. */
 const BETWEEN_WORKLOADS_MS = 1000;
 /** Separates the SIGSTOP failovers of the rounds, which otherwise only wait for timeouts at the same time. */
 const STAGGER_MS = 2000;
+
+/** A single NATS node with `sync_interval: always` needs a sync for each message. */
+const SYNCED_MESSAGES_MAX = 6000;
 
 const DURABLE = ['durable-single', 'durable-latency'] as const;
 
@@ -52,6 +55,10 @@ interface Contender {
   readonly name: string;
   /** NATS starts a Raft group for each subscription, so it gets fewer sessions. */
   readonly sessions: number;
+  readonly code: 'cold' | 'warm';
+  readonly single: BrokerKind;
+  /** Such a contender runs only the message workloads. */
+  readonly syncsEachWrite?: boolean;
   /** `ports` are the ports on which the nodes reach each other. */
   node(ports: readonly number[], index: number): Promise<BrokerKind>;
 }
@@ -65,22 +72,28 @@ export async function run(context: BenchContext): Promise<Report> {
   pinToClientCore();
 
   for (const [contender, round] of interleave(contenders, rounds)) {
+    const { code, syncsEachWrite } = contender;
     await attempt(`${contender.name}, messages and sessions`, async () => {
       const record = samples.recorder(contender.name, round);
       const nodes = await startCluster(contender);
       const pids = nodes.map(({ process }) => process.pid);
       const [port, subscriberPort] = [portOf(nodes, round), portOf(nodes, round + 1)];
-      for (const name of DURABLE) recordDurable(record, name, await generator.measure(name, { port, pids }));
-      record('online', (await generator.measure('durable-online', { port, subscriberPort, pids })).cpuUs);
-      await measureSessions(nodes, quick ? 20 : contender.sessions, record);
+      for (const name of DURABLE) recordDurable(record, name, await generator.measure(name, { port, pids, code }));
+      record('online', (await generator.measure('durable-online', { port, subscriberPort, pids, code })).cpuUs);
+      if (!syncsEachWrite) await measureSessions(nodes, quick ? 20 : contender.sessions, record);
       await removeCluster(nodes);
     });
-    if (contender.name === OURS)
-      await attempt('one node', async () => {
-        const node = await Broker.start(robustmq());
-        const target = { port: node.port, pids: [node.process.pid] };
+    if (contender.name !== EARLIER)
+      await attempt(`${contender.name}, one node`, async () => {
+        const node = await Broker.start(contender.single);
+        const target = {
+          port: node.port,
+          pids: [node.process.pid],
+          code,
+          countMax: syncsEachWrite ? SYNCED_MESSAGES_MAX : undefined,
+        };
         for (const name of DURABLE)
-          recordDurable(alone.recorder(OURS, round), name, await generator.measure(name, target));
+          recordDurable(alone.recorder(contender.name, round), name, await generator.measure(name, target));
         await node.remove();
       });
   }
@@ -100,7 +113,8 @@ export async function run(context: BenchContext): Promise<Report> {
       await removeCluster(nodes);
     });
 
-  await measureIdleAndPause(contenders, samples, context);
+  const idling = contenders.filter(({ syncsEachWrite }) => !syncsEachWrite);
+  await measureIdleAndPause(idling, samples, context);
   const markdown = `One node:\n\n${alone.byRow()}\n\nThree nodes:\n\n${samples.byRow()}`;
   return { markdown, comparison: samples.comparison() };
 }
@@ -139,7 +153,9 @@ async function measureIdleAndPause(
 function build(name: string, launcher?: string): Contender {
   return {
     name,
-    sessions: 1500,
+    sessions: 1000,
+    code: 'cold',
+    single: robustmq([], launcher),
     node: async (ports, index) => {
       const settings = [
         `node_id=${index + 1}`,
@@ -154,10 +170,13 @@ function build(name: string, launcher?: string): Contender {
 }
 
 function nats(): Contender[] {
-  return findPeer('NATS').map(({ name, program }) => ({
-    name,
+  return findNats().map((peer) => ({
+    name: peer.name,
+    code: 'warm',
+    single: natsNode(peer),
+    syncsEachWrite: peer.sync === 'always',
     sessions: 96,
-    node: async (ports, index) => natsNode(program, ports, index),
+    node: async (ports, index) => natsNode(peer, ports, index),
   }));
 }
 

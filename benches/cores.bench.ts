@@ -30,13 +30,13 @@ export async function run(context: BenchContext): Promise<Report> {
   const start = (count: number) =>
     Broker.start({ ...robustmq([`mqtt.processes=${count}`]), env: { ROBUSTMQ_NODE: node } });
   const [single, multiple] = [await start(1), await start(PROCESSES)];
-  const measure = (name: WorkloadName, { port, process: { pid } }: Broker) =>
-    generator.measure(name, { port, pids: [pid, ...childrenOf(pid)] });
+  const measure = (name: WorkloadName, { port, process: { pid } }: Broker, round: number) =>
+    generator.measure(name, { port, pids: [pid, ...childrenOf(pid)], code: round < WARMUP_ROUNDS ? 'cold' : 'warm' });
   const warmupRounds = quick ? 0 : WARMUP_ROUNDS;
   for (const [name, round] of interleave(WORKLOADS, warmupRounds + rounds))
     await attempt(name, async () => {
-      const { cpuUs: singleUs } = await measure(name, single);
-      const { cpuUs, cpuUsByProcess } = await measure(name, multiple);
+      const { cpuUs: singleUs } = await measure(name, single, round);
+      const { cpuUs, cpuUsByProcess } = await measure(name, multiple, round);
       if (round < warmupRounds) return;
       const mainUs = cpuUsByProcess[0] ?? Number.NaN;
       const record = samples.recorder(`\`${name}\``, round - warmupRounds);

@@ -4,12 +4,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { runAppends } from './append-loop.js';
 import { openFile, openJournal, openReplicated, openWal, type ReplicatedStore } from './journal-stores.js';
-import { findPeer } from './peers.js';
+import { findNats, findPeer } from './peers.js';
 import { Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
 import { nats, openStream, redis } from './stream-servers.js';
 
 const IN_FLIGHT = 1024;
+/** For a store that syncs each record separately. */
+const UNBATCHED_APPENDS_MAX = 5000;
 const ATTEMPT_TIMEOUT_MS = 60_000;
 
 const ROWS = {
@@ -18,7 +20,7 @@ const ROWS = {
   failover: { title: 'Writer failover after `kill -9`, ms' },
 };
 
-type Contender = readonly [name: string, open: (directory: string) => Promise<ReplicatedStore>];
+type Contender = readonly [name: string, open: (directory: string) => Promise<ReplicatedStore>, appendsMax?: number];
 
 export async function run({ quick, rounds, scratch }: BenchContext): Promise<Report> {
   const contenders: Contender[] = [
@@ -30,17 +32,20 @@ export async function run({ quick, rounds, scratch }: BenchContext): Promise<Rep
   ];
   for (const { name, program } of findPeer('Redis'))
     contenders.push([`${name}, \`appendfsync always\``, (directory) => openStream(program, redis, directory)]);
-  for (const { name, program } of findPeer('NATS'))
-    contenders.push([`${name}, acknowledges before syncing`, (directory) => openStream(program, nats, directory)]);
+  for (const peer of findNats()) {
+    const open = (directory: string) => openStream(peer.program, nats(peer), directory);
+    contenders.push(peer.sync === 'always' ? [peer.name, open, UNBATCHED_APPENDS_MAX] : [peer.name, open]);
+  }
   const [batched, single] = quick ? [2000, 20] : [80_000, 400];
   const samples = new Samples(ROWS, rounds);
-  for (const [[name, open], round] of interleave(contenders, rounds)) {
+  for (const [[name, open, appendsMax = batched], round] of interleave(contenders, rounds)) {
+    const count = Math.min(batched, appendsMax);
     const measure = async () => {
       const record = samples.recorder(name, round);
       const directory = mkdtempSync(join(scratch, 'store-'));
       const store = await open(directory);
-      await runAppends(store.append, batched, IN_FLIGHT); // warm-up
-      record('rate', (await runAppends(store.append, batched, IN_FLIGHT)).perSecond);
+      await runAppends(store.append, count, IN_FLIGHT); // warm-up
+      record('rate', (await runAppends(store.append, count, IN_FLIGHT)).perSecond);
       record('latency', (await runAppends(store.append, single, 1)).medianMs);
       if (store.failoverMs) record('failover', await store.failoverMs());
       await store.close();

@@ -313,7 +313,9 @@ static void on_publish(client *c, int qos, const uint8_t *body, size_t length) {
   if (message.run_id != run_id) return; /* queued by an earlier run */
   uint64_t *expected = &c->next_sequence[message.publisher];
   if (message.sequence < *expected) return; /* a duplicate, which QoS 1 allows */
-  if (message.sequence > *expected) fail("the delivery check failed; the cause is unknown, and may be in the benchmark");
+  if (message.sequence > *expected)
+    fail("message %lu arrived when %lu was due; the run ends there, so this does not show a loss", message.sequence,
+         *expected);
   ++*expected;
   received++;
   publishers[message.publisher].delivered++;
@@ -405,7 +407,8 @@ static void poll_once(uint64_t timeout) {
   uint64_t time = now();
   send_pings_if_due(time);
   if (time - last_read_at > STALL_TIMEOUT)
-    fail("the broker stalled or lost messages: %lu sent, %lu acknowledged, %lu received", sent, acknowledged, received);
+    fail("no packet for 15 s, for an unknown cause: %lu sent, %lu acknowledged, %lu received",
+         sent, acknowledged, received);
 }
 
 static void open_client(client *c) {

@@ -1,13 +1,23 @@
 // Finds the other programs that take part in a comparison.
 
 import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+
+/** Distributions ship old versions, so an installation in the cache takes precedence over the PATH. */
+const CACHED_NATS = join(homedir(), '.cache/robustmq/nats/bin/nats-server');
 
 const PEERS = {
   Mosquitto: { variable: 'BENCH_MOSQUITTO', program: 'mosquitto', versionFlag: '-h' },
   FlashMQ: { variable: 'BENCH_FLASHMQ', program: 'flashmq', versionFlag: '--version' },
   etcd: { variable: 'BENCH_ETCD', program: 'etcd', versionFlag: '--version' },
   Redis: { variable: 'BENCH_REDIS', program: 'redis-server', versionFlag: '--version' },
-  NATS: { variable: 'BENCH_NATS', program: 'nats-server', versionFlag: '--version' },
+  NATS: {
+    variable: 'BENCH_NATS',
+    program: existsSync(CACHED_NATS) ? CACHED_NATS : 'nats-server',
+    versionFlag: '--version',
+  },
 } as const;
 
 export interface Peer {
@@ -33,3 +43,18 @@ export function findPeer(peer: keyof typeof PEERS): Peer[] {
   foundPeers.push(name);
   return [{ name, program }];
 }
+
+export interface NatsPeer extends Peer {
+  readonly sync: 'default' | 'always';
+}
+
+/** Returns NATS with its default, which acknowledges before it syncs, and with `sync_interval: always`. */
+export function findNats(): NatsPeer[] {
+  return findPeer('NATS').flatMap(({ name, program }): NatsPeer[] => [
+    { name: `${name}, not synced`, program, sync: 'default' },
+    { name: `${name}, \`sync_interval: always\``, program, sync: 'always' },
+  ]);
+}
+
+export const jetStreamConfig = ({ sync }: NatsPeer, directory: string): string =>
+  `jetstream { store_dir: "${directory}"${sync === 'always' ? ', sync_interval: always' : ''} }`;

@@ -14,7 +14,7 @@ const PLUGINS = {
 };
 
 /** Our brokers alternate this often in each round, because their differences are smaller than the noise of one pass. */
-const PASSES = 4;
+const PASSES = 2;
 
 interface Trial {
   readonly name: string;
@@ -44,14 +44,14 @@ export async function measurePlugins(
   const ours = trials.filter(({ name }) => name === OURS);
   const peers = trials.filter(({ name }) => name !== OURS);
   for (const workload of workloads) {
-    const measure = ({ name, plugin, broker }: Trial) =>
+    const measure = ({ name, plugin, broker }: Trial, code: 'cold' | 'warm') =>
       attempt(`${name}, ${workload} with ${plugin}`, () =>
-        generator.measure(workload, { port: broker.port, pids: [broker.process.pid] }),
+        generator.measure(workload, { port: broker.port, pids: [broker.process.pid], code }),
       );
     for (let round = 0; round < rounds; round++) {
       const cpuUs = new Map(trials.map((trial): [Trial, number[]] => [trial, []]));
-      for (const [trial] of [...interleave(ours, PASSES), ...interleave(peers, 1)]) {
-        const result = await measure(trial);
+      for (const [trial, pass] of [...interleave(ours, PASSES), ...interleave(peers, 1)]) {
+        const result = await measure(trial, round + pass === 0 ? 'cold' : 'warm');
         if (result !== undefined) cpuUs.get(trial)?.push(result.cpuUs);
       }
       let noneUs = Number.NaN;

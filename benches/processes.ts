@@ -55,8 +55,13 @@ export async function killProcessesAfter(count: number): Promise<void> {
 }
 
 /** Calls `probe` until it returns true. An error counts as false. */
-export async function poll(what: string, probe: () => Promise<boolean>, intervalMs = POLL_INTERVAL_MS): Promise<void> {
-  const deadlineMs = performance.now() + POLL_TIMEOUT_MS;
+export async function poll(
+  what: string,
+  probe: () => Promise<boolean>,
+  intervalMs = POLL_INTERVAL_MS,
+  timeoutMs = POLL_TIMEOUT_MS,
+): Promise<void> {
+  const deadlineMs = performance.now() + timeoutMs;
   while (!(await probe().catch(() => false))) {
     if (performance.now() > deadlineMs) throw new Error(`timed out waiting for ${what}`);
     await sleep(intervalMs);
@@ -93,14 +98,25 @@ export async function cpuMicroseconds(
   processes: readonly ChildProcess[],
   work: () => Promise<unknown>,
 ): Promise<number> {
-  const usedNs = () =>
-    processes
-      .flatMap(({ pid }) => readdirSync(`/proc/${pid}/task`).map((thread) => `/proc/${pid}/task/${thread}/schedstat`))
-      .map((file) => Number.parseInt(readFileSync(file, 'utf8'), 10))
+  return (await cpuMicrosecondsEach(processes, work)).reduce((sum, us) => sum + us);
+}
+
+export async function cpuMicrosecondsEach(
+  processes: readonly ChildProcess[],
+  work: () => Promise<unknown>,
+): Promise<number[]> {
+  const usedNs = ({ pid }: ChildProcess) =>
+    readdirSync(`/proc/${pid}/task`)
+      .map((thread) => Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'), 10))
       .reduce((sum, ns) => sum + ns);
-  const beforeNs = usedNs();
+  const before = processes.map((child) => ({ child, ns: usedNs(child) }));
   await work();
-  return (usedNs() - beforeNs) / 1000;
+  return before.map(({ child, ns }) => (usedNs(child) - ns) / 1000);
+}
+
+/** Returns the bytes that a process has read from sockets and files. */
+export function bytesRead({ pid }: ChildProcess): number {
+  return Number(/rchar:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]);
 }
 
 export function residentMib({ pid }: ChildProcess): number {

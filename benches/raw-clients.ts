@@ -8,14 +8,14 @@ const PUBLISH = 0x30;
 const PUBACK = 0x40;
 const DISCONNECT = Buffer.from([0xe0, 0]);
 /** These clients send no PINGREQ, and a returning session may wait minutes for a slow broker. */
-const KEEP_ALIVE_SECONDS = 240;
+const KEEP_ALIVE_SECONDS = 3600;
 const PUBLISH_BATCH = 1000;
 const IN_FLIGHT_MAX = 10_000;
 const PACKET_IDS = 60_000;
 
 export function connectPacket(clientId: string, session: 'clean' | 'persistent' = 'persistent'): Buffer {
   const flags = session === 'clean' ? 2 : 0;
-  return packet(0x10, [text('MQTT'), Buffer.from([4, flags, 0, KEEP_ALIVE_SECONDS]), text(clientId)]);
+  return packet(0x10, [text('MQTT'), Buffer.from([4, flags]), u16(KEEP_ALIVE_SECONDS), text(clientId)]);
 }
 
 export const subscribePacket = (filter: string): Buffer =>
@@ -26,6 +26,8 @@ function packet(firstByte: number, parts: readonly Buffer[]): Buffer {
   if (body.length > 127) throw new RangeError('the packet is too long for a one-byte length');
   return Buffer.concat([Buffer.from([firstByte, body.length]), body]);
 }
+
+const u16 = (value: number): Buffer => Buffer.from([value >> 8, value & 0xff]);
 
 function text(value: string): Buffer {
   return Buffer.concat([Buffer.from([0, value.length]), Buffer.from(value)]);
@@ -102,8 +104,71 @@ export async function receiveQueued(port: number, clientId: string, count: numbe
   return durationMs;
 }
 
+export interface Device {
+  readonly isResumed: boolean;
+  /** Publishes 64 bytes that start with `number`, at QoS 1. Resolves with the PUBACK. */
+  publish(topic: string, number: number): Promise<unknown>;
+}
+
+/** Connects a persistent session that stays connected. It acknowledges each message, and reports its number. */
+export async function openDevice(
+  port: number,
+  clientId: string,
+  filters: readonly string[],
+  onMessage: (number: number) => void,
+): Promise<Device> {
+  const socket = connect({ port, host: '127.0.0.1', noDelay: true }).on('error', () => {});
+  /** By packet id. CONNECT has the id 0. */
+  const pending = new Map<number, { resolve(body: Buffer): void; reject(error: Error): void }>();
+  const write = (bytes: Buffer) => {
+    if (socket.writableCorked === 0) {
+      socket.cork();
+      setImmediate(() => socket.uncork());
+    }
+    socket.write(bytes);
+  };
+  const request = (id: number, bytes: Buffer) =>
+    new Promise<Buffer>((resolve, reject) => {
+      if (socket.destroyed) throw new Error('the broker closed the connection');
+      pending.set(id, { resolve, reject });
+      write(bytes);
+    });
+  const onPacket = (type: number, body: Buffer) => {
+    if (type === PUBLISH) {
+      const topicEnd = 2 + body.readUInt16BE();
+      write(packet(PUBACK, [body.subarray(topicEnd, topicEnd + 2)]));
+      return onMessage(body.readUInt32BE(topicEnd + 2));
+    }
+    const id = type === CONNACK ? 0 : body.readUInt16BE();
+    if (type === CONNACK ? body[1] === 0 : !body.includes(0x80, 2)) pending.get(id)?.resolve(body);
+    else pending.get(id)?.reject(new Error(`the broker rejected a request: ${body.toString('hex')}`));
+    pending.delete(id);
+  };
+  let input: Buffer = Buffer.alloc(0);
+  socket.on('data', (chunk: Buffer) => {
+    input = input.length === 0 ? chunk : Buffer.concat([input, chunk]);
+    for (; input.length >= 2 + (input[1] ?? 0); input = input.subarray(2 + input.readUInt8(1)))
+      onPacket(input.readUInt8(0) & 0xf0, input.subarray(2, 2 + input.readUInt8(1)));
+  });
+  socket.on('close', () => {
+    for (const { reject } of pending.values()) reject(new Error('the broker closed the connection'));
+  });
+  const [flags] = await request(0, connectPacket(clientId));
+  if (filters.length > 0)
+    await request(1, packet(0x82, [u16(1), ...filters.flatMap((one) => [text(one), Buffer.of(1)])]));
+  let id = 0;
+  const publish = (topic: string, number: number) => {
+    const payload = Buffer.allocUnsafe(64).fill(0);
+    payload.writeUInt32BE(number);
+    id = (id % PACKET_IDS) + 1;
+    return request(id, packet(PUBLISH | 2, [text(topic), u16(id), payload]));
+  };
+  return { isResumed: flags === 1, publish };
+}
+
 export interface Messages {
   readonly count: number;
+  readonly retain?: boolean;
   topic(index: number): string;
   payload?(index: number): Buffer;
 }
@@ -116,7 +181,7 @@ export async function publishAll(port: number, messages: Messages): Promise<void
   for (let sent = 0; sent < count; ) {
     const batch = Array.from({ length: Math.min(PUBLISH_BATCH, count - sent) }, (_, i) => {
       const id = ((sent + i) % PACKET_IDS) + 1;
-      return packet(PUBLISH | 2, [text(topic(sent + i)), Buffer.from([id >> 8, id & 0xff]), payload(sent + i)]);
+      return packet(PUBLISH | (messages.retain ? 3 : 2), [text(topic(sent + i)), u16(id), payload(sent + i)]);
     });
     connection.socket.write(Buffer.concat(batch));
     sent += batch.length;

@@ -19,6 +19,8 @@ const SECTIONS = {
   sessions: 12,
   startup: 7,
   cluster: 20,
+  fleet: 10,
+  'scale-out': 8,
   journal: 4,
   meta: 4,
   bridges: 4,
@@ -29,10 +31,13 @@ const SECTIONS = {
   tarball: 3,
   backup: 30,
   silence: 20,
+  million: 15,
 };
 /** Slow sections that run only when they are named. */
-const ON_REQUEST = ['backup', 'silence'];
+const ON_REQUEST = ['backup', 'silence', 'million'];
 const ROUNDS = 5;
+/** The fewest rounds whose median excludes an outlier. */
+const PUBLISHED_ROUNDS_MIN = 3;
 /** Two builds differ by less than a shared machine's speed changes within seconds, so they alternate in each round. */
 const COMPARISON_PASSES = 4;
 /** Time after the limit in which a section can finish its current measurement and report. */
@@ -55,7 +60,7 @@ if (!Number.isInteger(rounds) || rounds < 1) exitWithUsage('--rounds must be a p
 const isFullRun = positionals.length === 0;
 const earlier = process.env.BENCH_EARLIER_SERVER || undefined;
 const passes = earlier ? COMPARISON_PASSES : 1;
-const writesResults = !options.quick && !earlier && options.scenarios === undefined && rounds >= ROUNDS;
+const writesResults = !options.quick && !earlier && options.scenarios === undefined && rounds >= PUBLISHED_ROUNDS_MIN;
 const environment = describeEnvironment();
 
 // The bundles are inside the repository so that their imports resolve.
@@ -153,10 +158,10 @@ async function bundleSection(name) {
 /** A full run writes the page header. A single section states its own environment if the header names another one. */
 function writeResults(name, text) {
   let page = readFileSync(RESULTS, 'utf8');
-  const line = `Measured on ${new Date().toISOString().slice(0, 10)} at ${environment}.`;
-  if (isFullRun)
-    page = replaceBlock(page, 'run', `${line}\nRounds: ${rounds}. Peers: ${[...peers].join(', ') || 'none'}.`);
-  const matchesHeader = page.slice(0, page.indexOf('<!-- /run -->')).includes(environment);
+  const conditions = `${environment}.\nRounds: ${rounds}.`;
+  const line = `Measured on ${new Date().toISOString().slice(0, 10)} at ${conditions}`;
+  if (isFullRun) page = replaceBlock(page, 'run', `${line} Peers: ${[...peers].join(', ') || 'none'}.`);
+  const matchesHeader = page.slice(0, page.indexOf('<!-- /run -->')).includes(conditions);
   writeFileSync(RESULTS, replaceBlock(page, name, matchesHeader ? text : `${line}\n\n${text}`));
 }
 

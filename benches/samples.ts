@@ -83,8 +83,8 @@ export class Samples<Key extends string> {
   /** Returns each round's median ratio of corresponding passes. A value above 1 means that our build is better. */
   #ratios(other: string, row: string): number[] {
     const theirs = this.#byRound(other, row);
-    // A difference of two noisy readings can be negative, and then a ratio means nothing.
-    if ([...theirs, ...this.#byRound(OURS, row)].flat().some((value) => value < 0)) return [];
+    // A difference of two noisy readings can be zero or negative, and then a ratio means nothing.
+    if ([...theirs, ...this.#byRound(OURS, row)].flat().some((value) => value <= 0)) return [];
     const exponent = this.#rows.get(row)?.better === 'higher' ? 1 : -1;
     return this.#byRound(OURS, row)
       .map((passes, round) => median(passes.map((ours, i) => (ours / (theirs[round]?.[i] ?? Number.NaN)) ** exponent)))
@@ -106,7 +106,8 @@ export const format = (value: number): string => value.toLocaleString('en-US', {
 
 function range(values: readonly number[]): string {
   if (values.length < 2) return values.map(format).join('');
-  return `${format(median(values))} (${format(Math.min(...values))}–${format(Math.max(...values))})`;
+  const [least, most] = [Math.min(...values), Math.max(...values)];
+  return `${format(median(values))} (${format(least)}${least < 0 ? ' to ' : '–'}${format(most)})`;
 }
 
 function table(head: readonly string[], rows: readonly (readonly string[])[]): string {

@@ -3,6 +3,8 @@
 
 import { connect, type Socket } from 'node:net';
 import { type Append, RECORD, type Store } from './append-loop.js';
+import { writeConfig } from './brokers.js';
+import { jetStreamConfig, type NatsPeer } from './peers.js';
 import { freePort, launch, stop, waitForPort } from './processes.js';
 
 /** Appends in order over one connection; replies come in the same order. */
@@ -18,9 +20,11 @@ interface StreamProtocol {
 
 const NATS_STREAM = JSON.stringify({ name: 'bench', subjects: ['bench'], storage: 'file', retention: 'limits' });
 
-/** File storage, which acknowledges a record before it is synced. */
-export const nats: StreamProtocol = {
-  args: (port, directory) => ['-js', '-sd', directory, '-a', '127.0.0.1', '-p', String(port)],
+export const nats = (peer: NatsPeer): StreamProtocol => ({
+  args: (port, directory) => [
+    '-c',
+    writeConfig(directory, [`listen: 127.0.0.1:${port}`, jetStreamConfig(peer, directory)]),
+  ],
   hello: Buffer.from(
     `CONNECT {"verbose":false,"lang":"bench","version":"1"}\r\nSUB in.* 1\r\nPUB $JS.API.STREAM.CREATE.bench in.made ${NATS_STREAM.length}\r\n${NATS_STREAM}\r\n`,
   ),
@@ -31,7 +35,7 @@ export const nats: StreamProtocol = {
       throw new Error(`NATS rejected an append: ${text.slice(0, 200)}`);
     return text.split('"stream":"bench"').length - 1;
   },
-};
+});
 
 export const redis: StreamProtocol = {
   args: (port, directory) => {

@@ -72,6 +72,8 @@ export interface Target {
   readonly pids: readonly (number | undefined)[];
   /** A `warm` broker needs no warm-up, because it is native code or has run the workload. Default: `cold`. */
   readonly code?: 'cold' | 'warm';
+  /** Limits the messages of a workload, for a broker that syncs each one separately. */
+  readonly countMax?: number | undefined;
 }
 
 export interface Measurement {
@@ -103,12 +105,12 @@ export class LoadGenerator {
     const { flags, count, warmupCount, seconds = MEASURED_SECONDS }: Workload = WORKLOADS[name];
     const run = (size: string | number) => this.run(`--prefix ${name} ${flags} ${size}`, target);
     if (this.#quick) return await run(count === undefined ? '--warmup 0.1 --duration 0.3' : count / 50);
-    const { code = 'cold' } = target;
+    const { code = 'cold', countMax = Number.POSITIVE_INFINITY } = target;
     if (warmupCount !== undefined && code === 'cold') await run(warmupCount);
-    return await run(count ?? `--warmup ${WARMUP_SECONDS[code]} --duration ${seconds}`);
+    return await run(count ? Math.min(count, countMax) : `--warmup ${WARMUP_SECONDS[code]} --duration ${seconds}`);
   }
 
-  /** Runs the generator on the client core. Rejects if a message is lost. */
+  /** Runs the generator on the client core. Rejects if a message is missing or out of order. */
   async run(flags: string, { port, subscriberPort = port, pids }: Target, timeout = TIMEOUT_MS): Promise<Measurement> {
     const allFlags = `${flags} --port ${port} --sub-port ${subscriberPort} --pid ${pids.join(',')}`;
     const [program = '', ...args] = pinned(CLIENT_CORE, [this.#program, ...allFlags.split(' ')]);

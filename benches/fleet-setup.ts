@@ -1,0 +1,67 @@
+// Fills a cluster with devices. Connecting each one, or hashing its password, would take longer than all measurements,
+// so the metadata of device 0 is copied.
+
+import { connectMeta } from '@robustmq/meta-raft/client';
+import { ClusterNode } from './cluster-node.js';
+import { freePort, stop } from './processes.js';
+import { concurrently, connectPacket, runClient, subscribePacket } from './raw-clients.js';
+
+const KEYS_PER_TRANSACTION = 120;
+
+export type Fleet = readonly [ClusterNode, ...ClusterNode[]];
+
+export const deviceOf = (index: number): string => `device-${String(index).padStart(7, '0')}`;
+
+export const filtersOf = (id: string): string[] => [`fleet/${id}/commands/#`, `fleet/${id}/config`, 'fleet/all'];
+
+export const startAll = (nodes: readonly ClusterNode[]) => Promise.all(nodes.map((node) => node.start()));
+
+export const stopAll = (nodes: readonly ClusterNode[], signal?: 'SIGTERM') =>
+  Promise.all(nodes.map((node) => stop(node.process, signal)));
+
+/** Starts nodes that run all roles. */
+export async function startFleet(size: 1 | 3): Promise<Fleet> {
+  const voters = await Promise.all(Array.from({ length: size }, freePort));
+  const others = await Promise.all(voters.slice(1).map((_, i) => ClusterNode.create(i + 2, voters)));
+  const nodes: Fleet = [await ClusterNode.create(1, voters), ...others];
+  await startAll(nodes);
+  return nodes;
+}
+
+/** Copies the keys of device 0 in these folders, so that there are `count` devices. */
+export async function copyDevice(nodes: Fleet, folders: readonly string[], count: number): Promise<void> {
+  const meta = connectMeta({
+    endpoints: nodes.map(({ ports }) => `127.0.0.1:${ports.grpc}`),
+    requestTimeoutMs: 60_000,
+  });
+  const pages = await Promise.all(folders.map((one) => meta.range({ prefix: `mqtt/default/${one}/${deviceOf(0)}` })));
+  if (pages.some(({ kvs }) => kvs.length === 0)) throw new Error(`device 0 is not in all of ${folders.join(', ')}`);
+  const model = pages.flatMap(({ kvs }) => kvs);
+  const putsOf = (index: number) => {
+    const rename = (text: string) => text.replaceAll(deviceOf(0), deviceOf(index));
+    return model.map(({ key, value }) => ({ put: { key: rename(key), value: Buffer.from(rename(String(value))) } }));
+  };
+  const length = Math.floor(KEYS_PER_TRANSACTION / model.length);
+  await concurrently(Math.ceil((count - 1) / length), 16, (batch) => {
+    const indexes = Array.from({ length }, (_, i) => 1 + batch * length + i).filter((index) => index < count);
+    return meta.transact({ when: [], then: indexes.flatMap(putsOf) });
+  });
+  await meta.close();
+}
+
+/** Stores offline sessions, and kills the nodes, which load the sessions at their next start. */
+export async function storeSessions(nodes: Fleet, count: number): Promise<void> {
+  await runClient(nodes[0].ports.mqtt, [connectPacket(deviceOf(0)), ...filtersOf(deviceOf(0)).map(subscribePacket)]);
+  await copyDevice(nodes, ['sessions', 'subs'], count);
+  await stopAll(nodes);
+}
+
+/** Waits until every session has an owner. */
+export function adoption(nodes: Fleet, count: number): Promise<void> {
+  const counts = () => Promise.all(nodes.map((node) => node.metric('mqtt_sessions')));
+  return nodes[0].waitFor('all sessions', async () => (await counts()).reduce((a, b) => a + b) >= count, 1000);
+}
+
+/** Like a device, it tries again if the server closes the connection. */
+export const retrying = (node: ClusterNode, client: (port: number) => Promise<unknown>): Promise<void> =>
+  node.waitFor('a client', () => client(node.ports.mqtt).then(() => true));

@@ -1,0 +1,122 @@
+// Measures how the capacity for stored messages grows from 2 brokers and 3 journal nodes to 8 and 6. All processes share
+// one machine, so capacity is computed: it is the inverse of the busiest process's CPU time per message.
+
+import { at } from '@robustmq/stdx/at';
+import { ClusterNode } from './cluster-node.js';
+import { stopAll } from './fleet-setup.js';
+import { bytesRead, cpuMicrosecondsEach, freePort } from './processes.js';
+import { concurrently, type Device, openDevice } from './raw-clients.js';
+import { format, Samples } from './samples.js';
+import { attempt, type BenchContext, interleave, type Report } from './section.js';
+
+const SMALL = { brokers: 2, journals: 3, shards: 1 };
+const LARGE = { brokers: 8, journals: 6, shards: 8 };
+/** `devices` is also the number of messages in flight. */
+const FULL = { devices: 1000, messages: 24_000 };
+const QUICK = { devices: 20, messages: 200 };
+const SERVICES = 8;
+const ROUNDS_MAX = 3;
+const WORKLOADS = ['telemetry', 'commands'] as const;
+
+const ROWS = {
+  total: { title: 'All processes, CPU µs' },
+  busiest: { title: 'Busiest process, CPU µs' },
+  gain: { title: 'Capacity relative to 2×3' },
+};
+
+type Cluster = Awaited<ReturnType<typeof startCluster>>;
+
+export async function run(context: BenchContext): Promise<Report> {
+  const load = context.quick ? QUICK : FULL;
+  const grown = { devices: (load.devices * LARGE.brokers) / SMALL.brokers, messages: 2 * load.messages };
+  const rounds = Math.min(context.rounds, ROUNDS_MAX);
+  const samples = new Samples(ROWS, rounds);
+  const [small, large] = [await startCluster(SMALL, load.devices), await startCluster(LARGE, grown.devices)];
+  const baseline = { name: '2×3, one shard', cluster: small, load };
+  const trials = [
+    baseline,
+    { name: `8×6, ${LARGE.shards} shards, proportional load`, cluster: large, load: grown },
+    { name: `8×6, ${LARGE.shards} shards, constant load`, cluster: large, load },
+  ];
+  for (const workload of WORKLOADS) {
+    for (const trial of [baseline, ...trials]) await attempt('warm-up', () => trial.cluster.send(workload, trial.load));
+    const results = [];
+    for (const [trial, round] of interleave(trials, rounds)) {
+      const processes = trial.cluster.nodes.map(({ process }) => process);
+      const send = () => trial.cluster.send(workload, trial.load);
+      const used = await attempt(`${workload}, ${trial.name}`, () => cpuMicrosecondsEach(processes, send));
+      if (used !== undefined) results.push({ trial, round, us: used.map((us) => us / trial.load.messages) });
+    }
+    for (const { trial, round, us } of results) {
+      const record = samples.recorder(`\`${workload}\`, ${trial.name}`, round);
+      const base = results.find((one) => one.trial === baseline && one.round === round);
+      const total = us.reduce((a, b) => a + b);
+      record('total', total);
+      record('busiest', Math.max(...us));
+      if (base !== undefined && trial !== baseline) record('gain', Math.max(...base.us) / Math.max(...us));
+    }
+  }
+  await stopAll(large.nodes);
+  const spare = await attempt('a broker without clients', () => measureSpare(small, load));
+  return { markdown: `${samples.byContender('Workload, brokers × journal nodes')}\n\n${spare ?? ''}` };
+}
+
+async function measureSpare(cluster: Cluster, load: typeof FULL): Promise<string> {
+  const { process } = at(await cluster.add('broker', 1), 0);
+  const figures: string[] = [];
+  for (const workload of WORKLOADS) {
+    await cluster.send(workload, load); // the new broker catches up
+    const before = bytesRead(process);
+    await cluster.send(workload, load);
+    figures.push(`${format((bytesRead(process) - before) / load.messages)} in \`${workload}\``);
+  }
+  return `Bytes per stored message to a broker without clients, added to 2×3: ${figures.join(', ')}.`;
+}
+
+async function startCluster(shape: typeof SMALL, deviceCount: number) {
+  const voters = [await freePort()];
+  const settings = [
+    'journal.replication_factor=3',
+    'mqtt.cluster.brokers=many',
+    `mqtt.cluster.message_shards=${shape.shards}`,
+  ];
+  const nodes: ClusterNode[] = [];
+  const add = async (role: string, count: number) => {
+    for (let i = 0; i < count; i++)
+      nodes.push(await ClusterNode.create(nodes.length + 1, voters, [`roles=${role}`, ...settings]));
+    return await Promise.all(nodes.slice(-count).map((node) => node.start()));
+  };
+  await add('meta', 1);
+  await add('journal', shape.journals);
+  const brokers = await add('broker', shape.brokers);
+
+  const undelivered = new Map<number, { readonly filter: string; readonly resolve: () => void }>();
+  const connect = async (name: string, count: number, filterOf: (index: number) => string) => {
+    const clients: Device[] = [];
+    await concurrently(count, 200, async (i) => {
+      const filter = filterOf(i);
+      const onMessage = (n: number) => undelivered.get(n)?.filter === filter && undelivered.get(n)?.resolve();
+      clients[i] = await openDevice(at(brokers, i % brokers.length).ports.mqtt, name + i, [filter], onMessage);
+    });
+    return clients;
+  };
+  const group = '$share/services/telemetry/#';
+  const devices = await connect('device', deviceCount, (i) => `commands/${i}/#`);
+  const services = await connect('service', SERVICES, () => group);
+  let published = 0;
+  /** Resolves when all messages are acknowledged and delivered. */
+  const send = (workload: (typeof WORKLOADS)[number], load: typeof FULL) =>
+    concurrently(load.messages, load.devices, async () => {
+      const n = published++;
+      const device = n % load.devices;
+      // Dividing by 9 makes the broker of a service independent of the broker of the device.
+      const [sender, topic, filter] =
+        workload === 'telemetry'
+          ? [at(devices, device), `telemetry/${device}/data`, group]
+          : [at(services, Math.floor(n / 9) % SERVICES), `commands/${device}/set`, `commands/${device}/#`];
+      const delivered = new Promise<void>((resolve) => undelivered.set(n, { filter, resolve }));
+      await Promise.all([sender.publish(topic, n), delivered]);
+      undelivered.delete(n);
+    });
+  return { nodes, add, send };
+}
