@@ -22,8 +22,8 @@ const FULL = { connected: 15_000, sessions: 150_000, users: 100_000, checked: 10
 const QUICK = { connected: 100, sessions: 300, users: 1000, checked: 20 };
 const CONNECTING = 200;
 const CRASH_AFTER_MS = 5000;
-/** The wait for work that has no visible end: redeliveries, and the background work after a rule change. */
-const TAIL_MS = 2000;
+/** The wait for work that has no visible end: redeliveries, and what follows a startup or a rule change. */
+const TAIL_MS = 3000;
 const TIMEOUT_MS = 480_000;
 
 const ROWS = {
@@ -76,8 +76,9 @@ async function measureAccessChanges({ users }: typeof FULL, record: Recorder): P
   await copyDevice(nodes, ['users', 'acl'], users);
   await stopAll(nodes, 'SIGTERM');
   await startAll(nodes);
+  await node.probe('heap'); // keeps the garbage of the startup out of the measurement
+  await sleep(TAIL_MS);
   const stallMs = async (add: typeof addUser, command: string) => {
-    await node.probe('heap'); // keeps the garbage of the startup out of the measurement
     await node.probe('stall');
     await add('added');
     await node.command([command, 'remove', 'added', '--yes']);
@@ -115,6 +116,7 @@ async function measureFailoverAndRestart({ sessions, checked }: typeof FULL, rec
   record('failoverCpu', (await cpuMicroseconds(processes, failOver)) / 1e6);
   record('failoverEntries', (await survivor.metric('meta_raft_commit_index')) - index);
   await failing.start();
+  await sleep(TAIL_MS);
 
   await stopAll(nodes, 'SIGTERM');
   record('unclean', nodes.filter(({ process }) => process.exitCode !== 0).length);
