@@ -1,11 +1,15 @@
 /** @cached-scrypt */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: placeholders of access rules are plain text
 
+import { createHmac } from 'node:crypto';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join as joinPath } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { ErrorCode } from '@robustmq/kafka-wire';
 import { DeleteGroups, JoinGroup, ListGroups, OffsetCommit } from '@robustmq/kafka-wire/apis';
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
-import { AccessStore, type BrokerHooks } from '@robustmq/mqtt-broker';
+import { AccessStore, type BrokerHooks, type BrokerOptions } from '@robustmq/mqtt-broker';
 import { startMemoryServer } from './memory-server.js';
 
 const RULES = [
@@ -20,21 +24,21 @@ const { GROUP_AUTHORIZATION_FAILED: GROUP_DENIED, TOPIC_AUTHORIZATION_FAILED: TO
 /** Version 0 of a subscription to `sensors`. */
 const SUBSCRIPTION = Buffer.from('000000000001000773656e736f7273ffffffff', 'hex');
 
-async function start() {
+async function start(auth: BrokerOptions['auth'] = {}) {
   const hooks: BrokerHooks = {
     authenticators: [{ authenticate: ({ username }) => ({ kind: 'accepted', username }) }],
     onSubscribe: (_, { username }) => (username === 'tenant' ? { topicFilter: 'sensors/9/#' } : 'allow'),
   };
-  const server = await startMemoryServer({ auth: { acl: { rules: RULES } }, hooks });
+  const server = await startMemoryServer({ auth: { ...auth, acl: { rules: RULES } }, hooks });
   const finish = async <Result>(work: Promise<Result>): Promise<Result> => {
     while ((await Promise.race([work, server.mqtt.advance('100ms').then(() => 'pending')])) === 'pending');
     return await work;
   };
   /** `who` is a user name, and optionally `@` and a client id. */
-  const as = async (who: string) => {
+  const as = async (who: string, password = 'secret') => {
     const [username = '', clientId = 'app'] = who.split('@');
     const client = Object.assign(server.connect(), { clientId });
-    await client.logIn(username, 'secret');
+    await client.logIn(username, password);
     const member = { groupId: 'g', generationId: -1, memberId: '', groupInstanceId: null };
     const topicsAt = (committedOffset: number) => [
       { name: 'sensors', partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: '' }] },
@@ -51,6 +55,7 @@ async function start() {
       commit: async (offset = 0) =>
         (await finish(client.request(OffsetCommit, { ...member, topics: topicsAt(offset) }))).topics[0]?.partitions[0]
           ?.errorCode,
+      keys: async () => (await finish(client.fetch(0))).records.map(({ key }) => key),
       join: async () => (await finish(client.request(JoinGroup, join, 3))).errorCode,
       delete: async () => (await finish(client.request(DeleteGroups, { groupsNames: ['g'] }))).results[0]?.errorCode,
       count: async () => (await finish(client.request(ListGroups, {}))).groups.length,
@@ -102,6 +107,29 @@ test.each([
   await server.publish([`sensors/${device}/temp`]);
   await server.mqtt.advance('5s');
   expect(server.metric('kafka_group_lag_seconds')).toMatchObject([{ value: expect.closeTo(5, 0) }]);
+});
+
+test('a token limits what a consumer reads, and a narrower token of the same client cannot use its group', async () => {
+  const [directory, secret] = [mkdtempSync(joinPath(tmpdir(), 'robustmq-kafka-')), 's'.repeat(32)];
+  const keyFile = joinPath(directory, 'secret');
+  writeFileSync(keyFile, secret);
+  await using server = await start({ jwt: { keyFile, algorithms: ['HS256'], aclClaim: 'acl' } });
+  const reading = (filter: string) => {
+    const parts = [
+      { alg: 'HS256' },
+      { sub: 'eve', exp: server.mqtt.clock.wallTime() / 1000 + 600, acl: [`allow subscribe ${filter}`] },
+    ];
+    const signed = parts.map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
+    return server.as('eve', `${signed}.${createHmac('sha256', secret).update(signed).digest('base64url')}`);
+  };
+  for (const topic of ['sensors/7', 'sensors/8'])
+    await server.mqtt.broker.publish({ topicName: topic, payload: 'x', qos: 1 });
+  const [wide, narrow] = [await reading('sensors/#'), await reading('sensors/7')];
+  expect([await wide.keys(), await narrow.keys()]).toEqual([['sensors/7', 'sensors/8'], ['sensors/7']]);
+  expect(await wide.commit()).toBe(0);
+  await server.mqtt.advance('2m');
+  expect([await narrow.commit(), await (await reading('#')).commit()]).toEqual([TOPIC_DENIED, 0]);
+  rmSync(directory, { recursive: true });
 });
 
 test('a group is protected before its first commit', async () => {

@@ -88,6 +88,7 @@ class Caller {
     const readers = allowed.map((stream) => ({
       stream: stream.name,
       username: reader.username,
+      loginPermissions: reader.loginPermissionsFor(stream),
       clientId: reader.clientId.slice(0, CLIENT_ID_CHARACTERS_MAX),
       topicFilters: reader.replacedFilters(stream),
     }));

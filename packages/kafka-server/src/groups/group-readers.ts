@@ -12,6 +12,8 @@ export interface GroupReader {
   readonly stream: string;
   readonly username?: string | undefined;
   readonly clientId: string;
+  /** The rules and claims of its login. Two tokens of one user may differ in them. */
+  readonly loginPermissions?: string | undefined;
   /** Set if a hook or plug-in has replaced the filters of the stream. */
   readonly topicFilters?: readonly string[] | undefined;
 }
@@ -19,7 +21,7 @@ export interface GroupReader {
 type Rules = Pick<Readers, 'readsAllOf'>;
 
 const isSameClient = (one: GroupReader, other: GroupReader): boolean =>
-  one.username === other.username && one.clientId === other.clientId;
+  one.username === other.username && one.clientId === other.clientId && one.loginPermissions === other.loginPermissions;
 
 export const scopeOf = (reader: GroupReader, topic: Topic): GroupReader & Pick<Topic, 'topicFilters'> => ({
   ...reader,

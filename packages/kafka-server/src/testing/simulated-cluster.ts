@@ -177,6 +177,7 @@ export class SimulatedCluster {
       mayJoin: async (_, { name }) => (allowed === undefined || allowed.includes(name) ? 'allow' : 'deny'),
       clientId: 'app',
       replacedFilters: () => undefined,
+      loginPermissionsFor: () => undefined,
       reportRefused: () => {},
       signal: new AbortController().signal,
     };

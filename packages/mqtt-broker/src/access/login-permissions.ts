@@ -9,6 +9,7 @@ import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LRUCache } from 'lru-cache';
 import { invalidEntry } from '../protocol/config-entry-parser.js';
+import { originalTopicOf } from '../protocol/dead-letter-format.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { levelsMeet } from '../protocol/topic-filter.js';
@@ -103,7 +104,8 @@ export function narrowLogin(
   action: 'publish' | 'subscribe',
   topics: readonly string[],
 ): string | undefined {
-  if (text === undefined) return undefined;
+  // Dead letters also need the rules of their original topics.
+  if (text === undefined || topics.some((topic) => originalTopicOf(topic) !== undefined)) return text;
   const { source, rules, claims } = decodeLogin(text);
   const mayDecide = (rule: AclRule): boolean =>
     (rule.action === 'all' || rule.action === action) && topics.some((topic) => levelsMeet(widestOf(rule), topic));
