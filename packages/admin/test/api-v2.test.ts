@@ -74,9 +74,14 @@ it.each(['/nodes/rebalance', '/cluster/members/transfer-leadership'])('allows on
   expect([status, headers.get('allow')]).toEqual([405, 'POST']);
 });
 
-it('has no pattern with an octal escape or a lookaround, which OpenAPI tools cannot use', async () => {
+it('attributes an invalid name of a rule set to its field', async () => {
+  const response = await raw('/authorization/rules', { method: 'POST', body: '{"name":"","rules":["allow all #"]}' });
+  expect(await response.json()).toMatchObject({ status: 400, errors: [{ field: 'name' }] });
+});
+
+it('has no pattern with an octal escape, a Unicode property or a lookaround, which OpenAPI tools cannot use', async () => {
   const patterns = (await (await raw('/openapi.json')).text()).match(/"pattern": ?"[^"]*"/g);
-  expect(patterns?.filter((pattern) => /\\0|\(\?<?[=!]/.test(pattern))).toEqual([]);
+  expect(patterns?.filter((pattern) => /\\[0p]|\(\?<?[=!]/.test(pattern))).toEqual([]);
 });
 
 it('does not apply a POST to /api/v1 with dryRun in its query', async () => {

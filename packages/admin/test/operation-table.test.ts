@@ -67,6 +67,7 @@ describe.each(Object.entries(OPERATIONS))('%s', (name, operation) => {
       const { body } = await api.call(operation, input, { cookie, dryRun: true });
       expect(body).toMatchObject(operation.preview ? { dryRun: true } : { errors: [{ field: 'dryRun' }] });
       if (operation.preview) expect(operation.previewOutput.parse(body)).toEqual(body);
+      if (operation.preview) expect(operation.replacedOutput?.safeParse(body).error).toBeUndefined(); // also status 200
     }
     expect(run).not.toHaveBeenCalled();
     expect(await newEntries()).toEqual([]);

@@ -123,8 +123,10 @@ function describeOutput(
     description,
     content: { [isEventStream ? 'text/event-stream' : 'application/json']: { schema } },
   });
-  if (replacedOutput)
-    return { 200: response('Replaced', refTo(replacedOutput)), [status]: response('Success', refTo(output)) };
+  if (replacedOutput) {
+    const description = previewOutput ? 'Replaced, or a dry run, which also has the fields of Preview' : 'Replaced';
+    return { 200: response(description, refTo(replacedOutput)), [status]: response('Success', refTo(output)) };
+  }
   if (PREVIEW_EXTENDS_OUTPUT.has(name))
     return { 200: response('Success, or a dry run, which also has the fields of Preview', refTo(output)) };
   if (previewOutput === undefined) return { [status]: response('Success', refTo(output)) };

@@ -129,7 +129,9 @@ async function previewRules(set: RuleSet, context: Context<'cluster'>): Promise<
 
 /** Errors: INVALID_REQUEST, UNAVAILABLE. */
 async function checkRules(set: RuleSet, { meta, cluster }: Context<'cluster'>): Promise<void> {
-  await new AccessStore(await meta()).checkRules(set.name, set.rules).catch(asInvalidField('rules'));
+  const store = new AccessStore(await meta());
+  await store.checkRules(set.name, []).catch(asInvalidField('name'));
+  await store.checkRules(set.name, set.rules).catch(asInvalidField('rules'));
   if (!set.rules.some((rule) => rule.includes('${claim.'))) return;
   // A broker without support for claims would read the set as `deny all #`, and delete its clients' queues.
   const { answers, missing } = await cluster.query('rule warnings', set);

@@ -2,7 +2,7 @@ import { loadClockSteps } from '@robustmq/meta-raft/client';
 import { BanStore, isBridge, type Ban as StoredBan } from '@robustmq/mqtt-broker/access';
 import { checkBan } from '@robustmq/mqtt-broker/internal';
 import * as z from 'zod';
-import { toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
+import { Preview, toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
 import { Ban, BanList, CreatedBan } from '../api-schemas/v2/index.js';
 import { itemOperation } from './item-operation.js';
 import { withDisconnect } from './message-deletion.js';
@@ -64,6 +64,8 @@ export const createBan = defineOperation({
     reason: z.string().max(65_535).default('banned by an operator'),
   }),
   output: CreatedBan,
+  // Status 200 is described as a CreatedBan, so a dry run has those fields too.
+  previewOutput: CreatedBan.extend(Preview.shape),
   preview: async ({ kind, value, reason }, context) => {
     try {
       checkBan({ kind, value, reason, untilMs: undefined });
@@ -71,7 +73,9 @@ export const createBan = defineOperation({
       asInvalidField('value')(error);
     }
     const message = `The ${kind} ${value} would be banned on all nodes, and matching clients disconnected.`;
-    return withDisconnect({ message, wouldDelete: {} }, { kind, value }, context);
+    const bans = await new BanStore(await context.meta(), context.clock).list();
+    const replaced = bans.some((ban) => ban.kind === kind && ban.value === value);
+    return withDisconnect({ kind, value, reason, replaced, message, wouldDelete: {} }, { kind, value }, context);
   },
   run: async ({ kind, value, reason, durationSeconds }, { meta, clock }) => {
     const store = new BanStore(await meta(), clock);

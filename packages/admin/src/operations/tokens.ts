@@ -11,10 +11,8 @@ import { presentWarnings } from './user-name-warnings.js';
 const name = z
   .string()
   .max(128)
-  .regex(
-    /^[^\s\p{Cc}]([^\p{Cc}]*[^\s\p{Cc}])?$/u,
-    'must not be empty, contain control characters, or begin or end with a space',
-  )
+  .min(1, 'must not be empty')
+  .refine((text) => !/^\s|\p{Cc}|\s$/u.test(text), 'must not contain control characters, or begin or end with a space')
   .refine(isWellFormed, HALF_CHARACTER)
   .describe('The audit log shows it as `token:NAME`.');
 
