@@ -14,7 +14,7 @@ const ROWS = {
 } as const;
 
 export async function run({ quick, rounds }: BenchContext): Promise<Report> {
-  const count = quick ? 200 : 4000;
+  const count = quick ? 200 : 3000;
   const samples = new Samples(ROWS, rounds);
   pinToClientCore();
   for (const [state, round] of interleave(['off', 'on'], rounds))

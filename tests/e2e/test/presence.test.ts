@@ -85,7 +85,7 @@ it('after 1,000 devices reconnect through kills and a pause, the retained presen
     for (const device of devices) device.isOn = false;
   });
   const connections = () => Object.fromEntries(devices.map(({ id, state }) => [id, state]));
-  /** The second subscriber starts after the changes, and so depends on the retained messages. */
+  /** Each subscriber but the first starts after the changes, and so depends on the retained messages. */
   const expectPresence = async (...nodes: number[]) => {
     for (const node of nodes) {
       const { client, states } = watchPresence(cluster.urlOf(node));
