@@ -26,6 +26,7 @@ import {
   type ShardId,
   StorageError,
 } from '@robustmq/storage-adapter';
+import { partitionOf } from '../model/partition-name.js';
 import type { AppendConnection, GroupOutcome } from './append-connection.js';
 import { ShardAppendBatch } from './shard-append-batch.js';
 
@@ -33,6 +34,11 @@ import { ShardAppendBatch } from './shard-append-batch.js';
 const IN_FLIGHT_MAX = 4;
 /** The limit for all producers together. Far below the number of producers that the journal tracks per shard. */
 const ALL_IN_FLIGHT_MAX = 256;
+/**
+ * A smaller group for a partition waits for the group in flight. A client's appends are divided among the partitions,
+ * so its requests would otherwise multiply with their number.
+ */
+const PARTITION_GROUP_BYTES = 64 * 1024;
 
 export interface AppendQueueDeps {
   readonly clock: Clock;
@@ -56,6 +62,7 @@ type Writer =
 export class AppendQueue {
   readonly shard: ShardId;
   readonly #deps: AppendQueueDeps;
+  readonly #isPartition: boolean;
   #writer: Writer = { kind: 'unknown' };
   #waiting: ShardAppendBatch[] = [];
   #sent: ShardAppendBatch[] = [];
@@ -74,6 +81,7 @@ export class AppendQueue {
   constructor(shard: ShardId, deps: AppendQueueDeps) {
     this.shard = shard;
     this.#deps = deps;
+    this.#isPartition = partitionOf(shard) !== undefined;
   }
 
   get isIdle(): boolean {
@@ -130,6 +138,8 @@ export class AppendQueue {
     const [next] = this.#waiting;
     if (!next || this.#isWindowFull(next)) return false;
     if (next.attempt > 0) return true;
+    const mayGrow = next.origin === 'gathered' && this.#waiting.length === 1 && this.#sent.length > 0;
+    if (this.#isPartition && mayGrow && next.recordBytes < PARTITION_GROUP_BYTES) return false;
     if (next.ifEnd !== undefined && !next.producer && this.#sent.some(({ ifEnd }) => ifEnd !== undefined)) return false;
     return this.#refusal === undefined && !this.#sent.some(({ gap }) => gap);
   }

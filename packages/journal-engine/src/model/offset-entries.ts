@@ -29,9 +29,13 @@ export function decodeOffsets(name: string, value: string): (readonly [shard: st
   return shardsOfEntry(name).flatMap((shard, n) => (values[n] ? [[shard, Number(values[n])] as const] : []));
 }
 
-export function shardsOfEntry(name: string): string[] {
+/** Consecutive calls almost always name the same set. */
+let lastSet: { readonly name: string; readonly shards: readonly string[] } | undefined;
+
+export function shardsOfEntry(name: string): readonly string[] {
+  if (lastSet?.name === name) return lastSet.shards;
   const [prefix, count] = name.split('*-of-');
-  return count === undefined
-    ? [name]
-    : Array.from({ length: Number(count) }, (_, n) => `${prefix}${n + 1}-of-${count}`);
+  if (count === undefined) return [name];
+  lastSet = { name, shards: Array.from({ length: Number(count) }, (_, n) => `${prefix}${n + 1}-of-${count}`) };
+  return lastSet.shards;
 }
