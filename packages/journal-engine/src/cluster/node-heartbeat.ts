@@ -92,8 +92,10 @@ export class NodeHeartbeat {
   readonly #fullNodes: PeerDiskWarnings;
   /** Whether something has changed since the last audit started. */
   #hasChanges = false;
-  /** The result of the last complete read, and the metadata revision and lease for which it holds. */
-  #lastRead: { readonly version: string; readonly audits: boolean } | undefined;
+  /** Counts the notifications of the watches. */
+  #events = 0;
+  /** The result of the last read, and the metadata revision, lease and notifications for which it holds. */
+  #lastRead: { readonly version: string; readonly events: number; readonly audits: boolean } | undefined;
 
   constructor(options: NodeHeartbeatOptions, deps: NodeHeartbeatDeps) {
     this.#options = options;
@@ -116,12 +118,18 @@ export class NodeHeartbeat {
     );
     const comesOrGoes = (event: WatchEvent) =>
       event.type === 'delete' || event.kv.createRevision === event.kv.modRevision;
-    this.#watches = [JOURNAL_KEYS.live, JOURNAL_KEYS.unreached, JOURNAL_KEYS.takeOvers(options.nodeId)].map(
+    const urgent: readonly string[] = [
+      JOURNAL_KEYS.live,
+      JOURNAL_KEYS.unreached,
+      JOURNAL_KEYS.takeOvers(options.nodeId),
+    ];
+    this.#watches = [...urgent, JOURNAL_KEYS.nodes, JOURNAL_KEYS.recoveredAndPolicy].map(
       (prefix) =>
         new MetadataPrefixWatch(prefix, {
           ...deps,
           changed: (events) => {
-            if (!events.some(comesOrGoes)) return;
+            this.#events++;
+            if (!urgent.includes(prefix) || !events.some(comesOrGoes)) return;
             this.#hasChanges = true;
             this.#startRound();
           },
@@ -218,9 +226,13 @@ export class NodeHeartbeat {
   async #poll(): Promise<void> {
     const version = `${await this.#pollTakeovers()}/${this.#lease.id}`;
     // Without a change, read only now and then, in case a lagging member served the last read.
-    if (this.#lastRead?.version !== version || this.#rounds % ROUNDS_BETWEEN_READS === 0) {
-      const [audits] = await Promise.all([this.#holdsAuditorKey(), this.#deps.directory.load(LOCAL_READ)]);
-      this.#lastRead = { version, audits };
+    const events = this.#events;
+    const mustLoad = this.#lastRead?.events !== events || this.#rounds % ROUNDS_BETWEEN_READS === 0;
+    if (this.#lastRead?.version !== version || mustLoad) {
+      // Any write changes the revision. Only the auditor reloads the nodes then, so that no failover depends on a watch.
+      const audits = await this.#holdsAuditorKey();
+      if (audits || mustLoad) await this.#deps.directory.load(LOCAL_READ);
+      this.#lastRead = { version, events, audits };
     }
     const { audits } = this.#lastRead;
     if (this.#stopped) return; // stopped during the reads

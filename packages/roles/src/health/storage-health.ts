@@ -41,6 +41,8 @@ const ADVICE: Readonly<Record<StorageType, { readonly failing: string; readonly 
   },
 };
 
+const RECENT_MS = 1_000;
+
 export class StorageHealth {
   readonly #type: StorageType;
   readonly #storage: ShardStorage;
@@ -58,7 +60,9 @@ export class StorageHealth {
     const storage = this.#storage;
     if (storage.state !== 'open') return { ok: false, reason: `the storage ${this.#type} is ${storage.state}` };
     const isExternal = storage instanceof ExternalShardStorage;
-    const probed = isExternal || storage instanceof RemoteShardStorage ? storage.probe(PROBE_MS_MAX) : undefined;
+    // A probe calls every journal node, and proves no more than a recent append.
+    const isIdleJournal = storage instanceof RemoteShardStorage && !this.#monitor.hasSucceededWithin(RECENT_MS);
+    const probed = isExternal || isIdleJournal ? storage.probe(PROBE_MS_MAX) : undefined;
     const [unavailable, diagnosis] = await Promise.all([
       probed?.then(() => undefined, errorMessage),
       isExternal ? storage.diagnose(PROBE_MS_MAX) : undefined,

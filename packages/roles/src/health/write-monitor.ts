@@ -36,6 +36,7 @@ export class WriteMonitor {
   /** For each key: the number of writes in flight, and when they last made progress. */
   readonly #inFlight = new Map<string, { count: number; sinceMs: number }>();
   #refusal: { readonly key: string; readonly atMs: number; readonly error: CodedError } | undefined;
+  #succeededAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -53,6 +54,7 @@ export class WriteMonitor {
     write.then(
       () => {
         const nowMs = complete();
+        this.#succeededAtMs = nowMs;
         const refusal = this.#refusal;
         if (refusal && (refusal.key === key || nowMs - refusal.atMs >= REFUSAL_HOLD_MS)) this.#refusal = undefined;
       },
@@ -62,6 +64,10 @@ export class WriteMonitor {
       },
     );
   };
+
+  hasSucceededWithin(ms: number): boolean {
+    return this.#clock.now() - this.#succeededAtMs < ms;
+  }
 
   /** Undefined while writes succeed. A rejection is reported until a later write succeeds. */
   get failure(): WriteFailure | undefined {
