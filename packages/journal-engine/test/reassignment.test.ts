@@ -202,3 +202,24 @@ it('rebalances onto an added node only on request, and waits for that node after
   expect(cluster.nodes.map((node) => lifeOf(node).engine.shards.size)).toEqual([1, 1, 1, 1]);
   expect(await readReplicationPolicy(cluster.meta)).toEqual({});
 });
+
+it('spreads partitions over added nodes without a request, again after a crash, and then leaves them', async () => {
+  const cluster = await Cluster.filled(6, 3);
+  const { storage } = lifeOf(cluster.nodes[0]);
+  const names = cluster.nodes.map(({ id }) => `jobs/${id}-of-6`);
+  await cluster.pass(500, () => Promise.all(names.map((name) => storage.createShard(name, { cleanup: 'keep' }))));
+  const openSegments = async () => {
+    await cluster.pass(15_000, () => {});
+    const { shards, segments } = await readClusterState(cluster.meta);
+    return shards.flatMap(({ record }) => (names.includes(record.name) && segments.get(record.uid)?.at(-1)) || []);
+  };
+  const placement = async () =>
+    (await openSegments()).map(({ replicas }) => replicas.map(({ node }) => node).join('')).sort();
+  const EVEN = ['123', '234', '345', '456', '561', '612'];
+  await cluster.start(cluster.nodes.slice(3));
+  expect(await placement()).toEqual(EVEN);
+  await cluster.pass(15_000, () => cluster.nodes[1].crash('power'));
+  await cluster.start([cluster.nodes[1]]);
+  expect(await placement()).toEqual(EVEN);
+  expect(await openSegments()).toEqual(await openSegments());
+});

@@ -156,3 +156,12 @@ it('shows the fault tolerance with its remedy, and the zones that the cluster de
     '  Zones      the cluster does not survive the loss of zone b',
   ]);
 });
+
+it.each([
+  [{ active: 1, configured: 1 }, undefined],
+  [{ active: 4, configured: 4 }, '  Shards     4 message shards'],
+  [{ active: 1, configured: 6, reason: 'why' }, '  Shards     1 message shard; the change to 6 is pending: why'],
+  [{ active: 4, configured: 1, reason: 'why' }, '  Shards     4 message shards; why'],
+])('shows the message shards of %j', (messageShards, line) => {
+  expect(formatStatus({ ...READY, messageShards }, NOW_MS).find((one) => one.includes('Shards'))).toBe(line);
+});
