@@ -126,7 +126,12 @@ test('a token limits what a consumer reads, and a narrower token of the same cli
     await server.mqtt.broker.publish({ topicName: topic, payload: 'x', qos: 1 });
   const [wide, narrow] = [await reading('sensors/#'), await reading('sensors/7')];
   expect([await wide.keys(), await narrow.keys()]).toEqual([['sensors/7', 'sensors/8'], ['sensors/7']]);
-  expect(await wide.commit()).toBe(0);
+  expect(await narrow.commit(1)).toBe(0);
+  await server.mqtt.advance('5s');
+  expect(server.metric('kafka_group_lag_seconds')).toMatchObject([{ value: 0 }]);
+  expect(await wide.commit(1)).toBe(0);
+  await server.mqtt.advance('5s');
+  expect(server.metric('kafka_group_lag_seconds')).toMatchObject([{ value: expect.closeTo(10, -1) }]);
   await server.mqtt.advance('2m');
   expect([await narrow.commit(), await (await reading('#')).commit()]).toEqual([TOPIC_DENIED, 0]);
   rmSync(directory, { recursive: true });
