@@ -86,6 +86,8 @@ async function groupRequests(send: Send): Promise<void> {
       protocols: [{ name: 'range', metadata: SUBSCRIPTION }],
       ...changes,
     });
+  for (const version of [5, 6])
+    await send(`missing group in version ${version}`, [api.DescribeGroups, version], { groups: ['missing'] });
   await join('no member id', { groupId: 'dynamic', groupInstanceId: null });
   await join('no protocols', { protocols: [] });
   await join('long session', { sessionTimeoutMs: 1_800_001 });
