@@ -22,9 +22,12 @@ class HeldConnection {
   withdraw(): void {}
 }
 
-function queueOf(connection: HeldConnection): { readonly queue: AppendQueue; readonly clock: ManualClock } {
+function queueOf(
+  connection: HeldConnection,
+  shard = 'shard',
+): { readonly queue: AppendQueue; readonly clock: ManualClock } {
   const clock = new ManualClock();
-  const queue = new AppendQueue(parseShardId('shard'), {
+  const queue = new AppendQueue(parseShardId(shard), {
     clock,
     backoff: new Backoff({ firstMs: 20, longestMs: 250 }, createPrng('queue')),
     producerId: 'client',
@@ -126,4 +129,21 @@ it('appends of different producers, such as wills, are in flight together while 
   await clock.advance(250);
   await turn();
   expect(connection.sent.map(({ producer }) => producer?.id)).toEqual(['will/1']);
+});
+
+it.each([
+  ['shard', [1, 1, 1, 1, 1]],
+  ['shards/1-of-2', [1, 1, 3]],
+])('sends small appends to %s in groups of %j records', async (shard, expected) => {
+  const connection = new HeldConnection();
+  const { queue } = queueOf(connection, shard);
+  const append = (bytes: number) => {
+    void queue.append([record], {}, bytes);
+    queue.pump();
+  };
+  append(13);
+  await turn();
+  queue.settled(connection.sent[0] as ShardAppendBatch, 1, { kind: 'done', firstOffset: 0 });
+  for (const bytes of [13, 13, 13, 100_000]) append(bytes);
+  expect(connection.sent.map(({ recordCount }) => recordCount)).toEqual(expected);
 });
