@@ -189,9 +189,7 @@ export const JOURNAL_PLANTED_FAULTS = [
     name: 'gap-in-page',
     what: 'a page claims the omitted records before it',
     file: `${JOURNAL}/service/tail-stream.ts`,
-    changes: [
-      ['subscription.id, page, from, next, end }', 'subscription.id, page, from: subscription.reported, next, end }'],
-    ],
+    changes: [['subscription.id, page, from, next,', 'subscription.id, page, from: subscription.reported, next,']],
   },
   {
     name: 'waits-for-a-disk-that-hangs',
