@@ -85,6 +85,7 @@ export { withMetadata } from './rpc-clients/with-metadata-client.js';
 export { checkBridges } from './start/bridge-role.js';
 export { serveClients } from './start/broker-role.js';
 export { checkConfig } from './start/config-check.js';
+export { effectiveStreams } from './start/dead-letter-stream.js';
 export { JournalNodeCache } from './start/journal-node-cache.js';
 export { startJournalRole } from './start/journal-role.js';
 export { storesMessages, warnOfMessages } from './start/message-storage-location.js';

@@ -1,6 +1,6 @@
 // The reload of the node that receives the request.
 
-import { type Node, runningBroker } from '@robustmq/roles';
+import { effectiveStreams, type Node, runningBroker } from '@robustmq/roles';
 import type { z } from 'zod';
 import { Preview, ReloadResult } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
@@ -35,7 +35,7 @@ async function previewReload({
 }: Context<'node'>): Promise<Omit<z.output<typeof ReloadPreview>, 'dryRun'>> {
   const { config, applied, waiting } = await reloadOf(node).preview().catch(asRefusal);
   const [nodeId, broker] = [node.config.node_id, runningBroker(node)];
-  const expiring = (await broker?.admin.deletionPreview.ofStreams(config.mqtt.topics.streams)) ?? [];
+  const expiring = (await broker?.admin.deletionPreview.ofStreams(effectiveStreams(config))) ?? [];
   const sentences = [
     `Node ${nodeId} would ${applied.length > 0 ? `apply ${applied.join(', ')}` : 'reload its files, and change no setting'}.`,
     ...(waiting.length > 0 ? [`A restart is required for ${waiting.join(', ')}.`] : []),

@@ -13,13 +13,7 @@ import type { Node } from '../node/node.js';
 import { describeOrphan, orphansAmong, sessionNamesAt } from '../node/orphaned-bridge-queues.js';
 import { assertOwnBridges, readRestoreRecord } from '../node/restore-record.js';
 
-const hasBridges = ({ bridges }: Config): boolean => Object.keys(bridges).length > 0;
-
-/** Adds the dead-letter stream while any bridge or bridge queue exists, unless the operator has configured it. */
-export function withBridgeStream(streams: readonly string[], config: Config, hasQueues: boolean): readonly string[] {
-  const isMissing = (hasQueues || hasBridges(config)) && !streams.some((entry) => /\s\$refused\/#\s*$/.test(entry));
-  return isMissing ? [...streams, 'refused keep=30d bytes=64MiB $refused/#'] : streams;
-}
+export const hasBridges = ({ bridges }: Config): boolean => Object.keys(bridges).length > 0;
 
 const storesDeadLetters = ({ streams }: RunningBroker): boolean =>
   streams.status.active.some(({ topicFilter }) => topicFilter === '$refused/#');

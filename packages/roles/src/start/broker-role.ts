@@ -23,11 +23,12 @@ import { addressKeyOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
 import { suggestedCommand } from '../terminal/format-shell-command.js';
 import { exampleCommands } from './banner-example-commands.js';
-import { hasBridgeQueues, prepareBridges, startBridgeRole, withBridgeStream } from './bridge-role.js';
+import { hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
 import { type BrokerLifecycleDeps, type BrokerRoleDeps, runBrokers } from './broker-restart-loop.js';
 import { processCount, thisMachine } from './choose-process-count.js';
 import { addClusterControls } from './cluster-controls.js';
 import { reportWarnings } from './configuration-warnings.js';
+import { effectiveStreams, hasDeliveryLimit } from './dead-letter-stream.js';
 import { startClaimedBroker } from './fenced-broker-start.js';
 import { startKafkaRole } from './kafka-role.js';
 import { listenerOptions } from './listener-options.js';
@@ -151,11 +152,11 @@ async function applyMissedReload(
 /** Returns a function that applies reloaded settings. In a cluster, it also follows the bridges that peers add. */
 function reconfigurer(node: Node, broker: RunningBroker, { claim, meta }: Pick<BrokerRoleDeps, 'claim' | 'meta'>) {
   const { config, clock, context } = node;
-  let { topics } = withReloaded(config, node.reread.config ?? config).mqtt;
+  let current = withReloaded(config, node.reread.config ?? config);
   let hadQueues: boolean | undefined;
   const setStreams = async () => {
     const hasQueues = await hasBridgeQueues(config, meta.client, broker);
-    if (hasQueues !== hadQueues) await broker.streams.set(withBridgeStream(topics.streams, config, hasQueues));
+    if (hasQueues !== hadQueues) await broker.streams.set(effectiveStreams(current, hasQueues));
     hadQueues = hasQueues;
   };
   const poll = async (signal: AbortSignal) => {
@@ -165,13 +166,13 @@ function reconfigurer(node: Node, broker: RunningBroker, { claim, meta }: Pick<B
   if (claim.join) poll(AbortSignal.any([claim.lost, context.stopSignal])).catch(() => {}); // a reload reports it
   return async (next: Config): Promise<void> => {
     const reloaded = withReloaded(config, next);
-    await broker.reconfigure({
-      rules: reloaded.mqtt.acl.rules,
-      limits: optionsFromSettings(reloaded).limits,
-      shareGroups: reloaded.mqtt.topics.share_groups,
-    });
-    [topics, hadQueues] = [reloaded.mqtt.topics, undefined];
+    const { acl, topics } = reloaded.mqtt;
+    await broker.reconfigure({ rules: acl.rules, limits: optionsFromSettings(reloaded).limits });
+    [current, hadQueues] = [reloaded, undefined];
     broker.admin.silence.configure(topics.watch);
+    // A limit without its configured stream would briefly get the default one, whose retention may be lower.
+    if (hasDeliveryLimit(reloaded)) await setStreams();
+    await broker.admin.shareGroups.prepare(topics.share_groups)();
     await setStreams();
     await broker.publisherShards.set(reloaded.mqtt.cluster.message_shards);
   };
@@ -228,7 +229,7 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
     limits: { ...limits, connectionsMax: connectionLimit(node) },
     engine: {
       ...engine,
-      streams: withBridgeStream(topics.streams, node.config, hasQueues),
+      streams: effectiveStreams(node.config, hasQueues),
       storageRules: rulesOf(node.config),
       watch: topics.watch,
       shareGroups: topics.share_groups,
