@@ -2,7 +2,7 @@
 // coordinator. The figures of a cluster are the sums over its brokers.
 
 import { ageOf } from '@robustmq/stdx/clock';
-import { pause, waitAtMost } from '@robustmq/stdx/pause';
+import { nextTurn, pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { DeadLetterCount, DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
 import type { DeadLetterStore } from '../dead-letters/dead-letter-store.js';
 import { CleanSessionDelivery } from '../delivery/clean-session-delivery.js';
@@ -75,6 +75,7 @@ const NO_BACKLOG: BacklogFigures = { backlog: 0, isExact: true, oldestAgeMs: 0 }
 /** Within the timeout of a query between nodes. */
 const LIST_MS_MAX = 700;
 const BACKGROUND = { intervalMs: 5000, budgetMs: 100 } as const;
+const GROUPS_PER_TURN = 64;
 const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 
 /** Lists the shared subscriptions of one broker, and resends their dead letters. */
@@ -140,7 +141,10 @@ export class ShareGroupAdmin {
   async measurePeriodically(): Promise<void> {
     const { signal } = this.#closed;
     for (; !signal.aborted; await pause(this.#deps.log.clock, BACKGROUND.intervalMs, signal, 'aligned'))
-      await this.#measureAll([...this.#names().values()], BACKGROUND.budgetMs);
+      await this.#measureAll(
+        Array.from(this.#deps.shares.backlogs(), ({ name }) => name),
+        BACKGROUND.budgetMs,
+      );
   }
 
   /** @internal */
@@ -187,7 +191,8 @@ export class ShareGroupAdmin {
       const backlog = this.#backlogOf(name);
       return backlog ? { name, backlog, atMs: this.#measurements.get(backlog)?.atMs ?? -1 } : [];
     });
-    for (const { name, backlog } of due.sort((one, other) => one.atMs - other.atMs)) {
+    for (const [index, { name, backlog }] of due.sort((one, other) => one.atMs - other.atMs).entries()) {
+      if ((index + 1) % GROUPS_PER_TURN === 0) await nextTurn(log.clock);
       if (log.clock.now() >= deadlineMs || this.#closed.signal.aborted) return;
       const figures = await this.#measure(backlog).catch(() => undefined); // extrapolated while storage is down
       if (figures !== undefined) results?.set(name, figures);
