@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
+import { connect } from 'mqtt';
 import { blocksIn, commandsIn, pagesIn, Reader, type Typed } from '../src/manual.js';
 import { freePort, repositoryRoot } from '../src/server-process.js';
 
@@ -233,6 +234,25 @@ it('Silent topics: list, subscribe and forget', async () => {
   await begin(page, 'mosquitto_sub').until(/"client":"gateway"/);
   expect(await reader.type(page, 'robust-server silent')).toContain('cellar/freezer/temperature  silent for');
   expect(await reader.type(page, 'robust-server silent forget')).toContain('Forgot 1 topic');
+}, 60_000);
+
+it('Work queues: a worker, its group and the dead letters', async () => {
+  const page = 'docs/work-queues.md';
+  await writeSettings(await arrive('work-queues'), page, 'share_groups');
+  await run('exec robust-server start --config robust-server.toml').until(READY);
+  await run(`mosquitto_sub -c -i worker-1 -t '$share/workers/jobs/#' -q 1 -E`).ended;
+  await run('mosquitto_pub -t jobs/1 -q 1 -m job').ended;
+  expect(await reader.type(page, 'robust-server groups list')).toMatch(/workers +jobs\/# +0 of 1 +1 /);
+  expect(await reader.type(page, 'robust-server groups show')).toMatch(/worker-1 +1 +offline/);
+  const failing = connect(`mqtt://127.0.0.1:${ports.mqtt}`, {
+    protocolVersion: 5,
+    customHandleAcks: (_topic, _payload, _packet, done) => done(0x80),
+  });
+  await failing.subscribeAsync('$share/workers/jobs/#', { qos: 1 });
+  await begin(page, 'mosquitto_sub -V 5').until(/workers\/jobs\/1 job .*attempts:1/);
+  await failing.endAsync();
+  expect(await reader.type(page, 'robust-server groups resend')).toContain('Resending 1 dead letter');
+  await begin(page, 'mosquitto_sub -c').until(/job/);
 }, 60_000);
 
 it('Rewind: a preview, a rewind, and the HTTP API', async () => {
