@@ -202,6 +202,7 @@ module.exports = {
       'will',
       'delayed',
       'streams',
+      'dead-letters',
       'silence',
       'presence',
       'engine-api',
