@@ -67,6 +67,8 @@ class Workload {
   readonly faults: string[] = [];
   /** The devices stay this far ahead of the workers at most. */
   window = 100;
+  /** The pause of a device between two jobs. */
+  intervalMs = 0;
   isFixed = false;
   subscribed = 0;
   readonly #delivered = new Set<string>();
@@ -102,7 +104,7 @@ class Workload {
           if (error || job === undefined || !client.connected) return void client.stream.destroy();
           this.acknowledged.push(job);
           job = undefined;
-          publish();
+          systemClock.setTimer(this.intervalMs, publish);
         });
       };
       client.on('connect', publish);
@@ -150,7 +152,9 @@ it.each([
       workers[node]?.client?.stream.destroy();
       await cluster.end(node, 'SIGKILL');
       await progress();
+      load.intervalMs = 1000; // leaves the CPU to the starting node
       await cluster.run(node, settings);
+      load.intervalMs = 0;
     }
     load.window = Number.NEGATIVE_INFINITY;
     await eventually(async () => expect(await command(cluster, 2, 'groups list')).toMatch(/jobs\/# +4 of 4 +0 +- /));
