@@ -20,6 +20,7 @@ import {
   writeServerFile,
 } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { nextTurn } from '@robustmq/stdx/pause';
 import { MetricsHistory } from '../peer-queries/metrics-history.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { loginUrl, newCode } from './login-sessions.js';
@@ -50,9 +51,14 @@ export function answerQueries(node: Node): NonNullable<Node['facts']['ask']> {
   const queries = onFirstUse(async () =>
     (await import('../peer-queries/peer-query-handlers.js')).createQueryHandler(queried),
   );
-  const commands = onFirstUse(async () =>
-    (await import('./command-requests.js')).commandHandler(node, await clusterOf(node)),
-  );
+  const commands = onFirstUse(async () => {
+    // Each step builds many schemas. Together they would stall the clients for up to 100 ms.
+    await import('../api-schemas/v2/index.js');
+    await nextTurn(node.clock);
+    const cluster = await clusterOf(node);
+    await nextTurn(node.clock);
+    return (await import('./command-requests.js')).commandHandler(node, cluster);
+  });
   return async (query, input) => (query === 'command' ? (await commands())(input) : (await queries())(query, input));
 }
 
