@@ -11,6 +11,7 @@ import { attempt, type BenchContext, interleave, type Report } from './section.j
 
 const SMALL = { brokers: 2, journals: 3, shards: 1 };
 const LARGE = { brokers: 8, journals: 6, shards: 8 };
+const QUICK_LARGE = { brokers: 3, journals: 3, shards: 2 };
 /** `devices` is also the number of messages in flight. */
 const FULL = { devices: 1000, messages: 24_000 };
 const QUICK = { devices: 20, messages: 200 };
@@ -31,7 +32,8 @@ export async function run(context: BenchContext): Promise<Report> {
   const grown = { devices: (load.devices * LARGE.brokers) / SMALL.brokers, messages: 2 * load.messages };
   const rounds = Math.min(context.rounds, ROUNDS_MAX);
   const samples = new Samples(ROWS, rounds);
-  const [small, large] = [await startCluster(SMALL, load.devices), await startCluster(LARGE, grown.devices)];
+  const small = await startCluster(SMALL, load.devices);
+  const large = await startCluster(context.quick ? QUICK_LARGE : LARGE, grown.devices);
   const baseline = { name: '2×3, one shard', cluster: small, load };
   const trials = [
     baseline,
