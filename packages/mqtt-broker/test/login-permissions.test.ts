@@ -30,7 +30,7 @@ const start = (acl: AclOptions = {}) =>
     engine: { streams: ['log keep=1d log/#'] },
   });
 const tokenOf = ({ clock }: TestBroker, claims: object) =>
-  new SignJWT({ sub: 'ann', exp: Math.floor(clock.wallTime() / 1000) + 600, ...claims })
+  new SignJWT({ sub: 'ann', exp: Math.floor(clock.wallTime() / 1000) + 30, ...claims })
     .setProtectedHeader({ alg: 'HS256' })
     .sign(SECRET);
 const logIn = async (test: TestBroker, claims: object, fields: ConnectFields = {}) =>
@@ -154,7 +154,7 @@ it.each(['idle', 'kill'] as const)('a narrower login loses the queued messages t
   first.disconnect();
   await publish(await logIn(test, ALL), 'a/1', 'a/secret', 'b/1');
   await test[event]();
-  await test.advance(700_000); // the token expires
+  await test.advance(40_000); // the token expires
   expect(await test.broker.previewRules('10', ['deny all a/#'])).toMatchObject({ messages: 2, subscriptions: 1 });
   const { lost } = await test.broker.compareRules({ name: '10', rules: ['deny all a/#'] });
   expect(lost).toMatchObject([{ clientId: 'c', topic: 'a/#', was: 'allow' }]);
@@ -196,12 +196,12 @@ it('after a crash, wills and delayed messages have their own login and the curre
       properties: {},
     } as const;
     const client = await logIn(test, { tenant, acl: ['allow publish ${claim.tenant}/#'] }, { will });
-    expect(await publish(client, `$delayed/700/${tenant}/late`, '$delayed/700/other')).toHaveLength(1);
+    expect(await publish(client, `$delayed/40/${tenant}/late`, '$delayed/40/other')).toHaveLength(1);
   }
   expect(await test.broker.previewRules('10', ['deny publish b/#'])).toMatchObject({ delayed: { messages: 1 } });
   await setRules(test, 'deny publish b/#');
   await test.kill();
-  await test.advance(701_000);
+  await test.advance(41_000);
   expect(await received(test, await logIn(test, ALL, persistent('reader')))).toEqual(['a/will', 'a/late']);
 });
 
