@@ -34,6 +34,8 @@ export const usersPrefix = (tenant: string): string => `mqtt/${tenant}/users/`;
 const aclPrefix = (tenant: string): string => `mqtt/${tenant}/acl/`;
 /** Limits a name so that it fits in a metadata key. */
 const NAME_BYTES_MAX = 1024;
+/** A startup fails unless it reports progress. */
+const PROGRESS_SETS = 1000;
 /** Cache size for the verified passwords of dashboard and HTTP API users. */
 const CACHED_PASSWORDS_MAX = 1000;
 /**
@@ -336,6 +338,7 @@ export async function watchRules(
   rulesOf: (name: string) => readonly AclRule[],
   onChanges: (changes: RuleChanges) => void,
 ): Promise<{ close(): void }> {
+  let reportProgress = onProgress;
   const read = async (values: Changes, from: ChangesFrom): Promise<void> => {
     const changes = new Map<string, readonly AclRule[]>();
     function* steps(): Generator<void> {
@@ -345,11 +348,13 @@ export async function watchRules(
         const isSame = rules.length === before.length && rules.every(({ line }, i) => line === before[i]?.line);
         // A write is always reported, because it also makes the brokers ask their authorizers again.
         if (from === 'watch' || !isSame) changes.set(name, rules);
+        if (changes.size % PROGRESS_SETS === 0) reportProgress?.(`parsing access rules, ${changes.size} sets so far`);
         yield;
       }
     }
     await forEachTimeSliced(clock, steps(), () => {});
     onChanges(changes);
+    reportProgress = undefined;
   };
   const reads = new SerialQueue();
   let lastRead: Promise<void> | undefined;

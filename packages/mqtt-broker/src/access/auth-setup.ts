@@ -92,6 +92,8 @@ export interface Access extends AuthMethods {
  * Extra time for which a revocation is remembered. It covers the scan of all connections that follows.
  */
 const REMOVAL_MARGIN_MS = 60_000;
+/** With more rules, the startup does not wait for their warnings. */
+const STARTUP_WARNINGS_RULES_MAX = 1000;
 
 /**
  * Caps `timeoutMs` at `timeoutMsMax`. A larger value causes a warning, not an error, because earlier versions accepted
@@ -149,7 +151,7 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
     closers.push(
       await watchRules({ meta, tenant, clock, logger, onProgress }, (set) => acl.rules.rulesOf(set), update),
     );
-    await warnings.refreshed;
+    if (acl.rules.size <= STARTUP_WARNINGS_RULES_MAX) await warnings.refreshed;
     const revocations = new RevocationTracker(clock, deps.admissionTimeoutMs + REMOVAL_MARGIN_MS);
     const opening: Opening = { options, deps, closers, files, services, revocations, opened: new Map() };
     const { authenticators, enhanced } = await openMethods(orderOf(order, options), options, opening);
