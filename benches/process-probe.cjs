@@ -14,7 +14,7 @@ function tick() {
 }
 
 function stall() {
-  timer ??= setInterval(tick, TICK_MS).unref();
+  if (timer === undefined) timer = setInterval(tick, TICK_MS).unref();
   tick();
   const result = longestMs;
   longestMs = 0;

@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
-import { type AclRule } from './access/acl-rule.js';
+import type { AclRule } from './access/acl-rule.js';
 import { ruleWarnings } from './access/acl-rule-warnings.js';
 import type { AuthOptions } from './access/auth-options.js';
 import { configuredRuleParser, listenerPolicy, orderOf, warnOfUncheckedUsers } from './access/auth-setup.js';

@@ -18,8 +18,8 @@ export interface OptionDocs {
    */
   packet_flags: unknown;
   /**
-   * A topic alias above the maximum in a PUBLISH that also has a topic name. warn: the name is used and the alias is
-   * ignored. Default: `enforce`.
+   * A topic alias above the maximum in a PUBLISH that also has a topic name. warn: the name is used and the alias
+   * is ignored. Default: `enforce`.
    */
   topic_alias: unknown;
   /**
