@@ -4,7 +4,7 @@ import { expect, it, jest } from '@jest/globals';
 import { pause } from '@robustmq/stdx/pause';
 import { OfflineIndex } from '../src/delivery/offline-index.js';
 import { Cluster, type Life, threeBrokers } from './cluster-fixture.js';
-import { durable } from './engine-fixture.js';
+import { durable, will as willOf } from './engine-fixture.js';
 import { ScriptedClient } from './scripted-client.js';
 
 const device = (i: number) => durable(`dev${String(i).padStart(4, '0')}`, { expirySeconds: 3600 });
@@ -104,7 +104,7 @@ it('A broker that serves before the adoption keeps the messages of sessions, sha
   await cluster.close();
 });
 
-it('The sessions of a standalone broker are adopted before a cluster serves', async () => {
+it('The sessions of a standalone broker are adopted before a cluster serves, even without memory', async () => {
   const cluster = new Cluster({}, 'one');
   const alone = await cluster.start(1);
   await createFleet(cluster, alone, 3);
@@ -112,7 +112,67 @@ it('The sessions of a standalone broker are adopted before a cluster serves', as
   cluster.mode = 'many';
   cluster.servesDuringAdoption = true;
   cluster.memoryPressure.set(1, 'critical');
-  cluster.clock.setTimer(5000, () => cluster.memoryPressure.clear());
   expect((await cluster.start(1)).engine.stats.sessions).toBe(3);
+  await cluster.close();
+});
+
+const offline = (willDelayInterval = 0) => ({ ...willOf('offline', { willDelayInterval }), retain: true });
+
+async function retainedOn(cluster: Cluster, broker: Life): Promise<readonly string[]> {
+  const reader = await cluster.connect(broker, { clientId: 'reader' });
+  reader.subscribe('wills');
+  await cluster.pass(100);
+  return reader.payloads;
+}
+
+it.each([
+  ['kill', 0, 'online'],
+  ['freeze', 0, 'online'],
+  ['kill', 1, 'online'],
+  ['kill', 10, 'offline'],
+] as const)('A late adoption after a %s, with a will delay of %d s, leaves %s retained', async (fault, delay, last) => {
+  const cluster = new Cluster();
+  const [a, b] = [await cluster.start(1), await cluster.start(2)];
+  await cluster.connect(a, { ...device(0), will: offline(delay) });
+  const successor = await cluster.connect(b, { clientId: 'new id' });
+  successor.subscribe('wills');
+  await cluster.pass(100);
+  cluster.memoryPressure.set(2, 'critical'); // holds up the adoption
+  cluster[fault](a);
+  while (b.cluster.ended.length === 0) await cluster.pass(250);
+  await cluster.during(pause(cluster.clock, 3000), 500);
+  cluster.memoryPressure.clear();
+  successor.publish('wills', 'online', { retain: true });
+  cluster.memoryPressure.set(2, 'critical');
+  await cluster.during(pause(cluster.clock, 20_000), 500);
+  cluster.memoryPressure.clear();
+  await settled(cluster, b);
+  expect(successor.payloads).toEqual(['online', 'offline']);
+  expect(await retainedOn(cluster, b)).toEqual([last]);
+  await cluster.close();
+});
+
+it('Without memory, expired sessions end with their wills, and an operator can delete the others', async () => {
+  const cluster = new Cluster();
+  const [a, b] = [await cluster.start(1), await cluster.start(2)];
+  await createFleet(cluster, a, 2);
+  await cluster.connect(a, { clientId: 'clean', will: willOf('clean') });
+  await cluster.connect(a, durable('brief', { expirySeconds: 30, will: willOf('brief') }));
+  const watcher = await cluster.connect(b, { clientId: 'watcher' });
+  watcher.subscribe('wills');
+  await cluster.pass(100);
+  cluster.memoryPressure.set(2, 'critical');
+  cluster.kill(a);
+  await cluster.during(pause(cluster.clock, 20_000), 500);
+  const { admin } = b.engine;
+  expect({
+    wills: watcher.payloads,
+    isFound: (await cluster.during(admin.client('dev0000'))) !== undefined,
+    deleted: await cluster.during(admin.disconnectClient('dev0001', 'session')),
+    again: await cluster.during(admin.disconnectClient('dev0001', 'session')),
+  }).toEqual({ wills: ['clean'], isFound: true, deleted: 'away', again: 'unknown' });
+  await cluster.during(pause(cluster.clock, 120_000), 1000);
+  expect(watcher.payloads).toEqual(['clean', 'brief']);
+  expect(b.cluster.isSettled).toBe(true);
   await cluster.close();
 });

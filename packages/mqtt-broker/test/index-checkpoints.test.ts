@@ -5,10 +5,11 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
-import { MemoryShardStorage, type ShardId } from '@robustmq/storage-adapter';
+import { type AppendListener, MemoryShardStorage, parseOffset, type ShardId } from '@robustmq/storage-adapter';
 import { CheckpointStore } from '../src/log/checkpoint-store.js';
 import { topicMatches } from '../src/protocol/topic-filter.js';
-import { Cluster, type Life } from './cluster-fixture.js';
+import { KillableStorage } from '../src/testing/crash-simulating-stores.js';
+import { Cluster, hold, type Life } from './cluster-fixture.js';
 import { durable, settle, useEngine } from './engine-fixture.js';
 import type { ClientOptions, ScriptedClient } from './scripted-client.js';
 
@@ -277,6 +278,24 @@ describe('A cluster', () => {
     const recorder = await cluster.connect(c, durable('recorder'));
     await cluster.pass(100);
     expect(recorder.payloads).toHaveLength(2 * BULK);
+  });
+
+  it('counts the messages that a filtered feed omits as growth', async () => {
+    const watch = jest.spyOn(KillableStorage.prototype, 'watch');
+    const a = await cluster.start(1, { indexCheckpointBytes: 1_000_000 });
+    const feed = watch.mock.calls.find(([shard]) => shard.includes('/messages/'))?.[1] as AppendListener;
+    const b = await cluster.start(2, { indexCheckpointBytes: 0 });
+    await subscribeAndLeave(a, 'valve', 'valve');
+    await subscribeAndLeave(b, 'recorder', 'bulk');
+    const publisher = await cluster.connect(b, { clientId: 'p' });
+    const release = hold(a, 'endsWaitFor');
+    for (let n = 0; n < BULK; n++) publisher.publish('bulk', 'x'.repeat(4000));
+    await cluster.pass(20);
+    const filter = { listener: a.cluster.epoch, version: a.cluster.announcer.version };
+    feed.onPage({ from: parseOffset(0), next: parseOffset(BULK), records: [], filter });
+    release();
+    await cluster.pass(2000);
+    expect(await cluster.listShards(CHECKPOINTS)).toHaveLength(1);
   });
 
   it('deletes the checkpoints of stopped brokers', async () => {

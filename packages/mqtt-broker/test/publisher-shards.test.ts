@@ -229,3 +229,28 @@ it('delivers the messages of `messageShards` before those of publisher shards', 
   expect(active()).toEqual([2]);
   expect(byPublisher(await receiveQueued())).toEqual(byPublisher(sent));
 });
+
+it.each([
+  ['stays cancelled if a restore has only moved the offsets', 1],
+  ['takes effect if its shards have messages', 4],
+])('a raise that the plan lacks %s', async (_, expected) => {
+  await start(2);
+  await subscribeAndLeave();
+  const release = hold(last(), 'answersWaitFor');
+  (await cluster.connect(last(), { clientId: 'z' })).publish('t/1', 'z');
+  await raise(4);
+  await raise(1);
+  release();
+  expect([await stage(), active()]).toEqual([undefined, [1]]);
+  const { records } = await disk().read('mqtt/default/messages/0');
+  for (const life of lives) await cluster.stop(life);
+  for (const shard of await cluster.listShards('mqtt/default/message-shards/')) {
+    const { lastOffset } = await disk().append(
+      shard,
+      records.map(({ payload }) => ({ payload })),
+    );
+    if (expected === 1) await disk().trim(shard, lastOffset + 1);
+  }
+  lives = [await cluster.start(1)];
+  expect(active()).toEqual([expected]);
+});

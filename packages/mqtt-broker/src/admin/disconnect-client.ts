@@ -1,4 +1,5 @@
 import { ReasonCode } from '../protocol/reason-codes.js';
+import type { OrphanSessionAdoption } from '../session-lifecycle/migration/orphan-session-adoption.js';
 import type { SessionLifecycle } from '../session-lifecycle/session-lifecycle.js';
 import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
 import type { DeletionRecorder } from './deletion-recorder.js';
@@ -7,6 +8,7 @@ interface DisconnectDeps {
   readonly registry: SessionRegistry;
   readonly lifecycle: SessionLifecycle;
   readonly deletions: DeletionRecorder;
+  readonly adoption: Pick<OrphanSessionAdoption, 'adoptNow'>;
 }
 
 /**
@@ -16,9 +18,9 @@ interface DisconnectDeps {
 export async function disconnectClient(
   clientId: string,
   what: 'connection' | 'session',
-  { registry, lifecycle, deletions }: DisconnectDeps,
+  { registry, lifecycle, deletions, adoption }: DisconnectDeps,
 ): Promise<'connected' | 'away' | 'unknown'> {
-  const session = registry.get(clientId);
+  const session = registry.get(clientId) ?? (await adoption.adoptNow(clientId));
   if (session === undefined) return 'unknown';
   const { link } = session;
   if (what === 'session') deletions.beforeSessionEnds(session, 'an operator deleted the session');

@@ -33,6 +33,7 @@ import {
 } from '../publish/dispatch-dry-run.js';
 import type { Dispatcher } from '../publish/dispatcher.js';
 import type { RetainedStore } from '../retained/retained-store.js';
+import type { OrphanSessionAdoption } from '../session-lifecycle/migration/orphan-session-adoption.js';
 import type { SilenceWatch } from '../silence/silence-watch.js';
 import { comparePermissions, type PermissionChanges, type PermissionComparison } from './acl-change-preview.js';
 import { BridgeSessionQueries, type BridgeSessionQueriesDeps } from './bridge-session-queries.js';
@@ -61,6 +62,7 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly deletionPreview: DeletionPreview;
   readonly shareGroups: ShareGroupAdmin;
   readonly deletions: DeletionRecorder;
+  readonly adoption: Pick<OrphanSessionAdoption, 'adoptNow'>;
   readonly traces: PacketTraces;
   readonly disconnectClient: (
     clientId: string,
@@ -200,9 +202,9 @@ export class EngineQueries {
     return this.#clients.filters();
   }
 
-  /** @internal Returns undefined if the client has neither a connection nor a session on this broker. */
+  /** @internal Returns undefined if the client has neither a connection nor a session on this broker or a stopped one. */
   async client(clientId: string): Promise<ClientDetails | undefined> {
-    const session = this.#deps.sessions.get(clientId);
+    const session = this.#deps.sessions.get(clientId) ?? (await this.#deps.adoption.adoptNow(clientId));
     return session && this.#clients.of(session);
   }
 

@@ -380,6 +380,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   const logSize = () => ({
     records: dispatched.ends().reduce((sum, end) => sum + end, 0),
     bytes: publishPath.storedBytes + reader.bytesRead,
+    omitted: reader.recordsOmitted,
   });
 
   // Sessions and their subscriptions.
@@ -706,6 +707,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   const connectCoordinator = new ConnectCoordinator({
     sessionsMax: options.sessionsMax,
     adoption,
+    store: sessionStore,
     cluster,
     limitReporter,
     registry,
@@ -793,6 +795,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   };
   // The operator's queries and actions, as broker.admin.
   const queries = new EngineQueries({
+    adoption,
     clock,
     events,
     traces,
@@ -809,7 +812,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     deletions,
     shareGroups,
     deletionPreview: new DeletionPreview({ log, sessions: registry, shares, delayedStore }),
-    disconnectClient: (clientId, what) => disconnectClient(clientId, what, { registry, lifecycle, deletions }),
+    disconnectClient: (clientId, what) =>
+      disconnectClient(clientId, what, { registry, lifecycle, deletions, adoption }),
     rewindClient: (clientId, rewind) => rewindClient(clientId, rewind, rewindDeps),
   });
   const readStats = () =>

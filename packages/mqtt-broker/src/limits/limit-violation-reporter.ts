@@ -70,10 +70,14 @@ export class LimitViolationReporter {
     this.events.add('limit', { ...named, reason: limit });
   }
 
+  hasMemoryPressure(level: 'high' | 'critical'): boolean {
+    const pressure = this.#memoryPressure();
+    return pressure === level || pressure === 'critical';
+  }
+
   /** Returns whether the memory pressure has reached this level, and if so reports the limit. */
   lacksMemory(level: 'high' | 'critical', who: object | (() => object)): boolean {
-    const pressure = this.#memoryPressure();
-    if (pressure !== level && pressure !== 'critical') return false;
+    if (!this.hasMemoryPressure(level)) return false;
     this.report('memory', who);
     return true;
   }

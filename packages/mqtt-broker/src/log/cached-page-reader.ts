@@ -55,6 +55,8 @@ export class CachedPageReader {
   readonly #failures: RateLimitedLog;
   readonly counter: RecordCounter;
   bytesRead = 0;
+  /** Number of records that filtered pages have omitted. */
+  recordsOmitted = 0;
 
   constructor(
     deps: {
@@ -108,6 +110,7 @@ export class CachedPageReader {
   accept(shard: number, { from, records, next, filter }: AppendedPage): MessagePage {
     const page = { messages: this.#decode(at(this.#shards, shard), records), next };
     if (filter === undefined) this.#cache[shard] = { shard, from, page };
+    else this.recordsOmitted += next - from - records.length;
     return page;
   }
 

@@ -121,9 +121,10 @@ export class MessageShards implements OpenShards, ShardOrder {
     return shards.length === generation ? shards : undefined;
   }
 
-  /** The highest generation that had received a message when its shards were opened. */
+  /** The highest generation that held a message when it was opened. A restore moves the offsets of empty shards too. */
   get lastWritten(): number {
-    const isWritten = (generation: number) => this.shardsOf(generation)?.some((shard) => at(this.ends, shard) > 0);
+    const isWritten = (generation: number) =>
+      this.shardsOf(generation)?.some((shard) => at(this.ends, shard) > at(this.starts, shard));
     return Math.max(1, ...[...new Set(this.#generations)].flatMap((one = 1) => (isWritten(one) ? one : [])));
   }
 

@@ -406,8 +406,9 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       retained.show(message); // a $SYS statistic
       return true;
     }
-    const isFull = retained.admits(message) === 'full'; // admits() counts it
-    if (isFull && message.qos > 0 && publication.acks?.version === 5) {
+    const canReject = message.qos > 0 && publication.acks?.version === 5;
+    const isFull = retained.admits(message, canReject) === 'full'; // admits() counts it
+    if (isFull && canReject) {
       publication.answer = ReasonCode.quotaExceeded;
       return false;
     }

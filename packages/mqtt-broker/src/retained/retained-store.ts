@@ -216,14 +216,16 @@ export class RetainedStore {
   /** Returns whether a message on a new topic would fit within the limits. Counts no refusal. */
   hasRoomFor(topicName: string, payload: Buffer): boolean {
     const { retainedMessagesMax, retainedBytesMax } = this.#deps.options;
+    if (this.#deps.limitReporter.hasMemoryPressure('high')) return false;
     return this.size < retainedMessagesMax && this.#bytes + sizeOf(topicName, payload) <= retainedBytesMax;
   }
 
   /**
    * Returns whether the message fits within the limits. The message that it replaces is not counted, and a removal
-   * always fits.
+   * always fits. Memory pressure refuses an update only if the publish can be rejected, because the topic would
+   * otherwise lose its message (see removeOlder()).
    */
-  admits(message: Message): 'room' | 'full' {
+  admits(message: Message, canReject = false): 'room' | 'full' {
     const { retainedMessagesMax, retainedBytesMax } = this.#deps.options;
     if (message.payload.length === 0) return 'room';
     const replaced = this.#trie.get(message.topicName);
@@ -233,7 +235,8 @@ export class RetainedStore {
     const growth = sizeOf(message.topicName, message.payload) - freed;
     const level = replaced === undefined || growth > UPDATE_GROWTH_BYTES ? 'high' : 'critical';
     const who = { topic: message.topicName, clientId: message.publisherId };
-    if (growth > 0 && this.#deps.limitReporter.lacksMemory(level, who)) {
+    const mayRefuse = canReject || !this.#hasOrAwaits(message.topicName);
+    if (growth > 0 && mayRefuse && this.#deps.limitReporter.lacksMemory(level, who)) {
       this.refused++;
       return 'full';
     }

@@ -10,6 +10,7 @@ import { wireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Session } from '../session/session.js';
 import { isFenced } from '../session/session-record-writer.js';
+import type { SessionStore } from '../session/session-store.js';
 import type { SubscriptionRecheck } from '../subscribe/subscription-recheck.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
 import { addressOf } from '../transport/transport.js';
@@ -26,6 +27,7 @@ interface ConnectCoordinatorDeps {
   readonly adoption: { readonly pending: number };
   readonly cluster: Pick<ClusterFacade, 'takeover' | 'remoteSessions'>;
   readonly limitReporter: LimitViolationReporter;
+  readonly store: Pick<SessionStore, 'readWithSubscriptions'>;
   readonly registry: SessionRegistry;
   readonly lifecycle: SessionLifecycle;
   readonly factory: SessionFactory;
@@ -103,10 +105,15 @@ export class ConnectCoordinator {
     const { clientId, cleanStart } = request.connect;
     const { username } = request.port;
     this.#checkMemory('critical', clientId);
+    // Read first, because a peer discards the session without sending it.
+    const needsSize =
+      cleanStart && request.sessionExpirySeconds > 0 && this.#deps.limitReporter.hasMemoryPressure('high');
+    const stored = needsSize ? await this.#deps.store.readWithSubscriptions(clientId) : undefined;
+    const storedSubscriptions = stored?.record.expirySeconds ? stored.subscriptions.length : undefined;
     const fetched = await this.#deps.fetcher.fetch({ clientId, cleanStart, username }, request.ticket);
     let outcome: 'taken' | 'returned' = 'returned';
     try {
-      const attached = await this.#attachLocal(request);
+      const attached = await this.#attachLocal(request, storedSubscriptions);
       outcome = 'taken';
       return attached;
     } finally {
@@ -114,8 +121,11 @@ export class ConnectCoordinator {
     }
   }
 
-  /** Attaches a client whose session is local or does not exist. */
-  async #attachLocal(request: AttachRequest): Promise<AttachOutcome> {
+  /**
+   * Attaches a client whose session is local or does not exist. A session that replaces a persistent one needs no more
+   * memory, up to the same number of subscriptions. `storedSubscriptions` is that number if a peer had the session.
+   */
+  async #attachLocal(request: AttachRequest, storedSubscriptions?: number): Promise<AttachOutcome> {
     const { registry, lifecycle, recheck, sessionPacketHandlerDeps } = this.#deps;
     if (lifecycle.isClosed) throw new MqttError('ENGINE_CLOSED', 'the broker is closing');
     const { port, connect, ticket } = request;
@@ -124,16 +134,18 @@ export class ConnectCoordinator {
     // An older CONNECT must not take over the client's newer connection.
     if (known !== undefined && known.ticket > ticket.number) throw overtaken(clientId);
     const isWanted = known?.link === undefined ? request.isWaiting : undefined; // a takeover must always be written
+    const subscriptionsBefore = known?.lifetime === 'durable' ? known.subscriptionCount : storedSubscriptions;
     const resumed =
       known &&
       (await lifecycle.takeOver(known, { cleanStart, username: port.username, address: addressOf(port.peer) }));
-    const session = resumed ?? this.#create(request);
+    const session = resumed ?? this.#create(request, subscriptionsBefore !== undefined);
     const previousLogin = session.loginPermissions;
     const claimed = lifecycle.connect(session, request, isWanted);
     if (claimed !== undefined) await claimed;
     const prechecked = resumed && recheck.precheck(resumed, port, request.isWaiting, previousLogin);
     if (prechecked !== undefined) await prechecked;
     const link = new SessionPacketHandler(session, { port, profile: wireProfile(connect) }, sessionPacketHandlerDeps);
+    if (resumed === undefined) link.replacedSubscriptions = subscriptionsBefore ?? 0;
     lifecycle.admit(link, ticket);
     recheck.recheck(session);
     return { sessionPresent: resumed !== undefined, link };
@@ -146,10 +158,10 @@ export class ConnectCoordinator {
   }
 
   /** Errors: QUOTA_EXCEEDED if the cluster has reached its limit on persistent sessions, or is low on memory. */
-  #create({ connect: { clientId }, sessionExpirySeconds }: AttachRequest): Session {
+  #create({ connect: { clientId }, sessionExpirySeconds }: AttachRequest, isReplacement: boolean): Session {
     const { registry, cluster, factory, limitReporter, sessionsMax } = this.#deps;
     if (sessionExpirySeconds === 0) return factory.create(clientId, 'transient');
-    this.#checkMemory('high', clientId);
+    if (!isReplacement) this.#checkMemory('high', clientId);
     const sessions = registry.durable + cluster.remoteSessions + this.#deps.adoption.pending;
     if (sessions < sessionsMax) return factory.create(clientId, 'durable');
     limitReporter.report('sessions', { clientId, sessions, bound: sessionsMax });

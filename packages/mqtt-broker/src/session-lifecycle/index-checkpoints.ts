@@ -27,6 +27,14 @@ import type { StoredSession } from '../session/session-store.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
 
+/** Cumulative counts of the records and bytes in the log. */
+interface LogSize {
+  readonly records: number;
+  readonly bytes: number;
+  /** The records that `bytes` lacks, because a filtered feed omitted them. */
+  readonly omitted: number;
+}
+
 export interface IndexCheckpointsDeps {
   readonly clock: Clock;
   readonly logger: Logger;
@@ -38,8 +46,7 @@ export interface IndexCheckpointsDeps {
   readonly offlineIndex: OfflineIndex;
   readonly dispatched: DispatchedOffsets;
   readonly cursors: Pick<CursorCommitter, 'storedMessages'>;
-  /** Returns cumulative counts of the records and bytes in the log. */
-  readonly logSize: () => { readonly records: number; readonly bytes: number };
+  readonly logSize: () => LogSize;
   readonly sessions: () => Iterable<Session>;
   readonly groups: () => Iterable<ShareBacklog>;
 }
@@ -93,7 +100,7 @@ export class IndexCheckpoints {
   /** The checkpoints from which share groups may be restored. */
   #forGroups: readonly LoadedCheckpoint[] = [];
   /** The log's size at the last checkpoint, or at startup. */
-  #baseline: { readonly records: number; readonly bytes: number };
+  #baseline: LogSize;
   /**
    * Number of records below the baseline that a restart would have to scan anyway, for example because a session has
    * arrived from another broker.
@@ -264,10 +271,10 @@ export class IndexCheckpoints {
   #isDue(): boolean {
     const { options, logSize } = this.#deps;
     if (options.indexCheckpointBytes === 0) return false;
-    const { records, bytes } = logSize();
+    const { records, bytes, omitted } = logSize();
     const appended = records - this.#baseline.records;
     const grown = appended === 0 ? 0 : appended * RECORD_OVERHEAD_BYTES + bytes - this.#baseline.bytes;
-    const toScan = grown + this.#staleRecords * UNSEEN_RECORD_BYTES;
+    const toScan = grown + (this.#staleRecords + omitted - this.#baseline.omitted) * UNSEEN_RECORD_BYTES;
     return toScan >= Math.max(options.indexCheckpointBytes, this.#lastBytes * LOG_BYTES_PER_BYTE);
   }
 

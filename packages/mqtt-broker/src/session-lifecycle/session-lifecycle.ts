@@ -379,8 +379,9 @@ export class SessionLifecycle {
    * Claims a received session of a broker that stopped at `lostAtMs`. `onClaimed` is called once the record names this
    * broker. Errors: SESSION_FENCED, MetaError. The caller must then release the session.
    */
-  async adopt(session: Session, lostAtMs: number, onClaimed: () => void): Promise<void> {
+  async adopt(session: Session, lostAtMs: number, onClaimed: () => void, adoptionBeganMs = lostAtMs): Promise<void> {
     const { will, offlineSinceMs = lostAtMs } = session;
+    this.#wills.onAdopted(session, offlineSinceMs, adoptionBeganMs);
     // If there is no will, the record keeps showing the client as connected. Marking it as offline is deferred, because
     // most clients reconnect soon and then need no such write.
     if (will !== undefined) session.offlineSinceMs = offlineSinceMs;

@@ -84,6 +84,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   readonly profile: WireProfile;
   readonly acks: AckQueue;
   published = 0;
+  replacedSubscriptions = 0;
   readonly #deps: SessionPacketHandlerDeps;
   /** Topic names shorter than this are within all limits and skip the check. */
   readonly #topicLengthUnchecked: number;

@@ -222,7 +222,7 @@ function decodeRewind(written: unknown): RewindRecord {
 }
 
 /** The record fields that adoption needs for every session of a stopped broker. */
-export interface OwnedRecord extends Pick<SessionRecord, 'holder' | 'born'> {
+export interface OwnedRecord extends Pick<SessionRecord, 'holder' | 'born' | 'expirySeconds' | 'offlineSinceMs'> {
   /** `will` if the record has a will. Otherwise, whether the client was connected. */
   readonly client: 'will' | 'connected' | 'away';
 }
@@ -235,9 +235,10 @@ export function holderIn(bytes: Buffer): OwnedRecord {
     const holder = at === undefined ? undefined : { broker: wholeNumber(at, 'at'), since: wholeNumber(since, 'since') };
     const presence = offlineSince === undefined ? 'connected' : 'away';
     const client = (will ?? late) === undefined ? presence : 'will';
-    return { holder, born: wholeNumber(born, 'born'), client };
+    const offlineSinceMs = offlineSince === undefined ? undefined : Number(offlineSince);
+    return { holder, born: wholeNumber(born, 'born'), client, expirySeconds: Number(written.expiry), offlineSinceMs };
   } catch {
-    return { holder: undefined, born: 0, client: 'away' };
+    return { holder: undefined, born: 0, client: 'away', expirySeconds: 0, offlineSinceMs: undefined };
   }
 }
 

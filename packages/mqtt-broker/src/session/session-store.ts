@@ -80,7 +80,7 @@ export interface StoredSession {
   readonly subscriptionsAre: 'inside' | 'apart';
 }
 
-export interface OwnedSession extends Pick<OwnedRecord, 'client'> {
+export interface OwnedSession extends Pick<OwnedRecord, 'client' | 'expirySeconds' | 'offlineSinceMs'> {
   /** The epoch at which the owner acquired the session. */
   readonly since: number;
 }
@@ -369,8 +369,9 @@ export class SessionStore {
   ): Promise<void> {
     for await (const kvs of this.#pagesBelow(this.#prefix, { onProgress }))
       for (const { key, value } of kvs) {
-        const { holder, born, client } = holderIn(value);
-        listOf(holder)?.set(key.slice(this.#prefix.length), { since: holder?.since ?? born, client });
+        const { holder, born, client, expirySeconds, offlineSinceMs } = holderIn(value);
+        const since = holder?.since ?? born;
+        listOf(holder)?.set(key.slice(this.#prefix.length), { since, client, expirySeconds, offlineSinceMs });
       }
   }
 

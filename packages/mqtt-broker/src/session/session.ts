@@ -45,6 +45,8 @@ export interface LinkToClient extends DeliveryLink, PausablePublisher {
   readonly isStarted: boolean;
   /** Number of messages that the client has published. */
   published: number;
+  /** Number of subscriptions of the persistent session that this connection discarded. */
+  readonly replacedSubscriptions?: number;
   /** See LinkToSession. */
   publishNow(): void;
   /** Deactivates an old connection, so that its remaining packets are ignored. */

@@ -397,7 +397,8 @@ export class SubscribeHandler {
       return { reasonCode: ReasonCode.implementationSpecificError, why: 'no single stream covers it' };
     if (before === undefined && this.#isFull(session)) return refused(ReasonCode.quotaExceeded);
     const level = session.lifetime === 'durable' ? 'high' : 'critical';
-    const isExempt = before !== undefined || isBridge(session.clientId);
+    const isReplacement = session.subscriptionCount < (session.link?.replacedSubscriptions ?? 0);
+    const isExempt = before !== undefined || isReplacement || isBridge(session.clientId);
     if (!isExempt && this.#deps.limitReporter.lacksMemory(level, { clientId: session.clientId }))
       return { reasonCode: ReasonCode.quotaExceeded, why: 'the server is low on memory' };
     if (target.kind === 'exclusive' && this.#isHeldByAnother(target.filter, session))

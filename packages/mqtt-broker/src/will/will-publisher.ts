@@ -17,7 +17,7 @@
 //   - A will blocks its client's reconnect for at most BLOCKING_MS_MAX. Then publishing continues in the background.
 //   - A will precedes the messages that its client publishes on the same topic after reconnecting. A reconnect starts
 //     the will's next attempt at once. If that fails, see onPublish() and onMoved().
-//   - A will that had to wait does not overwrite a newer retained message.
+//   - A will that had to wait, for storage or for its adoption, does not overwrite a newer retained message.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
@@ -96,6 +96,8 @@ export class WillPublisher {
   readonly #outcomes = new WeakMap<WillRecord, WillOutcome>();
   /** The wills that were set on this broker and have had no attempt, so that no shard can have them. */
   readonly #untried = new WeakSet<WillRecord>();
+  /** When each adopted will would have been due, had the adoption taken no time. */
+  readonly #adoptedDueMs = new WeakMap<WillRecord, number>();
   /** The wills in the `waits` state by client id, oldest first. They can outlive their sessions. */
   readonly #due = new Map<string, Set<DueWill>>();
   #state: 'open' | 'closed' = 'open';
@@ -111,8 +113,7 @@ export class WillPublisher {
    * completes later.
    */
   async connectionLost(session: Session, elapsedMs: number, onDone: () => void): Promise<void> {
-    const delaySeconds = session.will?.will.properties?.willDelayInterval ?? 0;
-    const delayMs = Math.min(delaySeconds, session.expirySeconds) * 1000;
+    const delayMs = delayMsOf(session);
     if (delayMs <= Math.max(0, elapsedMs)) {
       await this.publish(session, onDone);
       return;
@@ -129,6 +130,19 @@ export class WillPublisher {
       if (isLate(clock, dueMs)) session.willTimer = clock.setTimer(READING_MS, publish);
       else publish();
     });
+  }
+
+  /**
+   * Records when the will of an adopted session is due. The disconnect time may be later than `adoptionBeganMs`, but a
+   * will without a delay does not wait for it.
+   */
+  onAdopted(session: Session, offlineSinceMs: number, adoptionBeganMs: number): void {
+    if (session.will === undefined) return;
+    const delayMs = delayMsOf(session);
+    this.#adoptedDueMs.set(
+      session.will,
+      delayMs > 0 ? offlineSinceMs + delayMs : Math.min(offlineSinceMs, adoptionBeganMs),
+    );
   }
 
   /** Cancels the will delay timer, because the client has reconnected or sent DISCONNECT. */
@@ -291,7 +305,8 @@ export class WillPublisher {
     if (this.#untried.delete(due.record)) return await publishPath.publishWill(this.#messageOf(due), due.producer);
     await shards.bridgesMoved;
     await findEarlierAttempt({ topicName, publisherId: due.session.clientId }, due.producer, this.#deps);
-    const mayBeStale = retain && clock.wallTime() > due.sinceMs;
+    const earliestMs = Math.min(due.sinceMs, this.#adoptedDueMs.get(due.record) ?? due.sinceMs);
+    const mayBeStale = retain && clock.wallTime() > earliestMs;
     // Clients of other brokers may have retained a message on the topic since the will became due.
     if (mayBeStale && !due.isUrgent)
       await new Promise<unknown>((resolve) => {
@@ -303,8 +318,16 @@ export class WillPublisher {
       return this.#refusals.log(fields, 'an overdue will is not published by this node: its client has reconnected');
     }
     const changedMs = mayBeStale ? retained.lastChangeMs(topicName) : undefined;
-    const isStale = changedMs !== undefined && rebased(clock, changedMs) > rebased(clock, due.sinceMs);
+    const sinceMs = mayBeStale && this.#isRetainedByOther(due) ? earliestMs : due.sinceMs;
+    const isStale = changedMs !== undefined && rebased(clock, changedMs) > rebased(clock, sinceMs);
     await publishPath.publishWill({ ...this.#messageOf(due), retain: retain && !isStale }, due.producer);
+  }
+
+  /** The client's own message precedes its will, even if it has expired since or its broker's clock was ahead. */
+  #isRetainedByOther({ session: { clientId }, record: { will } }: DueWill): boolean {
+    const { retained } = this.#deps;
+    const publisherId = retained.get(will.topicName)?.publisherId ?? clientId;
+    return publisherId !== clientId || retained.isBeingReplaced(will.topicName);
   }
 
   /** Schedules a retry. Storage deduplicates the attempts. */
@@ -341,6 +364,10 @@ export class WillPublisher {
     const expiresAtMs = messageExpiryInterval === undefined ? undefined : nowMs + messageExpiryInterval * 1000;
     return { topicName, payload, qos, retain, properties, publisherId, publishedAtMs: nowMs, expiresAtMs };
   }
+}
+
+function delayMsOf({ will, expirySeconds }: Session): number {
+  return Math.min(will?.will.properties?.willDelayInterval ?? 0, expirySeconds) * 1000;
 }
 
 /** Copies a will's buffers. They are views of the socket's read buffer and would otherwise keep all of it in memory. */

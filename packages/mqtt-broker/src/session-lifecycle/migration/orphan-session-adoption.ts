@@ -2,7 +2,8 @@
 //
 //   - The client id and the broker list determine which broker adopts a session. A broker adopts a peer's share only
 //     if that share stops shrinking. This is safe, because only the session record decides ownership.
-//   - A broker whose memory is exhausted adopts nothing. The messages of the remaining sessions stay in the log.
+//   - A broker whose memory is exhausted adopts only expired sessions, which end at once, and those without which it
+//     cannot start. The messages of the remaining sessions stay in the log.
 //   - If a client reconnects first, the broker it connects to adopts its session immediately. Clients that were
 //     connected get a grace period in which to reconnect. If another broker adopted such a session first, the session
 //     would have to migrate again.
@@ -11,10 +12,10 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { Clock } from '@robustmq/stdx/clock';
+import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { pause } from '@robustmq/stdx/pause';
+import { nextTurn, pause } from '@robustmq/stdx/pause';
 import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
 import { retryUntilAborted } from '@robustmq/stdx/retry';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
@@ -65,6 +66,8 @@ const BUSY = { waitedMs: 1000, batchSize: 64 };
 const GRACE_MS = 2000;
 const GRACE_MS_MAX = 15_000;
 const POLL_MS = 250;
+/** The interval between the scans of a broker whose memory is exhausted. */
+const LOW_MEMORY_SCAN_MS = 60_000;
 /**
  * The retry delay is short at first, because clients are waiting, and brokers that start together finish their shares
  * quickly.
@@ -162,6 +165,22 @@ export class OrphanSessionAdoption {
       if (session !== undefined) return session;
     }
     return undefined;
+  }
+
+  /**
+   * Adopts a session ahead of its turn, regardless of memory. Returns undefined if no stopped broker owns it. Takes the
+   * client lock. Errors: MetaError, StorageError.
+   */
+  async adoptNow(clientId: string): Promise<Session | undefined> {
+    const { cluster, registry, store } = this.#deps;
+    if (cluster.ended.length === 0 || this.hasNothingOf(clientId)) return undefined;
+    const owner = (await store.read(clientId))?.record.holder?.broker;
+    const stopped = () => cluster.ended.find(({ epoch }) => epoch === owner);
+    if (owner === undefined || !stopped()) return registry.get(clientId);
+    return await registry.withLock(
+      clientId,
+      async () => registry.get(clientId) ?? (stopped() && this.adopt(clientId, owner)),
+    );
   }
 
   async #takePrepared(clientId: string, epoch: number, batch?: SessionPrefetch): Promise<Session | undefined> {
@@ -273,6 +292,9 @@ export class OrphanSessionAdoption {
       const peers = await this.#awaitPeers(epoch, peerShares, () => this.#mayWait(beganMs));
       if (peers === 'stalled') await this.#takeStalled(epoch, peerShares);
       await pause(clock, Math.min(RETRY_MS.first * 2 ** round, RETRY_MS.longest), signal);
+      const nextScanMs = clock.now() + LOW_MEMORY_SCAN_MS;
+      while (this.#isNeeded(epoch) && this.#lacksMemory(epoch) && clock.now() < nextScanMs)
+        await pause(clock, RETRY_MS.longest, signal);
     }
   }
 
@@ -369,13 +391,29 @@ export class OrphanSessionAdoption {
     return peerShares;
   }
 
-  async #takeBatch(epoch: number, batch: readonly string[]): Promise<void> {
-    const { clock, cluster, registry, limitReporter } = this.#deps;
-    const { signal } = this.#ended;
-    const isNeeded = () => !signal.aborted && (epoch === STANDALONE_EPOCH || cluster.isRemembered(epoch));
-    while (isNeeded() && limitReporter.lacksMemory('critical', () => ({ refused: 'sessions of a stopped broker' })))
-      await pause(clock, RETRY_MS.longest, signal);
-    if (!isNeeded()) return;
+  #isNeeded(epoch: number): boolean {
+    return !this.#ended.signal.aborted && (epoch === STANDALONE_EPOCH || this.#deps.cluster.isRemembered(epoch));
+  }
+
+  #lacksMemory(epoch: number): boolean {
+    const who = () => ({ refused: 'sessions of a stopped broker' });
+    return epoch !== STANDALONE_EPOCH && this.#deps.limitReporter.lacksMemory('critical', who);
+  }
+
+  async #expiredAmong(epoch: number, clientIds: readonly string[]): Promise<string[]> {
+    const { clock } = this.#deps;
+    const { held, lostAtMs, adoptionBeganMs } = await this.#orphanedBy(epoch);
+    await nextTurn(clock); // a run of empty batches must not block the event loop
+    return clientIds.filter((clientId) => {
+      const { expirySeconds = 0, offlineSinceMs = lostAtMs ?? adoptionBeganMs } = held.get(clientId) ?? {};
+      return expirySeconds * 1000 <= Math.max(0, ageOf(clock, offlineSinceMs));
+    });
+  }
+
+  async #takeBatch(epoch: number, clientIds: readonly string[]): Promise<void> {
+    const { registry } = this.#deps;
+    const batch = this.#lacksMemory(epoch) ? await this.#expiredAmong(epoch, clientIds) : clientIds;
+    if (!this.#isNeeded(epoch)) return;
     // The records are read now, because each that a peer has adopted since its read costs a conflict.
     const prefetch = this.#newPrefetch(epoch);
     prefetch.expect(batch);
@@ -403,12 +441,14 @@ export class OrphanSessionAdoption {
 
   async #read(epoch: number): Promise<OrphanedState> {
     const { clock, cluster, sessionLogs, lowWatermarks, catchUp } = this.#deps;
+    const adoptionBeganMs = clock.wallTime();
     const held = await this.#ownedBy(epoch);
     this.#clients.set(epoch, held); // can only shrink: the stopped broker writes nothing
     const lostAtMs = cluster.ended.find((instance) => instance.epoch === epoch)?.lostAtMs;
     const prepared = this.#newPrefetch(epoch);
     const orphaned = {
       lostAtMs,
+      adoptionBeganMs,
       recovered: new Map(),
       lowWatermark: [],
       checkpoint: undefined,

@@ -51,6 +51,8 @@ export interface SessionReceiverDeps {
 /** The session state that a stopped broker left, apart from the session records. */
 export interface StoppedBrokerState {
   readonly lostAtMs: number | undefined;
+  /** The wall time at which this broker began to read the state. */
+  readonly adoptionBeganMs: number;
   readonly recovered: ReadonlyMap<string, RecoveredSession>;
   /** The stopped broker's low watermark in each message shard. Messages below it may have been trimmed. */
   readonly lowWatermark: readonly number[];
@@ -122,7 +124,7 @@ export class SessionReceiver {
    */
   async adopt(
     stored: StoredSession,
-    { lostAtMs, recovered, lowWatermark, checkpoint }: StoppedBrokerState,
+    { lostAtMs, adoptionBeganMs, recovered, lowWatermark, checkpoint }: StoppedBrokerState,
     places?: readonly number[],
   ): Promise<Session | undefined> {
     const { lifecycle, cursors, replays, lowWatermarks, writeTimeout, checkpoints } = this.#deps;
@@ -140,7 +142,12 @@ export class SessionReceiver {
       if (session.durable !== undefined) await writeTimeout.waitFor(lowWatermarks.lowerTo(session.durable.needed()));
       await announced;
       await this.#logState(session);
-      await lifecycle.adopt(session, stoppedAtMs, () => this.#deps.subscriptions.reacquireExclusive(session));
+      await lifecycle.adopt(
+        session,
+        stoppedAtMs,
+        () => this.#deps.subscriptions.reacquireExclusive(session),
+        adoptionBeganMs,
+      );
     } catch (error) {
       lifecycle.release(session);
       if (isFenced(error)) return undefined;
