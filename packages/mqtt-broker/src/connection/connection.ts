@@ -73,10 +73,12 @@ assert(LAST_PACKETS_MS > CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'this 
 
 /** Reason codes whose cause is logged elsewhere: once per takeover, or once per shutdown. */
 const LOGGED_ELSEWHERE: ReadonlySet<ReasonCode> = new Set([ReasonCode.sessionTakenOver, ReasonCode.serverShuttingDown]);
-const REDIRECTS: ReadonlySet<ReasonCode> = new Set([
+/** A takeover is not among these, because it may be a crashed client that returns. */
+const ADMINISTRATIVE: ReadonlySet<ReasonCode> = new Set([
   ReasonCode.serverShuttingDown,
   ReasonCode.useAnotherServer,
   ReasonCode.serverMoved,
+  ReasonCode.administrativeAction,
 ]);
 /** Reason codes that do not indicate an error. */
 const GRACEFUL: ReadonlySet<ReasonCode> = new Set([...LOGGED_ELSEWHERE, ReasonCode.administrativeAction]);
@@ -190,7 +192,7 @@ export class Connection
     return this.writeBuffer.congested || this.isLeaving;
   }
 
-  declare isRedirected?: boolean;
+  declare isClosedByOperator?: boolean;
 
   get isLeaving(): boolean {
     return this.writeBuffer.closed || this.#packets.isFinishing;
@@ -596,7 +598,7 @@ export class Connection
 
   /** Sends a final CONNACK or DISCONNECT if the phase and protocol version call for one, and closes the connection. */
   #endWithPacket(reason: ReasonCode, end: End, reasonString?: string, packet?: 'omit'): void {
-    if (REDIRECTS.has(reason)) this.isRedirected = true;
+    if (ADMINISTRATIVE.has(reason)) this.isClosedByOperator = true;
     const { phase } = this.#state;
     if (phase === 'closing' || phase === 'closed') return;
     const { version } = this.#packets;

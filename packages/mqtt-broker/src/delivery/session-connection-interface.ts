@@ -58,8 +58,8 @@ export interface SessionPort extends ClientIdentity {
   readonly isLeaving: boolean;
   /** Whether the client's input has unprocessed bytes, which may end with DISCONNECT. Default: false. */
   readonly isBehind?: boolean;
-  /** Whether the broker has closed the connection in order to stop or to move the client. Default: false. */
-  readonly isRedirected?: boolean;
+  /** Whether a shutdown, drain, kick or ban has closed the connection. Default: false. */
+  readonly isClosedByOperator?: boolean;
   /** The keep alive interval; 0 disables it. */
   readonly keepAliveSeconds?: number;
   /** Pauses and resumes reading from the socket, to apply backpressure to a publisher. */

@@ -6,7 +6,7 @@
 //     send window.
 //   - A suspect is sent alone. A failure is attributed to a message only if it was alone, and the broker did not cause it.
 //   - A message's timeout starts when it becomes the oldest unacknowledged one, so a large window does not time out a
-//     member that works steadily.
+//     member that works steadily. It also runs while the message is queued behind messages that have no timeout.
 
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -30,6 +30,8 @@ const ISOLATION_MS_MAX = 5_000;
 /** How long a timeout is extended while the broker has not read the member's packets. */
 const UNREAD_MS_MAX = 60_000;
 
+const hasTimeout = ({ monitoring }: Assignment): boolean => (monitoring?.timeoutMs ?? 0) > 0;
+
 export class MemberInbox {
   readonly #session: Session;
   readonly #deps: MemberInboxDeps;
@@ -44,6 +46,8 @@ export class MemberInbox {
   /** The monitored messages in flight, and those of them with a timeout, oldest first. */
   readonly #inflight = new Set<Assignment>();
   readonly #timed = new Set<Assignment>();
+  /** The queued messages with a timeout, oldest first. */
+  readonly #timedWaiting = new Set<Assignment>();
   #suspect: Assignment | undefined;
   /** Set while a suspect waits for unmonitored messages. */
   #isolation: Timer | 'timed out' | undefined;
@@ -82,12 +86,14 @@ export class MemberInbox {
     const { message, terms } = assignment;
     if (lowerQoS(message.qos, terms.qos) === 0) return this.#session.take(assignment, this.#deps.stats);
     if (this.#isOpen && this.#mayJoin(assignment)) return this.#send(assignment);
-    if (!this.hasCapacity || !this.#session.mayRead(message.topicName)) return 'refused';
+    // A hash strategy waits for this member, so one message is queued in order to start its timeout.
+    const startsTimeout = this.#oldest === undefined && hasTimeout(assignment);
+    if (!(this.hasCapacity || startsTimeout) || !this.#session.mayRead(message.topicName)) return 'refused';
     message.own();
     this.#local.turns = Math.max(0, this.#local.turns - 1);
     this.#local.messages++;
     this.#local.bytes += message.heldBytes;
-    this.#waiting.push({ assignment, isLocal: true });
+    this.#push(assignment, true);
     return 'taken';
   }
 
@@ -96,10 +102,12 @@ export class MemberInbox {
     if (this.#waiting.length === 0 && this.#deliver(assignment) === 'taken') return;
     assignment.message.own();
     this.#local.turns = Math.min(this.#local.turns + 1, this.window);
-    this.#waiting.push({ assignment, isLocal: false });
+    this.#push(assignment, false);
   }
 
   drain(): void {
+    // The member has made progress, but another subscription has taken the capacity.
+    if (this.#isTimingWaiting && !this.#session.canTakeMessage) this.#timeOldest();
     for (let next = this.#waiting.peek(); next !== undefined; next = this.#waiting.peek()) {
       if (this.#deliver(next.assignment) === 'refused') return;
       this.#shift();
@@ -115,7 +123,20 @@ export class MemberInbox {
     this.#timer?.timer.cancel();
     this.#endIsolation();
     this.#timed.clear();
+    this.#timedWaiting.clear();
+    this.#oldest = undefined;
     this.returnWaiting();
+  }
+
+  get #isTimingWaiting(): boolean {
+    return this.#oldest !== undefined && this.#timed.size === 0;
+  }
+
+  #push(assignment: Assignment, isLocal: boolean): void {
+    this.#waiting.push({ assignment, isLocal });
+    if (!hasTimeout(assignment)) return;
+    this.#timedWaiting.add(assignment);
+    if (this.#oldest === undefined) this.#timeOldest();
   }
 
   #shift(): Assignment | undefined {
@@ -123,6 +144,10 @@ export class MemberInbox {
     if (first?.isLocal) {
       this.#local.messages--;
       this.#local.bytes -= first.assignment.message.heldBytes;
+    }
+    if (first !== undefined && this.#oldest !== undefined) {
+      this.#timedWaiting.delete(first.assignment);
+      if (this.#isTimingWaiting) this.#timeOldest();
     }
     return first?.assignment;
   }
@@ -164,8 +189,9 @@ export class MemberInbox {
     const { monitoring } = assignment;
     const { stats } = this.#deps;
     if (monitoring === undefined) return this.#session.take(assignment, stats);
+    if (!this.#session.canTakeMessage) return 'refused'; // without restarting the timeout
     if (!monitoring.isSuspect || this.#session.inflightCount === 0) this.#endIsolation();
-    const mayBeAlone = monitoring.isSuspect || this.#session.inflightCount === this.#inflight.size;
+    const mayBeAlone = this.#session.inflightCount === this.#inflight.size;
     this.#inflight.add(assignment);
     if (monitoring.isSuspect) this.#suspect = assignment;
     if (monitoring.timeoutMs > 0 && this.#timed.add(assignment).size === 1) this.#timeOldest();
@@ -177,7 +203,7 @@ export class MemberInbox {
   #monitor(assignment: Assignment, mayBeAlone: boolean): AssignmentOwner {
     const { owner } = assignment;
     const fail = (): DeliveryFailure | undefined => {
-      if (this.#port?.isRedirected) return undefined;
+      if (this.#port?.isClosedByOperator) return undefined;
       this.#failure ??= this.#inflight.size === 1 ? 'disconnected' : 'suspected';
       return mayBeAlone ? this.#failure : 'suspected';
     };
@@ -199,11 +225,12 @@ export class MemberInbox {
   #forget(assignment: Assignment): void {
     this.#inflight.delete(assignment);
     if (this.#suspect === assignment) this.#suspect = undefined;
-    if (this.#timed.delete(assignment) && this.#oldest?.assignment === assignment) this.#timeOldest();
+    this.#timed.delete(assignment);
+    if (this.#oldest?.assignment === assignment || this.#isTimingWaiting) this.#timeOldest();
   }
 
   #timeOldest(): void {
-    const [assignment] = this.#timed;
+    const [assignment] = this.#timed.size > 0 ? this.#timed : this.#timedWaiting;
     this.#oldest = assignment && {
       assignment,
       dueMs: this.#deps.clock.now() + (assignment.monitoring?.timeoutMs ?? 0),
@@ -225,7 +252,9 @@ export class MemberInbox {
   }
 
   #checkTimeout(): void {
-    if (this.#oldest === undefined || this.#timed.size === 0) return;
+    // The member is not at fault while the broker holds back a suspect.
+    if (this.#isTimingWaiting && this.#isolation !== undefined && this.#isolation !== 'timed out') this.#timeOldest();
+    if (this.#oldest === undefined) return;
     const { assignment, dueMs } = this.#oldest;
     const nowMs = this.#deps.clock.now();
     const timeoutMs = assignment.monitoring?.timeoutMs ?? 0;
@@ -233,7 +262,7 @@ export class MemberInbox {
       this.#arm(nowMs < dueMs ? dueMs : nowMs + Math.min(timeoutMs, 1_000));
       return;
     }
-    this.#failure ??= this.#inflight.size === 1 ? 'timeout' : 'suspected';
+    this.#failure ??= this.#inflight.size === 1 && !this.#isTimingWaiting ? 'timeout' : 'suspected';
     const text = `a message was not acknowledged within its share group's ack_timeout of ${timeoutMs} ms`;
     this.#port?.disconnect(ReasonCode.quotaExceeded, text);
   }
