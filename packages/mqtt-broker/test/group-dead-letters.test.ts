@@ -5,6 +5,7 @@ import { type MetricSample, type MetricsRegistry, nullMetrics } from '@robustmq/
 import { bridgeAuthorizer } from '../src/access/authorizer.js';
 import { PacketType } from '../src/protocol/packets.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
+import { PublishPath } from '../src/publish/publish-path.js';
 import { registerShareGroupMetrics } from '../src/share-group-metrics.js';
 import { TestBroker, type TestBrokerOptions } from '../src/testing/test-broker.js';
 import type { TestClient } from '../src/testing/test-client.js';
@@ -100,6 +101,34 @@ describe('A dead letter', () => {
     test.failAppends(undefined);
     await test.advance('5s');
     expect([(await deadLetters()).length, (await status())?.backlog]).toEqual([1, 0]);
+  });
+
+  it.each(['restart', 'reconnect'])('of a QoS 2 message survives a %s before it is stored', async (event) => {
+    await start();
+    let worker = await subscriber('worker');
+    await worker.subscribe(GROUP, { qos: 2 });
+    await test.broker.publish({ topicName: 'jobs/1', payload: Buffer.from('x'), qos: 2 });
+    const { packetId } = await worker.receive('publish');
+    const store = jest.spyOn(PublishPath.prototype, 'publishLocal').mockRejectedValue(new Error('unavailable'));
+    worker.ack(PacketType.pubrec, packetId, ReasonCode.unspecifiedError);
+    await test.advance('1s');
+    if (event === 'restart') await test.restart();
+    worker = await subscriber('worker');
+    store.mockRestore();
+    if (event === 'restart')
+      worker.ack(PacketType.pubrec, (await worker.receive('publish')).packetId, ReasonCode.unspecifiedError);
+    expect([await respond(worker), (await deadLetters()).length]).toEqual([[], 1]);
+    await test.restart();
+    expect(await respond(await subscriber('worker'))).toEqual([]);
+  });
+
+  it('is not caused by an operator who disconnects the member', async () => {
+    await start({ engine: { shareGroups: ['g max_deliveries=1'] } });
+    const worker = await subscriber('worker');
+    await publish('jobs/1');
+    await worker.receive('publish');
+    await test.broker.admin.disconnectClient('worker', 'connection');
+    expect([topicsOf(await respond(await subscriber('worker'))), await deadLetters()]).toEqual([['jobs/1'], []]);
   });
 
   it('does not cause another when a group rejects it', async () => {

@@ -57,8 +57,8 @@ describe.each([
     join({ clientId, expirySeconds, acks: 'manual', ...options });
 
   /** Returns a function that lists the dead letters. An offline member keeps the group. */
-  async function limited(settings: string): Promise<() => string[]> {
-    await start(nodes, { shareGroups: [`g ${settings}`] });
+  async function limited(settings: string, ...others: string[]): Promise<() => string[]> {
+    await start(nodes, { shareGroups: [`g ${settings}`, ...others] });
     await cluster.during((await join(durable('standby'))).disconnect());
     const { received } = await join({ clientId: 'operator' }, on(0), '$refused/#');
     return () => received.map(({ payload, properties }) => `${payload} ${properties?.userProperties?.join(' ')}`);
@@ -131,6 +131,46 @@ describe.each([
     expect([crashing.payloads, (await worker('next')).payloads, deadLetters()]).toEqual([['poison', 'a0'], ['a0'], []]);
   });
 
+  /** Returns a worker that has not acknowledged the messages of another subscription. */
+  async function busy(filter: string, options: Partial<ClientOptions> = {}, messages = 1): Promise<ScriptedClient> {
+    const member = await worker('busy', options);
+    member.subscribe(filter);
+    await cluster.pass(50);
+    const publisher = await cluster.connect(on(0), { clientId: 'p' });
+    for (let n = 0; n < messages; n++) publisher.publish('other', 'x');
+    await cluster.pass(50);
+    return member;
+  }
+
+  it.each([
+    ['other', ['x', 'a0']],
+    ['$share/untimed/other', ['x']],
+  ])('a member that hangs on %s neither keeps a suspect nor counts against it', async (filter, received) => {
+    const deadLetters = await limited('max_deliveries=1 ack_timeout=1s', 'untimed max_deliveries=1');
+    const crashing = await worker('w');
+    await (await devices('a')).publish(2);
+    const hung = await busy(filter);
+    await cluster.during(crashing.drop());
+    await cluster.pass(7_000);
+    expect([hung.payloads, hung.state, deadLetters()]).toEqual([received, 'closed', []]);
+    expect((await worker('next', { acks: 'auto' })).payloads.toSorted()).toEqual(['a0', 'a1']);
+  });
+
+  it('a message times out while it waits for a full window, unless the member makes progress', async () => {
+    const deadLetters = await limited('max_deliveries=1 ack_timeout=1s strategy=hash_topic');
+    const member = await busy('other', { receiveMaximum: 1 }, 3);
+    await (await devices('a')).publish(1);
+    await cluster.pass(1_100);
+    expect([member.closedWith, deadLetters()]).toEqual([ReasonCode.quotaExceeded, []]);
+    const steady = await busy('other', { clientId: 'steady', receiveMaximum: 1 }, 3);
+    await (await devices('b')).publish(1);
+    for (let n = 0; n < 5; n++) {
+      ack(steady, n);
+      await cluster.pass(700);
+    }
+    expect([steady.state, steady.payloads.toSorted()]).toEqual(['open', ['a0', 'b0', 'x', 'x', 'x']]);
+  });
+
   it('a key moves on when its member disconnects with a QoS 2 message', async () => {
     const deadLetters = await limited('max_deliveries=1 strategy=hash_topic');
     const first = await worker('first', { receiveMaximum: 1 });
@@ -151,6 +191,58 @@ describe.each([
     expect(deadLetters()).toEqual(
       [/^a0 .*0x99/, /^a1 .*0x80/, /^a2 .*ack_timeout/].map((one) => expect.stringMatching(one)),
     );
+  });
+});
+
+describe('with one persistent member', () => {
+  const member = durable('w', { acks: 'manual' });
+
+  async function deliverOne(qos: 1 | 2, options: EngineOptions = {}) {
+    await start(3, { shareGroups: ['g max_deliveries=3'], ...options });
+    const operator = await join({ clientId: 'operator' }, on(0), '$refused/#');
+    const first = await join(member);
+    await (await devices('a')).publish(1, qos);
+    return { operator, first };
+  }
+
+  it.each([1, 4])('the attempts add up while it changes nodes, with %i shards', async (publisherShards) => {
+    const { operator, first } = await deliverOne(1, { publisherShards });
+    const connections = [first];
+    for (let n = 0; n < 6; n++) {
+      connections.push(await cluster.connect(on(n % 3), member));
+      await cluster.pass(500);
+    }
+    expect([connections.flatMap(({ payloads }) => payloads), operator.payloads]).toEqual([['a0', 'a0', 'a0'], ['a0']]);
+  });
+
+  it.each([1, 2])('a QoS 2 resend that is rejected on node %i becomes a dead letter', async (node) => {
+    const { operator } = await deliverOne(2);
+    const second = await cluster.connect(on(node), member);
+    await cluster.pass(50);
+    second.link.onPubrec(second.received[0]?.packetId ?? 0, ReasonCode.unspecifiedError);
+    await cluster.pass(50);
+    const third = await cluster.connect(on(0), member);
+    await cluster.pass(50);
+    expect([operator.payloads, third.payloads]).toEqual([['a0'], []]);
+  });
+
+  it('a QoS 2 message that is rejected before its resend becomes a dead letter', async () => {
+    const { operator, first } = await deliverOne(2);
+    await (await devices('b')).publish(1, 2);
+    const second = await cluster.connect(on(-1), { ...member, receiveMaximum: 1 });
+    await cluster.pass(50);
+    for (const { packetId } of first.received.toReversed()) second.link.onPubrec(packetId, ReasonCode.unspecifiedError);
+    await cluster.pass(50);
+    expect([operator.payloads, second.payloads]).toEqual([['a0', 'b0'], ['a0']]);
+  });
+
+  it('a QoS 2 message that is rejected after its group has ended becomes a dead letter', async () => {
+    const { operator, first } = await deliverOne(2);
+    first.unsubscribe('$share/g/t/#');
+    await cluster.pass(50);
+    first.link.onPubrec(first.received[0]?.packetId ?? 0, ReasonCode.unspecifiedError);
+    await cluster.pass(50);
+    expect(operator.payloads).toEqual(['a0']);
   });
 });
 

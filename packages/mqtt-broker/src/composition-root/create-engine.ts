@@ -616,6 +616,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     permissions,
     pendingRetained,
     cursors,
+    shares,
     onCapacity: (session) => routing.onCapacity(session),
     onFenced: (session) => lifecycle.fenced(session),
   });

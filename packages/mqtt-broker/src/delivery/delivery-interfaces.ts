@@ -56,6 +56,11 @@ export interface AssignmentOwner {
   isSuperseded?: boolean;
 }
 
+export const NO_OWNER: AssignmentOwner = { settled: () => {}, returned: () => {} };
+
+/** Stores a message as a dead letter. Rejects if the broker closes or the group loses its delivery limit first. */
+export type DeadLetterWriter = (rejection: Rejection) => Promise<void>;
+
 /** A message of a shared subscription that one member has to deliver. */
 export interface Assignment {
   readonly owner: AssignmentOwner;

@@ -9,7 +9,8 @@
 //     messages are queued after the waiting messages, so that an older value never arrives after a newer one.
 //   - If a session log write fails, the connection is closed and the write is retried on the next connection.
 //   - A stored QoS 2 message of a share group or replay belongs to the session once it is logged. It stays with this
-//     client [MQTT-4.8.2-4] across restarts, and the group or replay advances past it.
+//     client [MQTT-4.8.2-4] across restarts, and the group or replay advances past it. If the client rejects it, it
+//     stays in flight until its dead letter is stored.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
@@ -18,6 +19,7 @@ import { OffsetSets } from '../log/offset-sets.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
+import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { Assignment, SubscriptionGrant } from './delivery-interfaces.js';
 import { PacketIdState, type PacketIdTable } from './packet-id-table.js';
 import {
@@ -55,6 +57,10 @@ export interface Inflight {
   assignment: Assignment | undefined;
   /** A monitored assignment that the session owns, until the handshake or the connection ends. */
   monitored?: Assignment | undefined;
+  /** A negative PUBREC that arrived before the message was read for its resend. */
+  earlyRejection?: ReasonCode;
+  /** Resolves when the dead letter of a rejected message is stored. */
+  deadLetter?: Promise<void>;
   /** unsent → sent → releasing → released; `unsent` and `releasing` wait for the session log. */
   stage: 'unsent' | 'sent' | 'releasing' | 'released';
   /**
@@ -379,10 +385,15 @@ export class DurableInflight {
     entry.message = undefined; // reread from the log when needed
     if (assignment.monitoring === undefined) assignment.owner.settled(at);
     else {
-      entry.monitored = assignment;
-      this.assignedBytes += leasedBytesOf(entry);
+      this.monitor(entry, assignment);
       assignment.owner.transferred?.();
     }
+  }
+
+  monitor(entry: Inflight, assignment: Assignment | undefined): void {
+    this.assignedBytes -= leasedBytesOf(entry);
+    entry.monitored = assignment;
+    this.assignedBytes += leasedBytesOf(entry);
   }
 
   /** Tells the share groups that they can stop waiting for the QoS 2 messages that stay with the offline session. */
@@ -390,8 +401,7 @@ export class DurableInflight {
     for (const entry of this.#entries.values()) {
       const { monitored } = entry;
       if (monitored === undefined) continue;
-      this.assignedBytes -= leasedBytesOf(entry);
-      entry.monitored = undefined;
+      this.monitor(entry, undefined);
       monitored.owner.returned(monitored);
     }
   }

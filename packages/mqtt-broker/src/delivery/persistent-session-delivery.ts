@@ -24,13 +24,15 @@ import { UnreadOffsetTracker, type UnreadRange } from '../log/unread-offset-trac
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
-import type {
-  Assignment,
-  DeliveryLink,
-  OfferOutcome,
-  QueueContents,
-  SessionDelivery,
-  SubscriptionGrant,
+import {
+  type Assignment,
+  type DeadLetterWriter,
+  type DeliveryLink,
+  NO_OWNER,
+  type OfferOutcome,
+  type QueueContents,
+  type SessionDelivery,
+  type SubscriptionGrant,
 } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import type { RestoredDelivery } from './durable-inflight.js';
@@ -68,6 +70,8 @@ export interface PersistentSessionDeliveryDeps {
   readonly groupGrantFor: (message: OutgoingMessage) => SubscriptionGrant | undefined;
   /** Returns the delivery options for a message that a replay sent before a restart. */
   readonly replayGrantFor: (message: OutgoingMessage) => SubscriptionGrant | undefined;
+  /** Returns undefined unless the session must store a dead letter if the client rejects this group message. */
+  readonly deadLetterWriter: (message: OutgoingMessage, isResend: boolean) => DeadLetterWriter | undefined;
   /** Checks read permission before a resend, because the permission may have been revoked. */
   readonly mayRead: (client: ClientIdentity, topicName: string) => boolean;
   /** Returns true if the broker crashed while the client was connected, and may have sent this message. */
@@ -329,7 +333,8 @@ export class PersistentSessionDelivery
     this.#resend = [];
     for (const entry of [...inflight.values()]) {
       if (entry.stage === 'released') sendPubrel(link, entry.packetId); // PUBREL before PUBLISH
-      if (entry.stage === 'released' || entry.stage === 'releasing')
+      if (entry.deadLetter) void this.#completeRejected(link, entry);
+      if (entry.stage === 'released' || entry.stage === 'releasing' || entry.deadLetter)
         window.spend(); // an unfinished handshake uses send quota
       else this.#resend.push(entry);
       if (entry.step === 'failed') inflight.logStage(entry);
@@ -417,6 +422,7 @@ export class PersistentSessionDelivery
       link.port.disconnect(ReasonCode.protocolError, `PUBREC for packet id ${packetId}, which was not sent yet`);
       return;
     }
+    if (entry?.source === 'group' && this.#deferRejection(link, entry, reason)) return;
     const effect = this.#window.pubrec(packetId, reason, link);
     if (effect === 'unknown' || effect === 'cut-short') sendPubrelForUnknown(link, packetId);
     if (entry === undefined) return;
@@ -425,6 +431,35 @@ export class PersistentSessionDelivery
       this.#inflight.release(entry);
       this.#endIfOverdue(link, entry);
     } else if (effect === 'repeated' && entry.stage === 'released') sendPubrel(link, packetId); // duplicate PUBREC
+  }
+
+  /** Returns whether a PUBREC leaves a group's message in flight, because it may need a dead letter first. */
+  #deferRejection(link: DeliveryLink, entry: Inflight, reason: ReasonCode): boolean {
+    const { qos, stage, monitored, deadLetter } = entry;
+    if (deadLetter !== undefined) return true;
+    if (!isFailure(reason) || qos !== 2 || stage !== 'sent') return false;
+    if (this.#resend.includes(entry)) {
+      entry.earlyRejection = reason;
+      return true;
+    }
+    if (monitored === undefined) return false;
+    const store = this.#deps.deadLetterWriter(monitored.message, monitored.owner === NO_OWNER);
+    if (store === undefined) return false;
+    // Without a limit, the message is discarded. A broker that closes has detached the session, which keeps it.
+    entry.deadLetter = store(reason).catch(() => {});
+    this.#inflight.monitor(entry, { ...monitored, owner: NO_OWNER });
+    monitored.owner.settled(monitored.at);
+    void this.#completeRejected(link, entry);
+    this.#deps.onCapacity();
+    return true;
+  }
+
+  /** An offline session may be migrating, so its next connection completes the handshake. */
+  async #completeRejected(link: DeliveryLink, entry: Inflight): Promise<void> {
+    await entry.deadLetter;
+    if (this.#link !== link || this.#inflight.get(entry.packetId) !== entry) return;
+    this.#window.forget(entry.packetId);
+    this.#completed(entry.packetId);
   }
 
   /** Disconnects a client that has skipped an ack for too long, which forces a resend. [MQTT-4.6.0-3] */
@@ -582,8 +617,12 @@ export class PersistentSessionDelivery
       return;
     }
     const { message: asPublished, terms } = this.#asSent(found, entry, link);
+    if (entry.source === 'group' && entry.monitored === undefined && this.#deps.deadLetterWriter(found, true)) {
+      found.own();
+      this.#inflight.monitor(entry, { owner: NO_OWNER, message: found, terms, at, onDetach: 'keep' });
+    }
     const message = applyDeliveryHook(link.port, { message: asPublished, terms, at: entry.at }, this.#deps.stats);
-    if (message === undefined) {
+    if (message === undefined || entry.earlyRejection !== undefined) {
       this.#abandon(entry);
       return;
     }
@@ -630,7 +669,7 @@ export class PersistentSessionDelivery
     assert(entry.stage === 'sent', 'only a sent message can be abandoned');
     if (entry.qos === 2) {
       this.#window.spend(); // restored by PUBCOMP [MQTT-3.3.4-9]
-      this.onPubrec(entry.packetId, ReasonCode.success);
+      this.onPubrec(entry.packetId, entry.earlyRejection ?? ReasonCode.success);
     } else {
       this.#window.ids.release(entry.packetId);
       this.#settled(entry.packetId);

@@ -8,6 +8,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientIdentity } from '../access/authorizer.js';
 import { isBridge } from '../access/bridge-client-id.js';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
+import type { DeadLetterWriter } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { DurableInflightDeps } from '../delivery/durable-inflight.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
@@ -31,6 +32,7 @@ import type { Session } from '../session/session.js';
 import type { SessionToWrite } from '../session/session-record-writer.js';
 import type { SessionStore } from '../session/session-store.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
+import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 import type { Qos2SessionTracker } from './qos2-session-tracker.js';
 
 /** The broker components that sessions depend on. */
@@ -50,6 +52,7 @@ export interface SessionFactoryDeps {
   readonly permissions: CurrentPermissions;
   readonly pendingRetained: UndeliveredRetainedTracker;
   readonly cursors: CursorCommitter;
+  readonly shares: Pick<ShareDispatcher, 'deadLetterWriter'>;
   readonly onCapacity: (session: Session) => void;
   /** Called when a peer has taken ownership of the session. */
   readonly onFenced: (session: SessionToWrite) => void;
@@ -111,6 +114,10 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
 
   replayGrantFor(message: OutgoingMessage): ReturnType<PersistentSessionDeliveryDeps['replayGrantFor']> {
     return this.session.replayGrantFor(message);
+  }
+
+  deadLetterWriter(message: OutgoingMessage, isResend: boolean): DeadLetterWriter | undefined {
+    return this.#broker.shares.deadLetterWriter(this.session, message, isResend);
   }
 
   mayRead(client: ClientIdentity, topicName: string): boolean {

@@ -6,7 +6,7 @@ import { FrameType } from '../cluster/inter-broker-wire-format.js';
 import type { LowWatermarks } from '../cluster/low-watermarks.js';
 import type { PeerConnection } from '../cluster/peer-connection.js';
 import { decodeForwarded, encodeOutcome, type ForwardOutcome } from '../cluster/share-group-frames.js';
-import type { AssignmentOwner } from '../delivery/delivery-interfaces.js';
+import { type AssignmentOwner, NO_OWNER } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
@@ -26,7 +26,6 @@ export interface ForwardedMessageDeliveryDeps {
 
 type Answer = (outcome: ForwardOutcome) => void;
 
-const NO_OWNER: AssignmentOwner = { settled: () => {}, returned: () => {} };
 const RETRY_MS = 500;
 
 export class ForwardedMessageDelivery {

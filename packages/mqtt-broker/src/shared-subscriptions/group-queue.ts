@@ -227,13 +227,13 @@ export class GroupQueue implements GroupOutcomes {
   }
 
   async #deadLetter(item: GroupMessage, cause: Rejection | 'timeout' | 'disconnected'): Promise<void> {
-    if (this.#isClosed) return;
+    if (this.#isClosed && !item.isTransferred) return; // the cursor has not passed the message
     const { message, attempts } = item;
     if (this.#keys?.settled(item)) this.#wakeSoon();
     this.#held.deadLetters++;
     this.#hold(item, 1);
     try {
-      await this.#deps.deadLetter({ name: this.#source.name, message, reason: describe(cause), attempts });
+      await this.#deps.deadLetter({ name: this.#source.name, message, reason: describeCause(cause), attempts });
       this.#finish(item);
     } catch {
       if (this.#node.isPaused || cause === 'timeout' || cause === 'disconnected') this.#requeue(item);
@@ -366,7 +366,7 @@ export class GroupQueue implements GroupOutcomes {
   }
 }
 
-function describe(cause: Rejection | 'timeout' | 'disconnected'): string {
+export function describeCause(cause: Rejection | 'timeout' | 'disconnected'): string {
   if (cause === 'timeout') return 'the member did not acknowledge the message within ack_timeout';
   if (cause === 'disconnected') return 'the member disconnected without acknowledging the message';
   if (cause === 'abandoned') return "the member's session ended, and a QoS 2 message cannot be reassigned";

@@ -1,6 +1,7 @@
 // Dispatches the messages of shared subscriptions. A message goes to its group's queue (group-queue.ts), which assigns
 // it to a member. If the queue refuses it, it waits in the group's backlog until a member has capacity.
 
+import type { DeadLetterWriter } from '../delivery/delivery-interfaces.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
@@ -12,6 +13,7 @@ import { topicMatches } from '../protocol/topic-filter.js';
 import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
 import type { ShareStrategy } from '../routing/share-strategy.js';
 import type { SharedGroup } from '../routing/shared-group.js';
+import { describeCause } from './group-queue.js';
 import { ShareBacklog, type ShareBacklogDeps, type WaitingMessage } from './share-backlog.js';
 import type { GroupName } from './share-groups.js';
 
@@ -116,6 +118,18 @@ export class ShareDispatcher {
   /** Delivers a dead letter again. Resolves with true when it is settled, or false if the group is not here. */
   async resend(name: GroupName, message: OutgoingMessage): Promise<boolean> {
     return this.canResend(name) && (await this.find(name)?.queue.resend(message)) === true;
+  }
+
+  /**
+   * Returns the writer for a QoS 2 message that a local session owns, if its group has a delivery limit. A session does
+   * not record the group. If several match, the dispatching broker writes the dead letter, unless it is a resend.
+   */
+  deadLetterWriter(member: GroupMember, message: OutgoingMessage, isResend: boolean): DeadLetterWriter | undefined {
+    const { groupsOf, policies, deadLetter } = this.#deps;
+    const groups = [...(groupsOf(member) ?? [])].filter(({ filter }) => topicMatches(filter, message.topicName));
+    const name = groups.find(({ group }) => policies.get(group)?.deliveriesMax !== undefined);
+    if (name === undefined || (groups.length > 1 && !isResend)) return undefined;
+    return (rejection) => deadLetter({ name, message, reason: describeCause(rejection), attempts: 1 });
   }
 
   /** Dispatches a stored message to the groups whose coordinator has delegated its shard to this broker. */
