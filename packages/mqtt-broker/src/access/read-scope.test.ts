@@ -11,18 +11,35 @@ const topicsOf = (levels: number): string[] =>
     ? []
     : ['a', 'b', 'c'].flatMap((first) => [first, ...topicsOf(levels - 1).map((rest) => `${first}/${rest}`)]);
 
-it('agrees with a comparison of every topic', () => {
-  const topics = topicsOf(4);
-  const filter = fc
-    .tuple(fc.array(fc.constantFrom('a', 'b', '+'), { maxLength: 2 }), fc.constantFrom('a', '+', '#', '#'))
-    .map((levels) => levels.flat().join('/'));
+const plainFilter = fc
+  .tuple(fc.array(fc.constantFrom('a', 'b', '+'), { maxLength: 2 }), fc.constantFrom('a', '+', '#', '#'))
+  .map((levels) => levels.flat().join('/'));
+const deadLetterFilter = fc.constantFrom('#', '#', '$share/a/#', '+/+/a/#').map((rest) => `$refused/${rest}`);
+const originals = ['a', 'b', '$a', '$b', '$SYS', '$refused', '$refused/a/a', '$refused/$share/a'].flatMap((first) => [
+  first,
+  `${first}/a`,
+  `${first}/b`,
+]);
+
+it.each([
+  { kind: 'topic', topics: topicsOf(4), filter: plainFilter, read: fc.oneof(fc.constant('#'), plainFilter) },
+  {
+    kind: 'dead letter',
+    topics: ['$share/a', '$share/b', 'a/a'].flatMap((source) => [
+      `$refused/${source}`,
+      ...originals.map((topic) => `$refused/${source}/${topic}`),
+    ]),
+    filter: fc.oneof(deadLetterFilter, fc.constantFrom('#', 'a/#', '+/a', '$a/#')),
+    read: deadLetterFilter,
+  },
+])('agrees with a comparison of every $kind', ({ topics, filter, read }) => {
   const rule = fc
     .tuple(fc.constantFrom('allow', 'deny'), fc.constantFrom('', 'user=ann ', 'user=bob '), filter)
     .map(([verdict, who, topic]) => parseConfiguredRule(`${verdict} subscribe ${who}${topic}`));
   const login = fc.array(rule).map((rules) => JSON.stringify({ source: 'jwt', rules: rules.map(({ line }) => line) }));
   const scope = (username: string) =>
     fc
-      .tuple(fc.oneof(fc.constant('#'), filter), fc.option(login, { nil: undefined, freq: 2 }))
+      .tuple(read, fc.option(login, { nil: undefined, freq: 2 }))
       .map(([one, loginPermissions]) => ({ clientId: 'c', username, loginPermissions, topicFilters: [one] }));
   const byDefault = fc.constantFrom('allow', 'deny', 'deny-with-rules');
   const property = fc.property(fc.array(rule), byDefault, scope('ann'), scope('bob'), (rules, verdict, ann, bob) => {

@@ -4,11 +4,14 @@
 // each list (the server's and the login's), and a deny rule of the first client, where no match counts as `#`. The most
 // general topic of the same length that matches these rules matches no additional filter, so it gets the same verdicts.
 // It is enough to try those topics.
+//
+// A share group's dead letter also needs permission for its original topic. Those rules count as two more lists.
 
 import { isDeepStrictEqual } from 'node:util';
+import { originalTopicOf } from '../protocol/dead-letter-format.js';
 import { covers, levelsMeet } from '../protocol/topic-filter.js';
 import type { Acl } from './acl.js';
-import type { Verdict } from './authorizer.js';
+import type { ClientIdentity, Verdict } from './authorizer.js';
 import { OFFLINE_CLIENT } from './policy-permissions.js';
 
 /** A client, which need not be connected, and the filters that it reads. */
@@ -21,28 +24,43 @@ export interface ReadScope {
 
 /** A level that no rule can name. */
 const ANY_LEVEL = '\0';
+const DEAD_LETTERS = '$refused/$share/+/';
+/** Wildcards in rules treat these kinds of original topics differently, so each kind is tried. */
+const DEAD_LETTER_KINDS = ['#', `$${ANY_LEVEL}/#`, '$SYS/#'].map((original) => DEAD_LETTERS + original);
+
+type RuleList = ReturnType<Acl['readRules']>['server'];
 
 /** Returns whether the access rules let `one` read every topic that `other` may read. */
 export function readsAllOf(acl: Acl, one: ReadScope, other: ReadScope): boolean {
   const [first, second] = [permissionsOf(acl, one), permissionsOf(acl, other)];
   return other.topicFilters.every((filter) => {
     if (first.mayRead(filter)) return true;
-    const [own, others] = [acl.readRules(first.client, filter), acl.readRules(second.client, filter)];
+    const [own, others] = [ruleLists(acl, first.client, filter), ruleLists(acl, second.client, filter)];
     // A login can change the default, even if none of its rules applies.
     const isSame = one.loginPermissions === other.loginPermissions && isDeepStrictEqual(own, others);
     if (isSame && one.topicFilters.includes(filter)) return true;
-    const rules = [own, others].flatMap(({ server, login }) => [...server, ...login]);
-    const all = [...rules.map(([, rule]) => rule), ...one.topicFilters, filter];
+    const rules = [...own, ...others].flat();
+    const kinds = originalTopicOf(filter) === undefined ? ['#'] : ['#', ...DEAD_LETTER_KINDS];
+    const all = [...rules.map(([, rule]) => rule), ...one.topicFilters, ...kinds, filter];
     const levelsMax = 1 + all.reduce((most, rule) => Math.max(most, rule.split('/').length), 0);
-    const denied = filtersOf([...own.server, ...own.login], 'deny');
+    const denied = filtersOf(own.flat(), 'deny');
     const isMissed = (topic: string): boolean => second.mayRead(topic) && !first.mayRead(topic);
     const combine = (chosen: string[][], next: string[]): string[][] =>
       chosen.flatMap((some) =>
         next.filter((rule) => some.every((known) => levelsMeet(known, rule))).map((rule) => [...some, rule]),
       );
-    const allowed = [others.server, others.login].map((list) => filtersOf(list, 'allow')).reduce(combine, [[filter]]);
+    const allowed = [kinds, ...others.map((list) => filtersOf(list, 'allow'))].reduce(combine, [[filter]]);
     return !allowed.some((some) => combine([some], denied).some((met) => generalTopics(met, levelsMax).some(isMissed)));
   });
+}
+
+function ruleLists(acl: Acl, client: ClientIdentity, filter: string): RuleList[] {
+  const original = originalTopicOf(filter);
+  const ofOriginal = original === undefined ? [] : Object.values(acl.readRules(client, original));
+  return [
+    ...Object.values(acl.readRules(client, filter)),
+    ...ofOriginal.map((list) => list.map(([verdict, rule]) => [verdict, DEAD_LETTERS + rule] as const)),
+  ];
 }
 
 function permissionsOf(acl: Acl, { clientId, username, loginPermissions, topicFilters }: ReadScope) {
@@ -52,7 +70,7 @@ function permissionsOf(acl: Acl, { clientId, username, loginPermissions, topicFi
   return { client, mayRead };
 }
 
-const filtersOf = (rules: ReturnType<Acl['readRules']>['server'], wanted: Verdict): string[] => [
+const filtersOf = (rules: RuleList, wanted: Verdict): string[] => [
   '#',
   ...rules.filter(([verdict]) => verdict === wanted).map(([, filter]) => filter),
 ];
