@@ -80,7 +80,7 @@ it('retains a QoS 1 message for any client id, at a topic of its own', async () 
   const messages = (await received(await backend('$presence/+'))).filter((one) => parse(one).clientId !== 'backend');
   expect(messages.map((one) => parse(one).clientId).sort()).toEqual(ids.sort());
   for (const one of messages) expect([one.qos, one.retain, parse(one).time]).toEqual([1, true, time]);
-  expect(presenceTopic('a/b+#%')).toBe('$presence/a%2Fb%2B%23%25');
+  expect(presenceTopic('a/b+#%')).toBe('$presence/$a%2Fb%2B%23%25');
 });
 
 it.each([

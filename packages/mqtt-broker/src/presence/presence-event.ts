@@ -2,6 +2,7 @@
 
 import { hash } from 'node:crypto';
 import { PRESENCE } from '../access/reserved-topics.js';
+import { isPlainLevel } from '../access/topic-placeholders.js';
 import type { Message } from '../protocol/message.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 
@@ -40,10 +41,13 @@ export function offlineReason({ kind, reasonCode }: ConnectionEnd): string {
   return kind === 'disconnect' ? 'disconnected' : (REASONS.get(reasonCode) ?? 'closed_by_server');
 }
 
-/** Returns the client's topic, in which its id is one level. No two ids share a topic. */
+/**
+ * Returns the client's topic, in which its id is one level. No two ids share a topic. An encoded id starts with `$`,
+ * which the value of a placeholder never does, so an access rule cannot mistake it for the id of another client.
+ */
 export function presenceTopic(clientId: string): string {
-  if (Buffer.byteLength(clientId) > CLIENT_ID_BYTES_MAX) return `${PRESENCE}%sha256-${hash('sha256', clientId)}`;
-  return PRESENCE + clientId.replace(/[%/+#]/g, encodeURIComponent);
+  if (Buffer.byteLength(clientId) > CLIENT_ID_BYTES_MAX) return `${PRESENCE}$sha256-${hash('sha256', clientId)}`;
+  return PRESENCE + (isPlainLevel(clientId) ? clientId : `$${clientId.replace(/[%/+#]/g, encodeURIComponent)}`);
 }
 
 /** Events are ordered by connection, and within a connection `offline` follows `online`. */
