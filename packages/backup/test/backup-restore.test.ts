@@ -27,7 +27,7 @@ import { snapshotChanges } from '@robustmq/meta-raft';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { StoredMessage } from '@robustmq/mqtt-broker/cluster';
 import { loadConfig, printConfig } from '@robustmq/node-runtime';
-import { BACKUP_KEYS, createTerminal, openStandalone } from '@robustmq/roles';
+import { BACKUP_KEYS, createTerminal, openStandalone, readRestoreRecord } from '@robustmq/roles';
 import { readRequest, readTierPrefix } from '@robustmq/roles/testing';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { nodeDisk } from '@robustmq/wal';
@@ -112,6 +112,10 @@ describe('a restore', () => {
         manifest.shards.map(({ name, end }) =>
           offsetGap && name.includes('/streams/') ? end + offsetGap : clock.wallTime() * 1000,
         ),
+      );
+      const streams = manifest.shards.filter(({ name }) => name.includes('/streams/'));
+      expect((await readRestoreRecord(standalone.meta.client)).streamOffsets).toEqual(
+        offsetGap && Object.fromEntries(streams.map(({ name, end }) => [name, end + offsetGap])),
       );
     },
   );

@@ -7,6 +7,7 @@ import {
   type EmptyDirectories,
   metaDirectoryError,
   openStandalone,
+  RESTORE_KEYS,
   randomSeed,
   replicationFactorForNewShards,
 } from '@robustmq/roles';
@@ -53,12 +54,16 @@ export async function restoreNode(
     });
     const replicationFactor = await replicationFactorForNewShards(loaded, client);
     let hasStreams = false;
-    const gapOf = (shard: string): number | undefined => {
-      hasStreams ||= isStream(shard);
-      return isStream(shard) ? offsetGap : undefined;
+    let streamOffsets: Record<string, number> | undefined;
+    const gapOf = (shard: string, end: number): number | undefined => {
+      if (!isStream(shard)) return undefined;
+      hasStreams = true;
+      if (offsetGap !== undefined) streamOffsets = { ...streamOffsets, [shard]: end + offsetGap };
+      return offsetGap;
     };
     const options = { ...messages, ...identity, directory: journalDirectory, replicationFactor, offsetGap: gapOf };
     const journal = await restoreJournal(client, options, { disk, clock });
+    await client.put(RESTORE_KEYS.record, Buffer.from(JSON.stringify({ ...record, streamOffsets })));
     await finish?.(standalone.meta);
     const separation = [
       ...describeSeparation(config, record, takeOver),

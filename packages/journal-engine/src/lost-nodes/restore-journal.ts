@@ -54,10 +54,10 @@ export interface JournalRestoreOptions {
   /** Supplies the records instead of `from`. Default: none. */
   readonly backup?: JournalBackup;
   /**
-   * Returns how many offsets a shard skips after its restored records. Offsets are reused unless that exceeds all that
+   * Returns how many offsets a shard skips after its restored `end`. Offsets are reused unless that exceeds all that
    * it has assigned since. Default, and for an empty shard: it continues at the Unix time in microseconds.
    */
-  readonly offsetGap?: ((shard: string) => number | undefined) | undefined;
+  readonly offsetGap?: ((shard: string, end: number) => number | undefined) | undefined;
 }
 
 export interface JournalBackup {
@@ -289,7 +289,7 @@ class ShardRestorer {
   }
 
   #nextOffset(shard: string, segments: readonly SegmentRecord[], end: number, pause: RetentionPause): number {
-    const gap = segments.length > 0 ? this.#offsetGap?.(shard) : undefined;
+    const gap = segments.length > 0 ? this.#offsetGap?.(shard, end) : undefined;
     if (gap === undefined) return restoredOffset(end, { backupMs: pause.fromMs, nowMs: pause.toMs });
     check.integer('offsetGap', gap, { low: 1 });
     return end + gap;

@@ -16,6 +16,8 @@ export const RESTORE_KEYS = { tierId: 'restore/id', record: 'restore/record' } a
 const recordSchema = z.object({
   /** The offset at which new shards start, in every storage. */
   firstOffset: z.int().min(0).default(0),
+  /** After a restore with `--offset-gap`: the offset at which each stream continued, by the name of its shard. */
+  streamOffsets: z.record(z.string(), z.int()).optional(),
   /** The suffix of this cluster's namespace in Redis, PostgreSQL and S3. */
   storageId: z.string().optional(),
   /** The names of the bridges that belong to the original cluster. */
