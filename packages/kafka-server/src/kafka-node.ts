@@ -19,7 +19,7 @@ import { topicHandlers } from './topics/topic-handlers.js';
 
 const DRAIN_CHECK_MS = 500;
 
-export interface KafkaNodeOptions extends NodeOptions, Pick<GroupDeps, 'restoredMs'> {
+export interface KafkaNodeOptions extends NodeOptions, Pick<GroupDeps, 'restoredMs' | 'restoredOffsets'> {
   /** At most one of each kind. */
   readonly listeners: Parameters<Readers['listen']>[0]['listeners'];
   /** The `advertise` setting of each kind of listener. */
@@ -44,7 +44,7 @@ export interface KafkaNode extends AsyncDisposable {
 
 /** Errors: ADDRESS_IN_USE, INVALID_OPTION, MetaError. */
 export async function startKafkaNode(options: KafkaNodeOptions, deps: KafkaNodeDeps): Promise<KafkaNode> {
-  const { listeners, advertise, defaultHost, restoredMs } = options;
+  const { listeners, advertise, defaultHost, restoredMs, restoredOffsets } = options;
   const { broker, meta, deletions, lease, forward, randomId, clock, logger, metrics } = deps;
   const { streams } = broker.readers;
   const clusterId = await broker.clusterId();
@@ -71,6 +71,7 @@ export async function startKafkaNode(options: KafkaNodeOptions, deps: KafkaNodeD
     forward,
     randomId,
     restoredMs,
+    restoredOffsets,
   };
   const accept = (transport: ClientTransport): void => {
     // Until the partition counts are loaded, a client would see every topic with one partition.

@@ -197,6 +197,7 @@ interface ServerOptions extends TestBrokerOptions {
   /** Whether the Kafka server can reach its metadata at the start. */
   readonly hasMetadata?: boolean;
   readonly restoredMs?: number;
+  readonly restoredOffsets?: Record<string, number>;
   readonly kafkaLimits?: Partial<Limits>;
 }
 
@@ -205,6 +206,7 @@ export async function startMemoryServer({
   kafkaLimits = {},
   hasMetadata,
   restoredMs = 0,
+  restoredOffsets,
   ...options
 }: ServerOptions = {}) {
   const mqtt = await TestBroker.start({
@@ -228,6 +230,7 @@ export async function startMemoryServer({
       defaultHost: '',
       partitions: new Map([['sensors', partitions]]),
       restoredMs,
+      restoredOffsets,
     },
     {
       broker: {

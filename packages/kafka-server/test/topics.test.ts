@@ -185,6 +185,16 @@ describe('Fetch', () => {
     expect((await client.fetch(5000)).errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE);
   });
 
+  it.each([
+    [5000, { offsets: [5000, 5001, 5002] }],
+    [6000, { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE }],
+  ])('crosses a chosen restore gap up to %i only if the restored records are gone', async (offset, expected) => {
+    const storage = new MemoryShardStorage({ clock: new ManualClock(), firstOffset: 5000 });
+    await using server = await startMemoryServer({ storage, restoredMs: 1e12, restoredOffsets: { [SHARD]: offset } });
+    await server.publish(devices(3));
+    expect(await server.connect().fetch(100)).toMatchObject(expected);
+  });
+
   it('asks the writer before it reports an offset beyond the end, and retries after storage failures', async () => {
     await using server = await startMemoryServer();
     const { storage } = server.mqtt;

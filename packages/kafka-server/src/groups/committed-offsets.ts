@@ -18,14 +18,19 @@ export interface CommittedOffset {
   readonly unread?: Unread | undefined;
 }
 
+/** A client, and the partitions whose offsets it has fetched, as a hexadecimal bit mask. */
+type Fetcher = readonly [client: number, partitions: string];
+
 export interface TopicOffsets extends Omit<Layout, 'partitions'> {
   /** By partition. Null if nothing is committed. */
   readonly commits: readonly (CommittedOffset | null)[];
+  /** By partition: where lag and losses count from while nothing is committed. Never sent to clients. */
+  readonly assumed?: readonly (CommittedOffset | null)[] | undefined;
   /**
    * The clients that have fetched the offsets since the partition count changed. Other clients may still have positions
    * in the old partitions. Absent once a member or an operator has committed.
    */
-  readonly fetchedBy?: readonly number[] | undefined;
+  readonly fetchedBy?: readonly Fetcher[] | undefined;
   /** The deletion of unread records has been reported up to this offset. */
   readonly reportedTo?: number | undefined;
 }
@@ -55,14 +60,45 @@ export function currentOffsets(stored: TopicOffsets | undefined, topic: Layout, 
     // Below the log start, the client would apply auto.offset.reset, which by default skips to the end.
     return { offset: Math.max(lowest, logStart), metadata: '' };
   });
-  return { ...stored, id, epoch, commits, fetchedBy: stored && [] };
+  return { ...stored, id, epoch, commits, assumed: undefined, fetchedBy: stored && [] };
+}
+
+/**
+ * Returns each partition's commit or assumed position. Members read all partitions, but many clients commit only those
+ * from which they have received a record. So once a group has a `generation`, the others start at its highest commit.
+ */
+export function positionsOf({ commits, assumed }: TopicOffsets, generation = 0): TopicOffsets['commits'] {
+  const offset = Math.max(...commits.map((one) => one?.offset ?? -1));
+  const initial = generation > 0 && offset >= 0 ? { offset, metadata: '' } : null;
+  return commits.map((commit, partition) => commit ?? assumed?.[partition] ?? initial);
+}
+
+/** Stores the positions, so that the assumed ones do not follow later commits of other partitions. */
+export function withPositions(offsets: TopicOffsets, positions: TopicOffsets['commits']): TopicOffsets {
+  const commits = positions.map((position, partition) => (offsets.commits[partition] ? position : null));
+  const assumed = positions.map((position, partition) => (offsets.commits[partition] ? null : position));
+  return { ...offsets, commits, assumed: assumed.some(Boolean) ? assumed : undefined };
 }
 
 /** Twice the largest partition count. The least recent client is forgotten. */
 const FETCHED_BY_MAX = 128;
 
-export const withClient = (clients: readonly number[], client: number): readonly number[] =>
-  [...clients.filter((one) => one !== client), client].slice(-FETCHED_BY_MAX);
+const maskOf = (fetchers: readonly Fetcher[], client: number): bigint =>
+  BigInt(`0x${fetchers.find(([one]) => one === client)?.[1] ?? 0}`);
+
+export const hasFetched = (fetchers: readonly Fetcher[], client: number, partition: number): boolean =>
+  partition >= 0 && ((maskOf(fetchers, client) >> BigInt(partition)) & 1n) === 1n;
+
+/** Adds partitions to those that the client has fetched, and makes it the most recent client. */
+export function withClient(
+  fetchers: readonly Fetcher[],
+  client: number,
+  partitions: readonly number[] = [],
+): readonly Fetcher[] {
+  const mask = partitions.reduce((bits, partition) => bits | (1n << BigInt(partition)), maskOf(fetchers, client));
+  if (mask === 0n) return fetchers;
+  return [...fetchers.filter(([one]) => one !== client), [client, mask.toString(16)] as const].slice(-FETCHED_BY_MAX);
+}
 
 /** Moves commits up to the log start if nothing that was deleted was unread, so that their consumers do not reset. */
 export const resumableCommits = (

@@ -3,7 +3,7 @@
 import { ageOf } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
-import { offsetsIn } from './committed-offsets.js';
+import { offsetsIn, positionsOf, withPositions } from './committed-offsets.js';
 import { Group, type GroupDeps } from './group.js';
 import { type GroupRequest, GroupRequests, type GroupResult } from './group-requests.js';
 import { claimGroup, countGroups, type StoredGroup } from './group-store.js';
@@ -78,18 +78,17 @@ export class Coordinator {
    * delete the committed offset of a quiet partition, and its consumer would reset its position. A commit stops at a
    * denied record, which the group may be allowed to read later, and stores the result of the scan instead.
    */
-  async advanceCommits({ id, offsets }: StoredGroup, { topic, bounds, commits, scans }: TopicLag): Promise<void> {
+  async advanceCommits(
+    { id, offsets, generation }: StoredGroup,
+    { topic, bounds, positions, scans }: TopicLag,
+  ): Promise<void> {
     if (!bounds || offsetsIn(offsets, topic)?.epoch !== topic.epoch) return;
-    // The lag of a partition without a commit starts at the commits of the others.
-    const limit = Math.min(...scans.flatMap((scan, partition) => (scan && !commits[partition] ? scan.offset : [])));
-    const advanced = commits.map((commit, partition) => {
+    const advanced = positions.map((commit, partition) => {
       const scan = scans[partition];
       if (!commit || !scan) return commit;
       // Below the log start, the client must learn that records are deleted. Metadata may depend on its offset.
       const isFixed = commit.offset < bounds.start || commit.metadata !== '';
-      const offset = isFixed
-        ? commit.offset
-        : Math.max(commit.offset, Math.min(scan.deniedOffset ?? scan.offset, limit));
+      const offset = isFixed ? commit.offset : Math.max(commit.offset, scan.deniedOffset ?? scan.offset);
       const isKnown = scan.offset > offset || scan.appendedAtMs !== undefined;
       return {
         offset,
@@ -97,17 +96,17 @@ export class Coordinator {
         unread: isKnown ? { offset: scan.offset, appendedAtMs: scan.appendedAtMs } : undefined,
       };
     });
-    if (JSON.stringify(advanced) === JSON.stringify(commits)) return;
+    if (JSON.stringify(advanced) === JSON.stringify(positions)) return;
     const group = await this.#open(id);
     const current = group && offsetsIn(group.offsets, topic);
     if (!group || current?.epoch !== topic.epoch || !this.#deps.nodes.isSettled) return;
-    const merged = current.commits.map((commit, partition) => {
-      const scanned = commits[partition];
+    const merged = positionsOf(current, generation).map((commit, partition) => {
+      const scanned = positions[partition];
       return commit?.offset === scanned?.offset && commit?.metadata === scanned?.metadata
         ? (advanced[partition] ?? null)
         : commit;
     });
-    group.setOffsets([{ ...current, commits: merged }], 'server');
+    group.setOffsets([withPositions(current, merged)], 'server');
     void group.save();
   }
 

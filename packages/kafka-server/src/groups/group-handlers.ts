@@ -105,14 +105,19 @@ class Caller {
   }
 
   /** Sends a request for each distinct group. After an outage, the remaining groups fail without waiting. */
-  async sendToEach<Kind extends 'offsets' | 'describe' | 'delete'>(groups: readonly string[], kind: Kind) {
+  async sendToEach<Kind extends 'offsets' | 'describe' | 'delete'>(
+    groups: readonly string[],
+    kind: Kind,
+    inputs?: ReadonlyMap<string, GroupInput<Kind>>,
+  ) {
     const { reader, hold } = this.context;
     const results: [string, GroupResult<Kind>][] = [];
     let error: ErrorName | undefined = groups.length > BATCH_MAX ? 'INVALID_REQUEST' : undefined;
     let bytes = 0;
     for (const group of new Set(groups)) {
       if (results.length > 0 && error === undefined) await nextTurn(this.deps.clock);
-      const result = error === undefined ? await this.send<Kind>(group, kind, null) : failure<Kind>(error);
+      const result =
+        error === undefined ? await this.send<Kind>(group, kind, inputs?.get(group) ?? null) : failure<Kind>(error);
       bytes += JSON.stringify(result).length;
       hold(bytes);
       if (result.error === 'COORDINATOR_NOT_AVAILABLE' || reader.signal.aborted) error = 'COORDINATOR_NOT_AVAILABLE';
@@ -242,7 +247,7 @@ function partitionErrors(
 const fetchOffsets: Serve<typeof api.OffsetFetch> = async (request, caller) => {
   const entries = caller.context.version >= 8 ? request.groups : [request];
   const requested = new Map(entries.map((one) => [one.groupId, one.topics]));
-  const results = await caller.sendToEach([...requested.keys()], 'offsets');
+  const results = await caller.sendToEach([...requested.keys()], 'offsets', requested);
   const groups = results.map(([groupId, { error, topics = [] }]) => {
     const stored = new Map(topics);
     const named = requested.get(groupId);

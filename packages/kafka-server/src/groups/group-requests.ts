@@ -5,7 +5,16 @@ import type { ErrorName, RequestOf } from '@robustmq/kafka-wire';
 import type { OffsetCommit, OffsetDelete } from '@robustmq/kafka-wire/apis';
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Topic } from '../topics/topic-directory.js';
-import { currentOffsets, offsetsIn, resumableCommits, type TopicOffsets, withClient } from './committed-offsets.js';
+import {
+  currentOffsets,
+  hasFetched,
+  offsetsIn,
+  positionsOf,
+  resumableCommits,
+  type TopicOffsets,
+  withClient,
+  withPositions,
+} from './committed-offsets.js';
 import type { Group, GroupDeps } from './group.js';
 import { type GroupReader, readsLess, withReader } from './group-readers.js';
 import type * as members from './membership.js';
@@ -20,6 +29,7 @@ type Errors = Result<{ errors: readonly ErrorName[] }>;
 type CommitFields = 'partitionIndex' | 'committedOffset' | 'committedMetadata';
 type Commit = Pick<RequestOf<typeof OffsetCommit>['topics'][number]['partitions'][number], CommitFields>;
 type Commits = readonly { readonly name: string; readonly partitions: readonly Commit[] }[];
+type RequestedPartitions = readonly { readonly name: string; readonly partitionIndexes: readonly number[] }[];
 
 export type RequestKind = keyof GroupRequests;
 export type GroupInput<Kind extends RequestKind> = Parameters<GroupRequests[Kind]>[0];
@@ -121,7 +131,7 @@ export class GroupRequests {
 
   /** Commits for an administrator. The group must have no members. */
   async reset(topics: Commits): Promise<Result> {
-    await this.offsets(null);
+    await this.offsets([]);
     if (this.#membership.state !== 'Empty') return { error: 'NON_EMPTY_GROUP' };
     return { error: this.#commit(topics, 'group').find((error) => error !== 'NONE') };
   }
@@ -129,7 +139,7 @@ export class GroupRequests {
   async deleteOffsets(requested: RequestOf<typeof OffsetDelete>['topics']): Promise<Errors> {
     if (!this.#mayActAs([])) return DENIED;
     if (!this.#group.exists) return { error: 'GROUP_ID_NOT_FOUND' };
-    await this.offsets(null);
+    await this.offsets([]);
     const topics = this.#deps.topics.by('name');
     const subscribed = topicsOf(this.#membership.current.members);
     const remove = (name: string, index: number): ErrorName => {
@@ -146,8 +156,13 @@ export class GroupRequests {
     };
   }
 
-  /** Converts the offsets to the current partition counts, and returns them by topic, or null for a denied topic. */
-  async offsets(_: null): Promise<Result<{ topics: [string, TopicOffsets['commits'] | null][] }>> {
+  /**
+   * Converts the offsets to the current partition counts, and returns them by topic, or null for a denied topic.
+   * `requested` lists the partitions that the client will receive, or is null for all.
+   */
+  async offsets(
+    requested: RequestedPartitions | null,
+  ): Promise<Result<{ topics: [string, TopicOffsets['commits'] | null][] }>> {
     const { topics, streams } = this.#deps;
     const found = new Map<string, TopicOffsets['commits'] | null>(this.#denied.map(({ name }) => [name, null]));
     for (const topic of topics.list()) {
@@ -157,8 +172,7 @@ export class GroupRequests {
         stored.epoch !== topic.epoch || stored.commits.some((one) => one?.unread && one.unread.offset > one.offset);
       const logStart = needsStart ? (await streams.bounds(topic)).start : 0;
       const offsets = currentOffsets(offsetsIn(this.#group.offsets, topic), topic, logStart);
-      if (offsets.fetchedBy?.includes(this.#client) === false)
-        this.#group.setOffsets([{ ...offsets, fetchedBy: withClient(offsets.fetchedBy, this.#client) }], 'server');
+      this.#recordFetch(offsets, topic, requested);
       found.set(topic.name, resumableCommits(offsets, logStart));
     }
     return { topics: [...found] };
@@ -201,6 +215,18 @@ export class GroupRequests {
     return readers !== before;
   }
 
+  #recordFetch(offsets: TopicOffsets, topic: Topic, requested: RequestedPartitions | null): void {
+    const { fetchedBy, commits } = offsets;
+    if (fetchedBy === undefined) return;
+    const named =
+      requested && new Set(requested.flatMap((one) => (one.name === topic.name ? one.partitionIndexes : [])));
+    const added = [...commits.keys()].filter(
+      (index) => (named?.has(index) ?? true) && !hasFetched(fetchedBy, this.#client, index),
+    );
+    if (added.length > 0 || offsets !== offsetsIn(this.#group.offsets, topic))
+      this.#group.setOffsets([{ ...offsets, fetchedBy: withClient(fetchedBy, this.#client, added) }], 'server');
+  }
+
   get #client(): number {
     return this.#access.client ?? 0;
   }
@@ -211,9 +237,12 @@ export class GroupRequests {
     const stored = topic && offsetsIn(this.#group.offsets, topic);
     if (!topic || !stored || !mayRead(this.#denied, [name])) return false;
     if (stored.epoch !== topic.epoch) return true;
-    if (generation >= 0 || stored.fetchedBy?.includes(this.#client) !== false) return false;
+    const { fetchedBy } = stored;
+    if (generation >= 0 || fetchedBy === undefined) return false;
     return partitions.some(
-      ({ partitionIndex, committedOffset }) => committedOffset > (stored.commits[partitionIndex]?.offset ?? -1),
+      ({ partitionIndex, committedOffset }) =>
+        !hasFetched(fetchedBy, this.#client, partitionIndex) &&
+        committedOffset > (stored.commits[partitionIndex]?.offset ?? -1),
     );
   }
 
@@ -236,13 +265,15 @@ export class GroupRequests {
       const unread = before?.offset === value.offset ? before.unread : undefined;
       const commits = offsets.commits.with(index, value.offset < 0 ? null : { ...value, unread });
       const known = scope === 'client' ? offsets.fetchedBy : undefined;
-      const fetchedBy = known?.includes(this.#client) ? withClient(known, this.#client) : known;
+      const fetchedBy = known && withClient(known, this.#client);
       changed.set(name, { ...offsets, commits, fetchedBy });
       return 'NONE';
     };
     const errors = requested.flatMap(({ name, partitions }) => partitions.map((one) => commit(name, one)));
     this.#recordReader([...changed.keys()]);
-    if (changed.size === 0 || this.#group.setOffsets([...changed.values()])) return errors;
+    const { generation } = this.#membership.completed;
+    const updated = [...changed.values()].map((one) => withPositions(one, positionsOf(one, generation)));
+    if (changed.size === 0 || this.#group.setOffsets(updated)) return errors;
     return errors.map((error) => (error === 'NONE' ? 'INVALID_COMMIT_OFFSET_SIZE' : error));
   }
 }

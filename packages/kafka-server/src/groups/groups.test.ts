@@ -499,6 +499,19 @@ describe('partition counts', () => {
     expect(await stale.commit(40)).toBe('NONE');
   });
 
+  test('a fetch lifts the fence only for its partitions, because clients may share an id and an address', async () => {
+    await cluster.start(1, { partitions: 4 });
+    const [stale, restarted] = [new Consumer(), new Consumer()];
+    await stale.commit(40);
+    await repartition(33);
+    await new Consumer({ topic: 'secrets' }).offsets(33);
+    await restarted.offsets(1);
+    for (const clientId of ['a', 'b', 'c', 'd']) await new Consumer({ clientId }).offsets(33);
+    expect([await restarted.commit(15, 0), await stale.commit(40, 32)]).toEqual(['NONE', 'ILLEGAL_GENERATION']);
+    await cluster.call(OffsetFetch, { groups: [{ groupId: 'lake', topics: null }] });
+    expect(await stale.commit(15, 32)).toBe('NONE');
+  });
+
   test.each(['heartbeat', 'commit'] as const)(
     'a member whose %s has failed cannot commit without its generation',
     async (request) => {
@@ -724,6 +737,27 @@ describe('administration', () => {
       [],
     ]);
   });
+
+  test.each([
+    { unread: 3, lag: 8, lost: [5] },
+    { unread: 0, lag: undefined, lost: [] },
+  ])(
+    'a partition without a commit keeps its $unread unread records while the others advance',
+    async ({ unread, lag, lost }) => {
+      const [consumer] = await pair();
+      cluster.append(deviceIn(0), 5);
+      await consumer.commit(5, 0);
+      cluster.append(deviceIn(1), unread);
+      cluster.append(deviceIn(0), 5);
+      await consumer.commit(cluster.log.end, 0);
+      await pass(61);
+      expect((await lags()).map(([offsets]) => offsets)).toEqual([0, lag]);
+      cluster.log.start = 10;
+      await restart();
+      await pass(6);
+      expect([await losses(), await consumer.offsets(2)]).toEqual([lost, [cluster.log.end, -1]]);
+    },
+  );
 
   test('a deletion is reported if the consumer commits past it before the next sweep', async () => {
     cluster.append(deviceIn(0), 50);

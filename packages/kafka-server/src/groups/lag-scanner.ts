@@ -6,7 +6,7 @@ import type { StreamBounds } from '@robustmq/mqtt-broker';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { LRUCache } from 'lru-cache';
 import { partitionOf, type Topic } from '../topics/topic-directory.js';
-import { currentOffsets, offsetsIn, type TopicOffsets, type Unread } from './committed-offsets.js';
+import { currentOffsets, offsetsIn, positionsOf, type TopicOffsets, type Unread } from './committed-offsets.js';
 import type { GroupDeps } from './group.js';
 import { scopeOf } from './group-readers.js';
 import type { StoredGroup } from './group-store.js';
@@ -31,6 +31,8 @@ export interface TopicLag {
   /** Undefined if the stream cannot be read. */
   readonly bounds: StreamBounds | undefined;
   readonly commits: TopicOffsets['commits'];
+  /** The commits or assumed positions at which the scans began. */
+  readonly positions: TopicOffsets['commits'];
   /** By partition. Undefined if the group has no position in it. */
   readonly scans: readonly (Scan | undefined)[];
 }
@@ -61,12 +63,11 @@ export class LagScanner {
       const stored = offsetsIn(group.offsets, topic);
       if (stored === undefined && !subscribed.includes(topic.name)) continue;
       const bounds = await streams.bounds(topic).catch(() => undefined);
-      const { commits } = currentOffsets(stored, topic, bounds?.start ?? 0);
-      // Members read all partitions, but many clients commit only those from which they have received a record.
-      const highest = stored && group.generation > 0 ? Math.max(...commits.map((one) => one?.offset ?? 0)) : undefined;
-      const from = commits.map((commit) => commit?.offset ?? highest);
+      const offsets = currentOffsets(stored, topic, bounds?.start ?? 0);
+      const positions = positionsOf(offsets, group.generation);
+      const from = positions.map((position) => position?.offset);
       const scans = bounds ? await this.#scan(topic, group, { bounds, from, untilMs }).catch(() => []) : [];
-      lags.push({ topic, bounds, commits, scans });
+      lags.push({ topic, bounds, commits: offsets.commits, positions, scans });
     }
     return lags;
   }

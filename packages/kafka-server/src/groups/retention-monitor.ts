@@ -7,7 +7,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { LRUCache } from 'lru-cache';
 import { jumpedTo, type Topic } from '../topics/topic-directory.js';
-import { offsetsIn, type TopicOffsets } from './committed-offsets.js';
+import { offsetsIn, positionsOf, type TopicOffsets } from './committed-offsets.js';
 import type { Group, GroupDeps } from './group.js';
 import type { StoredGroup } from './group-store.js';
 import type { TopicLag } from './lag-scanner.js';
@@ -48,7 +48,7 @@ export class RetentionMonitor {
         const isOwn = (lag: TopicLag): boolean => lag.topic.id === topic.id;
         const bounds = lags?.find(isOwn)?.bounds ?? (await topics.bounds(topic, 'recent').catch(() => undefined));
         if (bounds === undefined) continue;
-        const from = firstUnread(stored, previous.find(isOwn), jumpedTo(bounds, this.#deps.restoredMs));
+        const from = firstUnread(stored, previous.find(isOwn), jumpedTo(topic, bounds, this.#deps));
         if (from < bounds.start && !(await this.#report(id, topic, from, bounds))) return false;
       }
     } catch (error) {
@@ -104,14 +104,11 @@ export class RetentionMonitor {
 }
 
 /** Returns the lowest offset that may have an unread record and is not reported. */
-function firstUnread(
-  { epoch, commits, reportedTo = 0 }: TopicOffsets,
-  lag: TopicLag | undefined,
-  jumped: number,
-): number {
+function firstUnread(stored: TopicOffsets, lag: TopicLag | undefined, jumped: number): number {
+  const { epoch, reportedTo = 0 } = stored;
   const scanned = lag?.topic.epoch === epoch ? lag : undefined;
-  const offsets = commits.map((commit, partition) => {
-    const isCurrent = scanned?.commits[partition]?.offset === commit?.offset;
+  const offsets = positionsOf(stored).map((commit, partition) => {
+    const isCurrent = scanned?.positions[partition]?.offset === commit?.offset;
     const unread = (isCurrent ? scanned?.scans[partition] : undefined) ?? commit?.unread;
     if (unread?.appendedAtMs !== undefined) return unread.offset;
     return commit ? Math.max((unread ?? commit).offset, jumped) : Number.POSITIVE_INFINITY;

@@ -76,8 +76,8 @@ export function startGroups(deps: GroupDeps): RunningGroups {
 }
 
 /** Whether retention has passed what is stored about a partition. */
-const isOvertaken = ({ commits, bounds }: TopicLag): boolean =>
-  commits.some((commit) => commit && bounds && (commit.unread ?? commit).offset < bounds.start);
+const isOvertaken = ({ positions, bounds }: TopicLag): boolean =>
+  positions.some((one) => one && bounds && (one.unread ?? one).offset < bounds.start);
 
 const renameWarnings = (all: readonly Topic[]): string[] =>
   all.flatMap((topic) => {

@@ -161,7 +161,7 @@ class PendingFetch {
       const bounds = await topics.bounds(topic, isAhead ? 'current' : 'recent');
       const { start } = bounds;
       // A position from before a restart or restore continues at the start. A reset could skip the new records.
-      const resumedAt = jumpedTo(bounds, this.#deps.restoredMs);
+      const resumedAt = jumpedTo(topic, bounds, this.#deps);
       for (const cursor of cursors) if (cursor.position >= 0 && cursor.position < resumedAt) cursor.position = start;
       requested.start = start;
       requested.end = streams.endOf(topic);

@@ -22,6 +22,8 @@ export interface TopicDeps extends Runtime {
   readonly topics: TopicDirectory;
   /** When the cluster was restored from a backup, or 0. The time before does not count toward expiry. */
   readonly restoredMs: number;
+  /** By stream id: the offset at which it continued, if the restore did not derive that from the time. */
+  readonly restoredOffsets?: Readonly<Record<string, number>> | undefined;
 }
 
 /** Every client retries this error after it has refreshed its metadata. */
@@ -92,9 +94,15 @@ export class TopicDirectory {
 }
 
 /** Returns the offset to which a restart or restore has moved the stream, or 0 if older messages are still stored. */
-export function jumpedTo({ start, restartOffset = 0 }: StreamBounds, restoredMs: number): number {
-  const isPastRestore = start >= (restoredMs - RESTORE_MS_MAX) * RESTORED_OFFSETS_PER_MS;
-  return Math.min(start, Math.max(restartOffset, isPastRestore ? restoredMs * RESTORED_OFFSETS_PER_MS : 0));
+export function jumpedTo(
+  { id }: Topic,
+  { start, restartOffset = 0 }: StreamBounds,
+  { restoredMs, restoredOffsets }: TopicDeps,
+): number {
+  const recorded = restoredOffsets?.[id];
+  const isPastRestore = start >= (recorded ?? (restoredMs - RESTORE_MS_MAX) * RESTORED_OFFSETS_PER_MS);
+  const restored = recorded ?? restoredMs * RESTORED_OFFSETS_PER_MS;
+  return Math.min(start, Math.max(restartOffset, isPastRestore ? restored : 0));
 }
 
 /** Returns the client's filter for a topic that it has asked for, or an error code. */

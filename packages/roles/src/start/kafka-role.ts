@@ -60,6 +60,7 @@ export async function startKafkaRole(
   const { startKafkaNode } = await import('@robustmq/kafka-server');
   const { meta } = node.facts;
   assert(meta !== undefined, 'the metadata is connected before the broker starts');
+  const restore = await readRestoreRecord(meta);
   const forwarder = new GroupForwarder({ secret: config.grpc.secret, credentials: node.tls?.client });
   const grpcPort = Number(node.addresses.get('grpc')?.split(':').at(-1));
   const bound = listeners[0]?.host ?? config.advertise_host;
@@ -72,7 +73,8 @@ export async function startKafkaRole(
       advertise: { tcp: kafka.advertise, tls: kafka.tls.advertise },
       defaultHost: isWildcard(bound) ? config.advertise_host : bound,
       partitions: kafkaPartitions(config),
-      restoredMs: (await readRestoreRecord(meta)).firstOffset / firstOffsetAt(1),
+      restoredMs: restore.firstOffset / firstOffsetAt(1),
+      restoredOffsets: restore.streamOffsets,
     },
     {
       broker,
