@@ -253,10 +253,15 @@ export class SessionStore {
   async *#pagesBelow(prefix: string, { between, onProgress }: Scan = {}): AsyncGenerator<readonly KeyValue[]> {
     let read = 0;
     // `after` is exclusive, so drop the last character to start before the first key.
-    let after = between && prefix + Array.from(between.first).slice(0, -1).join('');
+    const start = Array.from(between?.first ?? '').slice(0, -1);
+    let after = between && prefix + start.join('');
+    // etcd counts the whole range for each page, so the range is as narrow as possible.
+    const end = Array.from(between?.last ?? '');
+    const differs = start.findIndex((character, i) => character !== end[i]);
+    const range = { prefix: prefix + (differs < 0 ? start : start.slice(0, differs)).join('') };
     // One extra key shows that the range is complete.
     for (let limit = Math.min((between?.expected ?? LOAD_PAGE) + 1, LOAD_PAGE); ; limit = LOAD_PAGE) {
-      const { kvs } = await this.#meta.range({ prefix }, { limit, ...(after === undefined ? {} : { after }) });
+      const { kvs } = await this.#meta.range(range, { limit, ...(after === undefined ? {} : { after }) });
       read += kvs.length;
       onProgress?.(`reading ${prefix} from the metadata, ${read} keys so far`);
       yield kvs;
