@@ -128,8 +128,8 @@ export class LogEndWatch {
     }
   }
 
-  #onPage({ pageListeners }: Watched, { from, records, next, filter }: TailPage): void {
-    const page = { from: parseOffset(from), records, next: parseOffset(next), filter };
+  #onPage({ pageListeners }: Watched, { from, records, next, filter, omittedBytes }: TailPage): void {
+    const page = { from: parseOffset(from), records, next: parseOffset(next), filter, omittedBytes };
     for (const listener of pageListeners)
       if (!filter || filter.listener === listener.filterId?.()) listener.onPage(page);
   }

@@ -37,6 +37,7 @@ export interface TailPage {
   readonly next: number;
   readonly end: number;
   readonly filter?: FeedFilter | undefined;
+  readonly omittedBytes?: number | undefined;
   /** The credit that this page consumed, in bytes. */
   readonly bytes: number;
 }
@@ -103,9 +104,9 @@ export class TailConnection {
 
   #onResponse({ ends, records, failures }: TailResponse): void {
     if (!this.#isEstablished) this.#onEstablished();
-    for (const { subscription, page, from, next, end, filter } of records) {
+    for (const { subscription, page, from, next, end, filter, omittedBytes } of records) {
       const listener = this.#listeners.get(subscription);
-      listener?.onRecords?.({ from, records: decodePage(page), next, end, filter, bytes: page.length });
+      listener?.onRecords?.({ from, records: decodePage(page), next, end, filter, omittedBytes, bytes: page.length });
     }
     for (const { subscription, end } of ends) this.#listeners.get(subscription)?.onEnd(end);
     for (const { subscription, code, message } of failures) {

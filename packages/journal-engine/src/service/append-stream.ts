@@ -90,7 +90,7 @@ export class AppendStream {
     };
     appendTo(storage, append).then(
       ({ firstOffset, lastOffset }) => {
-        if (producer) onStored({ shard, producer: producer.id, from: firstOffset, to: lastOffset + 1, hints });
+        if (producer) onStored({ shard, producer: producer.id, from: firstOffset, to: lastOffset + 1, hints, bytes });
         settled({ kind: 'done', ordinal, firstOffset });
       },
       (error: unknown) => settled(refusal(ordinal, closedToUnavailable(error))),

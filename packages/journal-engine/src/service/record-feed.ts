@@ -36,6 +36,12 @@ export interface FeedPage {
   readonly from: number;
   readonly next: number;
   readonly filter: FeedFilter | undefined;
+  readonly omittedBytes: number | undefined;
+}
+
+/** A hint whose range is in offsets. */
+interface StoredHint extends RangeHint {
+  readonly omittedBytes: number;
 }
 
 /** The subscriber's stream. */
@@ -63,7 +69,7 @@ export class RecordFeed {
   /** The subscriber's own appends from `#next` on, in offset order. */
   #own: OffsetRange[] = [];
   /** The hints from `#next` on, in offset order. */
-  #hints: RangeHint[] = [];
+  #hints: StoredHint[] = [];
   #state: 'idle' | 'scheduled' | 'reading' | 'closed' = 'idle';
   #batching: Timer | undefined;
   #ownEnd: Timer | undefined;
@@ -97,10 +103,12 @@ export class RecordFeed {
     this.onEnd(range.to);
   }
 
-  /** Called when another client's append, which starts at `firstOffset`, is committed with a hint for the subscriber. */
-  onHint({ listener, version, from, to, needed }: RangeHint, firstOffset: number): void {
+  /** Called when another client's append is committed with a hint for the subscriber. */
+  onHint({ listener, version, from, to, needed }: RangeHint, append: OffsetRange & { readonly bytes?: number }): void {
+    const { from: firstOffset, bytes = 0 } = append;
     if (firstOffset + from < (this.#hints.at(-1)?.to ?? this.#next) || this.#state === 'reading') return;
-    this.#hints.push({ listener, version, from: firstOffset + from, to: firstOffset + to, needed });
+    const omittedBytes = Math.floor((bytes * (to - from - needed.length)) / (append.to - firstOffset));
+    this.#hints.push({ listener, version, from: firstOffset + from, to: firstOffset + to, needed, omittedBytes });
     this.onEnd(firstOffset + to);
   }
 
@@ -138,7 +146,7 @@ export class RecordFeed {
     });
   }
 
-  async #send(ranges: readonly OffsetRange[], hints: readonly RangeHint[], end: number): Promise<void> {
+  async #send(ranges: readonly OffsetRange[], hints: readonly StoredHint[], end: number): Promise<void> {
     const { clock, output } = this.#deps;
     this.#state = 'reading';
     const pages: FeedPage[] = [];
@@ -163,20 +171,27 @@ export class RecordFeed {
   }
 
   /** Returns as much of the range as fits, or undefined if its first record is too large. */
-  async #read({ from, to }: OffsetRange, hints: readonly RangeHint[], maxBytes: number): Promise<FeedPage | undefined> {
+  async #read(
+    { from, to }: OffsetRange,
+    hints: readonly StoredHint[],
+    maxBytes: number,
+  ): Promise<FeedPage | undefined> {
     const filter = oldestOf(hints);
-    if (omittedCount(hints) === to - from) return { page: NO_RECORDS, from, next: to, filter };
+    const omittedBytes = filter && hints.reduce((sum, hint) => sum + hint.omittedBytes, 0);
+    if (omittedCount(hints) === to - from) return { page: NO_RECORDS, from, next: to, filter, omittedBytes };
     const options = boundedRead({ from, maxRecords: to - from, maxBytes });
     const { records: all, next } = await this.#deps.storage.read(this.#shard, options);
     const records = filter ? neededOf(all, hints) : all;
-    if (recordBytes(records) <= maxBytes) return { page: encodePage(records), from, next, filter };
+    if (recordBytes(records) <= maxBytes) return { page: encodePage(records), from, next, filter, omittedBytes };
     let bytes = 0;
     const count = records.findIndex((record) => {
       bytes += recordBytes([record]);
       return bytes > maxBytes;
     });
     const cut = records[count];
-    return count > 0 && cut ? { page: encodePage(records.slice(0, count)), from, next: cut.offset, filter } : undefined;
+    return count > 0 && cut
+      ? { page: encodePage(records.slice(0, count)), from, next: cut.offset, filter, omittedBytes }
+      : undefined;
   }
 }
 
@@ -192,17 +207,17 @@ function rangesBetween(omitted: readonly OffsetRange[], whole: OffsetRange): Off
   return ranges;
 }
 
-function oldestOf(hints: readonly RangeHint[]): FeedFilter | undefined {
+function oldestOf(hints: readonly StoredHint[]): FeedFilter | undefined {
   let oldest: FeedFilter | undefined;
   for (const hint of hints) if (oldest === undefined || hint.version < oldest.version) oldest = hint;
   return oldest;
 }
 
-const omittedCount = (hints: readonly RangeHint[]): number =>
+const omittedCount = (hints: readonly StoredHint[]): number =>
   hints.reduce((sum, { from, to, needed }) => sum + to - from - needed.length, 0);
 
 /** Returns the records that no hint omits. Both lists are in offset order. */
-function neededOf(records: readonly StoredRecord[], hints: readonly RangeHint[]): StoredRecord[] {
+function neededOf(records: readonly StoredRecord[], hints: readonly StoredHint[]): StoredRecord[] {
   let current = 0;
   let passed = 0;
   return records.filter(({ offset }) => {

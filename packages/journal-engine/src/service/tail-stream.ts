@@ -52,6 +52,7 @@ interface Subscription {
 export interface StoredAppend extends OffsetRange {
   readonly shard: string;
   readonly producer: string;
+  readonly bytes?: number;
   /** Their ranges count from the append's first record. */
   readonly hints?: readonly RangeHint[] | undefined;
 }
@@ -119,8 +120,7 @@ export class TailStream {
   onStored(append: StoredAppend): void {
     for (const { demand, feed } of this.#fed.get(append.shard) ?? [])
       if (demand?.producer === append.producer) feed?.onOwnAppend(append);
-      else
-        for (const hint of append.hints ?? []) if (hint.listener === demand?.listener) feed?.onHint(hint, append.from);
+      else for (const hint of append.hints ?? []) if (hint.listener === demand?.listener) feed?.onHint(hint, append);
   }
 
   #endAll(shard: ShardId, error: StorageError): void {
@@ -213,8 +213,8 @@ export class TailStream {
       hasRoom,
       scheduleWrite: () => this.#schedule(),
       send: (pages, end) => {
-        for (const { page, from, next, filter } of hasRoom() ? pages : []) {
-          this.#response.records.push({ subscription: subscription.id, page, from, next, end, filter });
+        for (const { page, from, next, filter, omittedBytes } of hasRoom() ? pages : []) {
+          this.#response.records.push({ subscription: subscription.id, page, from, next, end, filter, omittedBytes });
           this.#responseBytes += page.length;
           this.#unsentBytes += page.length;
           this.#schedule();

@@ -379,8 +379,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // The cumulative growth of the log. `bytes` includes the messages read from peers.
   const logSize = () => ({
     records: dispatched.ends().reduce((sum, end) => sum + end, 0),
-    bytes: publishPath.storedBytes + reader.bytesRead,
-    omitted: reader.recordsOmitted,
+    bytes: publishPath.storedBytes + reader.bytesRead + reader.bytesOmitted,
   });
 
   // Sessions and their subscriptions.

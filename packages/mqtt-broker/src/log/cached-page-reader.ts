@@ -55,8 +55,8 @@ export class CachedPageReader {
   readonly #failures: RateLimitedLog;
   readonly counter: RecordCounter;
   bytesRead = 0;
-  /** Number of records that filtered pages have omitted. */
-  recordsOmitted = 0;
+  /** The approximate size of the records that filtered pages have omitted. */
+  bytesOmitted = 0;
 
   constructor(
     deps: {
@@ -107,10 +107,10 @@ export class CachedPageReader {
   }
 
   /** Decodes a page that storage has sent unasked. A complete page is cached for the sessions that are slightly behind. */
-  accept(shard: number, { from, records, next, filter }: AppendedPage): MessagePage {
+  accept(shard: number, { from, records, next, filter, omittedBytes = 0 }: AppendedPage): MessagePage {
     const page = { messages: this.#decode(at(this.#shards, shard), records), next };
     if (filter === undefined) this.#cache[shard] = { shard, from, page };
-    else this.recordsOmitted += next - from - records.length;
+    this.bytesOmitted += omittedBytes;
     return page;
   }
 

@@ -27,14 +27,6 @@ import type { StoredSession } from '../session/session-store.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
 
-/** Cumulative counts of the records and bytes in the log. */
-interface LogSize {
-  readonly records: number;
-  readonly bytes: number;
-  /** The records that `bytes` lacks, because a filtered feed omitted them. */
-  readonly omitted: number;
-}
-
 export interface IndexCheckpointsDeps {
   readonly clock: Clock;
   readonly logger: Logger;
@@ -46,7 +38,8 @@ export interface IndexCheckpointsDeps {
   readonly offlineIndex: OfflineIndex;
   readonly dispatched: DispatchedOffsets;
   readonly cursors: Pick<CursorCommitter, 'storedMessages'>;
-  readonly logSize: () => LogSize;
+  /** Returns cumulative counts of the records and bytes in the log. */
+  readonly logSize: () => { readonly records: number; readonly bytes: number };
   readonly sessions: () => Iterable<Session>;
   readonly groups: () => Iterable<ShareBacklog>;
 }
@@ -100,7 +93,7 @@ export class IndexCheckpoints {
   /** The checkpoints from which share groups may be restored. */
   #forGroups: readonly LoadedCheckpoint[] = [];
   /** The log's size at the last checkpoint, or at startup. */
-  #baseline: LogSize;
+  #baseline: { readonly records: number; readonly bytes: number };
   /**
    * Number of records below the baseline that a restart would have to scan anyway, for example because a session has
    * arrived from another broker.
@@ -271,10 +264,10 @@ export class IndexCheckpoints {
   #isDue(): boolean {
     const { options, logSize } = this.#deps;
     if (options.indexCheckpointBytes === 0) return false;
-    const { records, bytes, omitted } = logSize();
+    const { records, bytes } = logSize();
     const appended = records - this.#baseline.records;
     const grown = appended === 0 ? 0 : appended * RECORD_OVERHEAD_BYTES + bytes - this.#baseline.bytes;
-    const toScan = grown + (this.#staleRecords + omitted - this.#baseline.omitted) * UNSEEN_RECORD_BYTES;
+    const toScan = grown + this.#staleRecords * UNSEEN_RECORD_BYTES;
     return toScan >= Math.max(options.indexCheckpointBytes, this.#lastBytes * LOG_BYTES_PER_BYTE);
   }
 

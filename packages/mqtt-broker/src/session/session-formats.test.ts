@@ -13,6 +13,12 @@ const at = fc.record({ shard: fc.nat(1023), offset: fc.nat(2 ** 40) });
 const clientId = fc.string({ unit: 'grapheme', maxLength: 30 });
 const packetId = fc.integer({ min: 1, max: 65_535 });
 
+/** Converts offsets to objects, because they have two representations. */
+const plain = (value: unknown): unknown =>
+  JSON.parse(
+    JSON.stringify(value, (key, field) => (key === 'since' || key === 'until' ? Object.fromEntries(field) : field)),
+  );
+
 describe('the shard of a topic', () => {
   it('is FNV-1a of its UTF-8 bytes', () => {
     expect([topicShard('a', 2 ** 32), topicShard('foobar', 2 ** 32)]).toEqual([0xe40c292c, 0xbf9cf968]); // published vectors
@@ -142,7 +148,9 @@ describe('a session record', () => {
   it('stores its subscriptions separately, each with a reference to its session', () => {
     fc.assert(
       fc.property(fc.nat(), subscription, (born, one) =>
-        expect(decodeSubscription(one.number, encodeSubscription(born, one))).toEqual({ born, subscription: one }),
+        expect(plain(decodeSubscription(one.number, encodeSubscription(born, one)))).toEqual(
+          plain({ born, subscription: one }),
+        ),
       ),
     );
   });

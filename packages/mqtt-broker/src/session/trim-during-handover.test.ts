@@ -11,6 +11,7 @@ it('a message that moves from a shared group to a session during a trim stays in
   const clock = new ManualClock();
   const trimmed: number[] = [];
   const storage = {
+    capabilities: {},
     commitOffsets: async () => {},
     trim: async (_shard: unknown, before: number) => void trimmed.push(before),
   } as unknown as ShardStorage; // no other method is called

@@ -8,7 +8,7 @@ const usedBy = (name: string) =>
 
 it('live objects are promoted to the old generation', () => {
   const made = Array.from({ length: 20_000 }, (_, number) => ({ number }));
-  promoteLiveObjects();
+  promoteLiveObjects(Number.POSITIVE_INFINITY);
   expect(usedBy('new_space')).toBeLessThan(made.length * 4);
 });
 
@@ -22,7 +22,7 @@ it('objects that clients leave are promoted after a few hundred more clients hav
       for (let i = 0; i < 100; i++) made.push({ client: clients });
     clock.advance(100);
   };
-  promoteLiveObjects();
+  promoteLiveObjects(Number.POSITIVE_INFINITY);
   promoteNewClients(clock, () => clients, stop.signal);
   clock.advance(400);
   come(80);

@@ -37,8 +37,8 @@ export function growHeapIn(steps: Steps): void {
  * generation, and takes about 30 ms on an empty server. Otherwise V8 would promote them while clients wait. With
  * 100,000 retained messages, each such pause takes about 40 ms.
  */
-export function promoteLiveObjects(): void {
-  if (getHeapStatistics().used_heap_size < FULL_GC_BYTES_MAX) collector()();
+export function promoteLiveObjects(heapBytesMax = FULL_GC_BYTES_MAX): void {
+  if (getHeapStatistics().used_heap_size < heapBytesMax) collector()();
 }
 
 /**

@@ -32,6 +32,8 @@ export interface AppendedPage {
   readonly next: Offset;
   /** Set if feed hints omitted records. It has the lowest version of those hints. */
   readonly filter?: FeedFilter | undefined;
+  /** The approximate size of the omitted records. Default: 0. */
+  readonly omittedBytes?: number | undefined;
 }
 
 /**

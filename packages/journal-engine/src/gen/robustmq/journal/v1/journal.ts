@@ -252,7 +252,11 @@ export interface TailRecords {
   /** The page has all records from this offset to `next`. Set only in response to a TailDemand. */
   from: number;
   /** Set if feed hints omitted some of those records. */
-  filter?: TailFilter | undefined;
+  filter?:
+    | TailFilter
+    | undefined;
+  /** The approximate size of the omitted records. */
+  omittedBytes?: number | undefined;
 }
 
 export interface TailFilter {
@@ -2224,7 +2228,15 @@ export const TailEnd: MessageFns<TailEnd> = {
 };
 
 function createBaseTailRecords(): TailRecords {
-  return { subscription: 0, page: Buffer.alloc(0), next: 0, end: 0, from: 0, filter: undefined };
+  return {
+    subscription: 0,
+    page: Buffer.alloc(0),
+    next: 0,
+    end: 0,
+    from: 0,
+    filter: undefined,
+    omittedBytes: undefined,
+  };
 }
 
 export const TailRecords: MessageFns<TailRecords> = {
@@ -2246,6 +2258,9 @@ export const TailRecords: MessageFns<TailRecords> = {
     }
     if (message.filter !== undefined) {
       TailFilter.encode(message.filter, writer.uint32(50).fork()).join();
+    }
+    if (message.omittedBytes !== undefined) {
+      writer.uint32(56).uint64(message.omittedBytes);
     }
     return writer;
   },
@@ -2309,6 +2324,14 @@ export const TailRecords: MessageFns<TailRecords> = {
             }
 
             message.filter = TailFilter.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.omittedBytes = longToNumber(reader.uint64());
             continue;
           }
         }
