@@ -94,15 +94,13 @@ export class OrderedIndex<Value> {
   /** Counts the keys in a range without visiting them. */
   countIn(range: KeyRange): number {
     if (range.end === SINGLE) return this.get(range.key) === undefined ? 0 : 1;
-    const end = range.end === UNBOUNDED ? this.size : this.#countBelow(range.end);
-    return Math.max(0, end - this.#countBelow(range.key));
-  }
-
-  #countBelow(key: KeyBytes): number {
-    const last = this.#blockOf(key);
-    let count = lowerBound(this.#block(last).keys, key);
-    for (let at = 0; at < last; at++) count += this.#block(at).keys.length;
-    return count;
+    const first = this.#blockOf(range.key);
+    const last = range.end === UNBOUNDED ? this.#blocks.length - 1 : this.#blockOf(range.end);
+    if (last < first) return 0;
+    const { keys } = this.#block(last);
+    let count = range.end === UNBOUNDED ? keys.length : lowerBound(keys, range.end);
+    for (let at = first; at < last; at++) count += this.#block(at).keys.length;
+    return Math.max(0, count - lowerBound(this.#block(first).keys, range.key));
   }
 
   /** Returns the block that contains or would contain the key, and sets #position to the key's index in it. */

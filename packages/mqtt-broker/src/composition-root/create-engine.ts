@@ -412,7 +412,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     clock,
     logger,
     reader,
-    dispatcher,
+    index,
     shares,
     offlineIndex,
     shards,

@@ -162,7 +162,7 @@ export class Dispatcher {
   }
 
   dispatch(message: OutgoingMessage, match: SessionMatch, at?: StoredAt): void {
-    if (at !== undefined && message.qos > 0) this.#offlineIndex.record(this.offsetListsFor(match), at);
+    if (at !== undefined && message.qos > 0) this.#offlineIndex.record(this.#offsetListsFor(match), at);
     if (message.qos === 0 && match.receivers.length >= WIDE && !message.retain) this.#dispatchWide(message, match);
     else this.#deliverEach(message, match.receivers, at);
     if (match.groups.length > 0) this.#dispatchToGroups(message, match, at);
@@ -185,7 +185,7 @@ export class Dispatcher {
     { at, came = 'in time' }: Arrival,
   ): void {
     assert(path === 'direct' || at !== undefined, 'a message read from the log must have a position');
-    if (path === 'log' && at !== undefined) this.#offlineIndex.record(this.offsetListsFor(match), at);
+    if (path === 'log' && at !== undefined) this.#offlineIndex.record(this.#offsetListsFor(match), at);
     for (const receiver of match.receivers) {
       if (this.#pathOf(message, receiver, at) !== path) continue;
       if (path === 'log' && at !== undefined) this.#deliverRead(message, receiver, at);
@@ -203,7 +203,7 @@ export class Dispatcher {
   }
 
   /** Returns the lists in which the position of a stored message is recorded, excluding those of share groups. */
-  offsetListsFor(match: SessionMatch): readonly FilterOffsets[] {
+  #offsetListsFor(match: SessionMatch): readonly FilterOffsets[] {
     const audience = this.audience(match);
     audience.offsetLists ??= match.subscribers.flatMap((subscribers) => queuedOffsetsOf(subscribers) ?? []);
     return audience.offsetLists;

@@ -267,13 +267,19 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
     return result;
   }
 
-  #find(topicName: string): MatchResult<Session, Member> {
+  /** Returns the share groups whose filter matches, without using the cache. */
+  groupsMatching(topicName: string): readonly SharedGroup<Member>[] {
     assert(this.#foundShared.length === 0, 'matching must not be reentrant');
-    const subscribers = this.filtersOf(topicName);
     this.#shared.collect(topicName, this.#foundShared);
     const groups =
       this.#foundShared.length === 0 ? NO_GROUPS : this.#foundShared.flatMap((byName) => Array.from(byName.values()));
     this.#foundShared.length = 0;
+    return groups;
+  }
+
+  #find(topicName: string): MatchResult<Session, Member> {
+    const subscribers = this.filtersOf(topicName);
+    const groups = this.groupsMatching(topicName);
     return new MatchResult(topicName, { subscribers, groups, presence: this.#presence }, this.#stamp(topicName));
   }
 

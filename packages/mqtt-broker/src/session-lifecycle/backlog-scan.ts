@@ -13,16 +13,18 @@ import { pause } from '@robustmq/stdx/pause';
 import type { FilterOffsets } from '../delivery/filter-offsets.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
+import type { ReadMessage } from '../log/message-page.js';
 import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
 import type { OpenShards } from '../log/opened-shard-types.js';
-import type { Dispatcher } from '../publish/dispatcher.js';
+import { queuedOffsetsOf } from '../session/queued-offsets.js';
+import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 
 export interface BacklogScanDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly reader: CachedPageReader;
-  readonly dispatcher: Dispatcher;
+  readonly index: SessionIndex;
   readonly shares: ShareDispatcher;
   readonly offlineIndex: OfflineIndex;
   readonly shards: OpenShards;
@@ -103,8 +105,7 @@ export class BacklogScan {
     for (let at = from; at < to; ) {
       const before = reader.bytesRead;
       const page = await reader.read(shard, { from: at, ...PAGE, consumer: 'search' });
-      for (const { offset, message } of page.messages)
-        if (offset < to && message.qos > 0) this.#record(message.topicName, offset, found);
+      this.#record(page.messages, to, found);
       at = page.next;
       await this.#pause(reader.bytesRead - before, isAwaited);
       if (this.#ended.signal.aborted) return;
@@ -118,14 +119,26 @@ export class BacklogScan {
     else await pause(clock, Math.max(PAUSE.msMin, Math.floor(bytesRead / PAUSE.bytesPerMs)), isAwaited);
   }
 
-  #record(topicName: string, offset: number, found: Found): void {
-    const { dispatcher, shares } = this.#deps;
-    const match = dispatcher.match(topicName);
-    for (const places of dispatcher.offsetListsFor(match)) openIn(found, places).add(offset);
-    for (const group of shares.isCoordinator === 'here' ? match.groups : []) {
-      const backlog = shares.backlogOf(group);
-      if (backlog.isDurable) openIn(found, backlog.places).add(offset);
+  #record(messages: readonly ReadMessage[], to: number, found: Found): void {
+    const byTopic = new Map<string, readonly OffsetRanges[]>();
+    for (const { offset, message } of messages) {
+      if (offset >= to || message.qos === 0) continue;
+      const { topicName } = message;
+      const lists = byTopic.get(topicName) ?? this.#filtersOf(topicName).map((places) => openIn(found, places));
+      byTopic.set(topicName, lists);
+      for (const ranges of lists) ranges.add(offset);
     }
+  }
+
+  /** Bypasses the match cache, from which the topics of a backlog would evict those in use. */
+  #filtersOf(topicName: string): FilterOffsets[] {
+    const { index, shares } = this.#deps;
+    const filters = index.filtersOf(topicName).flatMap((subscribers) => queuedOffsetsOf(subscribers) ?? []);
+    for (const group of shares.isCoordinator === 'here' ? index.groupsMatching(topicName) : []) {
+      const backlog = shares.backlogOf(group);
+      if (backlog.isDurable) filters.push(backlog.places);
+    }
+    return filters;
   }
 }
 

@@ -242,6 +242,12 @@ export function holderIn(bytes: Buffer): OwnedRecord {
   }
 }
 
+/** Returns the owner without parsing the record, or undefined if the record does not end with it. */
+export function trailingHolderIn(bytes: Buffer): SessionHolder | undefined {
+  const found = /,"at":(\d{1,15}),"since":(\d{1,15})\}$/.exec(bytes.toString('latin1', Math.max(0, bytes.length - 48)));
+  return found ? { broker: Number(found[1]), since: Number(found[2]) } : undefined;
+}
+
 /** `sessionEpoch` is the default for older records, whose wills have no epoch. */
 function decodeWill(written: unknown, sessionEpoch: number): WillRecord {
   const fields = object(written, 'will');

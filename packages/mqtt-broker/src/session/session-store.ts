@@ -47,6 +47,7 @@ import {
   type OwnedRecord,
   type SessionHolder,
   type SessionRecord,
+  trailingHolderIn,
 } from './session-record.js';
 import {
   decodeSubscription,
@@ -374,6 +375,8 @@ export class SessionStore {
   ): Promise<void> {
     for await (const kvs of this.#pagesBelow(this.#prefix, { onProgress }))
       for (const { key, value } of kvs) {
+        const owner = trailingHolderIn(value);
+        if (owner !== undefined && listOf(owner) === undefined) continue; // most records
         const { holder, born, client, expirySeconds, offlineSinceMs } = holderIn(value);
         const since = holder?.since ?? born;
         listOf(holder)?.set(key.slice(this.#prefix.length), { since, client, expirySeconds, offlineSinceMs });
