@@ -317,3 +317,14 @@ it('stores the offsets of all partitions in one key, and applies later commits a
   expect(await keys()).toEqual([]);
   await meta.close();
 });
+
+it('commits a full transaction of groups that a peer has deleted meanwhile', async () => {
+  const clock = new ManualClock();
+  const meta = createMemoryMeta({ clock });
+  const [own, peer] = [new GroupOffsets(meta.connect(), clock, 0), new GroupOffsets(meta.connect(), clock, 0)];
+  const groups = Array.from({ length: 120 }, (_, n) => `group-${n}`);
+  await Promise.all([...groups.map((group) => own.commit(group, at(1), 1)), own.drain()]);
+  await Promise.all([...groups.map((group) => peer.deleteGroup(group)), peer.drain()]);
+  await Promise.all([...groups.map((group) => own.commit(group, at(2), 1)), own.drain()]);
+  expect(await peer.committedOf(groups)).toEqual(groups.map(() => at(2)));
+});

@@ -302,7 +302,7 @@ export class GroupOffsets {
       ...shards.flatMap((deleted) => deleted.waiters),
     ];
     try {
-      for (const parts of partsOf([...commits.values()])) await this.#putOrSplit(parts);
+      for (const parts of partsOf([...commits.values()], this.#generations)) await this.#putOrSplit(parts);
       await this.#delete([...deletions.keys()]); // later commits for these groups are in the next stage
       if (shards.length > 0) await this.#deleteShards(new Set(shards.map(({ shard }) => shard)));
       for (const { resolve } of waiters()) resolve();
@@ -379,9 +379,12 @@ export class GroupOffsets {
     const revision = await this.#change(() => {
       open = open.filter(({ commit }) => this.#isLatest(commit));
       const raised = open.filter(({ commit }) => commit.generation > generations.newestOf(commit.group));
+      const then = [...open.flatMap(({ puts }) => puts), ...raised.map(({ commit }) => raise(commit))];
+      // A peer has deleted groups since their generations were cached. Each part still fits on its own.
+      if (then.length > OPERATIONS_MAX) throw new StorageError('INVALID_ARGUMENT', 'the transaction is too large');
       return {
         when: open.map(({ commit }) => generations.isUnchanged(commit.group)),
-        then: [...open.flatMap(({ puts }) => puts), ...raised.map(({ commit }) => raise(commit))],
+        then,
         look: reads ? open.map(({ commit }) => generations.readOperation(commit.group)) : [],
       };
     }, onConflict);
@@ -453,21 +456,25 @@ function commonPrefix(one: string, other: string): string {
 }
 
 /** Splits commits into parts that each fit into one transaction. */
-function* partsOf(commits: readonly GroupCommit[]): Generator<readonly CommitPart[]> {
+function* partsOf(
+  commits: readonly GroupCommit[],
+  generations: GroupGenerationCache,
+): Generator<readonly CommitPart[]> {
   let parts: CommitPart[] = [];
   let room = OPERATIONS_MAX;
   for (const commit of commits) {
     const puts = [...encodeOffsets(commit.offsets)].map(([name, value]) => ({
       put: { key: JOURNAL_KEYS.offset(commit.group, name as ShardId), value: Buffer.from(value) },
     }));
-    const own = commit.generation > 0 ? 1 : 0; // one operation for the generation
+    // One operation raises the generation. A commit without offsets still needs a condition.
+    const own = commit.generation > generations.newestOf(commit.group) || puts.length === 0 ? 1 : 0;
     do {
       if (room < own + 1) {
         yield parts;
         parts = [];
         room = OPERATIONS_MAX;
       }
-      const taken = puts.splice(0, room - own);
+      const taken = puts.splice(0, Math.min(room - own, OPERATIONS_MAX - 1));
       parts.push({ commit, puts: taken });
       room -= taken.length + own;
       assert(room >= 0, 'a transaction is within the operation limit');
