@@ -10,7 +10,7 @@ import { format, Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
 
 const SMALL = { brokers: 2, journals: 3, shards: 1 };
-const LARGE = { brokers: 8, journals: 6, shards: 8 };
+const LARGE = { brokers: 8, journals: 6, shards: 2 };
 const QUICK_LARGE = { brokers: 3, journals: 3, shards: 2 };
 /** `devices` is also the number of messages in flight. */
 const FULL = { devices: 1000, messages: 24_000 };
