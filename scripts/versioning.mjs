@@ -8,6 +8,7 @@ import { join } from 'node:path';
 export const VERSION_MENTIONS = {
   'package.json': /"version": "/,
   'packages/mqtt-broker/src/broker-version.ts': /BROKER_VERSION = '/,
+  'packages/mqtt-broker/api-report.md': /BROKER_VERSION = "/,
   'packaging/helm/robustmq/Chart.yaml': /[vV]ersion: /,
   'docs/install.md': /robustmq(?:-chart)?[-_]/,
   'docs/embed.md': /robustmq-/,
