@@ -3,7 +3,7 @@ export type { Capabilities, Durability } from './contract/capabilities.js';
 export { assertEnd } from './contract/conflict-errors.js';
 export type { DriverOptions } from './contract/driver-options.js';
 export { STORAGE_ERRORS, StorageError, type StorageErrorCode, type StorageErrorOptions } from './contract/errors.js';
-export type { FeedFilter, FeedHint } from './contract/feed-hint.js';
+export type { FeedHint } from './contract/feed-hint.js';
 export {
   type Admission,
   type ProducerState,
@@ -13,7 +13,7 @@ export {
   type TrackedBatch as KeptBatch,
 } from './contract/idempotent-producer-table.js';
 export { EndListeners, type EndListenersOptions } from './contract/log-end-listeners.js';
-export type { AppendedPage, AppendListener, PageDemand } from './contract/read-types.js';
+export type { AppendedPage, AppendListener, FeedFilter, PageDemand } from './contract/read-types.js';
 export type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './contract/record.js';
 export {
   configChange,

@@ -2,14 +2,7 @@
 // ignore them.
 
 import { check } from './argument-validation.js';
-
-/** Identifies what a listener wanted at some time. The application chooses both numbers. */
-export interface FeedFilter {
-  /** The listener's `filterId()`, from 1. */
-  readonly listener: number;
-  /** Increases whenever the listener wants more, so that it can detect a page that was filtered by an outdated hint. */
-  readonly version: number;
-}
+import type { FeedFilter } from './read-types.js';
 
 /** Allows a driver to omit records of one append from the pages of one listener. */
 export interface FeedHint extends FeedFilter {

@@ -1,4 +1,3 @@
-import type { FeedFilter } from './feed-hint.js';
 import type { Offset, StoredRecord } from './record.js';
 
 /** The range of a read. A caller may omit any field; a driver receives all. */
@@ -24,6 +23,14 @@ export interface ReadResult {
 
 /** Called with the new log end when records become readable. Must not throw or block. */
 export type EndListener = (end: Offset) => void;
+
+/** Identifies what a listener wanted at some time. The application chooses both numbers. */
+export interface FeedFilter {
+  /** The listener's `filterId()`, from 1. */
+  readonly listener: number;
+  /** Increases whenever the listener wants more, so that it can detect a page that was filtered by an outdated hint. */
+  readonly version: number;
+}
 
 /** The records of a shard from `from` to `next`, exclusive. Without a `filter`, it has all of them. */
 export interface AppendedPage {
