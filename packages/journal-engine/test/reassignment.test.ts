@@ -189,7 +189,7 @@ it('rebalances onto an added node only on request, and waits for that node after
   const added = cluster.nodes.slice(3);
   await cluster.start(added);
   await cluster.pass(5_000, () => {});
-  expect((await cluster.progress()).bytesByNode.get(4)).toBeUndefined();
+  expect((await cluster.progress()).bytesByNode.get(4) ?? 0).toBe(0); // a new, empty segment may be placed there
   await cluster.request({ rebalance: true, bytesPerSecond: 2_000 }, 3_000);
   await cluster.pass(15_000, () => added[0]?.crash('power'));
   expect(await cluster.progress()).toMatchObject({ isComplete: false, unavailableNodes: [4] });

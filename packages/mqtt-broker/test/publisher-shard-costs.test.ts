@@ -50,6 +50,8 @@ it.each([
   },
 );
 
+const STEP = 300;
+
 /** The log grows between CONNECT and SUBSCRIBE, so each subscription needs start offsets. */
 async function heapPerSession(publisherShards: number, sessions: number): Promise<number> {
   const { cluster, connect, traffic } = await start(publisherShards);
@@ -58,7 +60,7 @@ async function heapPerSession(publisherShards: number, sessions: number): Promis
     collect();
     return process.memoryUsage().heapUsed;
   };
-  const before = await heap();
+  const sizes = [await heap()];
   for (let n = 0; n < sessions; ) {
     const devices = await Promise.all(Array.from({ length: 100 }, () => connect(`device-${n++}`)));
     await traffic();
@@ -66,10 +68,12 @@ async function heapPerSession(publisherShards: number, sessions: number): Promis
       for (const topic of ['commands', 'config', 'firmware']) device.subscribe(`${topic}/${device.options.clientId}`);
     await traffic();
     await Promise.all(devices.map((device) => device.disconnect()));
+    if (n % STEP === 0) sizes.push(await heap());
   }
-  const bytes = (await heap()) - before;
   await cluster.close();
-  return bytes / sessions;
+  // The median ignores a step in which the worker frees the remains of an earlier test file.
+  const growth = sizes.slice(1).map((size, i) => size - (sizes[i] ?? 0));
+  return (growth.sort((a, b) => a - b)[growth.length >> 1] ?? 0) / STEP;
 }
 
 it('needs less than 80 bytes of heap per offline session and shard', async () => {
