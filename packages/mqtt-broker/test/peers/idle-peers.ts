@@ -123,8 +123,9 @@ export async function whileTimePasses<T>(clock: ManualClock, task: Promise<T>): 
   for (let timers = 0; timers < TIMERS_MAX; timers++) {
     for (let quiet = 0; quiet < QUIET_TURNS && !isSettled; quiet = peersAreBusy() ? 0 : quiet + 1)
       await new Promise<void>((resolve) => clock.setImmediate(resolve));
-    if (isSettled || clock.nextDueMs === undefined) return await task;
-    clock.advance(clock.nextDueMs - clock.now());
+    if (isSettled) return await task;
+    // Without a timer, the task is reading a file, and may need one afterwards.
+    if (clock.nextDueMs !== undefined) clock.advance(clock.nextDueMs - clock.now());
   }
   throw new Error(`a broker has neither started nor closed after ${TIMERS_MAX} timers`);
 }
