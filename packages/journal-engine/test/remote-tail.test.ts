@@ -138,7 +138,7 @@ describe('a tail', () => {
   });
 });
 
-it('watch() receives the records of other clients, and a read does not return them after a trim', async () => {
+async function twoClientsOfOneShard() {
   const meta = createMemoryMeta({ clock });
   const disk = new SimDisk(createPrng('disk'));
   const journal = await startJournal(
@@ -151,6 +151,11 @@ it('watch() receives the records of other clients, and a read does not return th
   opened.push(() => Promise.all([own.close(), peer.close()]));
   const shard = await own.createShard('shard', { cleanup: 'keep' });
   await peer.append(shard, [record('before')]);
+  return { own, peer, shard };
+}
+
+it('watch() receives the records of other clients, and a read does not return them after a trim', async () => {
+  const { own, peer, shard } = await twoClientsOfOneShard();
   const pages: string[] = [];
   let notify = () => {};
   const notified = () =>
@@ -173,18 +178,7 @@ it('watch() receives the records of other clients, and a read does not return th
 });
 
 it('watch() omits the records that feed hints exclude for its listener, and names the oldest hint', async () => {
-  const meta = createMemoryMeta({ clock });
-  const disk = new SimDisk(createPrng('disk'));
-  const journal = await startJournal(
-    { directory: '/journal', diskReserveBytes: 0 },
-    { disk, clock, meta: meta.connect() },
-  );
-  opened.push(() => journal.close());
-  const { node } = await serve(journal.storage);
-  const [own, peer] = [await remoteOf(() => [node], { clock, meta }), await remoteOf(() => [node], { clock, meta })];
-  opened.push(() => Promise.all([own.close(), peer.close()]));
-  const shard = await own.createShard('shard', { cleanup: 'keep' });
-  await peer.append(shard, [record('before')]);
+  const { own, peer, shard } = await twoClientsOfOneShard();
   const pages: string[] = [];
   const ends = new EventEmitter();
   own.watch(shard, {
