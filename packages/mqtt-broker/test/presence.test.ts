@@ -125,7 +125,7 @@ it('bounds the events that wait for storage, and reports the open connections af
   expect((await entries()).slice(1)).toEqual(['before offline disconnected', 'pump online connected']);
 }, 60_000);
 
-it('deletes only offline entries, and still delivers their events to a subscriber that was away', async () => {
+it('deletes only offline entries, and still delivers their events to an offline subscriber', async () => {
   await start({ engine: { presenceExpirySeconds: 20, retainedAgeSecondsMax: 2 } });
   (await backend()).disconnect();
   (await broker.connect({ clientId: 'pump' })).disconnect();

@@ -3,7 +3,7 @@ import { type AclRule, widestOf } from './acl-rule.js';
 /** The name of a stored rule set, or undefined for the configured rules. */
 export type SetName = string | undefined;
 
-/** A rule with its place in the evaluation order. */
+/** A rule with its position in the evaluation order. */
 export interface RuleEntry {
   readonly rule: AclRule;
   readonly set: SetName;
