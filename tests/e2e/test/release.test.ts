@@ -16,7 +16,7 @@ const inRepository = (command: string, ...args: string[]) =>
   execFileSync(command, args, { cwd: repositoryRoot, encoding: 'utf8' });
 
 it('changesets become the next version in every file that names it, and a section of the changelog', () => {
-  const named = ['*package.json', 'docs/*.md', 'packaging/helm', '*/broker-version.ts'];
+  const named = ['*package.json', 'docs/*.md', 'packaging/helm', '*/broker-version.ts', '*/api-report.md'];
   const files = inRepository('git', 'ls-files', '--', ...named)
     .trim()
     .split('\n');
@@ -32,7 +32,7 @@ it('changesets become the next version in every file that names it, and a sectio
   inRepository(process.execPath, '--input-type=module', '--eval', apply);
 
   const mention = (of: string) =>
-    new RegExp(`(version"?: "?|VERSION = '|robust[\\w-]*[-_ ])${of.replaceAll('.', '\\.')}`, 'i');
+    new RegExp(`(version"?: "?|VERSION = ['"]|robust[\\w-]*[-_ ])${of.replaceAll('.', '\\.')}`, 'i');
   expect(files.filter((file) => mention(version).test(read(file)))).toEqual([]);
   expect(files.filter((file) => mention(next).test(read(file)))).toEqual(
     expect.arrayContaining(['package.json', 'apps/robust-server/package.json', 'docs/install.md']),
