@@ -6,7 +6,7 @@ import { PacketIdState, PacketIdTable } from '../delivery/packet-id-table.js';
 import { topicShard } from '../log/topic-partitioner.js';
 import { MqttError } from '../protocol/errors.js';
 import { decodeSessionLogEntry, encodeSnapshotStart, encodeState, encodeStep } from './session-log-entry.js';
-import { decodeSessionRecord, encodeSessionRecord, type SessionRecord } from './session-record.js';
+import { decodeSessionRecord, encodeSessionRecord, type SessionRecord, trailingHolderIn } from './session-record.js';
 import { decodeSubscription, encodeSubscription } from './subscription-record.js';
 
 const at = fc.record({ shard: fc.nat(1023), offset: fc.nat(2 ** 40) });
@@ -136,6 +136,7 @@ describe('a session record', () => {
     expirySeconds: fc.nat(0xffff_ffff),
     offlineSinceMs: fc.option(fc.nat(2 ** 45), { nil: undefined }),
     will: fc.option(will, { nil: undefined }),
+    holder: fc.option(fc.record({ broker: fc.nat(2 ** 45), since: fc.nat(2 ** 45) }), { nil: undefined }),
     isUntold: fc.constantFrom(true as const, undefined),
   });
 
@@ -143,6 +144,10 @@ describe('a session record', () => {
     fc.assert(
       fc.property(record, (one) => expect(decodeSessionRecord('c', encodeSessionRecord(one)).record).toEqual(one)),
     );
+  });
+
+  it('has an owner that can be read without parsing it', () => {
+    fc.assert(fc.property(record, (one) => expect(trailingHolderIn(encodeSessionRecord(one))).toEqual(one.holder)));
   });
 
   it('stores its subscriptions separately, each with a reference to its session', () => {

@@ -244,7 +244,8 @@ export function holderIn(bytes: Buffer): OwnedRecord {
 
 /** Returns the owner without parsing the record, or undefined if the record does not end with it. */
 export function trailingHolderIn(bytes: Buffer): SessionHolder | undefined {
-  const found = /,"at":(\d{1,15}),"since":(\d{1,15})\}$/.exec(bytes.toString('latin1', Math.max(0, bytes.length - 48)));
+  const tail = bytes.toString('latin1', Math.max(0, bytes.length - 64));
+  const found = /,"at":(\d{1,15}),"since":(\d{1,15})(?:,"untold":true)?\}$/.exec(tail);
   return found ? { broker: Number(found[1]), since: Number(found[2]) } : undefined;
 }
 
