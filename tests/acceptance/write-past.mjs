@@ -3,7 +3,8 @@
 //
 // Populates a data directory with the server that LAUNCHER starts (tests/e2e/build-earlier.mjs builds one), and
 // stores it in past/ four times: NAME-killed, NAME-stopped (after a graceful shutdown), NAME-imported (the directory
-// began as the import of a Mosquitto, which must be installed) and NAME-backup. test/data-directories.test.ts opens them.
+// began as the import of a Mosquitto, which must be installed) and NAME-backup. NAME-fleet has the state of
+// src/past-fleet.ts. test/data-directories.test.ts opens them.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -19,7 +20,13 @@ const here = dirname(fileURLToPath(import.meta.url));
 const bundles = mkdtempSync(join(here, '.run-'));
 cpSync(join(here, 'src/paho_client.py'), join(bundles, 'paho_client.py'));
 process.on('exit', () => rmSync(bundles, { recursive: true, force: true }));
-const modules = ['./src/deployment.ts', './src/past.ts', './src/programs.ts', '@robustmq/e2e/server-process'];
+const modules = [
+  './src/deployment.ts',
+  './src/past.ts',
+  './src/past-fleet.ts',
+  './src/programs.ts',
+  '@robustmq/e2e/server-process',
+];
 const contents = modules.map((module) => `export * from '${module}';`).join('\n');
 await build({
   stdin: { contents, resolveDir: here, loader: 'ts' },
@@ -32,9 +39,8 @@ await build({
   external: ['kafkajs', 'mqtt', 'mqtt-packet'],
   logLevel: 'warning',
 });
-const { clientPrograms, deploy, freePort, leaveBehind, leaveInMosquitto, PAST_SETTINGS, TOKEN_FILE } = await import(
-  pathToFileURL(join(bundles, 'write-past.mjs')).href
-);
+const { clientPrograms, deploy, freePort, leaveBehind, leaveFleet, leaveInMosquitto, PAST_SETTINGS, TOKEN_FILE } =
+  await import(pathToFileURL(join(bundles, 'write-past.mjs')).href);
 
 mkdirSync(join(here, 'past'), { recursive: true });
 const clients = clientPrograms();
@@ -43,15 +49,17 @@ const variants = {
   stopped: { signal: 'SIGTERM' },
   imported: { signal: 'SIGTERM', prepare: importMosquitto },
   backup: { signal: 'SIGKILL', directory: 'backup' },
+  fleet: { signal: 'SIGKILL', populate: leaveFleet, files: [] },
 };
-for (const [variant, { signal, prepare, directory = '1' }] of Object.entries(variants)) {
+for (const [variant, options] of Object.entries(variants)) {
+  const { signal, prepare, populate = leaveBehind, directory = '1', files = [TOKEN_FILE] } = options;
   const deployment = await deploy('one node', { program: { launcher }, settings: PAST_SETTINGS, prepare });
-  await leaveBehind(deployment, clients);
+  await populate(deployment, clients);
   if (directory === 'backup') await deployment.command(['backup', 'create', '--to', join(deployment.root, directory)]);
   await deployment.process.end(signal);
   const archive = join(here, 'past', `${name}-${variant}.tar.gz`);
   // Ballast files reserve disk space with megabytes of random bytes; a start creates them again.
-  execFileSync('tar', ['-czf', archive, '--exclude=ballast', '-C', deployment.root, directory, TOKEN_FILE]);
+  execFileSync('tar', ['-czf', archive, '--exclude=ballast', '-C', deployment.root, directory, ...files]);
   await deployment.stop();
 }
 await Promise.all(clients.map((client) => client.close()));

@@ -27,6 +27,7 @@ import {
   WAITING,
   WORKER,
 } from '../src/past.js';
+import { BACKEND, DEVICES, FLEET_SETTINGS } from '../src/past-fleet.js';
 import { clientPrograms } from '../src/programs.js';
 
 const archives = fileURLToPath(new URL('../past', import.meta.url));
@@ -40,9 +41,10 @@ it.each(readdirSync(archives))('opens %s', async (name) => {
     await promisify(execFile)('tar', ['-xzf', join(archives, name), '-C', root]);
     if (name.includes('backup')) await restore(root);
   };
-  const deployment = await deploy('one node', { settings: PAST_SETTINGS, prepare });
+  const [settings, find] = name.includes('fleet') ? [FLEET_SETTINGS, findFleet] : [PAST_SETTINGS, findAgain];
+  const deployment = await deploy('one node', { settings, prepare });
   try {
-    await findAgain(deployment, clients);
+    await find(deployment, clients);
     if (name.includes('imported')) await findImported(deployment);
   } finally {
     await deployment.stop();
@@ -88,6 +90,25 @@ async function findImported({ broker }: Deployment): Promise<void> {
       expect(await inbox.before('the end')).toEqual(queued);
       await leave();
     }
+}
+
+async function findFleet({ broker }: Deployment, clients: readonly ClientProgram[]): Promise<void> {
+  for (const client of clients.slice(0, 1)) {
+    const backend = await client.listen(broker, BACKEND);
+    const messages = await backend.inbox.count(DEVICES.length * WAITING.length + 1);
+    const payloadsOf = (id: string) => messages.filter((one) => one.topic === `plant/${id}`).map((one) => one.payload);
+    for (const id of DEVICES) expect(payloadsOf(id)).toEqual(WAITING);
+    expect(payloadsOf('pump')).toEqual(['lost']);
+
+    const deadLetters = await client.listen(broker, { filters: ['$replay/earliest/$refused/#'], login: ANN });
+    const [deadLetter] = await deadLetters.inbox.count(1);
+    expect(deadLetter).toMatchObject({ topic: '$refused/$share/workers/jobs/1', payload: 'rejected' });
+
+    const presence = await client.listen(broker, { filters: ['$presence/pump'], login: ANN });
+    const events = await presence.inbox.until((all) => all.some(({ payload }) => payload.includes('offline')));
+    expect(JSON.parse(events.at(-1)?.payload ?? '')).toMatchObject({ state: 'offline', reason: 'node_failure' });
+    for (const { leave } of [backend, deadLetters, presence]) await leave();
+  }
 }
 
 /** Checks all state that {@link leaveBehind} created. */
