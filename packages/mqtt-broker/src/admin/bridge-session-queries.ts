@@ -2,9 +2,7 @@
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import { StorageError } from '@robustmq/storage-adapter';
-import { isBridge } from '../access/bridge-client-id.js';
 import { earliest } from '../delivery/oldest-queued-message.js';
 import type { RecordCounter } from '../log/record-counter.js';
 import { StoredMessage } from '../log/stored-message.js';
@@ -17,7 +15,7 @@ import type { ActiveSubscription, Session } from '../session/session.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 
 export interface BridgeSessionQueriesDeps {
-  readonly sessions: { get(clientId: string): Session | undefined; values(): Iterable<Session> };
+  readonly sessions: { get(clientId: string): Session | undefined; bridgeIds(): string[] };
   readonly replays: ReplaySubscriptions;
   readonly clock: Clock;
   readonly retained: RetainedStore;
@@ -31,20 +29,14 @@ const REMOVED = { payload: Buffer.alloc(0), properties: undefined, publisherId: 
 
 export class BridgeSessionQueries implements BridgeSessions {
   readonly #deps: BridgeSessionQueriesDeps;
-  readonly #timeSlices: SharedTimeSlice;
 
-  constructor(deps: BridgeSessionQueriesDeps, timeSlices: SharedTimeSlice) {
+  constructor(deps: BridgeSessionQueriesDeps) {
     this.#deps = deps;
-    this.#timeSlices = timeSlices;
   }
 
   /** Returns the client ids of all bridge sessions on this broker, including bridges that are no longer configured. */
   async clientIds(): Promise<string[]> {
-    const found: string[] = [];
-    await this.#timeSlices.visit(this.#deps.sessions.values(), ({ clientId }) => {
-      if (isBridge(clientId)) found.push(clientId);
-    });
-    return found;
+    return this.#deps.sessions.bridgeIds();
   }
 
   shardOf(filter: string): number | undefined {

@@ -33,6 +33,7 @@ import {
 } from '../publish/dispatch-dry-run.js';
 import type { Dispatcher } from '../publish/dispatcher.js';
 import type { RetainedStore } from '../retained/retained-store.js';
+import type { Session } from '../session/session.js';
 import type { OrphanSessionAdoption } from '../session-lifecycle/migration/orphan-session-adoption.js';
 import type { SilenceWatch } from '../silence/silence-watch.js';
 import { comparePermissions, type PermissionChanges, type PermissionComparison } from './acl-change-preview.js';
@@ -52,6 +53,7 @@ import type { ShareGroupAdmin } from './share-group-admin.js';
 import { StreamQueries, type StreamQueriesDeps } from './stream-queries.js';
 
 export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
+  readonly sessions: BridgeSessionQueriesDeps['sessions'] & { values(): Iterable<Session> };
   readonly clock: Clock;
   readonly liveTopics: LiveTopicCounters;
   readonly silence: SilenceWatch;
@@ -160,8 +162,7 @@ export class EngineQueries {
     this.#deps = deps;
     this.portions = new SharedTimeSlice(clock);
     this.retained = new RetainedQueries({ clock, retained, portions: this.portions });
-    const bridgeDeps = { sessions, replays, clock, retained, streams, knownEndOf, counter };
-    this.bridges = new BridgeSessionQueries(bridgeDeps, this.portions);
+    this.bridges = new BridgeSessionQueries({ sessions, replays, clock, retained, streams, knownEndOf, counter });
     this.streams = new StreamQueries(deps.log);
     this.#clients = new ClientStatusQueries({ clock, events, replays, sessions: () => sessions.values() });
   }

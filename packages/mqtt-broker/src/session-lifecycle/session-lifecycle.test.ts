@@ -729,3 +729,10 @@ describe('At shutdown', () => {
     expect(session.phase).toBe('offline');
   });
 });
+
+it('the registry lists the sessions of bridges until they are removed', () => {
+  const removed = newSession('durable', '$bridge/old');
+  for (const session of [newSession(), removed, newSession('durable', '$bridge/cloud')]) registry.add(session);
+  registry.remove(removed);
+  expect(registry.bridgeIds()).toEqual(['$bridge/cloud']);
+});

@@ -3,6 +3,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
+import { isBridge } from '../access/bridge-client-id.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
 import { ClientLock } from '../session/client-lock.js';
@@ -11,6 +12,7 @@ import type { Session } from '../session/session.js';
 export class SessionRegistry {
   readonly #sessions = new ChurnMap<string, Session>();
   readonly #clientLock = new ClientLock();
+  readonly #bridgeIds = new Set<string>();
   /** Number of persistent sessions. */
   durable = 0;
 
@@ -24,6 +26,11 @@ export class SessionRegistry {
 
   get(clientId: string): Session | undefined {
     return this.#sessions.get(clientId);
+  }
+
+  /** Returns the client ids of the bridge sessions without scanning the fleet. */
+  bridgeIds(): string[] {
+    return [...this.#bridgeIds];
   }
 
   /** Yields the deliveries of all persistent sessions. */
@@ -46,12 +53,14 @@ export class SessionRegistry {
   add(session: Session): void {
     assert(!this.#sessions.has(session.clientId), 'a client must have only one session');
     this.#sessions.set(session.clientId, session);
+    if (isBridge(session.clientId)) this.#bridgeIds.add(session.clientId);
     if (session.lifetime === 'durable') this.durable++;
   }
 
   remove(session: Session): void {
     assert(this.#sessions.get(session.clientId) === session, 'an old session must not remove a newer one');
     this.#sessions.delete(session.clientId);
+    this.#bridgeIds.delete(session.clientId);
     if (session.lifetime === 'durable') this.durable--;
   }
 

@@ -48,12 +48,6 @@ interface BridgeRoleDeps {
 }
 
 /**
- * How long the list of bridge sessions is cached. Building it scans all sessions, and a dashboard polls every two
- * seconds.
- */
-const RESCAN_MS = 10_000;
-
-/**
  * Reconciles the bridge queues with the configuration. Must complete before the listeners open; otherwise a new bridge
  * would miss acknowledged messages. Errors: CONFIG_INVALID.
  */
@@ -96,10 +90,8 @@ async function reportOrphans(
   records: BridgeMetadataStore,
 ): Promise<RunningBridges['orphanedQueues']> {
   const { config, clock, log } = node;
-  let search = { atMs: clock.now(), names: sessionNamesAt(broker) };
   const orphanedQueues = async () => {
-    if (clock.now() - search.atMs > RESCAN_MS) search = { atMs: clock.now(), names: sessionNamesAt(broker) };
-    const others = (await search.names).filter((name) => !Object.hasOwn(config.bridges, name));
+    const others = (await sessionNamesAt(broker)).filter((name) => !Object.hasOwn(config.bridges, name));
     // must not fail the rest of the response
     return await orphansAmong(others, { broker, records, clock }).catch(() => []);
   };
