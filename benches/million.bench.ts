@@ -1,6 +1,6 @@
 // Starts one node with default settings and one million offline sessions, and checks that it serves one of them.
 
-import { adoption, deviceOf, startFleet, storeSessions } from './fleet-setup.js';
+import { adoption, deviceOf, startFleet, stopAll, storeSessions } from './fleet-setup.js';
 import { elapsedMs, residentMib } from './processes.js';
 import { openDevice, receiveQueued } from './raw-clients.js';
 import { OURS, Samples } from './samples.js';
@@ -10,6 +10,7 @@ const ROWS = {
   start: { title: 'Startup after `kill -9`, s' },
   heap: { title: 'Heap per session, KiB' },
   resident: { title: 'Resident memory, MiB' },
+  stop: { title: 'Graceful shutdown, s' },
 };
 
 export async function run({ quick }: BenchContext): Promise<Report> {
@@ -27,5 +28,7 @@ export async function run({ quick }: BenchContext): Promise<Report> {
   await receiveQueued(node.ports.mqtt, deviceOf(count - 1), 1);
   record('resident', residentMib(node.process));
   record('heap', ((await node.probe('heap')) - emptyBytes) / count / 1024);
+  record('stop', (await elapsedMs(() => stopAll(nodes, 'SIGTERM'))) / 1000);
+  if (node.process.exitCode !== 0) throw new Error(`the shutdown exited with ${node.process.exitCode}`);
   return { markdown: samples.byRow() };
 }
