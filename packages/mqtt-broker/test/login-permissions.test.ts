@@ -207,7 +207,7 @@ it('after a crash, wills and delayed messages have their own login and the curre
 
 it('a delayed message is refused while an earlier release could not read it', async () => {
   await using test = await start();
-  jest.spyOn(ClusterFacade.prototype, 'allSupportFeatures', 'get').mockReturnValue(false);
+  jest.spyOn(ClusterFacade.prototype, 'allSupport').mockReturnValue(false);
   expect(await publish(await logIn(test, ALL), '$delayed/5/a', 'a')).toEqual(['a']);
 });
 

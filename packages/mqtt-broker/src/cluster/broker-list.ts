@@ -22,13 +22,19 @@ export const BROKER_KEYS = {
   newest: 'mqtt/broker-epoch',
 } as const;
 
-/**
- * Raised by a release that adds frames or stored formats. They are used only when all brokers report that level.
- * Level 1: message shards by publisher, work queues, presence, and permissions from the login.
- */
-export const FEATURE_LEVEL = 1;
+/** The level that this broker reports. A release that adds frames or stored formats raises it by one. */
+export const FEATURE_LEVEL = 2;
 
-export const supportsFeatures = ({ featureLevel = 0 }: ListedBroker): boolean => featureLevel >= FEATURE_LEVEL;
+/** A feature starts once all brokers report its level. Release 0.4 reports 1, and earlier releases report none. */
+const REQUIRED_LEVELS = {
+  loginPermissions: 1,
+  messageShards: 1,
+} as const;
+
+export type Feature = keyof typeof REQUIRED_LEVELS;
+
+export const supportsFeature = ({ featureLevel = 0 }: ListedBroker, feature: Feature): boolean =>
+  featureLevel >= REQUIRED_LEVELS[feature];
 
 /**
  * `refused`: the peer's port accepted a connection earlier and is now closed. `silent`: no response for SILENCE_MS.

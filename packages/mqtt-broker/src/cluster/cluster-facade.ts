@@ -13,7 +13,13 @@ import type { LimitViolationReporter } from '../limits/limit-violation-reporter.
 import { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import { check } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { type BrokerInstance, type ListedBroker, type StreamReport, supportsFeatures } from './broker-list.js';
+import {
+  type BrokerInstance,
+  type Feature,
+  type ListedBroker,
+  type StreamReport,
+  supportsFeature,
+} from './broker-list.js';
 import { BrokerMembership, LEASE_MS, SERVE_GRACE_MS } from './broker-membership.js';
 import { decodeFilterChange, FilterAnnouncer } from './filter-announcer.js';
 import { type BrokerFrame, FrameType, isNumbered } from './inter-broker-wire-format.js';
@@ -300,9 +306,9 @@ export class ClusterFacade {
     return this.#joined.all;
   }
 
-  /** Whether all listed brokers support FEATURE_LEVEL. It becomes false again if a previous version joins. */
-  get allSupportFeatures(): boolean {
-    return this.#joined.peers.every(supportsFeatures);
+  /** Whether all listed brokers support the feature. It becomes false again if a previous version joins. */
+  allSupport(feature: Feature): boolean {
+    return this.#joined.peers.every((peer) => supportsFeature(peer, feature));
   }
 
   /** The epoch of the oldest broker that has finished joining. That broker runs the cluster-wide singleton tasks. */

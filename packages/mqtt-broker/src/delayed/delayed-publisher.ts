@@ -56,7 +56,7 @@ import { acceptorOf, type DelayedEntry, type DelayedStore, type PublishedMark } 
 import { TopicRetryQueue } from './topic-retry-queue.js';
 
 export interface DelayedPublisherDeps extends AttemptDeps {
-  readonly cluster: { readonly allSupportFeatures: boolean };
+  readonly cluster: { allSupport(feature: 'loginPermissions'): boolean };
   readonly store: DelayedStore;
   readonly permissions: CurrentPermissions;
   readonly retained: RetainedStore;
@@ -180,7 +180,7 @@ export class DelayedPublisher {
     const loginPermissions = narrowLogin(link.port.loginPermissions, 'publish', [packet.topicName]);
     const publisher = { publisherId: session.clientId, publisherName: link.port.username, loginPermissions };
     const message = this.#messageOf(packet, { delaySeconds, publisher });
-    if (loginPermissions !== undefined && !this.#deps.cluster.allSupportFeatures) {
+    if (loginPermissions !== undefined && !this.#deps.cluster.allSupport('loginPermissions')) {
       // An earlier release could not read the record, and would skip it.
       const why = 'a client with permissions from its login cannot delay messages until all nodes are upgraded';
       this.#refusals.log({ clientId: session.clientId, topic: packet.topicName }, why);
