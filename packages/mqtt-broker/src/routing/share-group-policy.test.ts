@@ -10,6 +10,13 @@ it('reads entries and objects', () => {
   ]);
 });
 
+it('reads the options of a queue', () => {
+  expect(resolveShareGroups(['a filter=jobs/# retry_delay=2s', 'b filter="x y/*" max_inflight=8'])).toEqual([
+    { group: 'a', filter: 'jobs/#', retryDelayMs: 2000 },
+    { group: 'b', filter: 'x y/*', inflightMax: 8 },
+  ]);
+});
+
 it.each<[unknown, string]>([
   ['workers', 'at least one option'],
   ['strategy=sticky workers', 'the format is'],
@@ -24,6 +31,14 @@ it.each<[unknown, string]>([
   ['workers ack_timeout=2d', 'from 100ms to 24h'],
   ['workers max_deliveries=0', 'from 1 to 1000'],
   ['workers max_deliveries=1e2', 'from 1 to 1000'],
+  ['workers max_inflight=0', 'from 1 to 65535'],
+  ['workers retry_delay=5', 'from 10ms to 1h'],
+  ['workers filter=', 'the filter is empty'],
+  ['workers filter=jobs/*', 'wildcards are + and #'],
+  ['workers filter=a,b', 'one filter'],
+  ['workers filter="jobs', 'double quotes'],
+  ['workers filter=jobs/#/x', 'not the last character'],
+  ['workers filter=$share/workers/jobs/#', 'it is jobs/#'],
   ['first strategy=random', 'two entries'],
   [{ group: 'workers', maxDeliveries: 3 }, 'maxDeliveries is not one of'],
   [{ group: 'workers', ackTimeoutMs: '500' }, 'from 100ms to 24h'],

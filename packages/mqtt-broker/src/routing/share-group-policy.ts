@@ -1,29 +1,40 @@
 // The entries of `mqtt.topics.share_groups`:
 //
-//   <group> [strategy=NAME] [ack_timeout=N(ms|s|m|h)] [max_deliveries=N]
+//   <group> [filter=FILTER] [strategy=NAME] [ack_timeout=TIME] [max_deliveries=N] [max_inflight=N] [retry_delay=TIME]
 //
-// An entry applies to every shared subscription `$share/<group>/…`, whatever its topic filter.
+// An entry applies to every shared subscription `$share/<group>/…`, whatever its topic filter. `filter` also declares
+// a queue. It may be a JSON string.
 
 import { parseDuration } from '@robustmq/stdx/duration';
-import { invalidEntry } from '../protocol/config-entry-parser.js';
+import { invalidEntry, quoteTopic } from '../protocol/config-entry-parser.js';
 import { checkOption, MqttError } from '../protocol/errors.js';
+import { parseTopicFilter } from '../protocol/topic-filter.js';
 import { SHARE_STRATEGIES, type ShareStrategyName } from './share-strategy.js';
 
 export interface ShareGroupPolicy {
   /** The name in `$share/<group>/<filter>`. */
   readonly group: string;
+  /** Declares `$share/<group>/<filter>` as a queue, which stores messages without members. Default: no queue. */
+  readonly filter?: string | undefined;
   /** How the group chooses the member for a message. Default: `shareStrategy`. */
   readonly strategy?: ShareStrategyName | undefined;
   /** A member that takes longer to acknowledge a message is disconnected. 100 ms to 24 hours. Default: no timeout. */
   readonly ackTimeoutMs?: number | undefined;
   /** The number of failed deliveries after which a message becomes a dead letter. 1 to 1,000. Default: no limit. */
   readonly deliveriesMax?: number | undefined;
+  /** Unacknowledged messages per member. 1 to 65,535. Default: 16 for a declared queue, otherwise the send window. */
+  readonly inflightMax?: number | undefined;
+  /** The delay before the first retry of a failed or rejected message. 10 ms to 1 hour. Default: no delay. */
+  readonly retryDelayMs?: number | undefined;
 }
 
-const POLICIES_MAX = 256;
+const POLICIES_MAX = 2000;
+const FILTER_LIMITS = { bytesMax: 512, levelsMax: 128 };
 const NAME_CHARACTERS_MAX = 256;
-const FIELDS = ['group', 'strategy', 'ackTimeoutMs', 'deliveriesMax'];
-const FORMAT = 'the format is "<group> [strategy=NAME] [ack_timeout=N(ms|s|m|h)] [max_deliveries=N]"';
+const FIELDS = ['group', 'filter', 'strategy', 'ackTimeoutMs', 'deliveriesMax', 'inflightMax', 'retryDelayMs'];
+const OPTION = /^(filter|strategy|ack_timeout|max_deliveries|max_inflight|retry_delay)=(.*)$/;
+const FORMAT =
+  'the format is "<group> [filter=FILTER] [strategy=NAME] [ack_timeout=N(ms|s|m|h)] [max_deliveries=N] [max_inflight=N] [retry_delay=N(ms|s|m|h)]"';
 
 /** The current policies of a broker. */
 export class ShareGroupPolicies {
@@ -82,23 +93,45 @@ function parsePolicy(entry: string): ShareGroupPolicy | string {
   if (plain !== undefined && /[*,]/.test(plain))
     return 'an entry names one group, without wildcards; if exactly this name is meant, put it in double quotes';
   const options = new Map<string, string>();
-  for (const word of rest.split(/\s+/)) {
-    const [, name, value = ''] = /^(strategy|ack_timeout|max_deliveries)=(.*)$/.exec(word) ?? [];
+  for (const word of rest.match(/filter="(?:[^"\\]|\\.)*"\S*|\S+/g) ?? []) {
+    const [, name, value = ''] = OPTION.exec(word) ?? [];
     if (name === undefined) return `${JSON.stringify(word)} is not an option; ${FORMAT}`;
     if (options.has(name)) return `${name} is given twice`;
     options.set(name, value);
   }
-  const [timeout, limit] = [options.get('ack_timeout'), options.get('max_deliveries')];
+  const read = <Value>(name: string, parse: (text: string) => Value): Value | undefined => {
+    const text = options.get(name);
+    return text === undefined ? undefined : parse(text);
+  };
+  const filter = read('filter', parseFilter);
+  if (filter === undefined && options.has('filter'))
+    return 'a queue has one filter, whose wildcards are + and #; if exactly this text is meant, put it in double quotes';
   return {
     group,
+    filter,
     strategy: options.get('strategy') as ShareStrategyName | undefined, // whyInvalid() checks it
-    ackTimeoutMs: timeout === undefined ? undefined : Math.round(parseDuration(timeout) ?? Number.NaN),
-    deliveriesMax: limit === undefined ? undefined : Number(/^\d+$/.exec(limit)?.[0]),
+    ackTimeoutMs: read('ack_timeout', parseMs),
+    deliveriesMax: read('max_deliveries', parseCount),
+    inflightMax: read('max_inflight', parseCount),
+    retryDelayMs: read('retry_delay', parseMs),
   };
 }
 
+const parseMs = (text: string): number => Math.round(parseDuration(text) ?? Number.NaN);
+const parseCount = (text: string): number => Number(/^\d+$/.exec(text)?.[0]);
+
+/** Returns undefined for malformed quotes, or for an unquoted filter that looks like a mistake. */
+function parseFilter(text: string): string | undefined {
+  if (!text.startsWith('"')) return quoteTopic(text) === text ? text : undefined;
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
 function whyInvalid(policy: ShareGroupPolicy): string | undefined {
-  const { group, strategy, ackTimeoutMs, deliveriesMax } = policy;
+  const { group, filter, strategy, ackTimeoutMs, deliveriesMax, inflightMax, retryDelayMs } = policy;
   const isOutside = (value: number | undefined, low: number, high: number): boolean =>
     value !== undefined && !(Number.isInteger(value) && value >= low && value <= high);
   const unknown = Object.keys(policy).find((field) => !FIELDS.includes(field));
@@ -111,5 +144,16 @@ function whyInvalid(policy: ShareGroupPolicy): string | undefined {
     return 'the acknowledgement timeout must be a time from 100ms to 24h; omit it for no timeout';
   if (isOutside(deliveriesMax, 1, 1000))
     return 'the delivery limit must be an integer from 1 to 1000; omit it for no limit';
-  return undefined;
+  if (isOutside(inflightMax, 1, 65_535)) return 'the limit of messages in flight must be an integer from 1 to 65535';
+  if (isOutside(retryDelayMs, 10, 3_600_000))
+    return 'the retry delay must be a time from 10ms to 1h; omit it for no delay';
+  return filter === undefined ? undefined : whyInvalidFilter(filter);
+}
+
+function whyInvalidFilter(filter: string): string | undefined {
+  if (typeof filter !== 'string' || /[\p{Cc}\p{Cs}]/u.test(filter)) return 'the filter must be printable text';
+  if (/^\$(?:share|queue|exclusive|replay|delayed)(?:\/|$)/.test(filter))
+    return 'the filter must not have a prefix; for $share/workers/jobs/#, it is jobs/#';
+  const target = parseTopicFilter(filter, FILTER_LIMITS);
+  return target.kind === 'invalid' ? `the filter is invalid: ${target.why}` : undefined;
 }

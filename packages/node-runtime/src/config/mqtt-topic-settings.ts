@@ -23,8 +23,8 @@ export const topics = z
       'Topics that raise an alarm below $silent/ when they stop. "sensors/#" learns the limit of each topic, and "freezer/# silent=10m" sets it (1s to 30d). "lab/# silent=off" excludes topics. Other filters must not overlap, except that a plain "#" stands for all other topics. An empty list turns the feature off.',
     ),
     share_groups: setting(
-      z.array(z.string()).max(256).prefault([]),
-      'Settings of individual share groups, such as "workers strategy=hash_topic ack_timeout=30s max_deliveries=5" for $share/workers/. strategy overrides share_strategy. A member that exceeds ack_timeout (100ms to 24h) is disconnected. After max_deliveries (1 to 1000) failed deliveries, a message becomes a dead letter. A reload applies changes. See docs/work-queues.md.',
+      z.array(z.string()).max(2000).prefault([]),
+      'Settings of individual share groups, such as "workers filter=jobs/# ack_timeout=30s max_deliveries=5" for $share/workers/. filter declares a queue, which stores messages without members. strategy overrides share_strategy. A member that exceeds ack_timeout (100ms to 24h) is disconnected. After max_deliveries (1 to 1000) failed deliveries, a message becomes a dead letter. max_inflight (1 to 65535) limits the unacknowledged messages of each member. retry_delay (10ms to 1h) delays retries. A reload applies changes. See docs/work-queues.md.',
     ),
     ...settingsOf(BROKER_OPTIONS['mqtt.topics']),
   })
