@@ -740,6 +740,7 @@ export class Broker implements AsyncDisposable {
       refusals: refusalLog(refusals, limitReporter),
       connectTimeoutMs: limits.connectTimeoutMs,
       sockets: this.#sockets,
+      backpressure: this.#access.backpressure,
       limitReporter,
       packetBytes: this.#packetBytes(),
     });

@@ -6,6 +6,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
+import { LoginBackpressure } from '../limits/login-backpressure.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ListenerAuth, ListenerOptions } from '../transport/listener-options.js';
 import { watchRules } from './access-store.js';
@@ -23,6 +24,7 @@ import { HttpAuthenticator, type HttpAuthOptions } from './http-authenticator.js
 import { HttpAuthorizer } from './http-authorizer.js';
 import { JwtAuthenticator, type JwtOptions } from './jwt-authenticator.js';
 import { checkClaims } from './login-permissions.js';
+import { LoginQueue } from './login-queue.js';
 import { configuredUsers, PasswordAuthenticator, type UserSource } from './password-authenticator.js';
 import { PasswordFile } from './password-file.js';
 import { RevocationTracker } from './revocation-tracker.js';
@@ -51,6 +53,8 @@ export interface AuthMethods {
 }
 
 export interface Access extends AuthMethods {
+  /** @internal */
+  readonly backpressure?: LoginBackpressure;
   /** The methods of the listeners that have their own `auth` options, by listener name. */
   readonly byListener?: ReadonlyMap<string, AuthMethods>;
   /** The password files and the JWT key file. */
@@ -153,7 +157,8 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
     );
     if (acl.rules.size <= STARTUP_WARNINGS_RULES_MAX) await warnings.refreshed;
     const revocations = new RevocationTracker(clock, deps.admissionTimeoutMs + REMOVAL_MARGIN_MS);
-    const opening: Opening = { options, deps, closers, files, services, revocations, opened: new Map() };
+    const backpressure = new LoginBackpressure();
+    const opening: Opening = { options, deps, closers, files, services, revocations, backpressure, opened: new Map() };
     const { authenticators, enhanced } = await openMethods(orderOf(order, options), options, opening);
     return {
       authenticators,
@@ -161,6 +166,7 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
       byListener: await openListenerMethods(opening),
       files,
       revocations,
+      backpressure,
       acl,
       hasLoginPermissions: (options.jwt?.aclClaim ?? options.http?.aclField ?? claimNames(options)[0]) !== undefined,
       claims: claimNames(options),
@@ -283,6 +289,7 @@ interface OpenedMethod {
 }
 
 interface Opening {
+  readonly backpressure: LoginBackpressure;
   readonly options: AuthOptions;
   readonly deps: AccessDeps;
   readonly closers: { close(): void }[];
@@ -338,7 +345,7 @@ async function open(method: AuthMethod, policy: Policy, opening: Opening): Promi
   const file = await openPasswordFile(policy.listenerFile, opening);
   file.hasHadUsers = true; // unknown names are refused even while the file is empty
   file.onRevoked = (kind, usernames) => revocations.add(kind, usernames);
-  return { authenticator: new PasswordAuthenticator([file]) };
+  return { authenticator: new PasswordAuthenticator([file], new LoginQueue(clock, opening.backpressure)) };
 }
 
 async function openJwt(
@@ -392,5 +399,6 @@ async function openUsers(opening: Opening): Promise<OpenedMethod> {
     },
     scramOf,
   });
-  return { authenticator: new PasswordAuthenticator([...sources, kept]), enhanced };
+  const queue = new LoginQueue(clock, opening.backpressure);
+  return { authenticator: new PasswordAuthenticator([...sources, kept], queue), enhanced };
 }

@@ -1,21 +1,11 @@
-import { assert } from '@robustmq/stdx/assert';
-import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
+import { systemClock } from '@robustmq/stdx/clock';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
+import { LoginQueue } from './login-queue.js';
 import { PasswordCache } from './password-cache.js';
 import { DUMMY_HASH, fitsQuickHash, type PasswordHash, parsePasswordHash, verifyPassword } from './password-hash.js';
-import { HASH_CONCURRENCY, PasswordHashQueue } from './password-hash-queue.js';
 import { DUMMY_VERIFIER, matchesScramVerifier, type ScramVerifier } from './scram-verifier.js';
-
-/** Maximum password checks that one broker queues for hashing. */
-const WAITING_MAX = 128;
-/** The expected time to check a wrong password. */
-const CHECK_MS = 200;
-assert(
-  (WAITING_MAX / HASH_CONCURRENCY) * CHECK_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard,
-  'a full queue must drain within the admission timeout',
-);
 
 /** A source of users and their hashes: the configuration, a file or the metadata. */
 export interface UserSource {
@@ -35,7 +25,7 @@ export interface UserSource {
  * Authenticates users by password. The first source that contains the user name supplies the hash.
  *
  *   - Refusing an unknown user takes as long as refusing a wrong password, so that timing does not reveal user names.
- *   - Checks run in the hash queue. If WAITING_MAX checks are queued, the client is refused with "server busy".
+ *   - Checks run in the login queue. If it is full, the client is refused with "server busy".
  *   - Two fast paths bypass the queue, so that a fleet connects quickly: a previously verified password
  *     (password-cache.ts), and a password that matches a cheap Mosquitto hash. A wrong password always costs a full
  *     hash. If a user is refused because the queue is full, the fast paths are disabled for that user. Otherwise an
@@ -52,10 +42,11 @@ export class PasswordAuthenticator implements Authenticator {
    * queue is full, since that guess did not cost a full hash. A successful full check removes the user.
    */
   readonly #guessed = new Set<string>();
-  readonly #queue = new PasswordHashQueue(WAITING_MAX);
+  readonly #queue: LoginQueue;
 
-  constructor(sources: readonly UserSource[]) {
+  constructor(sources: readonly UserSource[], queue: LoginQueue = new LoginQueue(systemClock)) {
     this.#sources = sources;
+    this.#queue = queue;
   }
 
   get hasNoUsers(): boolean {
@@ -75,21 +66,23 @@ export class PasswordAuthenticator implements Authenticator {
     const known = source?.hashOf(username);
     const given = password ?? Buffer.alloc(0);
     const mayPass = known !== undefined && source?.needsPassword?.(username) !== true;
-    if (mayPass && !this.#guessed.has(username) && fitsQuickHash(given, known)) {
+    const isCached = this.#passwordCache.has(username, given, known ?? DUMMY_HASH);
+    if (isCached && mayPass && known.kind !== 'pbkdf2') return { kind: 'accepted', username };
+    if (mayPass && (isCached || (!this.#guessed.has(username) && fitsQuickHash(given, known)))) {
+      // Even a quick PBKDF2 hash blocks the event loop for as long as a TLS handshake.
+      if (!isCached && known.kind === 'pbkdf2') this.#passwordCache.add(username, given, known);
       await source?.onVerified?.(username, given);
       return { kind: 'accepted', username };
     }
-    const isCached = this.#passwordCache.has(username, given, known ?? DUMMY_HASH);
-    if (isCached && mayPass) return { kind: 'accepted', username };
-    if (this.#queue.isFull) {
+    const scram = source?.scramOf?.(username);
+    const outcome = this.#queue.isFull ? 'late' : await this.#queue.run(() => matchesEither(given, known, scram));
+    if (outcome === 'late') {
       this.#passwordCache.forget(username);
       if (known !== undefined) this.#guessed.add(username);
       return { kind: 'refused', reasonCode: ReasonCode.serverBusy, why: 'too many concurrent authentications' };
     }
-    const scram = source?.scramOf?.(username);
-    const isRight = await this.#queue.run(() => matchesEither(given, known, scram));
     if (known === undefined) return { kind: 'unknown' };
-    if (!isRight)
+    if (outcome === 'wrong')
       return { kind: 'refused', reasonCode: ReasonCode.badUserNameOrPassword, why: 'wrong user name or password' };
     this.#passwordCache.add(username, given, known);
     this.#guessed.delete(username);

@@ -23,6 +23,10 @@ export class PasswordHashQueue {
     this.#jobs = new BoundedQueue(queuedMax);
   }
 
+  get length(): number {
+    return this.#jobs.length;
+  }
+
   get isFull(): boolean {
     return this.#jobs.isFull;
   }

@@ -14,6 +14,8 @@ export type Order = { readonly order: number; readonly listener: number } & (
       readonly ticketKeys: string;
     } & Pick<OpenListenerDeps, 'connectTimeoutMs' | 'packetBytes'>)
   | { readonly what: 'close' | 'renew' }
+  /** The state of the server's login queues. */
+  | { readonly what: 'congested' | 'clear' }
 );
 
 export type ListenerAddress = Pick<Listener, 'kind' | 'url' | 'host' | 'port'>;
@@ -49,6 +51,6 @@ export interface Opened extends Pick<ClientTransport, 'kind' | 'peer'> {
  * Increment this on every change of the frame format. After an upgrade on disk, a server that is still running would
  * start listener processes of the newer version.
  */
-export const FRAMES_VERSION = 2;
+export const FRAMES_VERSION = 3;
 
 export const ALIVE_EVERY_MS = 1000;

@@ -9,6 +9,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { LimitName } from '../limits/limit-violation-reporter.js';
+import { LoginBackpressure } from '../limits/login-backpressure.js';
 import { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Listener } from '../transport/listener-interface.js';
@@ -44,6 +45,7 @@ export class ListenerProcess {
   readonly #listeners = new Map<number, Listener>();
   /** The open sockets of each listener. */
   readonly #sockets: OpenSocketLimiter[] = [];
+  readonly #backpressure = new LoginBackpressure();
   #isAllPaused = false;
   /** The client whose output is currently being buffered. */
   #writing: ClientRelay | undefined;
@@ -91,7 +93,8 @@ export class ListenerProcess {
     try {
       if (order.what === 'listen') this.#listeners.set(listener, await this.#listen(order));
       else if (order.what === 'renew') await this.#listeners.get(listener)?.renew?.();
-      else await this.#listeners.get(listener)?.close();
+      else if (order.what === 'close') await this.#listeners.get(listener)?.close();
+      else this.#backpressure.report(this, order.what);
       this.#report({ what: 'done', order: number, address: addressOf(this.#listeners.get(listener)) });
     } catch (error) {
       const isTaken = error instanceof MqttError && error.code === 'ADDRESS_IN_USE';
@@ -113,6 +116,7 @@ export class ListenerProcess {
       refusals: { log: (fields, message) => this.#report({ what: 'refused', listener, fields, message }) },
       connectTimeoutMs,
       sockets,
+      backpressure: this.#backpressure,
       limitReporter: { report },
       packetBytes,
       reusePort: true,

@@ -28,6 +28,8 @@ const LONGEST_PAUSE_MS = 30_000;
 /** The restart backoff is reset after a process has run for this long. */
 const BACKOFF_RESET_MS = 60_000;
 
+type ListenerOrder = OrderOf<'close' | 'renew' | 'congested' | 'clear'>;
+
 export interface ListenerProcessesOptions {
   readonly count: number;
   /** Maximum number of open sockets per process. */
@@ -89,9 +91,10 @@ export class ListenerProcesses {
       const places = await Promise.all(this.#slots.map((place) => place.listen(listener)));
       const first = here ?? places[0];
       assert(first !== undefined, 'a listener process must exist');
-      const ofAll = async (what: 'close' | 'renew') => {
+      const ofAll = async (what: ListenerOrder['what']) => {
         await Promise.all(this.#slots.map((place) => place.order({ what, listener: listener.number }).catch(() => {})));
       };
+      const unwatch = deps.backpressure?.watch(() => void ofAll(deps.backpressure?.isOn ? 'congested' : 'clear'));
       return {
         ...first,
         files: here?.files ?? credentials?.files,
@@ -101,7 +104,8 @@ export class ListenerProcesses {
         close: async () => {
           this.#listeners.delete(listener.number);
           credentials?.close();
-          await Promise.all([here?.close(), ofAll('close')]);
+          unwatch?.();
+          await Promise.all([here?.close(), ofAll('clear'), ofAll('close')]);
         },
       };
     } catch (error) {
@@ -185,7 +189,7 @@ class ProcessSlot {
     return this.#running.listen(listener);
   }
 
-  async order(order: OrderOf<'close' | 'renew'>): Promise<void> {
+  async order(order: ListenerOrder): Promise<void> {
     await this.#running.order(order);
   }
 

@@ -4,6 +4,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import type { LoginBackpressure } from '../limits/login-backpressure.js';
 import type { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import type { RefusalLog } from '../limits/refused-connection-log.js';
 import { MqttError } from '../protocol/errors.js';
@@ -42,6 +43,7 @@ export interface OpenListenerDeps {
   readonly connectTimeoutMs: number;
   /** The open sockets of all listeners of the broker. */
   readonly sockets: OpenSocketLimiter;
+  readonly backpressure?: LoginBackpressure | undefined;
   readonly limitReporter: Pick<LimitViolationReporter, 'report'>;
   /** Whether other processes share the port, with the kernel distributing connections. Default false. */
   readonly reusePort?: boolean | undefined;

@@ -33,6 +33,7 @@ export async function openListener(options: ResolvedListener, deps: OpenListener
     acceptorFor: (behind, allowHalfOpen) =>
       new SocketAcceptor(behind, {
         sockets,
+        backpressure: deps.backpressure,
         trusted,
         certificates,
         allowHalfOpen,

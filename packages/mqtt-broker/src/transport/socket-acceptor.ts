@@ -9,12 +9,14 @@
 //   - A socket over the connection limit is destroyed immediately.
 
 import { createServer, type Server, Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
+import { TLSSocket, Server as TlsServer } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
+import type { LoginBackpressure } from '../limits/login-backpressure.js';
 import type { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import type { RefusalLog } from '../limits/refused-connection-log.js';
 import { acceptQuickly } from './fast-accept.js';
+import { HandshakeQueue, ignoreError } from './handshake-queue.js';
 import { acceptDirectly } from './libuv-tcp-transport.js';
 import { type ProxyHeader, parseProxyHeader, type Source } from './proxy-header.js';
 import { type ClientTransport, type PeerAddress, plainAddress, scopeOf } from './transport.js';
@@ -24,6 +26,7 @@ type ReadHeader = Extract<ProxyHeader, { readonly kind: 'header' }>;
 
 export interface SocketAcceptorOptions {
   readonly sockets: OpenSocketLimiter;
+  readonly backpressure?: LoginBackpressure | undefined;
   /** Load balancers that send a PROXY header. */
   readonly trusted: TrustedAddressSet;
   /** Whether to trust client certificates that a load balancer has verified. */
@@ -39,18 +42,18 @@ export class SocketAcceptor {
   readonly server: Server;
   /** A server for an optional second address. */
   readonly second: Server;
-  readonly #inner: Server;
+  readonly #handOver: (socket: Socket) => void;
   readonly #options: SocketAcceptorOptions;
   /** The client addresses from PROXY headers. */
   readonly #peers = new WeakMap<Socket, PeerAddress>();
-  readonly #headerBytes = new WeakMap<Socket, number>();
   #inheritsNoDelay = false;
 
   /** `inner` is the TCP, TLS or HTTP server, which must not be listening. */
   constructor(inner: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: 'yes' | 'no' }) {
     assert(!inner.listening, 'the inner server must not listen');
-    this.#inner = inner;
     this.#options = options;
+    const connect = (socket: Socket): void => void inner.emit('connection', socket);
+    this.#handOver = inner instanceof TlsServer ? this.#throughHandshakeQueue(connect) : connect;
     const { sockets, trusted } = options;
     inner.emit('listening'); // starts an HTTP server's request timeouts
     const allowHalfOpen = options.allowHalfOpen === 'yes';
@@ -64,7 +67,7 @@ export class SocketAcceptor {
       }
       if (sockets.admit(socket, address) === 'full') return;
       if (trusted.has(address)) this.#readHeader(socket);
-      else this.#inner.emit('connection', socket);
+      else this.#handOver(socket);
     };
     this.second = createServer({ allowHalfOpen, noDelay: true }, take);
     this.server = createServer({ allowHalfOpen }, (socket) => {
@@ -90,10 +93,11 @@ export class SocketAcceptor {
     return this.#peers.get(accepted) ?? peerOfSocket(accepted);
   }
 
-  /** Returns whether a socket has sent nothing but its PROXY header, like a health check. */
-  isSilent(socket: Socket): boolean {
-    const accepted = acceptedSocketOf(socket);
-    return accepted !== undefined && accepted.bytesRead === (this.#headerBytes.get(accepted) ?? 0);
+  #throughHandshakeQueue(startHandshake: (socket: Socket) => void): (socket: Socket) => void {
+    const { clock, timeoutMs, backpressure, refusals } = this.#options;
+    const onRefused = (socket: Socket, why: string) => refusals.log({ address: this.peerOf(socket).address }, why);
+    const queue = new HandshakeQueue({ clock, timeoutMs, backpressure, startHandshake, onRefused });
+    return (socket) => queue.add(socket);
   }
 
   #readHeader(socket: Socket): void {
@@ -121,22 +125,17 @@ export class SocketAcceptor {
       timer.cancel();
       socket.off('readable', onReadable).off('close', onGone).off('end', onGone);
     };
-    socket
-      .on('error', () => {})
-      .on('readable', onReadable)
-      .on('close', onGone)
-      .on('end', onGone);
+    socket.on('error', ignoreError).on('readable', onReadable).on('close', onGone).on('end', onGone);
   }
 
-  #pass(socket: Socket, { source, commonName, length }: ReadHeader, rest: Buffer): void {
+  #pass(socket: Socket, { source, commonName }: ReadHeader, rest: Buffer): void {
     if (socket.destroyed) return;
     const peer = proxiedPeer(peerOfSocket(socket), source);
     const hasName = commonName !== undefined && this.#options.certificates === 'trusted';
     const certificate = hasName ? { commonName, alternativeNames: [], fingerprint: '' } : undefined;
     this.#peers.set(socket, certificate === undefined ? peer : { ...peer, certificate });
-    this.#headerBytes.set(socket, length);
     if (rest.length > 0) socket.unshift(rest);
-    this.#inner.emit('connection', socket);
+    this.#handOver(socket);
   }
 
   #refuse(socket: Socket, why: string): void {

@@ -13,9 +13,7 @@ import type { PeerAddress, PeerCertificate } from './transport.js';
 export async function listenTcp(deps: ListenDeps, accept: Accept): Promise<Listener> {
   const { port, backlog, reusePort, credentials } = deps;
   const peerOf = (socket: Socket): PeerAddress => acceptor.peerOf(socket);
-  const isSilent = (socket: Socket): boolean => acceptor.isSilent(socket);
-  const server =
-    credentials === undefined ? plainServer({ accept, peerOf }) : tlsServer(deps, { accept, peerOf }, isSilent);
+  const server = credentials === undefined ? plainServer({ accept, peerOf }) : tlsServer(deps, { accept, peerOf });
   const acceptor = deps.acceptorFor(server, 'no');
   await listenAt(acceptor, { host: deps.host, port, backlog, reusePort });
   if (credentials === undefined) acceptor.acceptDirectly(accept);
@@ -42,7 +40,7 @@ function plainServer({ accept, peerOf }: Clients): Server {
   return createServer((socket) => accept(new StreamTransport(socket, 'tcp', peerOf(socket))));
 }
 
-function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients, isSilent: (socket: Socket) => boolean): Server {
+function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients): Server {
   const { credentials, handshakeTimeoutMs: handshakeTimeout, refusals } = deps;
   assert(credentials !== undefined, 'a TLS server must have credentials');
   const server = createTlsServer({ ...credentials.serverOptions, handshakeTimeout }, (socket) => {
@@ -54,7 +52,7 @@ function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients, isSilent: (soc
     }
   });
   server.on('tlsClientError', (error, socket) => {
-    logHandshakeFailure(refusals, { error, socket, peer: peerOf(socket), isSilent: isSilent(socket) });
+    logHandshakeFailure(refusals, { error, socket, peer: peerOf(socket) });
     socket.destroy(); // Node leaves the socket open after a handshake timeout
   });
   credentials.watch((standard) => server.setSecureContext(standard));

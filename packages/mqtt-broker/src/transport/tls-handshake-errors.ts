@@ -13,8 +13,6 @@ interface TlsClient {
 
 interface FailedClient extends TlsClient {
   readonly error: Error & { readonly code?: string };
-  /** Whether the client sent no handshake bytes. */
-  readonly isSilent: boolean;
 }
 
 /** Logs a client that was refused because its certificate is untrusted. */
@@ -24,8 +22,7 @@ export function logUntrusted(refusals: RefusalLog, { socket, peer: { address } }
 }
 
 /** Logs a server's `tlsClientError` event. */
-export function logHandshakeFailure(refusals: RefusalLog, { error, socket, peer, isSilent }: FailedClient): void {
-  if (isSilent && error.code === 'ECONNRESET') return; // a health check
+export function logHandshakeFailure(refusals: RefusalLog, { error, socket, peer }: FailedClient): void {
   const { address } = peer;
   // If a required certificate is untrusted, Node closes the connection and reports a reset.
   const isUntrusted = verificationErrorOf(socket) !== undefined;

@@ -50,7 +50,7 @@ export async function listenWebSocket(options: WebSocketListenerOptions, accept:
     socket.destroy();
   });
   server.on('tlsClientError', (error: Error, socket: Socket) =>
-    logHandshakeFailure(refusals, { error, socket, peer: peerOf(socket), isSilent: acceptor.isSilent(socket) }),
+    logHandshakeFailure(refusals, { error, socket, peer: peerOf(socket) }),
   );
   server.on('upgrade', (request, stream, head) => take({ request, stream, head }, peerOf(request.socket)));
   try {

@@ -1,0 +1,82 @@
+import { PassThrough } from 'node:stream';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, it } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { LoginBackpressure } from '../limits/login-backpressure.js';
+import { HandshakeQueue } from './handshake-queue.js';
+
+function setUp(logins: 'congested' | 'clear') {
+  const [clock, backpressure] = [new ManualClock(), new LoginBackpressure()];
+  const [started, refusals]: [string[], string[]] = [[], []];
+  backpressure.report(clock, logins);
+  const queue = new HandshakeQueue<PassThrough>({
+    clock,
+    backpressure,
+    timeoutMs: 100,
+    startHandshake: (socket) => started.push(String(socket.read())),
+    onRefused: (_, why) => refusals.push(why),
+  });
+  const arrive = (hello?: string) => {
+    const socket = new PassThrough();
+    queue.add(socket);
+    if (hello !== undefined) socket.write(hello);
+    return socket;
+  };
+  return { clock, started, refusals, arrive, clear: () => backpressure.report(clock, 'clear') };
+}
+
+async function settle() {
+  for (let turn = 0; turn < 5; turn++) await nextTurn();
+}
+
+it('starts a handshake only after its first bytes, and leaves them in the socket', async () => {
+  const { arrive, started, clock } = setUp('clear');
+  const socket = arrive();
+  await settle();
+  expect(started).toEqual([]);
+  socket.write('hello');
+  await settle();
+  expect(started).toEqual(['hello']);
+  expect(clock.pendingTimers).toBe(0);
+});
+
+it('closes a silent socket at the timeout, and does not report a health check', async () => {
+  const { arrive, refusals, clock } = setUp('clear');
+  const silent = arrive();
+  arrive().end();
+  await settle();
+  await clock.advance(100);
+  expect(silent.destroyed).toBe(true);
+  expect(refusals).toEqual([expect.stringContaining('its TLS handshake')]);
+});
+
+it('holds handshakes under backpressure, skips clients that gave up, and serves the long-waiting ones last', async () => {
+  const { arrive, started, clock, clear } = setUp('congested');
+  arrive('old');
+  await settle();
+  await clock.advance(80);
+  const [split, gone] = [arrive('fir'), arrive('gone'), arrive('second')];
+  await settle();
+  split.write('st');
+  gone.end();
+  await settle();
+  expect(started).toEqual([]);
+  clear();
+  await settle();
+  expect(started).toEqual(['first', 'second', 'old']);
+});
+
+it('starts a few handshakes under lasting backpressure, and bounds the wait of the others', async () => {
+  const { arrive, started, refusals, clock } = setUp('congested');
+  for (let i = 0; i < 20; i++) arrive('hello');
+  await settle();
+  await clock.advance(250);
+  await settle();
+  expect(started).toHaveLength(8);
+  for (let i = 0; i < 2000; i++) arrive('hello');
+  await settle();
+  await clock.advance(61_000);
+  await settle();
+  expect(refusals[0]).toMatch(/too many logins are queued/);
+  expect(started.length + refusals.length).toBe(2020);
+});
