@@ -101,7 +101,8 @@ export type {
   ApplicationMessage as ProgramMessage,
 } from './in-process-pubsub.js';
 export type { FlappingOptions } from './limits/flap-detector.js';
-export type { LimitName, MemoryPressure } from './limits/limit-violation-reporter.js';
+export type { LimitName } from './limits/limit-violation-reporter.js';
+export type { MemoryPressure } from './limits/memory-admission.js';
 export type { CheckOptions, ProtocolCheck } from './limits/protocol-checks.js';
 export type { StreamSet } from './log/message-shards.js';
 export type { StorageRule } from './log/storage-rules.js';

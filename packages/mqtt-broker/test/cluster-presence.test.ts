@@ -163,3 +163,13 @@ it('the clients of a crashed node are reported a page at a time', async () => {
   expect((await retained(c, '$presence/#')).filter((entry) => entry === 'node_failure 2')).toHaveLength(count);
   expect(Math.max(...perIteration)).toBe(512);
 }, 60_000);
+
+it('a client that connects during a memory alarm has an entry, and the failure of its node is reported', async () => {
+  cluster.memoryPressure.set(1, 'critical').set(2, 'high').set(3, 'high');
+  await cluster.connect(b, { clientId: 'pump' });
+  await seconds(1);
+  expect(await retained(c)).toEqual(['connected 2']);
+  cluster.kill(b);
+  await seconds(15);
+  expect(events()).toEqual(['connected 2', 'node_failure 2']);
+});

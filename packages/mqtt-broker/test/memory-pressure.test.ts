@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Cluster, type Life } from './cluster-fixture.js';
-import { durable } from './engine-fixture.js';
+import { durable, will } from './engine-fixture.js';
 
 let cluster: Cluster;
 let broker: Life;
@@ -41,4 +41,21 @@ it.each([1, 2])('Clean Start on node %d replaces a session with one of the same 
   const subacks = back.log.filter((line) => line.startsWith('suback')).sort();
   expect(subacks.map((line) => line.endsWith('97'))).toEqual([false, true]);
   await expect(cluster.connect(target, { ...device, clientId: 'new' })).rejects.toThrow('low on memory');
+});
+
+it.each(['high', 'critical'] as const)('at %s, bridges, wills and due delayed messages are retained', async (level) => {
+  const reader = await cluster.connect(broker, { clientId: 'reader' });
+  const device = await cluster.connect(broker, { clientId: 'device', will: { ...will('will'), retain: true } });
+  device.publish('due', 'due', { retain: true, terms: { delaySeconds: 1 } });
+  await cluster.pass(100);
+  cluster.memoryPressure.set(1, level);
+  const bridge = await cluster.connect(broker, durable('$bridge/cloud', { version: 5 }));
+  bridge.publish('in/new', 'bridged', { retain: true, qos: 1 });
+  device.publish('new', 'refused', { retain: true, qos: 1 });
+  await cluster.during(device.drop());
+  for (let i = 0; i < 10; i++) await cluster.pass(250);
+  cluster.memoryPressure.clear();
+  reader.subscribe('#');
+  await cluster.pass(100);
+  expect(reader.payloads.toSorted()).toEqual(['bridged', 'due', 'will']);
 });

@@ -138,18 +138,22 @@ it('deletes only offline entries, and still delivers their events to an offline 
   expect(events.map((one) => one.payload.length > 0 && parse(one).state)).toEqual(['online', 'offline', false]);
 });
 
-it('at the retained limit, delivers an event once, and retains it when there is room', async () => {
+it('at the retained limit, keeps the entries of connected clients, and deletes those of offline ones', async () => {
   await start({ engine: { retainedMessagesMax: 2 } });
   await broker.broker.publish({ topicName: 'other', payload: '1', qos: 1, retain: true });
   const watcher = await backend();
   await seconds(1);
-  await broker.connect({ clientId: 'pump', keepAlive: 0 });
+  const pump = await broker.connect({ clientId: 'pump', keepAlive: 0 });
   await seconds(20);
   expect(await received(watcher)).toHaveLength(1);
-  expect(await entries()).toEqual(['backend online connected']);
-  await broker.broker.publish({ topicName: 'other', payload: '', qos: 1, retain: true });
-  await seconds(7);
   expect(await entries()).toEqual(['backend online connected', 'pump online connected']);
+  pump.link.cut();
+  await seconds(7);
+  expect((await received(watcher)).map((one) => one.payload.length > 0 && parse(one).state)).toEqual([
+    'offline',
+    false,
+  ]);
+  expect(await entries()).toEqual(['backend online connected']);
 });
 
 it('cannot be forged by a publish, a delay, a rewrite, a will, a bridge or the application', async () => {

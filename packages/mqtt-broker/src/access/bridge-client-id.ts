@@ -7,4 +7,6 @@ export const bridgeClientId = (name: string): string => `${BRIDGE}${name}`;
 
 export const isBridge = (clientId: string): boolean => clientId.charCodeAt(0) === DOLLAR && clientId.startsWith(BRIDGE);
 
+export const originOf = (clientId: string): 'bridge' | 'client' => (isBridge(clientId) ? 'bridge' : 'client');
+
 const DOLLAR = 0x24;

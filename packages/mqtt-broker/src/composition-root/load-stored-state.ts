@@ -66,7 +66,7 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   // storage closes.
   const openingRetained = openingLosses.then((losses) =>
     RetainedStore.open({
-      options: { tenant, retainedMessagesMax, retainedBytesMax, retainedAgeSecondsMax },
+      options: { tenant, retainedMessagesMax, retainedBytesMax, retainedAgeSecondsMax, presence: options.presence },
       storage,
       clock,
       logger,

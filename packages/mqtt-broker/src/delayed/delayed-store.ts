@@ -242,7 +242,7 @@ export class DelayedStore {
   admits(message: Message): 'room' | 'full' {
     const { delayedMessagesMax, delayedBytesMax } = this.#deps.options;
     const who = { topic: message.topicName, clientId: message.publisherId };
-    if (this.#deps.limitReporter.lacksMemory('high', who)) return 'full';
+    if (this.#deps.limitReporter.lacksMemory('delayed message', 'client', who)) return 'full';
     if (this.#messages < delayedMessagesMax && this.#bytes + message.payload.length <= delayedBytesMax) return 'room';
     this.#deps.limitReporter.report('delayed', {
       topic: message.topicName,

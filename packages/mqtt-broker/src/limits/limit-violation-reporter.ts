@@ -3,6 +3,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { EventLog } from '../diagnostics/event-log.js';
+import { isAdmitted, type MemoryPressure, type MemoryRequest, type RequestOrigin } from './memory-admission.js';
 import { RateLimitedEventLog } from './rate-limited-event-log.js';
 
 /** Maps each limit that a client can reach to the setting that raises it. docs/reference/limits.md lists them all. */
@@ -33,9 +34,6 @@ export const LIMIT_SETTINGS = {
 export type LimitName = keyof typeof LIMIT_SETTINGS;
 
 export const LIMIT_NAMES = Object.keys(LIMIT_SETTINGS) as readonly LimitName[]; // the object's own keys
-
-/** At `high`, the broker refuses new stored state. At `critical`, it also refuses clients that it has no session for. */
-export type MemoryPressure = 'normal' | 'high' | 'critical';
 
 /** Counts each time a limit is reached, and logs at most one line per limit every ten seconds. */
 export class LimitViolationReporter {
@@ -70,14 +68,14 @@ export class LimitViolationReporter {
     this.events.add('limit', { ...named, reason: limit });
   }
 
-  hasMemoryPressure(level: 'high' | 'critical'): boolean {
-    const pressure = this.#memoryPressure();
-    return pressure === level || pressure === 'critical';
+  /** Like lacksMemory(), but reports nothing. */
+  wouldRefuse(request: MemoryRequest, origin: RequestOrigin): boolean {
+    return !isAdmitted(request, origin, this.#memoryPressure());
   }
 
-  /** Returns whether the memory pressure has reached this level, and if so reports the limit. */
-  lacksMemory(level: 'high' | 'critical', who: object | (() => object)): boolean {
-    if (!this.hasMemoryPressure(level)) return false;
+  /** Returns whether a memory alarm refuses the request, and if so reports the limit. */
+  lacksMemory(request: MemoryRequest, origin: RequestOrigin, who: object | (() => object)): boolean {
+    if (!this.wouldRefuse(request, origin)) return false;
     this.report('memory', who);
     return true;
   }

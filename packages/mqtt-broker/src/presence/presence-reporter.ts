@@ -8,7 +8,6 @@ import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import {
   type ConnectionEnd,
-  encodeEvent,
   offlineReason,
   type PresenceEvent,
   presenceTopic,
@@ -19,7 +18,7 @@ import type { Batch, PresenceLog } from './presence-log.js';
 export interface PresenceReporterDeps {
   readonly clock: Clock;
   readonly cluster: Pick<ClusterFacade, 'node' | 'epoch' | 'tickets' | 'mayAct'>;
-  readonly retained: Pick<RetainedStore, 'get' | 'hasRoomFor'>;
+  readonly retained: Pick<RetainedStore, 'get'>;
   readonly log: PresenceLog;
   readonly onOverflow: () => void;
 }
@@ -94,10 +93,7 @@ export class PresenceReporter {
     if (log.isFull) return;
     const topicName = presenceTopic(connection.clientId);
     const current = retainedEvent(retained.get(topicName));
-    if (current === undefined) {
-      const isDelivered = connection.batch !== undefined;
-      if (isDelivered && !retained.hasRoomFor(topicName, encodeEvent(this.#eventOf(connection)))) return;
-    } else if (current.connection >= connection.number) {
+    if (current !== undefined && current.connection >= connection.number) {
       if (this.mayBeOpen(current)) return;
       // The higher number came from a broker that this one could not reach, or whose clock was ahead when it crashed.
       connection.number = this.#numberAfter(current);

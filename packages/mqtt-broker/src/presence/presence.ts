@@ -153,13 +153,13 @@ export class Presence {
   }
 
   #check(message: StoredMessage): Promise<void> | undefined {
-    const { options, clock, cluster } = this.#deps;
+    const { options, clock, cluster, retained } = this.#deps;
     const { reporter } = this;
     const event = retainedEvent(message);
     if (reporter === undefined) return event && this.#delete(message); // nothing would keep it up to date
     if (event?.state !== 'online') {
       const isValid = event !== undefined && ageOf(clock, message.publishedAtMs) < options.presenceExpirySeconds * 1000;
-      return isValid || this.#publisher === undefined ? undefined : this.#delete(message);
+      return (isValid && !retained.isOverLimit) || this.#publisher === undefined ? undefined : this.#delete(message);
     }
     if (reporter.mayBeOpen(event) || (this.#role !== 'publisher' && event.brokerEpoch !== cluster.epoch))
       return undefined;

@@ -407,7 +407,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       return true;
     }
     const canReject = message.qos > 0 && publication.acks?.version === 5;
-    const isFull = retained.admits(message, canReject) === 'full'; // admits() counts it
+    const deferred = publication.producerId === undefined ? undefined : 'deferred';
+    const isFull = retained.admits(message, canReject ? 'rejectable' : deferred) === 'full'; // admits() counts it
     if (isFull && canReject) {
       publication.answer = ReasonCode.quotaExceeded;
       return false;

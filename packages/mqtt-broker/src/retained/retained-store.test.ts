@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards, type ShardStorage } from '@robustmq/storage-adapter';
-import { LimitViolationReporter, type MemoryPressure } from '../limits/limit-violation-reporter.js';
+import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { Message } from '../protocol/message.js';
 import { KillableStorage } from '../testing/crash-simulating-stores.js';
 import { RetainedStore } from './retained-store.js';
@@ -17,13 +17,13 @@ beforeEach(() => {
 afterEach(() => storage.close());
 
 /** Opens the store as a starting broker would. */
-const open = (own: ShardStorage = storage, pressure: MemoryPressure = 'normal') =>
+const open = (own: ShardStorage = storage) =>
   RetainedStore.open({
     storage: own,
     clock,
     logger: nullLogger,
     options: { tenant: 'default', retainedMessagesMax: 10, retainedBytesMax: 10_000, retainedAgeSecondsMax: 0 },
-    limitReporter: new LimitViolationReporter(clock, nullLogger, undefined, () => pressure),
+    limitReporter: new LimitViolationReporter(clock, nullLogger),
     losses: { messagesLost: () => {} },
   });
 
@@ -131,11 +131,3 @@ test('a retained message pins no memory besides its own, also after a restart', 
   await store.store(published(store, 'a small one'));
   for (const one of [store, await open()]) expect(one.get('t')?.payload.buffer.byteLength).toBeLessThan(100);
 });
-
-test.each(['normal', 'high', 'critical'] as const)(
-  'hasRoomFor() agrees with admits() at %s pressure',
-  async (level) => {
-    const store = await open(storage, level);
-    expect(store.hasRoomFor('t', Buffer.from('on'))).toBe(store.admits(published(store, 'on')) === 'room');
-  },
-);

@@ -21,9 +21,11 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardDescription } from '@robustmq/storage-adapter';
-import { PRESENCE } from '../access/reserved-topics.js';
+import { originOf } from '../access/bridge-client-id.js';
+import { isAlarm, PRESENCE } from '../access/reserved-topics.js';
 import type { Backlog } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import type { MemoryRequest } from '../limits/memory-admission.js';
 import {
   CompactedShardCache,
   type CompactedShardCacheDeps,
@@ -79,6 +81,7 @@ export interface RetainedStoreDeps extends CompactedShardCacheDeps {
     readonly retainedMessagesMax: number;
     readonly retainedBytesMax: number;
     readonly retainedAgeSecondsMax: number;
+    readonly presence?: boolean;
   };
   readonly limitReporter: LimitViolationReporter;
   /** Stops the loading. */
@@ -213,34 +216,37 @@ export class RetainedStore {
     return this.#shard.backlog;
   }
 
-  /** Returns whether a message on a new topic would fit within the limits. Counts no refusal. */
-  hasRoomFor(topicName: string, payload: Buffer): boolean {
+  /** Whether a limit is exceeded, as it can be by presence entries. */
+  get isOverLimit(): boolean {
     const { retainedMessagesMax, retainedBytesMax } = this.#deps.options;
-    if (this.#deps.limitReporter.hasMemoryPressure('high')) return false;
-    return this.size < retainedMessagesMax && this.#bytes + sizeOf(topicName, payload) <= retainedBytesMax;
+    return this.size > retainedMessagesMax || this.#bytes > retainedBytesMax;
   }
 
   /**
    * Returns whether the message fits within the limits. The message that it replaces is not counted, and a removal
-   * always fits. Memory pressure refuses an update only if the publish can be rejected, because the topic would
-   * otherwise lose its message (see removeOlder()).
+   * always fits. So does a presence entry, because a failed node's clients are known only by their entries.
+   *
+   * A `rejectable` publish can get a reason code. A `deferred` one is a will or a delayed message.
    */
-  admits(message: Message, canReject = false): 'room' | 'full' {
-    const { retainedMessagesMax, retainedBytesMax } = this.#deps.options;
+  admits(message: Message, publish?: 'rejectable' | 'deferred'): 'room' | 'full' {
+    const { retainedMessagesMax, retainedBytesMax, presence } = this.#deps.options;
     if (message.payload.length === 0) return 'room';
+    const isLocal = message.publisherId === '';
+    const isPresence = isLocal && presence === true && message.topicName.startsWith(PRESENCE);
+    const isOwn = publish === 'deferred' || isPresence || (isLocal && isAlarm(message.topicName));
     const replaced = this.#trie.get(message.topicName);
     const full = this.size >= retainedMessagesMax && replaced === undefined;
     const freed =
       replaced === undefined || this.#shown.has(message.topicName) ? 0 : sizeOf(message.topicName, replaced);
     const growth = sizeOf(message.topicName, message.payload) - freed;
-    const level = replaced === undefined || growth > UPDATE_GROWTH_BYTES ? 'high' : 'critical';
     const who = { topic: message.topicName, clientId: message.publisherId };
-    const mayRefuse = canReject || !this.#hasOrAwaits(message.topicName);
-    if (growth > 0 && mayRefuse && this.#deps.limitReporter.lacksMemory(level, who)) {
+    const isUpdate = growth <= 0 || (publish !== 'rejectable' && this.#hasOrAwaits(message.topicName));
+    const request = isUpdate ? 'retained update' : growthRequest(replaced, growth);
+    if (this.#deps.limitReporter.lacksMemory(request, isOwn ? 'broker' : originOf(message.publisherId), who)) {
       this.refused++;
       return 'full';
     }
-    if (!full && this.#bytes + growth <= retainedBytesMax) return 'room';
+    if (isPresence || growth <= 0 || (!full && this.#bytes + growth <= retainedBytesMax)) return 'room';
     this.#sweep.expedite();
     this.refused++;
     this.#deps.limitReporter.report('retained', {
@@ -606,4 +612,9 @@ function sizeOf(topicName: string, bytes: Buffer): number {
   let size = topicName.length + bytes.length;
   for (let at = topicName.indexOf('/'); at >= 0; at = topicName.indexOf('/', at + 1)) size += LEVEL_BYTES;
   return size;
+}
+
+function growthRequest(replaced: Buffer | undefined, growth: number): MemoryRequest {
+  if (replaced === undefined) return 'retained topic';
+  return growth > UPDATE_GROWTH_BYTES ? 'large retained growth' : 'small retained growth';
 }

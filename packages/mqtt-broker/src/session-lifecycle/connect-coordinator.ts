@@ -1,11 +1,12 @@
 // Runs the session-related part of CONNECT for an authenticated client: takes the client lock, fetches the session if a
 // peer may have it, takes over the client id, and connects the session or a new one.
 
-import { isBridge } from '../access/bridge-client-id.js';
+import { originOf } from '../access/bridge-client-id.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { type ConnectTicket, overtaken } from '../cluster/session-takeover.js';
 import { type AttachOutcome, type AttachRequest, CLOSED_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import type { MemoryRequest } from '../limits/memory-admission.js';
 import { wireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Session } from '../session/session.js';
@@ -104,10 +105,12 @@ export class ConnectCoordinator {
   async #fetchAndAttach(request: AttachRequest): Promise<AttachOutcome> {
     const { clientId, cleanStart } = request.connect;
     const { username } = request.port;
-    this.#checkMemory('critical', clientId);
+    this.#checkMemory('session on this node', clientId);
     // Read first, because a peer discards the session without sending it.
     const needsSize =
-      cleanStart && request.sessionExpirySeconds > 0 && this.#deps.limitReporter.hasMemoryPressure('high');
+      cleanStart &&
+      request.sessionExpirySeconds > 0 &&
+      this.#deps.limitReporter.wouldRefuse('persistent session', originOf(clientId));
     const stored = needsSize ? await this.#deps.store.readWithSubscriptions(clientId) : undefined;
     const storedSubscriptions = stored?.record.expirySeconds ? stored.subscriptions.length : undefined;
     const fetched = await this.#deps.fetcher.fetch({ clientId, cleanStart, username }, request.ticket);
@@ -151,9 +154,8 @@ export class ConnectCoordinator {
     return { sessionPresent: resumed !== undefined, link };
   }
 
-  /** Bridges are exempt: they are few, and must be able to move between nodes. */
-  #checkMemory(level: 'high' | 'critical', clientId: string): void {
-    if (!isBridge(clientId) && this.#deps.limitReporter.lacksMemory(level, { clientId }))
+  #checkMemory(request: MemoryRequest, clientId: string): void {
+    if (this.#deps.limitReporter.lacksMemory(request, originOf(clientId), { clientId }))
       throw new MqttError('QUOTA_EXCEEDED', 'the server is low on memory and accepts no new sessions');
   }
 
@@ -161,7 +163,7 @@ export class ConnectCoordinator {
   #create({ connect: { clientId }, sessionExpirySeconds }: AttachRequest, isReplacement: boolean): Session {
     const { registry, cluster, factory, limitReporter, sessionsMax } = this.#deps;
     if (sessionExpirySeconds === 0) return factory.create(clientId, 'transient');
-    if (!isReplacement) this.#checkMemory('high', clientId);
+    this.#checkMemory(isReplacement ? 'replacement session' : 'persistent session', clientId);
     const sessions = registry.durable + cluster.remoteSessions + this.#deps.adoption.pending;
     if (sessions < sessionsMax) return factory.create(clientId, 'durable');
     limitReporter.report('sessions', { clientId, sessions, bound: sessionsMax });

@@ -11,7 +11,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
-import { isBridge } from '../access/bridge-client-id.js';
+import { isBridge, originOf } from '../access/bridge-client-id.js';
 import type { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
 import type { FilterAnnouncer, MigrationKnowledge } from '../cluster/filter-announcer.js';
@@ -396,10 +396,12 @@ export class SubscribeHandler {
     if (target.kind === 'replay' && this.#deps.replays.shardOf(session, target) === undefined)
       return { reasonCode: ReasonCode.implementationSpecificError, why: 'no single stream covers it' };
     if (before === undefined && this.#isFull(session)) return refused(ReasonCode.quotaExceeded);
-    const level = session.lifetime === 'durable' ? 'high' : 'critical';
-    const isReplacement = session.subscriptionCount < (session.link?.replacedSubscriptions ?? 0);
-    const isExempt = before !== undefined || isReplacement || isBridge(session.clientId);
-    if (!isExempt && this.#deps.limitReporter.lacksMemory(level, { clientId: session.clientId }))
+    const { clientId, lifetime, subscriptionCount, link } = session;
+    const isNew = before === undefined && subscriptionCount >= (link?.replacedSubscriptions ?? 0);
+    const kind = lifetime === 'durable' ? 'persistent subscription' : 'clean subscription';
+    if (
+      this.#deps.limitReporter.lacksMemory(isNew ? kind : 'replacement subscription', originOf(clientId), { clientId })
+    )
       return { reasonCode: ReasonCode.quotaExceeded, why: 'the server is low on memory' };
     if (target.kind === 'exclusive' && this.#isHeldByAnother(target.filter, session))
       return { reasonCode: ReasonCode.quotaExceeded, why: 'another client holds it exclusively' };

@@ -397,7 +397,9 @@ export class OrphanSessionAdoption {
 
   #lacksMemory(epoch: number): boolean {
     const who = () => ({ refused: 'sessions of a stopped broker' });
-    return epoch !== STANDALONE_EPOCH && this.#deps.limitReporter.lacksMemory('critical', who);
+    return (
+      epoch !== STANDALONE_EPOCH && this.#deps.limitReporter.lacksMemory('sessions of a stopped broker', 'client', who)
+    );
   }
 
   async #expiredAmong(epoch: number, clientIds: readonly string[]): Promise<string[]> {
