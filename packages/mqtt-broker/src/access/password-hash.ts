@@ -73,9 +73,12 @@ export const DUMMY_HASH: PasswordHash = {
   key: Buffer.alloc(KEY_BYTES),
 };
 
+/** Encodes a secret outside Node's buffer pool, where it would remain as long as its neighbors. */
+export const secretBytes = (text: string): Buffer => Buffer.alloc(Buffer.byteLength(text), text);
+
 /** Returns the hash of a password, for `auth.users`. Default `salt`: 16 random bytes. Errors: INVALID_ARGUMENT. */
 export async function hashPassword(password: string, salt: Buffer = randomBytes(16)): Promise<string> {
-  const bytes = typeof password === 'string' ? Buffer.from(password) : check.bytes('password', password);
+  const bytes = typeof password === 'string' ? secretBytes(password) : check.bytes('password', password);
   const hash: PasswordHash = { kind: 'scrypt', ...COST, salt: check.bytes('salt', salt), key: Buffer.alloc(KEY_BYTES) };
   return formatPasswordHash({ ...hash, key: await newPasswords.run(() => derive(bytes, hash)) });
 }

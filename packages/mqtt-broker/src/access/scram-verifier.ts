@@ -6,6 +6,7 @@ import { createHash, createHmac, pbkdf2, timingSafeEqual } from 'node:crypto';
 import { promisify } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
 import { MqttError } from '../protocol/errors.js';
+import { secretBytes } from './password-hash.js';
 import { saslPrep } from './sasl-prep.js';
 
 const derive = promisify(pbkdf2);
@@ -54,7 +55,7 @@ export async function scramVerifierOf(
   if (prepared === undefined) {
     throw new MqttError('INVALID_OPTION', 'the password contains characters that SASLprep prohibits (RFC 4013)');
   }
-  const salted = await derive(prepared, salt, iterations, KEY_BYTES, 'sha256');
+  const salted = await derive(secretBytes(prepared), salt, iterations, KEY_BYTES, 'sha256');
   return { iterations, salt, storedKey: sha256(hmac(salted, 'Client Key')), serverKey: hmac(salted, 'Server Key') };
 }
 
@@ -66,7 +67,7 @@ export async function matchesScramVerifier(
   if (password.length > PASSWORD_BYTES_MAX) return false;
   const prepared = saslPrep(password.toString('utf8'));
   if (prepared === undefined) return false;
-  const salted = await derive(prepared, salt, iterations, KEY_BYTES, 'sha256');
+  const salted = await derive(secretBytes(prepared), salt, iterations, KEY_BYTES, 'sha256');
   return timingSafeEqual(sha256(hmac(salted, 'Client Key')), storedKey);
 }
 

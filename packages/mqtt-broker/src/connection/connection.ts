@@ -43,6 +43,7 @@ import { type End, endByDisconnect } from './close-cause.js';
 import { type NegotiatedConnack, requestedExpiry } from './connack-negotiation.js';
 import { type ConnectingOwner, ConnectSteps } from './connect-steps.js';
 import { type ConnectionCounters, type ConnectionDeps, countUp } from './connection-deps.js';
+import { moveSecrets } from './move-secrets.js';
 import { Hold, PacketHandler, type PacketHandlerOwner } from './packet-handler.js';
 import { type Redirect, reasonOfRedirect } from './server-redirect.js';
 
@@ -408,7 +409,7 @@ export class Connection
     this.cleanStart = packet.cleanStart;
     this.#revocationGeneration = this.#deps.revocations?.generation ?? 0;
     this.clientId = packet.clientId === '' ? this.#deps.newClientId() : packet.clientId;
-    const steps = new ConnectSteps(this, packet, this.#deps);
+    const steps = new ConnectSteps(this, moveSecrets(packet, this.#transport.kind), this.#deps);
     this.#state = steps;
     void steps.run(this.#limitRefusal);
   }
@@ -485,7 +486,7 @@ export class Connection
 
   onAuth(packet: AuthPacket): void {
     if (this.#auth === undefined) throw noMethod();
-    this.#auth.onAuth(packet);
+    this.#auth.onAuth(moveSecrets(packet, this.#transport.kind));
   }
 
   pauseForAuth(): void {

@@ -8,6 +8,7 @@
 
 import { isUint8Array } from 'node:util/types';
 import { assert } from '@robustmq/stdx/assert';
+import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type {
@@ -119,8 +120,8 @@ export class EnhancedAuthExchange {
       return;
     }
     this.#owner.pauseForAuth();
-    // Copy the data, because it is a view of the read buffer and the authenticator may be asynchronous.
-    void stepOf(exchange, data === undefined ? undefined : Buffer.from(data)).then((step) => {
+    // Copy the data, because it may be a view of the read buffer and the authenticator may be asynchronous.
+    void stepOf(exchange, data === undefined ? undefined : ownCopy(data)).then((step) => {
       if (this.#exchange === exchange && this.#state !== 'closed') this.#take(step);
     });
   }

@@ -148,8 +148,10 @@ export class SessionRecordWriter {
     }
     this.#isWanted = isWanted;
     const next = this.#after(async () => {
+      const isStillWanted = this.#isWanted;
       this.#next = undefined;
-      await this.#write();
+      this.#isWanted = undefined; // it refers to a connection and its CONNECT
+      await this.#write(isStillWanted);
     });
     this.#next = next;
     this.#follow(next, (error) => {
@@ -158,11 +160,10 @@ export class SessionRecordWriter {
     return next;
   }
 
-  async #write(): Promise<void> {
+  async #write(isWanted: (() => boolean) | undefined): Promise<void> {
     if (this.#state === 'removed') return;
     const session = this.#session;
     const state = this.#record;
-    const isWanted = this.#isWanted;
     const changed = session.takeUnsaved();
     this.#record = 'same';
     try {
