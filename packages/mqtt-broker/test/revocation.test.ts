@@ -1,7 +1,9 @@
 // Revoked client certificates, with a typical certificate authority created by openssl.
 
+import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
-import { type ConnectionOptions, connect } from 'node:tls';
+import type { AddressInfo } from 'node:net';
+import { type ConnectionOptions, connect, createServer } from 'node:tls';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
@@ -155,4 +157,63 @@ it('A crl file without a revocation list is reported as the cause', async () => 
   await expect(TlsCredentials.load(options, { clock: new ManualClock(), logger: nullLogger })).rejects.toThrow(
     /^crl .*chain.pem has no valid revocation list/,
   );
+});
+
+describe.each([
+  { maxVersion: 'TLSv1.2' },
+  { maxVersion: 'TLSv1.3' },
+  { maxVersion: 'TLSv1.3', servername: 'server' },
+] as const)('With ticket keys that processes share, a session of %j', (client) => {
+  const ticketKeys = Buffer.alloc(48, 7);
+
+  async function listen(options: Partial<TlsOptions> = {}) {
+    const clock = new ManualClock({ wallTimeMs: Date.now() });
+    const deps = { clock, logger: nullLogger, ticketKeys };
+    const credentials = await TlsCredentials.load({ ...tls, clientCertificate: 'required', ...options }, deps);
+    process.argv.push(String(Math.random())); // Node derives its default session id context from the command line
+    const server = createServer(credentials.serverOptions, (socket) =>
+      socket.end(socket.isSessionReused() ? 'resumed' : 'new'),
+    );
+    process.argv.pop();
+    credentials.watch((context) => server.setSecureContext(context));
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const { port } = server.address() as AddressInfo;
+    const visit = (device: ConnectionOptions) =>
+      new Promise<{ outcome: string; returning: ConnectionOptions }>((resolve) => {
+        const result = { outcome: 'refused', returning: device };
+        connect({ host: '127.0.0.1', port, rejectUnauthorized: false, ...client, ...device })
+          .on('session', (session) => Object.assign(result, { returning: { ...device, session } }))
+          .on('data', (data) => Object.assign(result, { outcome: String(data) }))
+          .on('error', () => {})
+          .on('close', () => resolve(result));
+      });
+    return { clock, credentials, visit, [Symbol.asyncDispose]: () => server[Symbol.asyncDispose]() };
+  }
+
+  it('resumes in another process until its certificate is revoked', async () => {
+    const name = Object.values(client).join('-');
+    await writeLists(inDays(9));
+    await using one = await listen();
+    await using other = await listen();
+    const { returning } = await one.visit(await authority.device(name));
+    expect((await other.visit(returning)).outcome).toBe('resumed');
+    await authority.revoke(name);
+    await writeLists(inDays(9));
+    for (const { credentials, visit } of [one, other]) {
+      await credentials.reload();
+      expect((await visit(returning)).outcome).toBe('refused');
+    }
+    expect((await other.visit((await one.visit(good)).returning)).outcome).toBe('resumed');
+  });
+
+  it('does not resume on a stricter listener, or after the revocation list has expired', async () => {
+    await writeLists(inDays(0.01));
+    await using lenient = await listen({ crl: undefined });
+    await using strict = await listen();
+    expect((await strict.visit((await lenient.visit(revoked)).returning)).outcome).toBe('refused');
+    const { returning } = await strict.visit(good);
+    await strict.clock.advance(0.02 * DAY_MS);
+    await strict.credentials.reload();
+    expect((await strict.visit(returning)).outcome).toBe('new'); // OpenSSL has the real clock
+  });
 });

@@ -4,8 +4,10 @@
 //   - A server resets any option that a new context omits, so each context includes all options.
 //   - OpenSSL requires a revocation list for every CA in a client's chain, and Node reads only one list per buffer.
 //     Missing or expiring lists are logged early, because they cause valid clients to be refused.
+//   - OpenSSL does not verify the certificate of a resumed session. A session therefore resumes only under the options
+//     and files with which it was verified, in any process, and until one of those files expires.
 
-import { X509Certificate } from 'node:crypto';
+import { createHash, X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -54,6 +56,10 @@ export interface TlsCredentialsDeps {
 
 interface Loaded {
   readonly contents: FileContents;
+  /** Identifies the files and the options for client verification. */
+  readonly digest: string;
+  /** When the CA certificates and revocation lists expire, in Unix milliseconds. */
+  readonly expiries: readonly number[];
   readonly standard: SecureContextOptions;
   readonly keys: PreSharedKeys;
   readonly contexts: readonly (ServerCertificate & { readonly context: SecureContext })[];
@@ -64,6 +70,7 @@ export class TlsCredentials {
   readonly #deps: TlsCredentialsDeps;
   readonly #expiry: CertificateExpiryWarnings;
   readonly #files: WatchedFiles<Loaded>;
+  #sessionIdContext: string;
   #onReplaced: ((standard: SecureContextOptions) => void) | undefined;
 
   private constructor(options: TlsOptions, deps: TlsCredentialsDeps, files: WatchedFiles<Loaded>) {
@@ -71,7 +78,12 @@ export class TlsCredentials {
     this.#deps = deps;
     this.#files = files;
     this.#expiry = new CertificateExpiryWarnings(deps.clock, deps.logger);
-    files.onReload = (outcome) => (outcome === 'replaced' ? this.#useReloaded() : this.#logExpiry());
+    this.#sessionIdContext = sessionIdContextOf(files.value, deps.clock.wallTime());
+    files.onReload = (outcome) => {
+      this.#updateContext();
+      if (outcome === 'replaced') this.#reportReload();
+      else this.#logExpiry();
+    };
     this.#report();
   }
 
@@ -112,6 +124,7 @@ export class TlsCredentials {
     const pskCallback = (socket: TLSSocket, identity: string) => keyFor(this.#loaded.keys, socket, identity);
     return {
       ...this.#loaded.standard,
+      sessionIdContext: this.#sessionIdContext,
       ...(pskFile === undefined ? {} : { pskCallback }),
       requestCert: clientCertificate !== 'none',
       rejectUnauthorized: clientCertificate === 'required',
@@ -137,9 +150,15 @@ export class TlsCredentials {
     return this.#files.reload();
   }
 
-  #useReloaded(): void {
+  #updateContext(): void {
+    const sessionIdContext = sessionIdContextOf(this.#loaded, this.#deps.clock.wallTime());
+    if (sessionIdContext === this.#sessionIdContext) return;
+    this.#sessionIdContext = sessionIdContext;
+    this.#onReplaced?.({ ...this.#loaded.standard, sessionIdContext });
+  }
+
+  #reportReload(): void {
     const { logger } = this.#deps;
-    this.#onReplaced?.(this.#loaded.standard);
     this.#report();
     const validTo = this.#loaded.contexts[0]?.certificate.validTo;
     const { certificates, pskFile = [] } = this.#options;
@@ -251,8 +270,19 @@ function build(given: TlsOptions, contents: FileContents, ticketKeys: Buffer | u
     defaults.length < 2
       ? (defaults[0] ?? common)
       : { ...common, cert: defaults.map(({ cert }) => cert), key: defaults.map(({ key }) => key) };
-  return { contents, keys, standard, contexts: each };
+  const digest = digestOf(JSON.stringify([given.clientCertificate, ciphers, ca, crl]), ...contents.values());
+  const verifying = [ca, crl].flatMap((file) => (file === undefined ? [] : partsOfPem(bytesOf(file))));
+  const expiries = verifying.flatMap(({ untilMs }) => untilMs ?? []);
+  return { contents, digest, expiries, keys, standard, contexts: each };
 }
+
+/** A session resumes only where this value is the same. OpenSSL allows 32 bytes. */
+function sessionIdContextOf({ digest, expiries }: Loaded, nowMs: number): string {
+  return digestOf(digest, String(expiries.filter((untilMs) => untilMs <= nowMs).length)).slice(0, 32);
+}
+
+const digestOf = (...parts: readonly (string | Buffer)[]): string =>
+  parts.reduce((hash, part) => hash.update(part), createHash('sha256')).digest('base64');
 
 /** Errors: INVALID_OPTION if OpenSSL rejects the list. */
 function checkedCiphers(ciphers: string): string {
