@@ -264,3 +264,26 @@ describe('The status of a group [alone: a peer may have the backlog]', () => {
     expect(scrape('oldest_message_age_seconds')['g']).toBeGreaterThan(5);
   });
 });
+
+it.each([
+  ['round_robin', '$refused/#'],
+  ['round_robin', '$refused/+/g/#'],
+  ['hash_topic', '$refused/#'],
+])('A %s group on %s skips the dead letters that no member may read', async (strategy, filter) => {
+  const rules = ['allow all client=worker #', 'allow subscribe $refused/#', 'allow subscribe jobs/open'];
+  await start({
+    engine: { shareGroups: [...LIMITED, `audit strategy=${strategy}`] },
+    auth: { acl: { rules: [...rules, 'allow subscribe client=chief jobs/internal'] } },
+  });
+  const worker = await subscriber('worker');
+  const originals = async (client: TestClient) => topicsOf(await respond(client)).map((one) => one.split('/').at(-1));
+  const auditor = await subscriber('auditor', `$share/audit/${filter}`);
+  await publish('jobs/secret', 'jobs/open');
+  await reject(worker);
+  expect(await originals(auditor)).toEqual(['open']);
+  const chief = await subscriber('chief', `$share/audit/${filter}`);
+  await publish('jobs/internal', 'jobs/secret', 'jobs/internal');
+  await reject(worker);
+  expect([await originals(auditor), await originals(chief)]).toEqual([[], ['internal', 'internal']]);
+  expect(await deadLetters()).toHaveLength(5);
+});

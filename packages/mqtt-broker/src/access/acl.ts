@@ -12,12 +12,13 @@
 //     `<group>/<filter>`.
 //   - First-level wildcards do not match topics that start with `$` [MQTT-4.7.2-1], so `allow all #` does not allow
 //     them. However, `deny all #` denies them, except for `$SYS`.
-//   - A share group's dead letter is readable only if its original topic is too.
+//   - A share group's dead letter is readable only if its original topic is too. A bridge's needs no allow rule for its
+//     original topic, but a deny rule that names that topic applies. Dead letters are checked one by one.
 //   - An unparsable rule acts as `deny all #` at its position, so that a typo never grants access.
 //   - A rule change applies from the next check. Cached verdicts are valid for one generation of the rules.
 
 import { assert } from '@robustmq/stdx/assert';
-import { isGroupDeadLetter, originalTopicOf } from '../protocol/dead-letter-format.js';
+import { bridgedTopicOf, isGroupDeadLetter, originalTopicOf } from '../protocol/dead-letter-format.js';
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import { covers, levelsMeet, overlaps } from '../protocol/topic-filter.js';
 import {
@@ -34,7 +35,7 @@ import { compareEntries, type RuleChanges, RuleTable } from './acl-rule-table.js
 import type { AclOptions } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
 import { decodeLogin, LOGIN_SOURCES } from './login-permissions.js';
-import { isAlarm, isOwnState, isReserved } from './reserved-topics.js';
+import { isAlarm, isOwnState, isRefusedMessage, isReserved } from './reserved-topics.js';
 import { isPlainClaim, levelOf, whyNoClaim, whyNoLevel } from './topic-placeholders.js';
 
 /** Maximum cached verdicts per client. Most publishers use few topics; the others cause cache misses. */
@@ -138,7 +139,7 @@ export class Acl implements Authorizer {
     request?: Pick<SubscriptionRequest, 'topicFilter'>,
   ): Verdict {
     const verdict = this.#mayReadAll(client, topicFilter);
-    if (verdict === 'allow' && originalTopicOf(topicFilter) !== undefined) this.#cacheOf(client).readsPart = true;
+    if (verdict === 'allow' && isRefusedMessage(topicFilter)) this.#cacheOf(client).readsPart = true;
     if (request?.topicFilter.startsWith(SHARE)) return this.mayShare(client, request.topicFilter) ? verdict : 'deny';
     if (verdict === 'allow' || request === undefined) return verdict;
     if (this.#grants === 'whole' || !hasWildcard(topicFilter) || !this.#mayReadPart(client, topicFilter)) return 'deny';
@@ -165,7 +166,7 @@ export class Acl implements Authorizer {
   /** Decides whether the client may receive a message on this topic. */
   mayRead(client: ClientIdentity, topicName: string): Verdict {
     // A filter that matches dead letters is never known to be readable in full: `#` omits original topics with a `$`.
-    if (originalTopicOf(topicName) !== undefined && hasWildcard(topicName)) return 'deny';
+    if (isRefusedMessage(topicName) && hasWildcard(topicName)) return 'deny';
     return this.#mayReadAll(client, topicName);
   }
 
@@ -190,12 +191,16 @@ export class Acl implements Authorizer {
     );
   }
 
-  /** For dead letters of share groups, returns their original topic or filter unless the client may read all of it. */
+  /** Returns the original topic or filter of dead letters if it is denied. */
   #deniedOriginal(client: ClientIdentity, topic: string): string | undefined {
-    const original = isGroupDeadLetter(topic) ? originalTopicOf(topic) : undefined;
-    if (original === undefined) return undefined;
-    const decided = this.#decidingRule(client, 'subscribe', original, concernsFilter);
-    return (decided?.rule.permission ?? this.#defaultFor(client)) === 'deny' ? original : undefined;
+    if (!isRefusedMessage(topic)) return undefined;
+    const isOfGroup = isGroupDeadLetter(topic);
+    const original = isOfGroup ? originalTopicOf(topic) : bridgedTopicOf(topic);
+    if (original === undefined || (!isOfGroup && hasWildcard(topic))) return undefined;
+    const decided = this.#decidingRule(client, 'subscribe', original, isOfGroup ? concernsFilter : concernsBridged);
+    const verdict = decided?.rule.permission ?? (isOfGroup ? this.#defaultFor(client) : 'allow');
+    if (verdict === 'deny') return original;
+    return isOfGroup ? undefined : this.#deniedOriginal(client, original); // a bridge may forward dead letters
   }
 
   #mayReadPart(client: ClientIdentity, topicFilter: string): boolean {
@@ -349,10 +354,17 @@ const concernsPart: Concerns = (filter, verdict, topicFilter) =>
     ? overlaps(filter, topicFilter)
     : covers(filter, topicFilter) || closesHidden(filter, topicFilter);
 
+/** `deny all #` is left out, because it applies to the dead letter itself, which an earlier rule may allow. */
+const concernsBridged: Concerns = (filter, verdict, topicName) =>
+  !(verdict === 'deny' && isCatchAll(filter)) && concernsName(filter, verdict, topicName);
+
+const isCatchAll = (topicFilter: string): boolean => topicFilter === '#' || topicFilter === '+/#';
+
 const hasWildcard = (topicFilter: string): boolean => /[+#]/.test(topicFilter);
 
 /** Returns whether a deny rule with a first-level wildcard applies to a topic or filter that starts with `$`. */
 function closesHidden(filter: string, topic: string): boolean {
+  if (isRefusedMessage(`${topic}/`)) return isCatchAll(filter); // narrower rules apply to the original topic
   // Alarms reveal topic names and client ids.
   if (!topic.startsWith('$') || (isReserved(topic) && !isAlarm(topic))) return false;
   return (filter.startsWith('+') || filter.startsWith('#')) && overlaps(filter, topic.slice(1));

@@ -9,12 +9,12 @@ import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LRUCache } from 'lru-cache';
 import { invalidEntry } from '../protocol/config-entry-parser.js';
-import { originalTopicOf } from '../protocol/dead-letter-format.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { levelsMeet } from '../protocol/topic-filter.js';
 import { type AclRule, claimsIn, DENY_ALL, parseAclRule, parseStoredRule, widestOf } from './acl-rule.js';
 import type { Authentication } from './authenticator.js';
+import { isRefusedMessage } from './reserved-topics.js';
 
 /** They are stored with each session, and a check tries them one by one. */
 const RULES_MAX = 100;
@@ -105,7 +105,7 @@ export function narrowLogin(
   topics: readonly string[],
 ): string | undefined {
   // Dead letters also need the rules of their original topics.
-  if (text === undefined || topics.some((topic) => originalTopicOf(topic) !== undefined)) return text;
+  if (text === undefined || topics.some(isRefusedMessage)) return text;
   const { source, rules, claims } = decodeLogin(text);
   const mayDecide = (rule: AclRule): boolean =>
     (rule.action === 'all' || rule.action === action) && topics.some((topic) => levelsMeet(widestOf(rule), topic));

@@ -25,7 +25,7 @@ it.each([
   { kind: 'topic', topics: topicsOf(4), filter: plainFilter, read: fc.oneof(fc.constant('#'), plainFilter) },
   {
     kind: 'dead letter',
-    topics: ['$share/a', '$share/b', 'a/a'].flatMap((source) => [
+    topics: ['$share/a', '$share/b', 'a/a', 'a', 'b'].flatMap((source) => [
       `$refused/${source}`,
       ...originals.map((topic) => `$refused/${source}/${topic}`),
     ]),

@@ -5,10 +5,10 @@
 // general topic of the same length that matches these rules matches no additional filter, so it gets the same verdicts.
 // It is enough to try those topics.
 //
-// A share group's dead letter also needs permission for its original topic. Those rules count as two more lists.
+// The rules for a dead letter's original topic count as two more lists. Groups and bridges are compared separately.
 
 import { isDeepStrictEqual } from 'node:util';
-import { originalTopicOf } from '../protocol/dead-letter-format.js';
+import { bridgedTopicOf, originalTopicOf } from '../protocol/dead-letter-format.js';
 import { covers, levelsMeet } from '../protocol/topic-filter.js';
 import type { Acl } from './acl.js';
 import type { ClientIdentity, Verdict } from './authorizer.js';
@@ -24,23 +24,41 @@ export interface ReadScope {
 
 /** A level that no rule can name. */
 const ANY_LEVEL = '\0';
-const DEAD_LETTERS = '$refused/$share/+/';
 /** Wildcards in rules treat these kinds of original topics differently, so each kind is tried. */
-const DEAD_LETTER_KINDS = ['#', `$${ANY_LEVEL}/#`, '$SYS/#'].map((original) => DEAD_LETTERS + original);
+const ORIGINAL_KINDS = ['#', `$${ANY_LEVEL}/#`, '$SYS/#', '$refused/#'];
+
+/** A filter, and the original topics of the dead letters below `prefix` that it matches. */
+interface Part {
+  readonly filter: string;
+  readonly prefix?: string;
+  readonly original?: string | undefined;
+}
+
+function partsOf(filter: string): Part[] {
+  const bridged = bridgedTopicOf(filter);
+  const parts = [
+    { filter, prefix: '$refused/$share/+/', original: originalTopicOf(filter) },
+    { filter, prefix: '$refused/+/', original: bridged },
+    { filter, prefix: '$refused/+/$refused/$share/+/', original: bridged && '#' },
+    { filter, prefix: '$refused/+/$refused/+/', original: bridged && '#' },
+  ].filter(({ original }) => original !== undefined);
+  return parts.length > 0 ? parts : [{ filter }];
+}
 
 type RuleList = ReturnType<Acl['readRules']>['server'];
 
 /** Returns whether the access rules let `one` read every topic that `other` may read. */
 export function readsAllOf(acl: Acl, one: ReadScope, other: ReadScope): boolean {
   const [first, second] = [permissionsOf(acl, one), permissionsOf(acl, other)];
-  return other.topicFilters.every((filter) => {
+  return other.topicFilters.flatMap(partsOf).every((part) => {
+    const { filter, prefix } = part;
     if (first.mayRead(filter)) return true;
-    const [own, others] = [ruleLists(acl, first.client, filter), ruleLists(acl, second.client, filter)];
+    const [own, others] = [ruleLists(acl, first.client, part), ruleLists(acl, second.client, part)];
     // A login can change the default, even if none of its rules applies.
     const isSame = one.loginPermissions === other.loginPermissions && isDeepStrictEqual(own, others);
     if (isSame && one.topicFilters.includes(filter)) return true;
     const rules = [...own, ...others].flat();
-    const kinds = originalTopicOf(filter) === undefined ? ['#'] : ['#', ...DEAD_LETTER_KINDS];
+    const kinds = prefix === undefined ? ['#'] : ['#', ...ORIGINAL_KINDS.map((kind) => prefix + kind)];
     const all = [...rules.map(([, rule]) => rule), ...one.topicFilters, ...kinds, filter];
     const levelsMax = 1 + all.reduce((most, rule) => Math.max(most, rule.split('/').length), 0);
     const denied = filtersOf(own.flat(), 'deny');
@@ -54,12 +72,11 @@ export function readsAllOf(acl: Acl, one: ReadScope, other: ReadScope): boolean 
   });
 }
 
-function ruleLists(acl: Acl, client: ClientIdentity, filter: string): RuleList[] {
-  const original = originalTopicOf(filter);
+function ruleLists(acl: Acl, client: ClientIdentity, { filter, prefix, original }: Part): RuleList[] {
   const ofOriginal = original === undefined ? [] : Object.values(acl.readRules(client, original));
   return [
     ...Object.values(acl.readRules(client, filter)),
-    ...ofOriginal.map((list) => list.map(([verdict, rule]) => [verdict, DEAD_LETTERS + rule] as const)),
+    ...ofOriginal.map((list) => list.map(([verdict, rule]) => [verdict, prefix + rule] as const)),
   ];
 }
 

@@ -14,7 +14,7 @@ const RESERVED: ReadonlySet<string> = new Set([
   '$silent',
 ]);
 
-/** Returns whether this is a dead-letter topic, where bridges publish messages that their target rejected. */
+/** Returns whether this is a dead-letter topic, or a filter for such topics. */
 export const isRefusedMessage = (topicName: string): boolean => topicName.startsWith('$refused/');
 
 /** Returns whether this is the alarm of a silent topic, or a filter for such alarms. */

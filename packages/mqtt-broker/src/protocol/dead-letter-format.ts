@@ -50,3 +50,10 @@ export function originalTopicOf(topic: string): string | undefined {
   const match = /^\$refused\/(?:#$|(?:\$share|\+)\/(?:#$|[^/]*\/(.*)))/s.exec(topic);
   return match === null ? undefined : (match[1] ?? '#');
 }
+
+/** Like originalTopicOf(), for the dead letters of bridges. */
+export function bridgedTopicOf(topic: string): string | undefined {
+  if (!topic.startsWith('$refused/') || isGroupDeadLetter(topic)) return undefined;
+  const match = /^\$refused\/(?:#$|[^/]*\/(.*))/s.exec(topic);
+  return match === null ? undefined : (match[1] ?? '#');
+}

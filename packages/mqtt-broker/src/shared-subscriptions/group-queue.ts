@@ -8,11 +8,13 @@
 //   - With a delivery limit, a message that is rejected or fails too often becomes a dead letter. It holds back the
 //     cursor until the dead letter is stored.
 //   - A message that a hook withholds from a member goes to another. It is dropped if it is withheld from every
-//     connected member, because waiting for an offline member would block the group.
+//     connected member, because waiting for an offline member would block the group. The same applies to a dead letter
+//     that the access rules deny, which remains in its stream.
 
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
+import { isRefusedMessage } from '../access/reserved-topics.js';
 import type { DeliveryFailure, Monitoring, OfferOutcome, Rejection } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
@@ -335,8 +337,9 @@ export class GroupQueue implements GroupOutcomes {
     return member.isConnected && !this.#isWithheld(member, message) && member.mayRead?.(message.topicName) !== false;
   }
 
-  #isWithheld({ clientId }: GroupMember, message: OutgoingMessage): boolean {
-    return this.#withheld?.get(message)?.has(clientId) === true;
+  #isWithheld(member: GroupMember, message: OutgoingMessage): boolean {
+    if (member.mayRead?.(message.topicName) === false && isRefusedMessage(message.topicName)) return true;
+    return this.#withheld?.get(message)?.has(member.clientId) === true;
   }
 
   #withhold(message: OutgoingMessage, clientId: string): void {
@@ -345,7 +348,7 @@ export class GroupQueue implements GroupOutcomes {
   }
 
   #dropIfWithheld(item: GroupMessage): 'taken' | 'refused' {
-    if (this.#withheld?.has(item.message) !== true) return 'refused';
+    if (this.#withheld?.has(item.message) !== true && !isRefusedMessage(item.message.topicName)) return 'refused';
     const connected = this.#source.group.members.filter(({ session }) => session.isConnected);
     if (connected.length === 0 || connected.some(({ session }) => !this.#isWithheld(session, item.message)))
       return 'refused';

@@ -10,6 +10,7 @@
 
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { isRefusedMessage } from '../access/reserved-topics.js';
 import type { Assignment, AssignmentOwner, DeliveryFailure, OfferOutcome } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
@@ -176,8 +177,11 @@ export class MemberInbox {
     if (!checkExpiry(message, expiryNow(clock, message), stats, session.clientId)) owner.settled(at);
     else if (session.groupGrantFor(message) === undefined)
       owner.returned(assignment); // the client has left the group
-    else if (!session.mayRead(message.topicName)) owner.returned(assignment, 'declined');
-    else {
+    else if (!session.mayRead(message.topicName)) {
+      // A peer caches a declined topic, and would skip its dead letters even after a rule allows them.
+      if (isRefusedMessage(message.topicName)) owner.withheld?.(assignment, session.clientId);
+      else owner.returned(assignment, 'declined');
+    } else {
       const outcome = this.#mayJoin(assignment) ? this.#send(assignment) : 'refused';
       if (outcome !== 'withheld') return outcome;
       owner.withheld?.(assignment, session.clientId);
