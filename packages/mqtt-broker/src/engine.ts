@@ -12,6 +12,7 @@ import type { EngineStats, MessageShardControl, SessionEngine, StreamControl } f
 import { pauseCounts } from './limits/backlog.js';
 import type { RecordCounter } from './log/record-counter.js';
 import type { DataLossReporter } from './losses/data-loss-reporter.js';
+import type { DiscardRecorder } from './losses/discard-recorder.js';
 import { requireDelayedTopic } from './protocol/delayed-topic.js';
 import type { Dispatcher } from './publish/dispatcher.js';
 import type { PublishPath } from './publish/publish-path.js';
@@ -158,6 +159,7 @@ interface StatsSources {
   readonly cursors: CursorCommitter;
   readonly adoption: { readonly pending: number };
   readonly counter: RecordCounter;
+  readonly discards: Pick<DiscardRecorder, 'counts'>;
   readonly losses: DataLossReporter;
   readonly silence: SilenceWatch;
 }
@@ -196,6 +198,7 @@ export function engineStats(sources: StatsSources): EngineStats {
     logMessages,
     logBytes: publishPath.stored === 0 ? 0 : Math.round((logMessages * publishPath.storedBytes) / publishPath.stored),
     acks: publishPath.acks.numbers,
+    messagesDiscarded: { ...sources.discards.counts },
     messagesDropped: { ...stats.dropped },
   };
   const deprecated = {

@@ -109,6 +109,7 @@ export type { StorageRule } from './log/storage-rules.js';
 export type { ResolvedStreamPolicy, StreamPolicy } from './log/stream-config-parser.js';
 export type { ActiveStream } from './log/stream-shards.js';
 export type { BrokerLogger } from './logger-adapter.js';
+export type { Discard, DiscardCause } from './losses/discard.js';
 export type { BrokerOptions, LimitOptions, ListenerOptions } from './options.js';
 export {
   /** @deprecated Import it from the `internal` entry point. */

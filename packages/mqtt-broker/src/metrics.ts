@@ -104,6 +104,10 @@ export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerN
     () => engine().messagesStored,
   );
   metrics.counter(
+    { name: 'mqtt_messages_discarded_total', help: 'QoS 1 and 2 messages that left a queue undelivered, by cause.' },
+    () => Object.entries(engine().messagesDiscarded).map(([cause, value]) => ({ labels: { cause }, value })),
+  );
+  metrics.counter(
     {
       name: 'mqtt_messages_dropped_total',
       help: 'Messages that did not reach a matching session, by reason; revoked includes wills.',

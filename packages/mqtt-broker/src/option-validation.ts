@@ -206,6 +206,7 @@ const HOOKS: KindsOf<BrokerHooks> = {
   onConnect: HOOK,
   onConnected: HOOK,
   onDisconnected: HOOK,
+  onDiscard: HOOK,
   onPublish: HOOK,
   onSubscribe: HOOK,
   onDeliver: HOOK,

@@ -1,18 +1,14 @@
 // Logs and records the undelivered messages that an operator's change deletes (losses/deletion-store.ts). A queue is
 // snapshotted just before its deletion, and counted in the background, so that no deletion waits for storage.
 
-import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
-import type { Logger } from '@robustmq/stdx/logger';
-import { nextTurn, pause, waitAtMost } from '@robustmq/stdx/pause';
-import { shortText } from '@robustmq/stdx/rate-limited-log';
-import { retry } from '@robustmq/stdx/retry';
+import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { ClientIdentity } from '../access/authorizer.js';
 import { type CurrentPermissions, identityOf } from '../access/policy-permissions.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { ResolvedStreamPolicy } from '../log/stream-config-parser.js';
-import { type Deletion, type DeletionStore, mergeDeletions } from '../losses/deletion-store.js';
+import type { DiscardRecorder } from '../losses/discard-recorder.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
@@ -30,8 +26,7 @@ import { allBacklogs, type DeletionPreviewDeps, endsWithConnection } from './del
 import { findExpiring } from './retention-change.js';
 
 interface DeletionRecorderDeps extends Omit<DeletionPreviewDeps, 'delayedStore'> {
-  readonly store: DeletionStore;
-  readonly logger: Logger;
+  readonly discards: DiscardRecorder;
   readonly cluster: Pick<ClusterFacade, 'epoch' | 'firstListed'>;
   readonly groups: Pick<GroupCoordinator, 'explainRemoval'>;
   readonly permissions: Pick<CurrentPermissions, 'snapshot'>;
@@ -45,16 +40,11 @@ const REVOKED = 'a permission was revoked';
 const COUNT_MS_MAX = 5_000;
 /** The longest delay of a response, a stream change or the shutdown. */
 const WAIT_MS_MAX = 1_000;
-/** Single messages that are dropped within this time share a record. */
-const GATHER_MS = 1_000;
-const RETRY_MS = 5_000;
 const RULE_VERSIONS_MAX = 16;
 
 export class DeletionRecorder {
   readonly #deps: DeletionRecorderDeps;
   readonly #uncounted: { readonly cause: string; readonly name: string; readonly backlog: BacklogSnapshot }[] = [];
-  /** By cause. */
-  readonly #unwritten = new Map<string, Deletion>();
   readonly #endedSessions = new WeakSet<Session>();
   readonly #closed = new AbortController();
   /** Earlier access rules, each with the log ends at which it was replaced. */
@@ -64,8 +54,6 @@ export class DeletionRecorder {
   readonly #earlierLogins = new WeakMap<Session, { client: ClientIdentity; ends: readonly number[] }>();
   #counter: BacklogCounter | undefined;
   #running: Promise<void> | undefined;
-  #isGathering = false;
-  #sequence = 0;
 
   constructor(deps: DeletionRecorderDeps) {
     this.#deps = deps;
@@ -105,19 +93,10 @@ export class DeletionRecorder {
     this.#add(REVOKED, clientId, { inMemory: 0, stored });
   }
 
-  onRevoked(name: string, messages: number): void {
-    this.#tally(REVOKED, name, { messages, isExact: true });
-    if (this.#isGathering) return;
-    this.#isGathering = true;
-    void pause(this.#deps.log.clock, GATHER_MS, this.#closed.signal).then(() => {
-      this.#isGathering = false;
-      this.#start();
-    });
-  }
-
   /** A partly readable subscription skips messages all the time. It loses only those that earlier rules allowed. */
   onUnreadable(client: ClientIdentity, topicName: string, at: StoredAt): void {
-    if (this.#wasReadable(client, topicName, at)) this.onRevoked(client.clientId, 1);
+    if (this.#wasReadable(client, topicName, at))
+      this.#deps.discards.record({ queue: client.clientId, cause: 'revoked' });
   }
 
   onLoginChanged(session: Session, previous: string | undefined): void {
@@ -165,6 +144,7 @@ export class DeletionRecorder {
     this.#counter?.stopReading();
     await this.settled();
     this.#closed.abort();
+    this.#deps.discards.close();
   }
 
   /** Returns undefined if no permission has changed since the message was queued, as far as this process knows. */
@@ -192,15 +172,17 @@ export class DeletionRecorder {
   }
 
   #tally(cause: string, name: string, { messages, isExact }: MessageCount): void {
-    if (messages === 0) return;
-    const queues = [{ name: shortText(name), messages }];
-    const deletion = { atMs: this.#deps.log.clock.wallTime(), cause, messages, isExact, queues };
-    const earlier = this.#unwritten.get(cause);
-    this.#unwritten.set(cause, earlier ? mergeDeletions(earlier, deletion) : deletion);
+    this.#deps.discards.record({
+      queue: name,
+      cause: cause === REVOKED ? 'revoked' : 'operator',
+      details: cause,
+      messages,
+      isExact,
+    });
   }
 
   #start(): void {
-    if (this.#uncounted.length + this.#unwritten.size > 0) this.#running ??= this.#run();
+    this.#running ??= this.#run();
   }
 
   /** Never rejects. */
@@ -213,25 +195,8 @@ export class DeletionRecorder {
       for (const { cause, name, backlog } of this.#uncounted.splice(0))
         this.#tally(cause, name, await counter.count(backlog));
       this.#counter = undefined;
-      const deletions = [...this.#unwritten.values()];
-      this.#unwritten.clear();
-      await Promise.all(deletions.map((deletion) => this.#write(deletion)));
-    } while (this.#uncounted.length > 0 || (this.#unwritten.size > 0 && !this.#isGathering));
+      await this.#deps.discards.flush();
+    } while (this.#uncounted.length > 0);
     this.#running = undefined;
-  }
-
-  async #write(deletion: Deletion): Promise<void> {
-    const { store, logger, cluster, log } = this.#deps;
-    const { cause, messages, queues } = deletion;
-    logger.warn({ messages, queues }, `messages were deleted: ${cause}`);
-    const writer = `${cluster.epoch}-${this.#sequence++}`;
-    await retry(() => store.add(deletion, writer), {
-      clock: log.clock,
-      delays: { nextDelayMs: () => RETRY_MS },
-      isRetryable: (error) => error instanceof CodedError && error.next !== 'never',
-      signal: this.#closed.signal,
-    }).catch((error: unknown) =>
-      logger.warn({ error: errorMessage(error) }, 'a deletion is not in the list of losses'),
-    );
   }
 }

@@ -37,6 +37,8 @@ import { Backlog } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { allStorages } from '../log/stream-shard-assignment.js';
 import { DeletionStore } from '../losses/deletion-store.js';
+import type { Discard } from '../losses/discard.js';
+import { DiscardRecorder } from '../losses/discard-recorder.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import { Presence } from '../presence/presence.js';
 import { Dispatcher } from '../publish/dispatcher.js';
@@ -108,6 +110,8 @@ export interface CreateEngineDeps {
   readonly ownership: ReplacedBrokerCheck;
   readonly outboundMemory?: OutboundMemoryPool;
   readonly cluster: ClusterFacade;
+  /** Must not throw. */
+  readonly onDiscard?: ((discard: Discard) => void) | undefined;
   /** Seeds the random share strategies. */
   readonly seed?: string | undefined;
   // See StartBrokerDeps.
@@ -176,13 +180,22 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     );
   // The subscriptions by filter.
   const index = new SubscriptionIndex<Session, GroupMember>({ strategyFor });
+  // Records the messages that leave a queue undelivered.
+  const discards = new DiscardRecorder({
+    clock,
+    logger,
+    store: new DeletionStore(meta, tenant),
+    epoch: cluster.epoch,
+    isCleanSession: (queue) => registry.get(queue)?.lifetime === 'transient',
+    onDiscard: deps.onDiscard,
+  });
   // Counts delivered and dropped messages.
   const stats: DeliveryStats = new DeliveryStats({
     limitReporter,
     events,
     traces,
-    onRevoked: (queue, messages) => deletions.onRevoked(queue, messages), // created below
-    onUnreadable: (client, topicName, at) => deletions.onUnreadable(client, topicName, at),
+    discards,
+    onUnreadable: (client, topicName, at) => deletions.onUnreadable(client, topicName, at), // created below
   });
   // The memory budget of the queues.
   const queueBudget = new QueueMemoryBudget(options.queuedNodeBytesMax, cluster.backlogs, outboundMemory);
@@ -485,8 +498,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     groups,
     cluster,
     permissions,
-    logger,
-    store: new DeletionStore(meta, tenant),
+    discards,
     ends: () => dispatched.ends(),
   });
   // The locks of `$exclusive/` filters. An `owner` is a client id and its session epoch. release() frees a lock, and
@@ -833,6 +845,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       cursors,
       counter: reader.counter,
       losses,
+      discards,
       silence,
     });
 

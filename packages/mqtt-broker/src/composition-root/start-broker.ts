@@ -36,7 +36,7 @@ import { singleNodeCluster } from '../cluster/single-node-cluster.js';
 import type { BrokerHooks } from '../connection/broker-hooks.js';
 import { ConnectDisconnectLog } from '../connection/connect-disconnect-log.js';
 import { type ConnectionDeps, newConnectionCounters } from '../connection/connection-deps.js';
-import { HookRunner, type HookRunnerDeps } from '../connection/hook-runner.js';
+import { discardHook, HookRunner, type HookRunnerDeps } from '../connection/hook-runner.js';
 import { ReadScheduler } from '../connection/read-scheduler.js';
 import { FlushScheduler } from '../delivery/flush-scheduler.js';
 import { InboundMemoryBudget } from '../delivery/inbound-memory-budget.js';
@@ -308,6 +308,7 @@ async function openBroker(
     cluster,
     batchSessionWrites: deps.batchSessionWrites ?? deps.gathersWrites,
     servesDuringAdoption: deps.servesDuringAdoption,
+    onDiscard: discardHook({ hooks, clock, logger }),
     seed: prng && String(prng.between(0, Number.MAX_SAFE_INTEGER)),
     onProgress,
   });

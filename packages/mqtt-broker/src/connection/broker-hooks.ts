@@ -9,6 +9,7 @@ import type { AuthenticatorHook } from '../access/authenticator-hook.js';
 import type { Authorizer, ClientIdentity, Verdict } from '../access/authorizer.js';
 import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js';
 import type { DeliveredMessage } from '../delivery/in-process-message-types.js';
+import type { Discard } from '../losses/discard.js';
 import type { PublishPacket, SubscriptionRequest, Will } from '../protocol/packets.js';
 import type { RedirectHook } from './server-redirect.js';
 
@@ -103,4 +104,9 @@ export interface BrokerHooks {
     client: ClientIdentity,
     delivery?: { readonly retain: boolean },
   ) => DeliverHookResult;
+  /**
+   * Called shortly after QoS 1 or 2 messages have left a queue undelivered. In a cluster, it is called on the node that
+   * discarded them. Default: none.
+   */
+  readonly onDiscard?: (discard: Discard) => void;
 }

@@ -15,6 +15,7 @@ import type { ClientIdentity, Decision, Verdict } from '../access/authorizer.js'
 import { isThenable, notify, settleWithTimeout } from '../access/safe-callbacks.js';
 import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
 import type { DeliveryContext, SessionPort } from '../delivery/session-connection-interface.js';
+import type { Discard } from '../losses/discard.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { BrokerHooks, ConnectionEnd, ConnectRequest } from './broker-hooks.js';
@@ -53,6 +54,17 @@ const UNDELIVERED =
 export interface Recipient extends ClientIdentity, Pick<SessionPort, 'writeBuffer' | 'disconnect'> {
   /** 0 for a session that ends with its connection. */
   readonly requestedSessionExpiry: number;
+}
+
+/** Returns the onDiscard hook, if it is set, as a function that logs its failures. */
+export function discardHook({ hooks, clock, logger }: Omit<HookRunnerDeps, 'timeoutMs'>): BrokerHooks['onDiscard'] {
+  if (hooks.onDiscard === undefined) return undefined;
+  const failures = new RateLimitedLog(clock, logger, { level: 'warn' });
+  return (discard: Discard) =>
+    notify(
+      () => hooks.onDiscard?.(discard),
+      (error) => failures.log({ queue: discard.queue, error: errorMessage(error) }, 'the onDiscard hook failed'),
+    );
 }
 
 export class HookRunner {

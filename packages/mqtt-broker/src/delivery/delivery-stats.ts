@@ -3,6 +3,7 @@ import type { EventLog } from '../diagnostics/event-log.js';
 import type { PacketTraces } from '../diagnostics/packet-traces.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { StoredAt } from '../log/message-position.js';
+import type { DiscardRecorder } from '../losses/discard-recorder.js';
 import type { BurstRefusal } from './qos0-burst-limit.js';
 
 /**
@@ -27,7 +28,7 @@ interface DeliveryStatsDeps {
   readonly limitReporter: LimitViolationReporter;
   readonly events: EventLog;
   readonly traces: PacketTraces;
-  readonly onRevoked: (queue: string, messages: number) => void;
+  readonly discards: Pick<DiscardRecorder, 'record'>;
   /** Called when a session skips a stored message that its client may not read. */
   readonly onUnreadable: (client: ClientIdentity, topicName: string, at: StoredAt) => void;
 }
@@ -51,12 +52,12 @@ export class DeliveryStats {
   strayAcks = 0;
   readonly traces: PacketTraces;
   readonly onUnreadable: DeliveryStatsDeps['onUnreadable'];
-  readonly #onRevoked: DeliveryStatsDeps['onRevoked'];
+  readonly discards: DeliveryStatsDeps['discards'];
   readonly #limitReporter: LimitViolationReporter;
   readonly #events: EventLog;
 
-  constructor({ limitReporter, events, traces, onRevoked, onUnreadable }: DeliveryStatsDeps) {
-    this.#onRevoked = onRevoked;
+  constructor({ limitReporter, events, traces, discards, onUnreadable }: DeliveryStatsDeps) {
+    this.discards = discards;
     this.onUnreadable = onUnreadable;
     this.#limitReporter = limitReporter;
     this.#events = events;
@@ -78,7 +79,7 @@ export class DeliveryStats {
   /** Counts messages that are deleted from a queue because a permission was revoked. */
   onRevoked(queue: string, message: DroppedMessage, count = 1): void {
     this.drop('revoked', message, count);
-    this.#onRevoked(queue, count);
+    this.discards.record({ queue, cause: 'revoked', messages: count });
   }
 
   /**
@@ -92,6 +93,7 @@ export class DeliveryStats {
   /** Counts a message dropped because a client, group or node queue is full. `who` supplies the log fields. */
   onQueueFull(limit: 'queue' | 'node_queue', message: DroppedMessage, who: () => object): void {
     this.drop('queueFull', message);
+    if (message.client !== undefined) this.discards.record({ queue: message.client, cause: 'queueFull' });
     this.#limitReporter.report(limit, who);
   }
 }

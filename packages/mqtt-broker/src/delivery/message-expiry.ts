@@ -10,6 +10,7 @@ export function checkExpiry(message: OutgoingMessage, nowMs: number, stats: Deli
   if (message.expiresAtMs === undefined) return true;
   if (message.isExpiredAt(nowMs)) {
     stats.drop('expired', { client, topic: message.topicName });
+    if (client !== undefined && message.qos > 0) stats.discards.record({ queue: client, cause: 'expired' });
     return false;
   }
   message.ageTo(nowMs);

@@ -20,6 +20,7 @@ import type { StreamsStatus } from '../cluster/stream-status.js';
 import type { LocalMessage, MessageListener, SubscriptionScope } from '../delivery/in-process-message-types.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { StreamPolicy } from '../log/stream-config-parser.js';
+import type { DiscardCause } from '../losses/discard.js';
 import type {
   ConnectPacket,
   PublishPacket,
@@ -171,6 +172,8 @@ export interface EngineStats {
   readonly messageBytesKept: number;
   /** Outcomes and latency of QoS 1 and 2 acknowledgements. */
   readonly acks: AckStats;
+  /** QoS 1 and 2 messages that left a queue undelivered, by cause. Includes estimates. */
+  readonly messagesDiscarded: Readonly<Record<DiscardCause, number>>;
   /** Messages that did not reach a session with a matching subscription, by reason. */
   readonly messagesDropped: Readonly<
     Record<'congested' | 'queueFull' | 'tooLarge' | 'expired' | 'hook' | 'revoked', number>
