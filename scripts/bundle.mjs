@@ -1,14 +1,16 @@
 #!/usr/bin/env node
 // Bundles the app in the current directory from the sources of all packages into dist/<app>.mjs. Also writes the native
-// addon of `level` to dist/native/, a launcher to dist/bin/, and the list of bundled npm packages to
+// addon of `level` to dist/native/, the launchers, and the list of bundled npm packages to
 // dist/third-party.json. Servers include the pages of apps/dashboard.
-import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { assertNoBroker, brokerCommandsFile, separateBrokerCommands } from './broker-commands-file.mjs';
-import { BUNDLED, lazyBuiltins, lettersOfOneColumn, nativeIn } from './bundling.mjs';
+import { BUNDLED, lazyBuiltins, lettersOfOneColumn } from './bundling.mjs';
 import { directImports } from './direct-imports.mjs';
+import { writeLaunchers } from './launchers.mjs';
+import { copyAddons, nativeIn } from './native-addons.mjs';
 import { packagesIn } from './third-party.mjs';
 
 /** The server's esbuild exists even after the partial installation of `npm start`. */
@@ -17,15 +19,6 @@ const app = basename(process.cwd());
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const packages = join(root, 'packages');
 const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
-
-/** The addon of classic-level for each platform we ship. N-API: one file serves every Node from 20 on. */
-const PREBUILDS = {
-  'linux-x64': 'linux-x64/classic-level.node',
-  'linux-x64-musl': 'linux-x64/classic-level.musl.node',
-  'linux-arm64': 'linux-arm64/classic-level.armv8.node',
-  'darwin-x64': 'darwin-x64+arm64/classic-level.node',
-  'darwin-arm64': 'darwin-x64+arm64/classic-level.node',
-};
 
 const isServer = app !== 'robust-bench';
 const isSplit = app === 'meta-only';
@@ -79,8 +72,8 @@ if (['robust-server', 'broker-only'].includes(app))
   await buildBeside('packages/mqtt-broker/src/processes/main.ts', 'dist/listener-process.mjs');
 
 const usesLevel = Object.keys(metafile.inputs).some((input) => input.includes('classic-level'));
-if (usesLevel) copyNatives();
-writeLauncher();
+if (usesLevel) copyAddons('dist/native');
+writeLaunchers(app);
 writeFileSync('dist/third-party.json', JSON.stringify(packagesIn(inputs)));
 
 async function buildBeside(entry, outfile, plugins = []) {
@@ -108,22 +101,4 @@ function assertCommandsAreLight(inputs) {
 function assertNarrow(bundle) {
   const wide = /.{0,40}[^\0-\x7f].{0,40}/.exec(readFileSync(bundle, 'utf8'));
   if (wide) throw new Error(`${bundle} has a character outside ASCII: ${wide[0]}`);
-}
-
-function copyNatives() {
-  const fromAdapter = createRequire(join(root, 'packages/storage-adapter/package.json'));
-  const level = createRequire(fromAdapter.resolve('level'));
-  const prebuilds = join(dirname(level.resolve('classic-level')), 'prebuilds');
-  mkdirSync('dist/native', { recursive: true });
-  for (const [platform, file] of Object.entries(PREBUILDS)) {
-    const source = join(prebuilds, file);
-    if (existsSync(source)) copyFileSync(source, `dist/native/classic-level-${platform}.node`);
-  }
-}
-
-function writeLauncher() {
-  mkdirSync('dist/bin', { recursive: true });
-  const launcher = readFileSync(join(root, 'scripts/launcher.sh'), 'utf8').replaceAll('@APP@', app);
-  writeFileSync(`dist/bin/${app}`, launcher);
-  chmodSync(`dist/bin/${app}`, 0o755);
 }

@@ -80,28 +80,3 @@ export const lettersOfOneColumn = {
     bundler.onLoad({ filter: /[\\/]string-width[\\/]index\.js$/ }, () => ({ loader: 'js', contents }));
   },
 };
-
-/**
- * Loads the classic-level addon from a directory next to the bundle. If the addon is missing or built for another
- * platform, the first use throws instead of the import, so that the caller can explain the error.
- */
-export const nativeIn = (folder) => ({
-  name: 'native-beside',
-  setup(bundler) {
-    bundler.onLoad({ filter: /classic-level[\\/]binding\.js$/ }, () => ({ loader: 'js', contents: loaderFor(folder) }));
-  },
-});
-
-const loaderFor = (folder) => `
-  const fs = require('node:fs');
-  const path = require('node:path');
-  const musl = process.platform === 'linux' && fs.existsSync('/etc/alpine-release') ? '-musl' : '';
-  const file = path.join(__dirname, '${folder}', 'classic-level-' + process.platform + '-' + process.arch + musl + '.node');
-  try {
-    process.dlopen(module, file);
-  } catch (cause) {
-    const refuse = () => {
-      throw Object.assign(new Error('the native part of the level database cannot be loaded from ' + file + ', which is part of the package: reinstall it, or exclude it from your bundle'), { code: 'NATIVE_BINDING', cause });
-    };
-    module.exports = new Proxy({}, { get: () => refuse });
-  }`;

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Locates the bundle (in the parent directory or ../lib) and execs node, so that the server receives signals and
 # keeps the process id. ROBUSTMQ_NODE overrides the node binary, and ROBUSTMQ_NODE_OPTIONS its options.
+# scripts/launchers.mjs fills in the values that all launchers share.
 set -e
 self=$0
 while [ -h "$self" ]; do
@@ -11,18 +12,17 @@ while [ -h "$self" ]; do
   esac
 done
 home=$(cd -P "$(dirname "$self")/.." && pwd)
-bundle=$home/lib/@APP@.mjs
-[ -f "$bundle" ] || bundle=$home/@APP@.mjs
-# The Debian package has its own Node.
+bundle=$home/lib/__APP__.mjs
+[ -f "$bundle" ] || bundle=$home/__APP__.mjs
+# The Debian package and the self-contained archive have their own Node.
 node=$home/lib/node
 [ -x "$node" ] || node=node
 node=${ROBUSTMQ_NODE:-$node}
 if ! command -v "$node" >/dev/null 2>&1; then
-  echo "@APP@: Node.js 20.19 or newer is needed and '$node' is not found: install it, or set ROBUSTMQ_NODE to its path" >&2
+  echo "__APP__: Node.js 20.19 or newer is needed and '$node' is not found: install it, or set ROBUSTMQ_NODE to its path" >&2
   exit 69
 fi
-# libuv's pool of 4 threads is shared by disk I/O, DNS and cryptography. A slow fsync must not block the rest.
-export UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-16}"
+export UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-__THREADS__}"
 # glibc returns buffers of this size to the system as soon as they are freed. By default it raises the threshold to the
 # largest freed buffer, and then never releases the memory that slow consumers used.
 export MALLOC_MMAP_THRESHOLD_="${MALLOC_MMAP_THRESHOLD_:-131072}"
@@ -35,36 +35,49 @@ if [ -z "${NODE_COMPILE_CACHE:-}" ] && [ -n "${HOME:-}" ] && [ -O "$HOME" ] && [
   is_small $(du -sk "$compiled" 2>/dev/null) || rm -rf "$compiled" 2>/dev/null || true # another process may be writing to it
   export NODE_COMPILE_CACHE="$compiled"
 fi
-# Lowers $memory to the limits, in MiB, in the file $3 of the cgroup $2 and its ancestors below the mount point $1.
+# Lowers $memory, in MiB, to $1 bytes.
+limit_to() {
+  case $1 in '' | *[!0-9]* | ????????????????*) return 0 ;; esac # unlimited
+  [ "$memory" -gt 0 ] && [ "$memory" -le $(($1 / 1048576)) ] || memory=$(($1 / 1048576))
+}
+# Applies the file $3 of the cgroup $2 and of its ancestors below the mount point $1. $4 selects a field of the file.
 limit_by_cgroup() {
   group=${2%/}/.
   while [ "$group" != "${group%/*}" ]; do
     group=${group%/*}
-    [ -r "$1$group/$3" ] && read -r bytes <"$1$group/$3" || continue
-    case $bytes in '' | *[!0-9]* | ????????????????*) continue ;; esac # unlimited
-    [ "$memory" -gt 0 ] && [ "$memory" -le $((bytes / 1048576)) ] || memory=$((bytes / 1048576))
+    [ -r "$1$group/$3" ] || continue
+    while read -r line; do limit_to "${line#"${4:-} "}"; done <"$1$group/$3"
   done
 }
 memory=0
 if [ -r /proc/meminfo ]; then
   read -r _ kib _ </proc/meminfo && memory=$((kib / 1024))
 elif bytes=$(sysctl -n hw.memsize 2>/dev/null); then
-  memory=$((bytes / 1048576))
+  limit_to "$bytes"
 fi
 if [ -r /proc/self/cgroup ]; then
   while IFS=: read -r _ controllers member; do
     case ,$controllers, in
       ,,) for file in memory.max memory.high; do limit_by_cgroup /sys/fs/cgroup "$member" $file; done ;;
-      *,memory,*) limit_by_cgroup /sys/fs/cgroup/memory "$member" memory.limit_in_bytes ;;
+      *,memory,*)
+        limit_by_cgroup /sys/fs/cgroup/memory "$member" memory.limit_in_bytes
+        # Includes the ancestors that a container cannot see, such as its ECS task.
+        limit_by_cgroup /sys/fs/cgroup/memory "$member" memory.stat hierarchical_memory_limit
+        ;;
     esac
   done </proc/self/cgroup
 fi
-# Node limits its heap to 4 GiB on any machine. The heap gets three quarters of the memory, less 256 MiB for caches and
-# code. Up to 1 GiB it gets half, and at least 256 MiB, as in Node.
-heap=$((memory > 1024 ? memory * 3 / 4 - 256 : memory > 512 ? memory / 2 : 256))
+case ${ROBUSTMQ_MEMORY_LIMIT_MIB:-} in
+  '') ;;
+  0* | *[!0-9]* | ?????????*) echo "__APP__: __INVALID_LIMIT__" >&2 && exit 64 ;;
+  *) memory=$ROBUSTMQ_MEMORY_LIMIT_MIB ;;
+esac
+heap=
+if [ "$memory" -gt 0 ]; then
+  export ROBUSTMQ_MEMORY_LIMIT_MIB="$memory"
+  heap=$((__HEAP_MIB__))
+  # A 32-bit process has about 3 GiB of addresses, however much memory there is. Byte 4 of an ELF file is its class.
+  if [ "$heap" -gt 1024 ] && [ "$(od -An -j4 -N1 -tx1 "$(command -v "$node")" 2>/dev/null)" = ' 01' ]; then heap=1024; fi
+fi
 case "${NODE_OPTIONS:-} ${ROBUSTMQ_NODE_OPTIONS:-}" in *max[-_]old[-_]space[-_]size* | *max[-_]heap[-_]size*) heap= ;; esac
-[ "$memory" -gt 0 ] || heap=
-# The young generation holds in-flight messages; with the default 16 MiB, they survive a scavenge and are copied. Its
-# initial size is large too, because growing from 1 MiB causes constant collections when many clients connect at startup.
-# V8 gets one helper thread for compilation and GC, because four would starve the event loop on a small machine.
-exec "$node" ${heap:+--max-old-space-size=$heap} ${ROBUSTMQ_NODE_OPTIONS---min-semi-space-size=16 --max-semi-space-size=32 --v8-pool-size=1} "$bundle" "$@"
+exec "$node" ${heap:+--max-old-space-size=$heap} ${ROBUSTMQ_NODE_OPTIONS-__NODE_OPTIONS__} "$bundle" "$@"

@@ -2,9 +2,10 @@
 // `mqtt-broker/testing`, has an ES module in lib/packages, a CommonJS file in lib/commonjs, and its types in lib/types.
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { BUNDLED, nativeIn } from './bundling.mjs';
+import { BUNDLED } from './bundling.mjs';
 import { ForeignTypes } from './foreign-types.mjs';
 import { markAsCommonJs, writeBundles } from './library-bundles.mjs';
+import { nativeIn } from './native-addons.mjs';
 
 export const PACKAGES = [
   'stdx',

@@ -19,7 +19,7 @@ async function writeCache() {
   rmSync(cache, { recursive: true, force: true });
   await runCluster();
   const [, defaults] = /\$\{ROBUSTMQ_NODE_OPTIONS-(.*?)\}/.exec(
-    readFileSync(join(root, 'scripts/launcher.sh'), 'utf8'),
+    readFileSync(join(root, 'apps/robust-server/dist/bin/robust-server'), 'utf8'),
   );
   const server = {
     NODE_COMPILE_CACHE: join(cache, 'server'),

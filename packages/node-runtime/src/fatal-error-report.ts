@@ -86,7 +86,10 @@ const FOREIGN_EXIT_CODES: Readonly<Record<string, ExitCode>> = {
 export function translateKnownError(thrown: unknown): unknown {
   for (const error of [thrown, ...causesOf(thrown)]) {
     const message = errorMessage(error);
-    const isDlopen = error instanceof Error && 'code' in error && error.code === 'ERR_DLOPEN_FAILED';
+    const code = error instanceof Error && 'code' in error ? error.code : undefined;
+    // The loader in a bundle knows the supported platforms.
+    if (code === 'NATIVE_BINDING') return new RuntimeError('NATIVE_BINDING_MISSING', message, { cause: thrown });
+    const isDlopen = code === 'ERR_DLOPEN_FAILED';
     if (!isDlopen && !/No native build was found|Cannot find module .*classic-level/.test(message)) continue;
     return new RuntimeError(
       'NATIVE_BINDING_MISSING',

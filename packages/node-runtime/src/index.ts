@@ -23,6 +23,7 @@ export { type HttpHandler, startHttpServer } from './http-server.js';
 export { loadHttpTls } from './http-tls.js';
 export { bindFlag, listenError } from './listen-error.js';
 export { createLogger, type NodeLogger, type RuntimeLogger } from './logger.js';
+export { memoryLimitBytes } from './memory-limit.js';
 export { createMetrics, type NodeMetrics, type PrometheusMetrics } from './metrics.js';
 export { listNodes, NODE_KEY_PREFIX, type NodeRecord } from './node-registration-record.js';
 export { type NodeRegistration, registerNode } from './register-node.js';

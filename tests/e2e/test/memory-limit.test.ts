@@ -27,6 +27,9 @@ it.each<[string, string, Record<string, string | number>, Record<string, string>
   ['a systemd slice', '0::/a.slice/b', { 'a.slice/b/memory.max': 8 * GiB, 'a.slice/memory.high': GiB }, {}, ['512']],
   ['a cgroup v1 container', '4:memory:/docker/1f', { [V1_LIMIT]: 4 * GiB }, {}, ['2816']],
   ['an unlimited cgroup v1', '4:memory:/', { [V1_LIMIT]: '18446744073709551615' }, {}, ['12032']],
+  ['an ECS task', '4:memory:/ecs/a', { 'memory/memory.stat': `rss 9\nhierarchical_memory_limit ${GiB}` }, {}, ['512']],
+  ['no reservation', '4:memory:/', { 'memory/memory.soft_limit_in_bytes': GiB }, {}, ['12032']],
+  ['ROBUSTMQ_MEMORY_LIMIT_MIB', '0::/', {}, { ROBUSTMQ_MEMORY_LIMIT_MIB: '2048' }, ['1280']],
   ['NODE_OPTIONS', '0::/', {}, { NODE_OPTIONS: '--max_old_space_size=700' }, []],
   ['ROBUSTMQ_NODE_OPTIONS', '0::/', {}, { ROBUSTMQ_NODE_OPTIONS: '--max-old-space-size=700' }, ['700']],
   ['the machine, with other options', '0::/', {}, { ROBUSTMQ_NODE_OPTIONS: '--no-warnings' }, ['12032']],
@@ -35,7 +38,7 @@ it.each<[string, string, Record<string, string | number>, Record<string, string>
     mkdirSync(dirname(join(directory, path)), { recursive: true });
     writeFileSync(join(directory, path), `${content}\n`);
   };
-  const launcher = readFileSync(join(repositoryRoot, 'scripts/launcher.sh'), 'utf8');
+  const launcher = readFileSync(join(repositoryRoot, 'apps/robust-server/dist/bin/robust-server'), 'utf8');
   write('bin/launcher', launcher.replaceAll(/\/(proc|sys)\//g, './$1/'));
   write('proc/meminfo', 'MemTotal:       16777216 kB');
   write('proc/self/cgroup', cgroup);

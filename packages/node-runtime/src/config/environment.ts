@@ -21,6 +21,8 @@ export interface Environment {
   readonly sudoUser?: string;
   /** ROBUSTMQ_TOKEN: the API token of commands with `--url`. */
   readonly token?: string;
+  /** ROBUSTMQ_MEMORY_LIMIT_MIB: the memory limit from which the launcher derived the heap limit. */
+  readonly memoryLimitMiB?: number;
   /** Why TZ cannot be used, and what to do. */
   readonly zoneProblem?: string;
 }
@@ -28,7 +30,13 @@ export interface Environment {
 export const ENVIRONMENT_PREFIX = 'ROBUSTMQ_';
 
 /** Variables for the launcher, runMain or commands. They are not settings and are not reported as unknown. */
-const NOT_SETTINGS = new Set(['ROBUSTMQ_NODE', 'ROBUSTMQ_NODE_OPTIONS', 'ROBUSTMQ_DEBUG', 'ROBUSTMQ_TOKEN']);
+const NOT_SETTINGS = new Set([
+  'ROBUSTMQ_NODE',
+  'ROBUSTMQ_NODE_OPTIONS',
+  'ROBUSTMQ_MEMORY_LIMIT_MIB',
+  'ROBUSTMQ_DEBUG',
+  'ROBUSTMQ_TOKEN',
+]);
 
 /** Variables that Kubernetes and Docker links inject into every container if a service is named robustmq. */
 const SERVICE_VARIABLES =
@@ -45,10 +53,12 @@ export function readEnvironment(variables: NodeJS.ProcessEnv = process.env): Env
   }
   const debug = variables['ROBUSTMQ_DEBUG'] ?? '';
   const { SUDO_USER: sudoUser, ROBUSTMQ_TOKEN: token } = variables;
+  const memoryLimitMiB = Number(variables['ROBUSTMQ_MEMORY_LIMIT_MIB']);
   return {
     settings,
     ...(sudoUser && { sudoUser }),
     ...(token && { token }),
+    ...(memoryLimitMiB > 0 && { memoryLimitMiB }),
     ...(ignored.length > 0 && { ignored }),
     noColor: (variables['NO_COLOR'] ?? '') !== '' || variables['TERM'] === 'dumb',
     debug: debug !== '' && debug !== '0',

@@ -1,0 +1,64 @@
+// The LevelDB addon, which is the only native code in the packages.
+import { copyFileSync, mkdirSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+
+/** The addon of classic-level for each supported platform. N-API: one file serves every Node from 20 on. */
+const PREBUILDS = {
+  'linux-x64': 'linux-x64/classic-level.node',
+  'linux-x64-musl': 'linux-x64/classic-level.musl.node',
+  'linux-arm64': 'linux-arm64/classic-level.armv8.node',
+  'linux-arm': 'linux-arm/classic-level.armv7.node',
+  'darwin-x64': 'darwin-x64+arm64/classic-level.node',
+  'darwin-arm64': 'darwin-x64+arm64/classic-level.node',
+  'win32-x64': 'win32-x64/classic-level.node',
+};
+
+export function copyAddons(folder) {
+  const fromAdapter = createRequire(new URL('../packages/storage-adapter/package.json', import.meta.url));
+  const level = createRequire(fromAdapter.resolve('level'));
+  const prebuilds = join(dirname(level.resolve('classic-level')), 'prebuilds');
+  mkdirSync(folder, { recursive: true });
+  for (const [platform, file] of Object.entries(PREBUILDS))
+    copyFileSync(join(prebuilds, file), join(folder, `classic-level-${platform}.node`));
+}
+
+/**
+ * An esbuild plugin that loads the addon from a directory next to the bundle. If that fails, the first use throws
+ * instead of the import, so that a program without storage runs anywhere.
+ */
+export const nativeIn = (folder) => ({
+  name: 'native-beside',
+  setup(bundler) {
+    bundler.onLoad({ filter: /classic-level[\\/]binding\.js$/ }, () => ({ loader: 'js', contents: loaderFor(folder) }));
+  },
+});
+
+const loaderFor = (folder) => `
+  const fs = require('node:fs');
+  const path = require('node:path');
+  const supported = ${JSON.stringify(Object.keys(PREBUILDS))};
+  function usesMusl() {
+    try {
+      // The dynamic loader is named at the start of the executable.
+      const start = Buffer.alloc(4096);
+      const fd = fs.openSync(process.execPath);
+      fs.readSync(fd, start);
+      fs.closeSync(fd);
+      if (start.includes('/ld-musl-')) return true;
+    } catch {}
+    return fs.existsSync('/etc/alpine-release');
+  }
+  const platform = process.platform + '-' + process.arch + (process.platform === 'linux' && usesMusl() ? '-musl' : '');
+  const file = path.join(__dirname, '${folder}', 'classic-level-' + platform + '.node');
+  try {
+    process.dlopen(module, file);
+  } catch (cause) {
+    const advice = supported.includes(platform)
+      ? cause.message.split('\\n')[0].trim() + '. Install the complete package for this platform, including native/, and exclude it from any bundle'
+      : 'this platform is not supported. The supported platforms are ' + supported.join(', ');
+    const refuse = () => {
+      throw Object.assign(new Error('the LevelDB native module cannot be loaded on ' + platform + ': ' + advice), { code: 'NATIVE_BINDING', cause });
+    };
+    module.exports = new Proxy({}, { get: () => refuse });
+  }`;
