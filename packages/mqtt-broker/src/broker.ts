@@ -621,8 +621,8 @@ export class Broker implements AsyncDisposable {
   /**
    * Reads a stream from a start position and then follows new messages: `for await (const message of
    * broker.consume('sensors/#', { from }))`. Buffers only one page, however slow the loop is. Ends when the broker
-   * closes. Errors, thrown during iteration: INVALID_ARGUMENT, TOPIC_FILTER_INVALID, STREAM_NOT_KEPT, StorageError, the
-   * signal's abort reason.
+   * closes. Errors, thrown during iteration: INVALID_ARGUMENT, TOPIC_FILTER_INVALID, STREAM_NOT_KEPT,
+   * POSITION_OUT_OF_RANGE, StorageError, the signal's abort reason.
    */
   consume(topicFilter: string, options: ConsumeOptions = {}): AsyncGenerator<StreamMessage, void, void> {
     return this.#engine.consume(topicFilter, options);

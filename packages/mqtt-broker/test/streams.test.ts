@@ -506,6 +506,15 @@ describe('consume()', () => {
     expect(since[0]?.position).toBe(0); // the clock has not moved
   });
 
+  it('refuses a position beyond the end', async () => {
+    await using broker = await start();
+    await say(broker, 'sensors/1', 'a');
+    const from = (position: number) =>
+      take(broker.broker.consume('sensors/#', { from: { position }, until: 'now' }), 1);
+    expect(await from(1)).toEqual([]);
+    await expect(from(2)).rejects.toMatchObject({ code: 'POSITION_OUT_OF_RANGE' });
+  });
+
   it('ends with its signal, and with the broker', async () => {
     const broker = await start();
     const controller = new AbortController();

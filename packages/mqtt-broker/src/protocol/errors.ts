@@ -76,6 +76,11 @@ export const MQTT_ERRORS = {
     when: 'another broker of the cluster owns the client’s session and cannot hand it over now',
     reasonCode: ReasonCode.serverUnavailable,
   },
+  POSITION_OUT_OF_RANGE: {
+    next: 'never',
+    when: 'consume() was given a position beyond the end of the stream, for example after a restore',
+    reasonCode: ReasonCode.implementationSpecificError,
+  },
   STREAM_NOT_KEPT: {
     next: 'never',
     when: 'a replay was requested for a filter that no single stream covers',

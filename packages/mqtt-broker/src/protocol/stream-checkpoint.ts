@@ -1,6 +1,8 @@
 // A checkpoint identifies the last message of a stream that a reader has processed. An offset alone is not enough, for
 // two reasons. Offsets restart when a stream is renamed, and they are reused after storage has lost its newest records.
 
+import { MqttError } from './errors.js';
+
 /** @internal */
 export interface StreamCheckpoint {
   /** The offset after the last committed message. */
@@ -29,7 +31,10 @@ export async function resumeOffset(
   { filter, read }: { readonly filter: string; readonly read: ReadStream },
 ): Promise<number | undefined> {
   if (next === 0) return next;
-  const found = await first(read(filter, { position: next - 1 }), () => true);
+  const found = await first(read(filter, { position: next - 1 }), () => true).catch((error: unknown) => {
+    if (error instanceof MqttError && error.code === 'POSITION_OUT_OF_RANGE') return undefined;
+    throw error;
+  });
   if (last === undefined) return found && next;
   if (found?.position === next - 1 && found.publishedAtMs === last.publishedAtMs) return next;
   const recent = read(filter, new Date(Math.max(0, last.publishedAtMs - CLOCK_SKEW_MS)));

@@ -24,7 +24,7 @@ import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
 export interface ConsumeOptions {
   /**
    * Where to start: the oldest stored message, the next published message, a time or a position. A position that
-   * retention has deleted resolves to the oldest message. Default `latest`.
+   * retention has deleted resolves to the oldest message, and one beyond the end is an error. Default `latest`.
    */
   readonly from?: 'earliest' | 'latest' | Date | { readonly position: number };
   /** `now`: stop after the messages that existed when the loop started. Default: wait for new messages. */
@@ -77,7 +77,7 @@ export class InProcessConsumers {
   /**
    * Yields the matching messages in stream order, starting at `from`. Ends when the broker closes. Errors, thrown
    * during iteration: TOPIC_FILTER_INVALID, STREAM_NOT_KEPT if no stream covers the whole filter (any more),
-   * StorageError, the signal's abort reason.
+   * POSITION_OUT_OF_RANGE, StorageError, the signal's abort reason.
    */
   async *consume(topicFilter: string, options: ConsumeOptions): AsyncGenerator<StreamMessage, void, void> {
     const { from = 'latest', until, include, signal } = check.object('options', options);
@@ -94,6 +94,8 @@ export class InProcessConsumers {
     signal?.throwIfAborted();
     const known = streams.formerOf(topicFilter);
     const former = include === 'active' || from === 'latest' ? [] : known;
+    if (start.kind === 'offset' && start.offset > this.#deps.knownEndOf(shard))
+      await this.#checkPosition(shard, start.offset);
     const cursors = await findStreamStarts(start, { active: shard, former }, this.#deps);
     const last = until === 'now' ? endOf(shard) : Number.POSITIVE_INFINITY;
     // A former stream's offsets mean nothing in the active one, so its messages get the position before all of them.
@@ -105,7 +107,7 @@ export class InProcessConsumers {
       cursors[older] = Math.max(range.offset, end);
       if (older === shard) before = at(cursors, shard) - 1;
     }
-    let position = at(cursors, shard);
+    let position = Math.max(at(cursors, shard), start.kind === 'offset' ? start.offset : 0);
     while (this.#state === 'open' && position < last) {
       signal?.throwIfAborted();
       // If the stream was renamed and renamed back meanwhile, stop where it first ended.
@@ -124,6 +126,16 @@ export class InProcessConsumers {
         throw new MqttError('STREAM_NOT_KEPT', `the stream of ${JSON.stringify(topicFilter)} was removed or changed`);
       await this.#more(shard, signal);
     }
+  }
+
+  /** Asks storage, because the position may come from a peer that is ahead of this broker. */
+  async #checkPosition(shard: number, position: number): Promise<void> {
+    const { end } = await this.#deps.storage.describeShard(at(this.#deps.ids, shard));
+    if (position <= end) return;
+    throw new MqttError(
+      'POSITION_OUT_OF_RANGE',
+      `position ${position} is beyond the end of the stream (${end}), which may have been restored or replaced: resume from a Date or from 'earliest'`,
+    );
   }
 
   async *#read(
