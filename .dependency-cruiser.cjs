@@ -116,7 +116,7 @@ module.exports = {
     },
     layer('stdx', [], 'stdx knows no domain word'),
     layer('wal', ['stdx'], 'the log knows neither Raft nor the journal'),
-    layer('storage-adapter', ['stdx'], 'the contract knows no replication, nodes or MQTT'),
+    layer('storage-adapter', ['stdx', 'wal'], 'the contract knows no replication, nodes or MQTT'),
     ...order('meta-raft', ['core', 'state', 'driver', 'storage', 'client', 'service', 'transport', 'repair', 'memory']),
     ...order('wal', ['disk']),
     ...order('node-runtime', ['config', 'tls']),

@@ -929,6 +929,9 @@ importers:
       '@robustmq/stdx':
         specifier: workspace:*
         version: link:../stdx
+      '@robustmq/wal':
+        specifier: workspace:*
+        version: link:../wal
       level:
         specifier: 'catalog:'
         version: 10.0.0

@@ -22,6 +22,7 @@ import { everyOperation } from '../state/command.js';
 import { decodeCommand } from '../state/command-codec.js';
 import { keyToText } from '../state/key-range.js';
 import { logDirectoryIn, stateDirectoryIn } from '../storage/directory-layout.js';
+import { lockDirectory } from '../storage/directory-lock.js';
 import { openLevelDatabase } from '../storage/level-database.js';
 import { MetaStateMachine } from '../storage/persistent-state-machine.js';
 import { encodeLogParts, TURN_FRAME } from '../storage/raft-log-frame-codec.js';
@@ -71,7 +72,10 @@ interface FoundState {
   readonly why: string;
 }
 
-/** Repairs the directory in place. For a dry run, pass a copy. Errors: INVALID_ARGUMENT, DIRECTORY_MISMATCH, FAILED. */
+/**
+ * Repairs the directory in place. For a dry run, pass a copy. Errors: INVALID_ARGUMENT, DIRECTORY_IN_USE,
+ * DIRECTORY_MISMATCH, FAILED.
+ */
 export async function repairMetadata(
   options: RepairMetadataOptions,
   overrides: Partial<RepairDeps> = {},
@@ -81,7 +85,8 @@ export async function repairMetadata(
     'backupSuffix',
     options.backupSuffix ?? options.stamp ?? backupSuffixAt(deps.clock),
   );
-  return await new MetadataRepair({ ...node, backupSuffix }, deps).run();
+  const lock = await lockDirectory(deps.disk, node.directory);
+  return await new MetadataRepair({ ...node, backupSuffix }, deps).run().finally(() => lock.release());
 }
 
 class MetadataRepair {

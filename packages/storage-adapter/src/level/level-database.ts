@@ -3,10 +3,14 @@
 // The database must be reopened after every failed write. If LevelDB runs out of space in the middle of a log record,
 // it leaves a torn record. It would then acknowledge further writes after that record, and lose them at the next open.
 // Batches are atomic, so the caller can check after reopening whether the failed write was applied.
+//
+// LevelDB's own lock belongs to the process and compares paths as text, and a refused open releases it. So the
+// directory lock is taken first, and is also held while the database reopens.
 
-import { mkdir } from 'node:fs/promises';
+import { mkdir, realpath } from 'node:fs/promises';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { type DiskLock, nodeDisk } from '@robustmq/wal';
 import type { Level } from 'level';
 import { StorageError } from '../contract/errors.js';
 import type { KeyRange } from './level-keys.js';
@@ -36,12 +40,13 @@ export class LevelDatabase {
   readonly #options: LevelDatabaseOptions;
   readonly #clock: Clock;
   readonly #levelClass: typeof Level;
+  readonly #lock: DiskLock;
   #level: Level<Buffer, Buffer>;
   #triedMs = 0;
   #reopening: Promise<void> | undefined;
 
   /**
-   * Opens a database. Rejects with DIRECTORY_IN_USE if another process has locked it, and with FAILED if it is damaged.
+   * Opens a database. Rejects with DIRECTORY_IN_USE if it is open already, and with FAILED if it is damaged.
    */
   static async open(options: LevelDatabaseOptions, clock: Clock, levelClass?: typeof Level): Promise<LevelDatabase> {
     const chosen = levelClass ?? (await loadLevel());
@@ -49,12 +54,21 @@ export class LevelDatabase {
     await mkdir(options.directory, { recursive: true, mode: 0o750 }).catch((error: unknown) => {
       throw storageErrorOf(error, `the directory ${options.directory} cannot be created`);
     });
-    const database = new LevelDatabase(options, clock, chosen); // starts opening immediately
-    await database.#open();
-    return database;
+    let lock: DiskLock | undefined;
+    try {
+      const directory = await realpath(options.directory);
+      lock = await nodeDisk().lock(directory);
+      const database = new LevelDatabase({ ...options, directory }, clock, chosen, lock); // starts opening immediately
+      await database.#open();
+      return database;
+    } catch (error) {
+      await lock?.release();
+      throw storageErrorOf(error, `the database in ${options.directory} cannot be opened`);
+    }
   }
 
-  private constructor(options: LevelDatabaseOptions, clock: Clock, levelClass: typeof Level) {
+  private constructor(options: LevelDatabaseOptions, clock: Clock, levelClass: typeof Level, lock: DiskLock) {
+    this.#lock = lock;
     this.#options = options;
     this.#clock = clock;
     this.#levelClass = levelClass;
@@ -117,7 +131,7 @@ export class LevelDatabase {
   }
 
   async close(): Promise<void> {
-    await this.#level.close();
+    await this.#level.close().finally(() => this.#lock.release());
   }
 
   async #reading<T>(read: (level: Level<Buffer, Buffer>) => Promise<T>): Promise<T> {
@@ -188,6 +202,7 @@ export function storageErrorOf(error: unknown, what: string): StorageError {
   const options = { cause: error };
   if (/no space left|quota exceeded/i.test(text))
     return new StorageError('DISK_FULL', `${what}: no space left. Free some`, options);
+  if (codes.has('DIRECTORY_IN_USE')) return new StorageError('DIRECTORY_IN_USE', `${what}: ${text}`, options);
   if (codes.has('LEVEL_LOCKED'))
     return new StorageError('DIRECTORY_IN_USE', `${what}: another process holds it. Stop that process`, options);
   if (codes.has('LEVEL_CORRUPTION') || /corruption/i.test(text))

@@ -314,7 +314,7 @@ describe('the directory', () => {
   it('belongs to one process', async () => {
     await expect(LevelShardStorage.open({ directory }, { clock })).rejects.toMatchObject({
       code: 'DIRECTORY_IN_USE',
-      message: expect.stringMatching(/another process/),
+      message: expect.stringMatching(/in use by this process/),
     });
   });
 

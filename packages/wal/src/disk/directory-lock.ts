@@ -20,10 +20,10 @@
 //
 // Not covered: two machines that share a directory, and two containers on a file system without sockets.
 
+import { randomInt } from 'node:crypto';
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
-import { threadId } from 'node:worker_threads';
 import { assert } from '@robustmq/stdx/assert';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { WalError } from '../errors.js';
@@ -38,8 +38,8 @@ interface Holder {
 const NAME = /^LOCK-(\d+)-(\d+)-([0-9a-f]+)-\d+$/;
 /** Two contenders that collide once rarely collide again. */
 const ATTEMPTS = 3;
-/** Threads share a pid, so each numbers its locks in a range of its own. */
-let count = threadId * 2 ** 24;
+/** Starts at random, because threads and copies of this module share a pid. */
+let count = randomInt(2 ** 32);
 const queue = new SerialQueue();
 
 /** Locks the directory for this process. Calls within a process are serialized, so that one of them wins. */
@@ -59,7 +59,8 @@ async function attemptSeveralTimes(directory: string): Promise<DiskLock> {
 }
 
 /** Makes one attempt. Exported for the test that two processes never both hold the lock. */
-export async function contendForDirectory(directory: string): Promise<DiskLock> {
+export async function contendForDirectory(given: string): Promise<DiskLock> {
+  const directory = await fs.promises.realpath(given); // a link or the working directory may change before the release
   const start = await startOf(process.pid);
   // Names are never reused, so removing a dead process's file cannot affect a live process.
   const name = `LOCK-${process.pid}-${start === 'gone' ? 0 : start}-${await bootId()}-${count++}`;
@@ -70,7 +71,7 @@ export async function contendForDirectory(directory: string): Promise<DiskLock> 
     for (const other of await fs.promises.readdir(directory)) {
       const holder = other === name ? undefined : parseHolder(other);
       if (!holder) continue;
-      if (await holds(directory, other, holder)) throw await inUse(directory, holder);
+      if (await holds(directory, other, holder)) throw await inUse(given, holder);
       dead.push(other);
     }
   } catch (error) {
@@ -126,8 +127,9 @@ async function listenOn(directory: string, name: string): Promise<net.Server | u
   try {
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
-      // Any user who can read the directory may probe the socket.
-      server.listen({ path: socketPath.path, readableAll: true, writableAll: true }, resolve);
+      // Any user who can read the directory may probe the socket. Without `exclusive`, the primary process of
+      // node:cluster would listen for its workers.
+      server.listen({ path: socketPath.path, exclusive: true, readableAll: true, writableAll: true }, resolve);
     });
     return server;
   } catch {
