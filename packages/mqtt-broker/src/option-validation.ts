@@ -142,6 +142,7 @@ const AUTH: KindsOf<AuthOptions> = {
     isLegal: (value) => OBJECT.isLegal(value) && Object.values(value ?? {}).every(TEXT.isLegal),
     legal: "an object such as { pump: 'pump-7' }",
   },
+  sessionTakeover: oneOf('any', 'same-user'),
   certificate: oneOf('common_name', 'alternative_name'),
   psk: oneOf('identity'),
   jwt: OBJECT,

@@ -53,6 +53,9 @@ export class Cluster {
 
   servesDuringAdoption = false;
 
+  /** For brokers that start from now on. */
+  sessionTakeover: 'any' | 'same-user' = 'any';
+
   /** By node. Default: normal. */
   readonly memoryPressure = new Map<number, MemoryPressure>();
 
@@ -128,6 +131,7 @@ export class Cluster {
     const starting = createTestEngine(resolveEngineOptions(options), {
       ...deps,
       storages,
+      sessionTakeover: this.sessionTakeover,
       servesDuringAdoption: this.servesDuringAdoption,
       limitReporter: new LimitViolationReporter(clock, logger, events, () => this.memoryPressure.get(node) ?? 'normal'),
       traces,

@@ -34,6 +34,7 @@ export interface Received {
 export interface ClientOptions {
   readonly maySend?: SessionPort['maySend'];
   readonly clientId: string;
+  readonly username?: string | undefined;
   readonly version?: 3 | 4 | 5;
   readonly cleanStart?: boolean;
   readonly expirySeconds?: number;
@@ -122,7 +123,7 @@ export class ScriptedClient {
       maximumPacketSize: options.maximumPacketSize ?? 268_435_460,
       receiveMaximumOfServer: options.receiveMaximumOfServer ?? 65_535,
       aliases: undefined,
-      username: undefined,
+      username: options.username,
       peer: { address: 'test', port: 0, scope: 'loopback' },
       writeBuffer: this.#writeBuffer,
       get congested() {

@@ -27,6 +27,11 @@ export interface AuthOptions {
   /** Maps user names to the only client id that they may connect with. Default: any id. */
   readonly clientIds?: Readonly<Record<string, string>>;
   /**
+   * Who may connect with the client id of a user's connection or stored session. With `any` (default), another user
+   * ends that session. With `same-user`, other users and anonymous clients are refused (0x85).
+   */
+  readonly sessionTakeover?: 'any' | 'same-user' | undefined;
+  /**
    * The field of a verified client certificate to use as the user name. Default: none, so the certificate only grants
    * access to the listener.
    */

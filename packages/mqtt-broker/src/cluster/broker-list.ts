@@ -29,6 +29,7 @@ export const FEATURE_LEVEL = 2;
 const REQUIRED_LEVELS = {
   loginPermissions: 1,
   messageShards: 1,
+  sessionOwners: 2,
 } as const;
 
 export type Feature = keyof typeof REQUIRED_LEVELS;

@@ -2,8 +2,9 @@
 // queries all peers. The owner then closes the old connection and hands over the session. Each CONNECT has a ticket, a
 // logical timestamp that orders competing connections.
 //
-//   question  {"id","clientId","ticket","clean","user"}
-//   reply     {"id","is":"none"|"later"|"session","session","ticket","age","highest","ends"}
+//   question  {"id","clientId","ticket","clean","user","sameUserOnly"}
+//   reply     {"id","is":"none"|"later"|"session","session","ticket","age","highest","ends","forbidden"}
+//             forbidden: the session belongs to another user. Sent with "later", so that version 0.4 also refuses
 //             ticket, age: the ticket of the session's connection, and the milliseconds since its CONNECT
 //             highest: an upper bound for this peer's connection numbers and the epochs of its ended sessions
 //             ends: by message shard, the offset below which this peer may have delivered messages
@@ -60,10 +61,18 @@ export function overtaken(clientId: string): MqttError {
   return new MqttError('CONNECTION_CLOSED', why, { reasonCode: ReasonCode.serverUnavailable });
 }
 
+/** Returns the error for a CONNECT with the client id of another user's session. */
+export function takeoverForbidden(): MqttError {
+  const why = 'its client id belongs to the session of another user (mqtt.auth.session_takeover)';
+  return new MqttError('NOT_AUTHORIZED', why, { reasonCode: ReasonCode.clientIdentifierNotValid });
+}
+
 export interface SessionRequest {
   readonly clientId: string;
   readonly cleanStart: boolean;
   readonly username: string | undefined;
+  /** Whether another user's session must be left alone. */
+  readonly sameUserOnly?: boolean | undefined;
 }
 
 /** `asker` is the epoch of the broker to which the client has connected. */
@@ -81,11 +90,11 @@ export interface HandoverOutcome {
 
 /**
  * Closes the client's connection and calls `hand` with the session, or with undefined if no session continues. Other
- * operations on the client id wait until `hand` resolves.
+ * operations on the client id wait until `hand` resolves. With `forbidden`, nothing has changed.
  */
 export type HandOverSession = (
   question: PeerSessionRequest,
-  hand: (session: TransferredSession | undefined) => Promise<HandoverOutcome>,
+  hand: (session: TransferredSession | 'forbidden' | undefined) => Promise<HandoverOutcome>,
 ) => Promise<void>;
 
 export interface TakeoverResult {
@@ -116,7 +125,7 @@ export interface SessionTakeoverDeps {
 }
 
 type Reply =
-  | { readonly is: 'later' | 'silent' }
+  | { readonly is: 'later' | 'forbidden' | 'silent' }
   | { readonly is: 'none'; readonly ends: readonly number[] }
   | {
       readonly is: 'session';
@@ -184,7 +193,10 @@ export class SessionTakeover {
     if (this.#newest.get(clientId) === ticket) this.#newest.delete(clientId);
   }
 
-  /** Requests a session from all peers. Errors: SESSION_ELSEWHERE if a peer has a later CONNECT for this client id. */
+  /**
+   * Requests a session from all peers. Errors: SESSION_ELSEWHERE if a peer has a later CONNECT for this client id;
+   * NOT_AUTHORIZED if the session is reserved for another user.
+   */
   async request(question: SessionRequest, ticket: ConnectTicket): Promise<TakeoverResult> {
     const { clientId } = question;
     this.pendingRequests++;
@@ -257,20 +269,25 @@ export class SessionTakeover {
 
   #send(waiting: Waiting): void {
     const { question, ticket, peer } = waiting;
-    const { clientId, cleanStart, username } = question;
+    const { clientId, cleanStart: clean, username: user, sameUserOnly } = question;
     const id = ++this.#lastId;
     this.#waiting.set(id, waiting);
-    sendJson(peer, FrameType.question, { id, clientId, ticket: ticket.number, clean: cleanStart, user: username });
+    sendJson(peer, FrameType.question, { id, clientId, ticket: ticket.number, clean, user, sameUserOnly });
   }
 
   #choose(clientId: string, replies: readonly Reply[]): Pick<TakeoverResult, 'session' | 'settle'> {
     const sessions = replies.flatMap((reply) => (reply.is === 'session' ? [reply] : []));
-    const isLate = replies.some(({ is }) => is === 'later');
+    const isForbidden = replies.some(({ is }) => is === 'forbidden');
+    const isRefused = isForbidden || replies.some(({ is }) => is === 'later');
     // After a partition, two brokers may have the session. The one with the most recent connection wins.
-    const [newest, ...older] = isLate ? [] : sessions.sort((a, b) => b.session.record.epoch - a.session.record.epoch);
-    for (const { from, id } of isLate ? sessions : [])
+    const [newest, ...older] = isRefused
+      ? []
+      : sessions.sort((a, b) => b.session.record.epoch - a.session.record.epoch);
+    for (const { from, id } of isRefused ? sessions : [])
       sendJson(from, FrameType.outcome, { id, taken: false, epoch: UNWRITTEN });
-    if (isLate) throw new MqttError('SESSION_ELSEWHERE', `client "${clientId}" has a newer connection to another node`);
+    if (isForbidden) throw takeoverForbidden();
+    if (isRefused)
+      throw new MqttError('SESSION_ELSEWHERE', `client "${clientId}" has a newer connection to another node`);
     let isSettled = false;
     return {
       session: newest?.session,
@@ -306,7 +323,8 @@ export class SessionTakeover {
       return;
     }
     this.#peerRequests.set(clientId, (this.#peerRequests.get(clientId) ?? 0) + 1);
-    const question = { clientId, cleanStart: fields['clean'] === true, username, asker: from.epoch };
+    const sameUserOnly = fields['sameUserOnly'] === true;
+    const question = { clientId, cleanStart: fields['clean'] === true, username, sameUserOnly, asker: from.epoch };
     void handOver(question, (session) => this.#handOver(session, { clientId, peer: from, id })).finally(() => {
       const left = (this.#peerRequests.get(clientId) ?? 0) - 1;
       assert(left >= 0, 'the in-flight count must not be negative');
@@ -316,10 +334,14 @@ export class SessionTakeover {
   }
 
   #handOver(
-    session: TransferredSession | undefined,
+    session: TransferredSession | 'forbidden' | undefined,
     { clientId, peer, id }: { readonly clientId: string; readonly peer: PeerConnection; readonly id: number },
   ): Promise<HandoverOutcome> {
     const { tickets, ends } = this.#deps;
+    if (session === 'forbidden') {
+      sendJson(peer, FrameType.reply, { id, is: 'later', forbidden: true });
+      return Promise.resolve({ is: 'returned' });
+    }
     if (session === undefined) {
       sendJson(peer, FrameType.reply, { id, is: 'none', highest: tickets.highest, ends: ends() });
       return Promise.resolve({ is: 'returned' });
@@ -357,7 +379,7 @@ export class SessionTakeover {
       waiting.ticket.number = ++this.#deps.tickets.highest;
       this.#send(waiting);
     } else {
-      waiting.resolve({ is });
+      waiting.resolve({ is: fields['forbidden'] === true ? 'forbidden' : is });
       this.#withdraw(waiting.ticket);
     }
   }

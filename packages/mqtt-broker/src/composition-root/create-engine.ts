@@ -7,6 +7,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardStorage } from '@robustmq/storage-adapter';
+import type { AuthOptions } from '../access/auth-options.js';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
 import { DeletionPreview } from '../admin/deletion-preview.js';
 import { DeletionRecorder } from '../admin/deletion-recorder.js';
@@ -117,6 +118,7 @@ export interface CreateEngineDeps {
   // See StartBrokerDeps.
   readonly onProgress?: ((text: string) => void) | undefined;
   readonly batchSessionWrites?: boolean | undefined;
+  readonly sessionTakeover?: AuthOptions['sessionTakeover'];
   readonly servesDuringAdoption?: boolean | undefined;
 }
 
@@ -654,6 +656,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   });
   // Sends a session to the peer that asks for it.
   const sender = new SessionSender({
+    sameUserOnly: deps.sessionTakeover === 'same-user',
     clock,
     logger,
     wills,
@@ -717,6 +720,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   };
   // Admits a CONNECT, and creates its SessionPacketHandler.
   const connectCoordinator = new ConnectCoordinator({
+    sameUserOnly: deps.sessionTakeover === 'same-user',
     sessionsMax: options.sessionsMax,
     adoption,
     store: sessionStore,

@@ -307,6 +307,7 @@ async function openBroker(
     permissions,
     cluster,
     batchSessionWrites: deps.batchSessionWrites ?? deps.gathersWrites,
+    sessionTakeover: auth.sessionTakeover,
     servesDuringAdoption: deps.servesDuringAdoption,
     onDiscard: discardHook({ hooks, clock, logger }),
     seed: prng && String(prng.between(0, Number.MAX_SAFE_INTEGER)),

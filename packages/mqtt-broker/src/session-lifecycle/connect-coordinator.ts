@@ -3,7 +3,7 @@
 
 import { originOf } from '../access/bridge-client-id.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
-import { type ConnectTicket, overtaken } from '../cluster/session-takeover.js';
+import { type ConnectTicket, overtaken, takeoverForbidden } from '../cluster/session-takeover.js';
 import { type AttachOutcome, type AttachRequest, CLOSED_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { MemoryRequest } from '../limits/memory-admission.js';
@@ -19,16 +19,19 @@ import type { MetadataWriteTimeout } from './metadata-write-timeout.js';
 import type { SessionFetcher } from './migration/session-fetcher.js';
 import type { SessionFactory } from './session-factory.js';
 import { isOver, type SessionLifecycle } from './session-lifecycle.js';
+import { isAnotherUser, isReservedForAnother } from './session-owner.js';
 import { SessionPacketHandler, type SessionPacketHandlerDeps } from './session-packet-handler.js';
 import type { SessionRegistry } from './session-registry.js';
 
 interface ConnectCoordinatorDeps {
   /** The limit on persistent sessions in the cluster. */
   readonly sessionsMax: number;
+  /** Whether a user's session reserves its client id for that user. */
+  readonly sameUserOnly: boolean;
   readonly adoption: { readonly pending: number };
-  readonly cluster: Pick<ClusterFacade, 'takeover' | 'remoteSessions'>;
+  readonly cluster: Pick<ClusterFacade, 'takeover' | 'remoteSessions' | 'allSupport' | 'epoch'>;
   readonly limitReporter: LimitViolationReporter;
-  readonly store: Pick<SessionStore, 'readWithSubscriptions'>;
+  readonly store: Pick<SessionStore, 'read' | 'readWithSubscriptions'>;
   readonly registry: SessionRegistry;
   readonly lifecycle: SessionLifecycle;
   readonly factory: SessionFactory;
@@ -54,6 +57,7 @@ export class ConnectCoordinator {
   async attach(request: AttachRequest): Promise<AttachOutcome> {
     const { cluster, registry } = this.#deps;
     const { clientId } = request.connect;
+    this.#checkOwner(request); // a registered CONNECT would displace a pending one of the owner
     cluster.takeover.begin(clientId, request.ticket);
     try {
       return await registry.withLock(clientId, () => this.#attachLocked(request));
@@ -113,7 +117,9 @@ export class ConnectCoordinator {
       this.#deps.limitReporter.wouldRefuse('persistent session', originOf(clientId));
     const stored = needsSize ? await this.#deps.store.readWithSubscriptions(clientId) : undefined;
     const storedSubscriptions = stored?.record.expirySeconds ? stored.subscriptions.length : undefined;
-    const fetched = await this.#deps.fetcher.fetch({ clientId, cleanStart, username }, request.ticket);
+    const { sameUserOnly, cluster, fetcher } = this.#deps;
+    if (sameUserOnly && !cluster.allSupport('sessionOwners')) await this.#checkStoredOwner(request);
+    const fetched = await fetcher.fetch({ clientId, cleanStart, username, sameUserOnly }, request.ticket);
     let outcome: 'taken' | 'returned' = 'returned';
     try {
       const attached = await this.#attachLocal(request, storedSubscriptions);
@@ -131,6 +137,7 @@ export class ConnectCoordinator {
   async #attachLocal(request: AttachRequest, storedSubscriptions?: number): Promise<AttachOutcome> {
     const { registry, lifecycle, recheck, sessionPacketHandlerDeps } = this.#deps;
     if (lifecycle.isClosed) throw new MqttError('ENGINE_CLOSED', 'the broker is closing');
+    this.#checkOwner(request);
     const { port, connect, ticket } = request;
     const { clientId, cleanStart } = connect;
     const known = registry.get(clientId);
@@ -157,6 +164,19 @@ export class ConnectCoordinator {
   #checkMemory(request: MemoryRequest, clientId: string): void {
     if (this.#deps.limitReporter.lacksMemory(request, originOf(clientId), { clientId }))
       throw new MqttError('QUOTA_EXCEEDED', 'the server is low on memory and accepts no new sessions');
+  }
+
+  /** Errors: NOT_AUTHORIZED. */
+  #checkOwner({ connect, port }: AttachRequest): void {
+    const { sameUserOnly, registry } = this.#deps;
+    if (sameUserOnly && isReservedForAnother(registry.get(connect.clientId), port.username)) throw takeoverForbidden();
+  }
+
+  /** A peer of version 0.4 discards another user's session when asked for it. Errors: NOT_AUTHORIZED, MetaError. */
+  async #checkStoredOwner({ connect, port }: AttachRequest): Promise<void> {
+    const record = (await this.#deps.store.read(connect.clientId))?.record;
+    const isStale = record?.holder?.broker === this.#deps.cluster.epoch;
+    if (!isStale && isAnotherUser(record?.username, port.username)) throw takeoverForbidden();
   }
 
   /** Errors: QUOTA_EXCEEDED if the cluster has reached its limit on persistent sessions, or is low on memory. */

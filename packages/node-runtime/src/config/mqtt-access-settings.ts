@@ -86,6 +86,10 @@ export const auth = z
       z.record(z.string().min(1, 'must not be empty'), z.string().min(1, 'must not be empty')).prefault({}),
       'The only client id that a user may connect with, by username, such as { pump = "pump-7" }. Other users may use any id.',
     ),
+    session_takeover: setting(
+      z.enum(['any', 'same-user']).prefault('any'),
+      "Who may connect with the client id of a user's connection or stored session. With any, another user ends that session and deletes its queue. same-user refuses other users and anonymous clients.",
+    ),
     certificate_username: setting(
       certificateUsername.prefault('none'),
       'The field of a verified client certificate that is used as the username.',

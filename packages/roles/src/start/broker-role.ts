@@ -307,6 +307,7 @@ function authOf({ anonymous, users, order, ...auth }: Config['mqtt']['auth']): N
     order,
     passwordFile: auth.password_file,
     clientIds: auth.client_ids,
+    sessionTakeover: auth.session_takeover,
     certificate: certificate === 'none' ? undefined : certificate,
     psk: auth.psk_username === 'none' ? undefined : auth.psk_username,
     jwt: hasKeys

@@ -15,6 +15,7 @@ import type { ReplaySubscriptions } from '../../streams/replay-subscriptions.js'
 import type { RetainedOnSubscribe } from '../../subscribe/retained-on-subscribe.js';
 import type { WillPublisher } from '../../will/will-publisher.js';
 import type { SessionLifecycle, TransferOutcome } from '../session-lifecycle.js';
+import { isReservedForAnother } from '../session-owner.js';
 import type { SessionRegistry } from '../session-registry.js';
 import { stateOf } from '../unreleased-packets.js';
 import { waitUntil } from './log-end-catch-up.js';
@@ -31,6 +32,7 @@ interface PackDeps {
 }
 
 interface SessionSenderDeps extends PackDeps {
+  readonly sameUserOnly: boolean;
   readonly logger: Logger;
   readonly registry: SessionRegistry;
   readonly lifecycle: SessionLifecycle;
@@ -55,10 +57,15 @@ export class SessionSender {
       .catch((error: unknown) => this.#logFailure(clientId, error));
   }
 
-  async #handOver({ clientId, cleanStart, username, asker }: PeerSessionRequest, reply: Reply): Promise<void> {
+  async #handOver(request: PeerSessionRequest, reply: Reply): Promise<void> {
+    const { clientId, cleanStart, username, asker } = request;
     const { registry, lifecycle, pendingWrites, wills } = this.#deps;
     if (lifecycle.isClosed) return; // a peer adopts the session after this broker stops
     const known = registry.get(clientId);
+    if ((request.sameUserOnly || this.#deps.sameUserOnly) && isReservedForAnother(known, username)) {
+      await reply('forbidden');
+      return;
+    }
     const session = known && (await lifecycle.takeOver(known, { cleanStart, username, address: 'another node' }));
     if (session === undefined) {
       wills.expedite(clientId);
