@@ -37,7 +37,7 @@ function startNode(): Promise<Node> {
   const load = () =>
     loadConfig({
       dataPath: join(directory, 'data'),
-      set: [...set, 'mqtt.topics.watch=["orders/#"]', ...changedSettings],
+      set: [...set, 'journal.retention_total_bytes=33554432', 'mqtt.topics.watch=["orders/#"]', ...changedSettings],
     });
   return new Promise((resolve, reject) => {
     const serve = async (started: Node) => {
@@ -208,6 +208,14 @@ describe.each([
     await expect(decline('reload', '--dry-run')).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
     changedSettings = [];
     await expect(decline('reload')).resolves.toMatchObject({ exitCode: 0 });
+  });
+
+  it('previews the lasting effects of more message shards', async () => {
+    const preview = async () => (await run('reload --dry-run', {}, targets[target])).lines.join();
+    changedSettings = ['mqtt.cluster.message_shards=8'];
+    expect(await preview()).toMatch(/from 1 to 8 is permanent.* 4 MiB instead of 32 MiB/);
+    changedSettings = [];
+    expect(await preview()).not.toContain('permanent');
   });
 
   it('subscribe prints one JSON line for each message', async () => {

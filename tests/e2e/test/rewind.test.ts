@@ -81,7 +81,7 @@ it('one node: connected clients receive the messages again, from a time in the z
     `Dry run: rewinding "billing" from ${from}`,
     '"billing" would receive 50 messages of orders/#.',
     expect.stringMatching(/^"prices\/now" is not rewound: .* add "NAME prices\/now" to mqtt\.topics\.streams\.$/),
-    'Nothing was changed.',
+    'Nothing was changed. A rewind cannot be undone.',
     '',
   ]);
   const done = await run('billing', '--json');

@@ -85,7 +85,8 @@ export const clientCommands: readonly AdminCommand[] = [
       print(`${dryRun ? 'Dry run: rewinding' : 'Rewinding'} ${JSON.stringify(clientId)} from ${from}`);
       const input = { clientId, from, stream };
       const output = await (dryRun ? client.preview(rewindSession, input) : client.callConfirmed(rewindSession, input));
-      const unchanged = output.rewound ? [] : ['Nothing was changed.'];
+      const lasting = output.messageCount > 0 ? ' A rewind cannot be undone.' : '';
+      const unchanged = output.rewound ? [] : [`Nothing was changed.${lasting}`];
       result(withV1Fields(output, toV1Rewind(output)), [output.message, ...output.warnings, ...unchanged]);
     },
   }),

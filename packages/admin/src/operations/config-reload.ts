@@ -1,6 +1,8 @@
 // The reload of the node that receives the request.
 
+import type { Config } from '@robustmq/node-runtime';
 import { effectiveStreams, type Node, runningBroker } from '@robustmq/roles';
+import { formatByteSize } from '@robustmq/stdx/byte-size';
 import type { z } from 'zod';
 import { Preview, ReloadResult } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
@@ -39,6 +41,7 @@ async function previewReload({
   const sentences = [
     `Node ${nodeId} would ${applied.length > 0 ? `apply ${applied.join(', ')}` : 'reload its files, and change no setting'}.`,
     ...(waiting.length > 0 ? [`A restart is required for ${waiting.join(', ')}.`] : []),
+    ...shardRaiseEffects(node, config),
     ...expiring.map(
       ({ stream, messages, isExact }) =>
         `The lower retention of the stream ${stream} would expire ${isExact ? '' : 'about '}${plural(messages, 'stored message')} at once.`,
@@ -59,6 +62,22 @@ async function previewReload({
   if (broker === undefined || !applied.includes('mqtt.acl.rules')) return preview;
   const rules = [...config.mqtt.acl.rules];
   return withDeletion(preview, await previewDeletion({ change: 'rules', rules }, cluster, nodeId), ON_RECONNECT);
+}
+
+/** A raise that is still pending counts too, because this node can still withdraw it. */
+function shardRaiseEffects(node: Node, next: Config): string[] {
+  const from = runningBroker(node)?.publisherShards.status().active ?? node.config.mqtt.cluster.message_shards;
+  const to = next.mqtt.cluster.message_shards;
+  if (to <= from) return [];
+  const { retention_total_bytes: total, retention_bytes: perShard } = node.config.journal;
+  const share = (shards: number) => formatByteSize(Math.ceil(total / shards));
+  const sizes = total > 0 && perShard === 0 ? `: ${share(to)} instead of ${share(from)}` : '';
+  const limit = total > 0 || perShard > 0 ? 'the' : 'any future';
+  return [
+    `Raising the message shards from ${from} to ${to} is permanent: the number cannot be lowered, and a downgrade below 0.4.0 is impossible.`,
+    `It divides each publisher's queue limit to 1/${to} of ${limit} size limit (journal.retention_total_bytes)${sizes}. Beyond that, the oldest queued messages are deleted.`,
+    'Messages of different publishers have no order, even on one topic.',
+  ];
 }
 
 function reloadOf({ facts }: Node): NonNullable<Node['facts']['reload']> {
