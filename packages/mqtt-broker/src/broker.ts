@@ -356,7 +356,10 @@ export class Broker implements AsyncDisposable {
     if (this.#state !== 'open') return undefined;
     const [here, there] = duplexPair({ highWaterMark: LINK_BYTES });
     const transport = transportOf(here, { address: 'bridge', scope: 'loopback' });
-    const deps = bridgeLinkDeps(this.#connectionDeps, this.#hookDeps, options, this.#options.engine);
+    const deps = bridgeLinkDeps(this.#connectionDeps, this.#hookDeps, options, {
+      presence: this.#options.engine.presence,
+      streams: this.streams,
+    });
     this.#start(new Connection(transport, deps, { onClosed: this.#forget }));
     return there;
   }

@@ -9,19 +9,24 @@ interface PendingAck {
 }
 
 /** Temporary failures of the local broker, which are not caused by the message. */
-const RETRYABLE: ReadonlySet<ReasonCode> = new Set([ReasonCode.quotaExceeded, ReasonCode.serverBusy]);
+const RETRYABLE: ReadonlySet<ReasonCode> = new Set([
+  ReasonCode.quotaExceeded,
+  ReasonCode.serverBusy,
+  ReasonCode.implementationSpecificError,
+  ReasonCode.unspecifiedError,
+]);
 /** There are more packet ids than messages in all in-flight batches, so the ids never run out. */
 const PACKET_IDS = 65_535;
 
 /** Publishes rejected messages to `$refused/<bridge>/<topic>` on the local broker. */
 export class DeadLetterPublisher {
   readonly #bridge: string;
-  readonly #local: ClientConnection;
+  readonly #local: Pick<ClientConnection, 'publish'>;
   readonly #inFlight = new Map<number, PendingAck>();
   #lastId = 0;
   #closedBecause: BridgeError | undefined;
 
-  constructor(bridge: string, local: ClientConnection) {
+  constructor(bridge: string, local: Pick<ClientConnection, 'publish'>) {
     this.#bridge = bridge;
     this.#local = local;
   }

@@ -1,11 +1,15 @@
 // The in-process connection between a bridge and its own broker. A bridge is an ordinary client with a persistent
 // session, except that it skips authentication and is exempt from the limits and rules for external clients.
 
-import { bridgeAuthorizer, protectPresence } from '../access/authorizer.js';
+import { type Authorizer, bridgeAuthorizer, protectPresence } from '../access/authorizer.js';
 import { FailClosedAuthorizer } from '../access/fail-closed-authorizer.js';
+import { isRefusedMessage } from '../access/reserved-topics.js';
 import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
 import type { DeliveryContext } from '../delivery/session-connection-interface.js';
+import type { StreamControl } from '../engine-api/engine-contract.js';
+import { MqttError } from '../protocol/errors.js';
 import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
+import { topicMatches } from '../protocol/topic-filter.js';
 import type { ConnectionDeps } from './connection-deps.js';
 import { EffectiveTopicResolver } from './effective-topic-resolver.js';
 import { HookRunner, type HookRunnerDeps, type Recipient } from './hook-runner.js';
@@ -40,10 +44,10 @@ export function bridgeLinkDeps(
   deps: ConnectionDeps,
   hooks: HookRunnerDeps,
   { publishedAt = true, isPaused = false }: LinkOptions,
-  engine: { readonly presence: boolean },
+  engine: { readonly presence: boolean; readonly streams: StreamControl },
 ): ConnectionDeps {
   const { clock, logger, limits } = deps;
-  const authorizer = protectPresence(bridgeAuthorizer, engine);
+  const authorizer = protectPresence(deferringDeadLetters(engine.streams), engine);
   return {
     ...deps,
     serves: 'a bridge',
@@ -63,6 +67,22 @@ export function bridgeLinkDeps(
         packetBytesMax: limits.decoder.packetBytesMax + ADDED.bytes,
         propertyCountMax: limits.decoder.propertyCountMax + ADDED.properties,
       },
+    },
+  };
+}
+
+/**
+ * Leaves a dead letter undecided while its stream is being added, because nothing would store it. The bridge then
+ * keeps the message, and tries again.
+ */
+function deferringDeadLetters(streams: StreamControl): Authorizer {
+  return {
+    ...bridgeAuthorizer,
+    mayPublish: (client, topicName, packet) => {
+      const status = isRefusedMessage(topicName) ? streams.status : undefined;
+      if (status?.pending && !status.active.some(({ topicFilter }) => topicMatches(topicFilter, topicName)))
+        throw new MqttError('STREAM_NOT_KEPT', `a dead letter waits for its stream: ${status.pending.reason}`);
+      return bridgeAuthorizer.mayPublish(client, topicName, packet);
     },
   };
 }
