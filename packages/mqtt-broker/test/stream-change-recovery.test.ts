@@ -68,3 +68,14 @@ it('an upgraded node ignores a plan from before the previous version started', a
   await startPrevious(1, ['a a/#']);
   expect(activeOn(await cluster.start(2, { streams: ['b b/#'] }))).toEqual(['b']);
 });
+
+it('a cluster starts and adds a stream after a memory stream before another one was removed', async () => {
+  cluster = new Cluster({ streams: ['logs logs/#'] }, 'one');
+  const alone = await cluster.start(1, { streams: ['live store=memory live/#', 'logs logs/#'] });
+  await alone.storage.deleteShard('mqtt/default/streams/0-live' as ShardId); // as a restart does
+  await cluster.stop(alone);
+  cluster.mode = 'many';
+  const brokers = [await cluster.start(1), await cluster.start(2)];
+  for (const one of brokers) await reload(one, ['logs logs/#', 'more more/#']);
+  expect(brokers.flatMap(activeOn)).toEqual(['logs', 'more', 'logs', 'more']);
+});

@@ -57,4 +57,34 @@ describe('streams with store=memory', () => {
     const wanted = ['plant/1 before', 'plant/2 before', 'plant/3 after', 'sensors/3 after'];
     expect(await messagesUntil(url, wanted)).toEqual(wanted);
   }, 60_000);
+
+  it('can be removed and moved to or from disk, and the server starts with all messages on disk', async () => {
+    const dataPath = await mkdtemp(join(tmpdir(), 'robustmq-e2e-'));
+    cleanups.push(() => rm(dataPath, { recursive: true, force: true }));
+    const bind = `127.0.0.1:${await freePort()}`;
+    const url = `mqtt://${bind}`;
+    const steps = [
+      { streams: 'a store=memory a/#,b store=memory b/#,c c/#', surviving: 'c' },
+      { streams: 'b store=memory b/#,c c/#', surviving: 'ac' },
+      { streams: 'b b/#,c store=memory c/#', surviving: 'abc' },
+      { streams: 'a store=memory a/#,b store=relaxed b/#', surviving: 'abc' },
+    ];
+    const wanted: string[] = [];
+    for (const [step, { streams, surviving }] of steps.entries()) {
+      const set = { 'mqtt.listeners.tcp.bind': bind, 'mqtt.topics.streams': streams };
+      const server = new ServerProcess({ dataPath, set });
+      cleanups.push(() => server.end('SIGKILL'));
+      await server.ready();
+      if (step === 0) {
+        const dashboard = await connect(url, DASHBOARD);
+        await dashboard.subscribeAsync('#', { qos: 1 });
+        await dashboard.endAsync();
+      }
+      const device = await connect(url, { clientId: 'device', reconnectPeriod: 0 });
+      for (const name of 'abc') await device.publishAsync(`${name}/1`, `${step}`, { qos: 1 });
+      wanted.push(...Array.from(surviving, (name) => `${name}/1 ${step}`));
+      if (step < steps.length - 1) await server.end('SIGTERM');
+    }
+    expect(await messagesUntil(url, wanted)).toEqual(wanted.toSorted());
+  }, 120_000);
 });

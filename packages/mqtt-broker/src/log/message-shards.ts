@@ -8,6 +8,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { hash32 } from '@robustmq/stdx/hash32';
 import type { Offset, ShardConfig, ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import type { Warn } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import type { OpenShards } from './opened-shard-types.js';
 import { countSpread, removeRetired, type SpreadAgreement } from './remove-legacy-shards.js';
@@ -218,6 +219,7 @@ export interface MessageShardDeps {
   readonly agreement?: (SlotAgreement & SpreadAgreement) | undefined;
   /** The streams and storages to open. Default: those of the options. */
   readonly set?: StreamSet | undefined;
+  readonly warn?: Warn;
 }
 
 /**
@@ -226,7 +228,7 @@ export interface MessageShardDeps {
  */
 export async function openMessageShards(
   options: MessageShardOptions,
-  { storage, otherStorages, agreement, set }: MessageShardDeps,
+  { storage, otherStorages, agreement, set, warn }: MessageShardDeps,
 ): Promise<MessageShards> {
   const { tenant } = options;
   const prefix = `mqtt/${tenant}/messages/`;
@@ -245,7 +247,7 @@ export async function openMessageShards(
   const publisherConfig = (count: number) => publisherShardConfig(options, count);
   const [spread, slots] = await Promise.all([
     openSpread(storage, { config, prefix, count: messageShards }),
-    openSlots(holders, { storage, tenant, otherStorages, agreement, behind: messageShards, publisherConfig }),
+    openSlots(holders, { storage, tenant, otherStorages, agreement, behind: messageShards, publisherConfig, warn }),
   ]);
   const shards = new MessageShards(spread, options);
   shards.add(slots);

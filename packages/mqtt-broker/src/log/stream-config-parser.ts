@@ -75,8 +75,10 @@ export function checkStreamChange(from: readonly ResolvedStreamPolicy[], to: rea
   const inMemory = (all: typeof from) => all.flatMap((one) => (one.store === 'memory' ? one.name : []));
   const [before, after] = [inMemory(from), inMemory(to)];
   const name = after.find((one) => !before.includes(one)) ?? before.find((one) => !after.includes(one));
-  if (name !== undefined)
-    throw new MqttError('INVALID_OPTION', `the stream ${name}: adding or removing store=memory requires a restart`);
+  if (name === undefined) return;
+  const isMoved = after.includes(name) && from.some((one) => one.name === name);
+  const needs = isMoved ? 'a restart, and a new name for a stream that is on disk' : 'a restart';
+  throw new MqttError('INVALID_OPTION', `the stream ${name}: adding or removing store=memory requires ${needs}`);
 }
 
 function resolvePolicy({

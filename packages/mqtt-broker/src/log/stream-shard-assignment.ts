@@ -12,11 +12,13 @@
 //   - A slot determines the shard number, and stored session state refers to that number. A stream or storage (the
 //     slot's holder) therefore keeps its slot even if it is removed from the configuration. A new holder takes the next
 //     slot.
+//   - The shard of a memory stream ends with the process. If the stream is removed, an empty shard fills its slot.
 //   - Startup fails if a storage that holds a shard is unavailable, because the shard may contain queued messages.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { ShardConfig, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { RoutedShardStorage } from '@robustmq/storage-adapter/routed';
+import type { Warn } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import type { OpenShards } from './opened-shard-types.js';
 import { DEFAULT_STORAGE } from './storage-rules.js';
@@ -62,6 +64,7 @@ interface SlotDeps {
   readonly publisherConfig: (count: number) => ShardConfig;
   /** Number of message shards before the first slot. */
   readonly behind: number;
+  readonly warn?: Warn | undefined;
 }
 
 /** Bounded because every persistent session has a cursor in every slot, even in that of a removed stream. */
@@ -108,14 +111,14 @@ export async function openSlots(holders: readonly SlotHolder[], deps: SlotDeps):
     if (slot !== undefined && label !== undefined) hold(inStorage, { slot: Number(slot), label });
   }
   const assign = (known: SlotLabels) => withSlots(known, holders);
-  const labels = (await deps.agreement?.agree({ labels: inStorage, behind: deps.behind }, assign)) ?? assign(inStorage);
+  const agreed = (await deps.agreement?.agree({ labels: inStorage, behind: deps.behind }, assign)) ?? assign(inStorage);
+  const labels = filled(agreed);
   let previous: Promise<unknown> | undefined;
   const opened = await Promise.all(
-    Array.from(labels, async (label, slot) => {
-      if (label === undefined)
-        throw new MqttError(
-          'INVALID_OPTION',
-          `the shard of the stream in slot ${slot} is missing below ${prefix}: restore it, or configure the stream with store=memory that was there`,
+    labels.map(async (label, slot) => {
+      if (label === vacantLabel(slot) && inStorage[slot] === undefined)
+        deps.warn?.(
+          `the stream in slot ${slot} of ${prefix} is gone, as it is when a stream with store=memory is removed`,
         );
       const holder = holders.find((one) => labelOf(one) === label);
       const open = () => openSlot({ label, id: `${prefix}${slot}-${label}`, config: holder?.config }, deps);
@@ -131,9 +134,16 @@ export async function openSlots(holders: readonly SlotHolder[], deps: SlotDeps):
       starts: opened.map(({ logStart }) => logStart),
       ends: opened.map(({ end }) => end),
     },
-    labels: labels.map((label) => label ?? ''),
+    labels,
   };
 }
+
+/** Earlier versions take it for a removed stream. */
+const vacantLabel = (slot: number): string => `_vacant-${slot}`;
+
+const filled = (labels: SlotLabels): string[] => Array.from(labels, (label, slot) => label ?? vacantLabel(slot));
+
+const isInMemory = ({ durability }: ShardConfig): boolean => durability?.kind === 'memory';
 
 function hold(labels: string[], { slot, label }: { readonly slot: number; readonly label: string }): void {
   const holder = labels[slot];
@@ -153,7 +163,7 @@ function hold(labels: string[], { slot, label }: { readonly slot: number; readon
 export function withSlots(known: SlotLabels, holders: readonly SlotHolder[]): SlotLabels {
   const labels = Array.from(known); // without holes
   const isNew = (holder: SlotHolder) => !labels.includes(labelOf(holder));
-  const isVolatile = ({ config }: SlotHolder) => config.durability?.kind === 'memory';
+  const isVolatile = ({ config }: SlotHolder) => isInMemory(config);
   for (const holder of holders.filter(isVolatile).filter(isNew)) {
     const free = labels.indexOf(undefined);
     labels[free < 0 ? labels.length : free] = labelOf(holder);
@@ -163,13 +173,13 @@ export function withSlots(known: SlotLabels, holders: readonly SlotHolder[]): Sl
     throw new MqttError('INVALID_OPTION', `at most ${SLOTS_MAX} stream names can ever be used: reuse an earlier name`);
   const isPersistent = known.every((label, slot) => label === undefined || labels[slot] === label);
   assert(isPersistent, 'slots must not be removed: sessions have cursors in them');
-  return labels;
+  return filled(labels);
 }
 
 /** Opens the shard of a slot. Without `config`, the holder is no longer configured and the shard keeps its settings. */
 async function openSlot(
   { label, id, config }: { readonly label: string; readonly id: string; readonly config: ShardConfig | undefined },
-  { storage, tenant, otherStorages, publisherConfig }: SlotDeps,
+  { storage, tenant, otherStorages, publisherConfig, warn }: SlotDeps,
 ) {
   const publishers = parsePublisherLabel(label);
   if (publishers !== undefined) {
@@ -179,17 +189,23 @@ async function openSlot(
   }
   const [name, elsewhere] = label.split('.');
   if (elsewhere === undefined) {
-    if (config !== undefined) await storage.createShard(id, config);
-    else if (!(await storage.listShards(id)).includes(id as ShardId))
-      // Another starting broker has reserved the slot, but has not created the shard yet.
+    const exists = async () => (await storage.listShards(id)).includes(id as ShardId);
+    const isOnDisk = async () => (await exists()) && !isInMemory((await storage.describeShard(id as ShardId)).config);
+    if (config !== undefined && isInMemory(config) && (await isOnDisk())) {
+      warn?.(`the stream ${name} stays on disk, where it may have queued messages: rename it to use store=memory`);
+      const { durability: _memory, ...onDisk } = config;
+      await storage.createShard(id, onDisk);
+    } else if (config !== undefined) await storage.createShard(id, config);
+    else if (!(await exists()))
+      // The slot is vacant, or another starting broker has reserved it, but has not created the shard yet.
       await storage.createShard(id, { cleanup: 'delete' });
     return await storage.describeShard(id as ShardId); // was listed, or created just now
   }
   if (!otherStorages.includes(elsewhere))
     throw new MqttError(
       'INVALID_OPTION',
-      `${name === '' ? 'messages of topics' : `the stream ${name}`} are in the storage "${elsewhere}", which is no longer configured: it may hold queued messages`,
-    ); // it may hold queued messages
+      `${name === '' ? 'messages of topics' : `the stream ${name}`} are in the storage "${elsewhere}", which is no longer configured: it may hold queued messages. Add "${elsewhere}" to storage.rules to deliver them, or "-${elsewhere}" to discard them; an embedded broker needs it in \`storages\``,
+    );
   await storage.createShard(id, { cleanup: 'keep' });
   const there = `${prefixIn(tenant, elsewhere)}${name === '' ? 'messages' : name}`;
   const isThere = (await storage.listShards(there)).includes(there as ShardId); // only compared

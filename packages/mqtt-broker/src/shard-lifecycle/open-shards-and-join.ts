@@ -67,10 +67,11 @@ async function untilBridgesMoved({ streams }: MessageShards, { meta, clock }: Jo
 
 /** Returns the shards, the plan, and the conditions of the join. Returns undefined if a starting peer interfered. */
 async function openByPlan(options: ResolvedEngineOptions, agreement: ShardLayout, deps: JoinDeps) {
-  const { storage, otherStorages, meta, cluster, clock } = deps;
+  const { storage, otherStorages, meta, cluster, clock, logger } = deps;
+  const warn = (text: string) => logger.warn(text);
   if (options.streams.length + options.storageRules.length === 0 && options.publisherShards === 1) {
     // Without slots there is no plan to read. The first change alters the layout, which the join checks.
-    const shards = await openMessageShards(options, { storage, otherStorages, agreement });
+    const shards = await openMessageShards(options, { storage, otherStorages, agreement, warn });
     if (shards.ids.length === shards.spread) return { shards, plan: NO_STREAMS, expected: [] };
   }
   const { stored, revision, replace } = await readPlan(options.tenant, { meta, cluster });
@@ -83,7 +84,7 @@ async function openByPlan(options: ResolvedEngineOptions, agreement: ShardLayout
   const isRaised = options.publisherShards > (stored.publisherShards ?? 1);
   if (!isFollowed && (isOutdated || isRaised)) await fenceUnlisted(cluster.meta, storage);
   const set = isFollowed ? writtenBy(stored) : undefined;
-  const shards = await openMessageShards(options, { storage, otherStorages, agreement, set });
+  const shards = await openMessageShards(options, { storage, otherStorages, agreement, set, warn });
   const last = isFollowed ? stored : await newestPlan(meta, options.tenant);
   const plan = isFollowed ? stored : firstPlan(last, options, shards, Math.floor(clock.wallTime()));
   const modRevision = plan.step === (cluster.admitsPeers ? stored : last).step ? revision : await replace(plan);
