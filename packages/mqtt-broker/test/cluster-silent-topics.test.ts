@@ -42,10 +42,10 @@ async function publish(life: Life, topic = 'freezer/1', clientId = 'gateway'): P
 function dropPolls(from: Life, to: Life): () => void {
   const peer = from.cluster.peerOf(to.cluster.epoch);
   if (peer === undefined) throw new Error('the brokers are not peers');
-  const send = peer.sendFleeting.bind(peer);
-  peer.sendFleeting = (frame) => (frame[4] === FrameType.activity ? undefined : send(frame));
+  const send = peer.sendVolatile.bind(peer);
+  peer.sendVolatile = (frame) => (frame[4] === FrameType.activity ? undefined : send(frame));
   return () => {
-    peer.sendFleeting = send;
+    peer.sendVolatile = send;
   };
 }
 

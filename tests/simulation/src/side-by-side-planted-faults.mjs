@@ -103,7 +103,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     ],
   },
   {
-    name: 'lent-messages-lost',
+    name: 'assigned-messages-lost',
     what: 'unacknowledged messages of group members on a dead broker are not redelivered',
     from: 27,
     file: `${BROKER}/shared-subscriptions/remote-members.ts`,

@@ -112,10 +112,10 @@ const NO_PEERS: readonly PeerConnection[] = [];
 
 const GROUP_FRAMES: readonly number[] = [
   FrameType.member,
-  FrameType.counted,
-  FrameType.lent,
-  FrameType.lentFleeting,
-  FrameType.returned,
+  FrameType.memberConfirmed,
+  FrameType.assignment,
+  FrameType.volatileAssignment,
+  FrameType.assignmentOutcome,
   FrameType.delegation,
 ];
 

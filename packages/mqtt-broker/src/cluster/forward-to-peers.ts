@@ -43,7 +43,7 @@ export function forwardToPeers(
   // If a message has a producer id, as a will does, the peers confirm it even at QoS 0. Later messages from the same
   // client or broker then cannot overtake it.
   if (message.qos === 0 && sent.producerId === undefined) {
-    for (const peer of receivers) peer.sendFleeting(frame);
+    for (const peer of receivers) peer.sendVolatile(frame);
     onSettled('in force');
     return receivers.length;
   }

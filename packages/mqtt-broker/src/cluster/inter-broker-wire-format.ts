@@ -8,7 +8,7 @@
 //   3  answer      like 2, with the number of the request  heartbeat response
 //   4  in force    u64 count of numbered frames applied    cumulative acknowledgement
 //   5  message     stored-message.ts                       QoS 0 message
-//   6  lent        QoS 0 message for one group member      share-group-frames.ts
+//   6  volatileAssignment   QoS 0 for one group member     share-group-frames.ts
 //   7  readings    JSON                                    peer-sys-stats.ts
 //   8  removed     last frame; the receiver was removed from the broker list
 //   9  wait        client id                               remote-backpressure.ts
@@ -18,7 +18,7 @@
 //   16 stored      u32 shard, u64 offset, then like 5      QoS 1 or 2 message stored at that position
 //   17 filter      u8 change, u8 kind, text                peer-routing-table.ts
 //   18 question, 19 reply, 20 outcome: JSON                session-takeover.ts
-//   21 member, 22 counted, 23 lent, 24 returned            share-group-frames.ts
+//   21 member, 22 memberConfirmed, 23 assignment, 24 assignmentOutcome   share-group-frames.ts
 //   26 once        u16 length, producer id, then like 5    message that another broker may already have sent
 //   27, 29         u32 number                              retained-write-barrier.ts
 //   28 unstored    like 5                                  QoS 1 or 2 message that is not in the log
@@ -39,7 +39,7 @@ export const FrameType = {
   answer: 3,
   inForce: 4,
   message: 5,
-  lentFleeting: 6,
+  volatileAssignment: 6,
   readings: 7,
   removed: 8,
   wait: 9,
@@ -55,9 +55,9 @@ export const FrameType = {
   reply: 19,
   outcome: 20,
   member: 21,
-  counted: 22,
-  lent: 23,
-  returned: 24,
+  memberConfirmed: 22,
+  assignment: 23,
+  assignmentOutcome: 24,
   once: 26,
   isRetained: 27,
   unstored: 28,

@@ -224,7 +224,7 @@ it('a one-way connection counts as down on both sides, and the frames are delive
 it('QoS 0 messages delayed by an outage are dropped, and reliable frames are not', async () => {
   const arrived: string[] = [];
   const { older, network } = pair({}, { onFrame: ({ content }) => arrived.push(content.toString()) });
-  const send = (text: string) => older.sendFleeting(encodeFrame(FrameType.message, Buffer.from(text)));
+  const send = (text: string) => older.sendVolatile(encodeFrame(FrameType.message, Buffer.from(text)));
   const pass = async () => {
     for (let i = 0; i < 12; i++) {
       clock.advance(250);
@@ -287,7 +287,7 @@ it('QoS 0 is not dropped because of a large message that requires acknowledgemen
     clock.advance(250);
   }
   younger.sendMessage(encodeFrame(FrameType.stored, Buffer.alloc(6 * 1024 * 1024)), () => {});
-  younger.sendFleeting(encodeFrame(FrameType.message, Buffer.from('reading')));
+  younger.sendVolatile(encodeFrame(FrameType.message, Buffer.from('reading')));
   await settle();
   expect([received.at(-1), dropped]).toEqual(['reading', []]);
 });
@@ -299,7 +299,7 @@ it('a large QoS 0 message does not reduce the capacity for other messages', asyn
     clock.advance(250);
   }
   for (const mib of [6, 6, 1, 1, 1, 1, 1, 1])
-    younger.sendFleeting(encodeFrame(FrameType.message, Buffer.alloc(mib * 1024 * 1024)));
+    younger.sendVolatile(encodeFrame(FrameType.message, Buffer.alloc(mib * 1024 * 1024)));
   await settle();
   expect([received.length, dropped]).toEqual([5, [2, 2, 2]]);
 });
@@ -308,7 +308,7 @@ it('a large QoS 0 message does not raise the limit permanently while the network
   const { older, dropped, network, passPiece } = pair();
   await settle();
   network('slow');
-  const send = (mib: number) => older.sendFleeting(encodeFrame(FrameType.message, Buffer.alloc(mib * MIB)));
+  const send = (mib: number) => older.sendVolatile(encodeFrame(FrameType.message, Buffer.alloc(mib * MIB)));
   send(12);
   for (let n = 0; n < 20; n++) {
     for (let i = 0; i < MIB / PIECE_BYTES; i++) passPiece();
@@ -322,7 +322,7 @@ it('a burst at QoS 0 is queued up to the configured bound', async () => {
   await settle();
   network('slow');
   const frame = encodeFrame(FrameType.message, Buffer.alloc(MIB));
-  for (let n = 0; n < 10; n++) older.sendFleeting(frame);
+  for (let n = 0; n < 10; n++) older.sendVolatile(frame);
   expect(dropped).toHaveLength(2);
 });
 
@@ -349,7 +349,7 @@ it('QoS 0 is not dropped because of frames that are resent after a reconnect', a
   }
   await settle();
   expect(unsentBytes()).toBeGreaterThan(5 * MIB);
-  older.sendFleeting(encodeFrame(FrameType.message, Buffer.from('reading')));
+  older.sendVolatile(encodeFrame(FrameType.message, Buffer.from('reading')));
   expect(dropped).toEqual([]);
 });
 

@@ -50,7 +50,7 @@ const REDIAL_MS = 250;
  */
 const QOS0_BYTES_MIN = 4 * MiB;
 
-/** Nobody waits for the confirmation of lent messages and their outcomes, so up to this much awaits another frame. */
+/** Nobody waits for the confirmation of assignments and their outcomes, so up to this much awaits another frame. */
 const DEFERRED_ACK_BYTES = 32 * 1024;
 
 /** Byte offset of the sender's wall time (milliseconds since 1970) in a heartbeat or its response. */
@@ -272,7 +272,7 @@ export class PeerConnection {
   }
 
   /** Sends a QoS 0 message. The message is lost if the connection fails. */
-  sendFleeting(frame: Buffer): void {
+  sendVolatile(frame: Buffer): void {
     if (this.#frames === undefined) return; // QoS 0 is not queued
     assert(!isNumbered(frame[4] ?? 0), 'a best-effort frame must not be numbered');
     const rest = this.#payloads?.withoutPayload(frame);
@@ -347,7 +347,7 @@ export class PeerConnection {
 
   #onFrame(frame: BrokerFrame): void {
     const { type, content } = frame;
-    if (type === FrameType.lent || type === FrameType.returned) this.#deferrableBytes -= content.length;
+    if (type === FrameType.assignment || type === FrameType.assignmentOutcome) this.#deferrableBytes -= content.length;
     else this.#deferrableBytes = 0;
     if (type === FrameType.beat) {
       this.#readHeartbeat(content);

@@ -21,7 +21,7 @@ export class PeerSysStats {
 
   broadcast(readings: Readings): void {
     const frame = encodeFrame(FrameType.readings, Buffer.from(JSON.stringify(readings)));
-    for (const peer of this.#peers()) peer.sendFleeting(frame);
+    for (const peer of this.#peers()) peer.sendVolatile(frame);
   }
 
   /** Errors: TypeError and SyntaxError. */

@@ -1,14 +1,13 @@
 // Encodes the frames for share groups. One broker, the group coordinator, dispatches the messages of all groups
-// (shared-subscriptions/group-coordinator.ts). Its peers report their members, and the coordinator lends messages to
+// (shared-subscriptions/group-coordinator.ts). Its peers report their members, and the coordinator assigns messages to
 // those members:
 //
-//   21 member    JSON: GroupUpdate          reports a change of a member to the coordinator
-//   22 counted   JSON: GroupMembership    confirms a new member after the group's cursor is persisted
-//   23 lent      u32 number, u8 flags, u32 subscription identifier, u16 shard, u64 offset, u16 length of the client id, client id,
-//                stored-message.ts        a message for that client
-//   6  lent      like 23, for QoS 0; it has no number and no outcome is reported
-//   24 returned  u32 number, u8 outcome   the outcome of a lent message
-//                `withheld` is `done` followed by a byte 1, which older brokers ignore
+//   21 member              JSON: GroupUpdate, with the names in WIRE_KINDS, and `capacity` as `room`
+//   22 memberConfirmed     JSON: GroupMembership; confirms a new member after the group's cursor is persisted
+//   23 assignment          u32 number, u8 flags, u32 subscription identifier, u16 shard, u64 offset, u16 length of the
+//                          client id, client id, stored-message.ts
+//   6  volatileAssignment  like 23, for QoS 0; it has no number and no outcome is reported
+//   24 assignmentOutcome   u32 number, u8 outcome; `withheld` is `done` followed by a byte 1, which older brokers ignore
 //
 // Flags: 0x03 the member's QoS, 0x04 Retain As Published, 0x08 has a subscription identifier, 0x10 the message is
 // stored in a message shard, 0x20 monitored, 0x40 a suspect. A monitored message has u32 connection and u32 timeout in
@@ -38,25 +37,30 @@ export interface GroupMembership extends GroupName {
 /**
  * A membership update for the coordinator.
  *   - `new`: no message has been stored for the group on behalf of this member yet.
- *   - `room`: the client's send window for QoS 1 and 2 messages; 0 while it is offline.
+ *   - `capacity`: the client's send window for QoS 1 and 2 messages; 0 while it is offline.
  *   - `connection`: changes when the client reconnects or unsubscribes.
  *   - `copy`: the update is for a broker other than the coordinator, and is not confirmed.
  *   - `all`: marks the end of the broker's initial member snapshot.
  */
 export type GroupUpdate =
   | (GroupMembership & {
-      readonly is: 'come';
+      readonly is: 'joined';
       readonly age: 'new' | 'known' | 'copy';
       readonly lifetime: 'transient' | 'durable';
       readonly qos: QoS;
       readonly retainAsPublished: boolean;
       readonly subscriptionIdentifier: number | undefined;
-      readonly room: number;
+      readonly capacity: number;
       readonly connection?: number | undefined;
     })
   /** `cause` is set if an operator's change removed the member. Earlier versions ignore it. */
-  | (GroupMembership & { readonly is: 'gone'; readonly cause?: string | undefined })
-  | { readonly is: 'room'; readonly clientId: string; readonly room: number; readonly connection?: number | undefined }
+  | (GroupMembership & { readonly is: 'left'; readonly cause?: string | undefined })
+  | {
+      readonly is: 'capacity';
+      readonly clientId: string;
+      readonly capacity: number;
+      readonly connection?: number | undefined;
+    }
   | { readonly is: 'all' };
 
 export interface ForwardedMessage {
@@ -99,7 +103,13 @@ assert(Object.values(Flag).reduce((sum, bits) => sum + bits, 0) === 0x7f, 'flags
 const HEAD_BYTES = 21;
 const MONITORED_HEAD_BYTES = HEAD_BYTES + 8;
 
-export const encodeGroupUpdate = (update: GroupUpdate): Buffer => Buffer.from(JSON.stringify(update));
+const WIRE_KINDS = { joined: 'come', left: 'gone', capacity: 'room', all: 'all' } as const;
+
+export function encodeGroupUpdate(update: GroupUpdate): Buffer {
+  const renamed = 'capacity' in update && { capacity: undefined, room: update.capacity };
+  return Buffer.from(JSON.stringify({ ...update, is: WIRE_KINDS[update.is], ...renamed }));
+}
+
 export const encodeMembership = ({ group, filter, clientId }: GroupMembership): Buffer =>
   Buffer.from(JSON.stringify({ group, filter, clientId }));
 
@@ -110,12 +120,14 @@ export function decodeGroupUpdate(content: Buffer): GroupUpdate {
   if (is === 'all') return { is };
   const clientId = text(fields['clientId'], 'clientId');
   const connection = fields['connection'] === undefined ? undefined : wholeNumber(fields['connection'], 'connection');
-  if (is === 'room') return { is, clientId, connection, room: wholeNumber(fields['room'], 'room') };
+  if (is === WIRE_KINDS.capacity)
+    return { is: 'capacity', clientId, connection, capacity: wholeNumber(fields['room'], 'room') };
   const member = membershipOf(fields);
-  if (is === 'gone') return { is, ...member, ...('cause' in fields && { cause: text(fields['cause'], 'cause') }) };
+  if (is === WIRE_KINDS.left)
+    return { is: 'left', ...member, ...('cause' in fields && { cause: text(fields['cause'], 'cause') }) };
   const identifier = fields['subscriptionIdentifier'];
   return {
-    is: 'come',
+    is: 'joined',
     ...member,
     connection,
     age: fields['age'] === 'new' || fields['age'] === 'copy' ? fields['age'] : 'known',
@@ -123,7 +135,7 @@ export function decodeGroupUpdate(content: Buffer): GroupUpdate {
     qos: Math.min(wholeNumber(fields['qos'], 'qos'), 2) as QoS, // 0 to 2
     retainAsPublished: fields['retainAsPublished'] === true,
     subscriptionIdentifier: identifier === undefined ? undefined : wholeNumber(identifier, 'identifier'),
-    room: wholeNumber(fields['room'], 'room'),
+    capacity: wholeNumber(fields['room'], 'room'),
   };
 }
 

@@ -5,10 +5,10 @@ export interface CursorOwner {
   /** The generation of the committing broker, for a reader that may move to another broker. */
   readonly generation?: number | undefined;
   /**
-   * `lent`: another broker may own the reader, so commits are suspended until that is resolved. `forgotten`: the reader
+   * `suspended`: another broker may own the reader, so commits wait until that is resolved. `forgotten`: the reader
    * no longer exists on this broker.
    */
-  cursorState: 'kept' | 'lent' | 'forgotten';
+  cursorState: 'kept' | 'suspended' | 'forgotten';
   /**
    * The last committed offsets. Stored here because a WeakMap of all sessions would slow down every garbage collection.
    */

@@ -501,7 +501,7 @@ describe('A handover', () => {
   const handOver = (session: Session, is: TransferOutcome['is']) =>
     registry.withLock('c', () =>
       lifecycle.handOver(session, PEER, async () => {
-        if (is !== 'unsent') Object.assign(session.delivery, { cursorState: 'lent' });
+        if (is !== 'unsent') Object.assign(session.delivery, { cursorState: 'suspended' });
         return { is };
       }),
     );

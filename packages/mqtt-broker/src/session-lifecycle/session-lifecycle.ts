@@ -491,7 +491,7 @@ export class SessionLifecycle {
 
   /** After a handover that did not complete, this broker commits the cursors again. */
   #resumeCursors({ durable }: Session): void {
-    if (durable?.cursorState === 'lent') this.#deps.cursors.resume(durable);
+    if (durable?.cursorState === 'suspended') this.#deps.cursors.resume(durable);
   }
 
   /**

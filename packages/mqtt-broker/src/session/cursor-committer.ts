@@ -346,13 +346,13 @@ export class CursorCommitter {
   /** Suspends commits for an owner that is being handed to a peer. */
   suspend(owner: CursorOwner): void {
     assert(owner.cursorState !== 'forgotten', 'a forgotten owner must not migrate');
-    owner.cursorState = 'lent';
+    owner.cursorState = 'suspended';
     this.#moved.delete(owner);
   }
 
   /** Resumes commits after a failed handover. */
   resume(owner: CursorOwner): void {
-    assert(owner.cursorState === 'lent', 'only a suspended owner can be resumed');
+    assert(owner.cursorState === 'suspended', 'only a suspended owner can be resumed');
     owner.cursorState = 'kept';
     for (const shard of this.#deps.shards.ids.keys()) this.moved(owner, shard);
   }

@@ -26,8 +26,6 @@ interface Delegation {
   readonly backlog: ShareBacklog;
   readonly shard: number;
   reported: { readonly atMs: number; readonly changes: number; readonly end: number };
-  /** Set while this broker waits for acknowledgements in order to give the shard back. */
-  drain?: { readonly untilMs: number; readonly isForced: boolean } | undefined;
 }
 
 /** How long a broker waits for acknowledgements before a shard moves. */
@@ -56,8 +54,8 @@ export class DelegatedShards {
     if (frame.is !== 'delegate') {
       const held = this.#held.get(id);
       if (held?.coordinator !== coordinator) return;
-      held.backlog.suspend(held.shard);
-      held.drain = { untilMs: clock.now() + DRAIN_MS, isForced: frame.is === 'revoke' };
+      const untilMs = clock.now() + DRAIN_MS;
+      held.backlog.suspend(held.shard, { kind: 'draining', untilMs, isForced: frame.is === 'revoke' });
       this.#checkOne(held);
       return;
     }
@@ -69,8 +67,7 @@ export class DelegatedShards {
       return;
     }
     const backlog = shares.backlogOf(group);
-    if (!backlog.isDelegate) backlog.becomeDelegate();
-    backlog.setProgress(shard, progress);
+    backlog.acceptDelegation(shard, progress);
     const reported = { atMs: clock.now(), changes: -1, end: progress.end };
     this.#held.set(id, { id, coordinator, backlog, shard, reported });
     this.#counts[shard] = (this.#counts[shard] ?? 0) + 1;
@@ -80,7 +77,7 @@ export class DelegatedShards {
   /** Sends the reports that are due. Returns whether a shard is about to move. */
   check(): boolean {
     for (const held of this.#held.values()) this.#checkOne(held);
-    return [...this.#held.values()].some(({ drain }) => drain !== undefined);
+    return [...this.#held.values()].some(({ backlog, shard }) => backlog.stateOf(shard).kind === 'draining');
   }
 
   onBrokersChanged(): void {
@@ -100,14 +97,14 @@ export class DelegatedShards {
 
   #checkOne(held: Delegation): void {
     const { clock, shares, shards, ends } = this.#deps;
-    const { backlog, shard, drain, reported } = held;
-    const isWaiting = drain !== undefined && clock.now() < drain.untilMs;
-    if (drain !== undefined && (!backlog.hasAssignedIn(shard) || (drain.isForced && !isWaiting))) {
+    const { backlog, shard, reported } = held;
+    const state = backlog.stateOf(shard);
+    const isWaiting = state.kind === 'draining' && clock.now() < state.untilMs;
+    if (state.kind === 'draining' && (!backlog.hasAssignedIn(shard) || (state.isForced && !isWaiting))) {
       this.#release(held);
       return;
     }
     if (isWaiting) return;
-    held.drain = undefined;
     shares.resume(backlog, shard);
     // The next generation of shards waits for the report that covers the end of this one.
     const isAwaited = !shards.current.includes(shard) && reported.end < (ends()[shard] ?? 0);
@@ -129,6 +126,6 @@ export class DelegatedShards {
     this.#report(held, 'release', onSent);
     this.#held.delete(id);
     this.#counts[shard] = (this.#counts[shard] ?? 0) - 1;
-    if (backlog.giveUp(shard) === 'last') this.#deps.shares.forget(backlog.name);
+    if (backlog.endDelegation(shard) === 'last') this.#deps.shares.forget(backlog.name);
   }
 }

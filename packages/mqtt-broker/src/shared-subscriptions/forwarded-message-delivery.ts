@@ -1,4 +1,4 @@
-// Delivers the share group messages that peers lend to local clients (remote-members.ts), and reports the outcomes.
+// Delivers the share group messages that peers assign to local clients (remote-members.ts), and reports the outcomes.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { retryUntilAborted } from '@robustmq/stdx/retry';
@@ -54,7 +54,7 @@ export class ForwardedMessageDelivery {
         stats.onCongested(session.openPort?.writeBuffer.burstRefusal, { client: clientId, topic: message.topicName });
       return;
     }
-    const answer = (outcome: ForwardOutcome) => from.send(FrameType.returned, encodeOutcome(number, outcome));
+    const answer = (outcome: ForwardOutcome) => from.send(FrameType.assignmentOutcome, encodeOutcome(number, outcome));
     const inbox = session && inboxes.open(session);
     // A message for an earlier connection would overtake those that the member has returned.
     if (session === undefined || inbox === undefined || (connection ?? inbox.connection) !== inbox.connection) {

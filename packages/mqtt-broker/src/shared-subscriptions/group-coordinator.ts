@@ -112,7 +112,7 @@ export class GroupCoordinator {
   #emptiedBefore: ReadonlyMap<string, GroupName> = new Map();
   #reviewedMs = Number.NEGATIVE_INFINITY;
   /** Number of members that are waiting for their group's cursor to be persisted. */
-  #uncounted = 0;
+  #unconfirmed = 0;
   /** The epoch of the coordinator. */
   #coordinatorEpoch: number | undefined;
   /** The epochs of the peers that get copies of the membership updates. */
@@ -174,9 +174,10 @@ export class GroupCoordinator {
     if (member !== undefined && member.subscription.session !== session) return; // the client has reconnected
     this.#own.delete(keyOf(membership));
     for (const resolve of member?.waiters ?? []) resolve();
-    this.#sendUpdate({ is: 'gone', ...membership, cause: member?.removalCause });
+    this.#sendUpdate({ is: 'left', ...membership, cause: member?.removalCause });
     this.#deps.inboxes.onUnsubscribed(session);
-    if (session.isConnected) this.#sendUpdate({ is: 'room', clientId: session.clientId, ...this.#windowOf(session) });
+    if (session.isConnected)
+      this.#sendUpdate({ is: 'capacity', clientId: session.clientId, ...this.#windowOf(session) });
     this.#forgetIfEmpty(membership, member?.removalCause);
     const rest = this.#deps.index.groupOf(membership);
     if (rest !== undefined && this.#deps.shares.isCoordinator === 'here')
@@ -187,7 +188,7 @@ export class GroupCoordinator {
     const { clientId, subscriptions } = session;
     for (const { target } of subscriptions.values()) {
       if (target.kind !== 'shared') continue;
-      this.#sendUpdate({ is: 'room', clientId, ...this.#windowOf(session) });
+      this.#sendUpdate({ is: 'capacity', clientId, ...this.#windowOf(session) });
       this.#deps.shares.onMemberChanged(session);
       return; // the window is the same for all groups
     }
@@ -277,12 +278,13 @@ export class GroupCoordinator {
 
   /** Errors: PROTOCOL_ERROR, TypeError, SyntaxError, RangeError. */
   onFrame({ type, content }: BrokerFrame, from: PeerConnection): void {
-    if (type === FrameType.lent || type === FrameType.lentFleeting) this.#deps.forwarded.onForwarded(content, from);
+    if (type === FrameType.assignment || type === FrameType.volatileAssignment)
+      this.#deps.forwarded.onForwarded(content, from);
     else if (type === FrameType.delegation) this.#deps.delegation.onFrame(content, from);
-    else if (type === FrameType.counted) this.#onCounted(decodeMembership(content));
+    else if (type === FrameType.memberConfirmed) this.#onConfirmed(decodeMembership(content));
     else if (type === FrameType.member) this.#onUpdate(decodeGroupUpdate(content), from);
     else {
-      assert(type === FrameType.returned, 'unexpected share group frame type', type);
+      assert(type === FrameType.assignmentOutcome, 'unexpected share group frame type', type);
       const { number, outcome } = decodeOutcome(content);
       const member = this.#remote.get(from.epoch)?.onOutcome(number, outcome);
       if (member !== undefined) this.#deps.shares.onCapacity(member);
@@ -323,7 +325,7 @@ export class GroupCoordinator {
    */
   get hasAllCursors(): boolean {
     const isOpen = !this.#ended.signal.aborted;
-    return isOpen && this.isSettled && this.#deps.shares.isCoordinator === 'here' && this.#uncounted === 0;
+    return isOpen && this.isSettled && this.#deps.shares.isCoordinator === 'here' && this.#unconfirmed === 0;
   }
 
   /** Takes over the cursors of all groups after the previous coordinator has stopped. */
@@ -357,10 +359,10 @@ export class GroupCoordinator {
 
   /** Ensures that the group has a stored cursor, if it needs one. Never rejects. */
   async #ensureCursor(name: GroupName, age: 'new' | 'known'): Promise<void> {
-    this.#uncounted++;
+    this.#unconfirmed++;
     await this.#resolveCursor(name, age);
-    this.#uncounted--;
-    assert(this.#uncounted >= 0, 'a member must be counted only once');
+    this.#unconfirmed--;
+    assert(this.#unconfirmed >= 0, 'a member must be confirmed only once');
   }
 
   /** Determines the group's cursor and stores it. A failed write is retried. */
@@ -484,7 +486,7 @@ export class GroupCoordinator {
     const { shares, cursors } = this.#deps;
     const { consumer, name, group } = backlog;
     if (!backlog.isDurable || shares.needsCursor(group) || backlog.hasUnread || this.#taking.has(consumer)) return;
-    backlog.becomeTransient();
+    backlog.becomeVolatile();
     cursors.release(backlog);
     this.#deleteCursor(consumer, name);
   }
@@ -509,18 +511,18 @@ export class GroupCoordinator {
     const members = this.#remote.get(from.epoch) ?? new RemoteMembers(from, options.queuedBytesMax);
     this.#remote.set(from.epoch, members);
     if (update.is === 'all') members.state = 'known';
-    else if (update.is === 'room') {
+    else if (update.is === 'capacity') {
       const member = members.get(update.clientId);
       if (member === undefined) return;
-      member.connected(update.room, update.connection);
+      member.connected(update.capacity, update.connection);
       shares.onMemberChanged(member);
-      if (update.room > 0) shares.onCapacity(member);
-    } else if (update.is === 'gone') this.#remove(members, update, update.cause);
+      if (update.capacity > 0) shares.onCapacity(member);
+    } else if (update.is === 'left') this.#remove(members, update, update.cause);
     else {
-      const { clientId, group, filter, lifetime, room, age } = update;
+      const { clientId, group, filter, lifetime, capacity, age } = update;
       const { qos, retainAsPublished, subscriptionIdentifier } = update;
       const member = members.open(clientId, lifetime);
-      member.connected(room, update.connection);
+      member.connected(capacity, update.connection);
       member.groups.set(keyOf(update), { group, filter });
       const subscription = { session: member, qos, retainAsPublished, subscriptionIdentifier };
       if (index.addShared({ group, filter }, subscription) === 'added') this.foreign++;
@@ -532,7 +534,7 @@ export class GroupCoordinator {
       void this.#ensureCursor(update, age).then(() => {
         if (shares.isCoordinator === 'elsewhere') return;
         if (this.#ended.signal.aborted && !this.#hasCursor(update)) return; // left to the next coordinator
-        from.send(FrameType.counted, encodeMembership(update));
+        from.send(FrameType.memberConfirmed, encodeMembership(update));
         this.joined(update);
       });
     }
@@ -562,15 +564,15 @@ export class GroupCoordinator {
     for (const membership of members.memberships(whose)) this.#remove(members, membership);
   }
 
-  #onCounted(membership: GroupMembership): void {
+  #onConfirmed(membership: GroupMembership): void {
     for (const resolve of this.#own.get(keyOf(membership))?.waiters.splice(0) ?? []) resolve();
   }
 
-  async #announceAll(isCoordinator: number): Promise<void> {
+  async #announceAll(coordinatorEpoch: number): Promise<void> {
     await forEachTimeSliced(this.#deps.clock, this.#own.values(), (member) =>
-      this.#announceMember(member, 'known', [isCoordinator]),
+      this.#announceMember(member, 'known', [coordinatorEpoch]),
     );
-    if (this.#coordinatorEpoch === isCoordinator) this.#sendUpdate({ is: 'all' }, [isCoordinator]);
+    if (this.#coordinatorEpoch === coordinatorEpoch) this.#sendUpdate({ is: 'all' }, [coordinatorEpoch]);
   }
 
   #copyToNewPeers(): void {
@@ -588,7 +590,7 @@ export class GroupCoordinator {
     const { session, qos, retainAsPublished, subscriptionIdentifier } = subscription;
     const { lifetime } = session;
     const terms = { qos, retainAsPublished, subscriptionIdentifier };
-    this.#sendUpdate({ is: 'come', ...membership, age, lifetime, ...terms, ...this.#windowOf(session) }, to);
+    this.#sendUpdate({ is: 'joined', ...membership, age, lifetime, ...terms, ...this.#windowOf(session) }, to);
   }
 
   /** Sends a membership update to those of the brokers that are peers. */
@@ -598,14 +600,14 @@ export class GroupCoordinator {
   ): void {
     for (const epoch of to) {
       const peer = epoch === undefined ? undefined : this.#deps.cluster.peerOf(epoch);
-      const isCopy = update.is === 'come' && epoch !== this.#coordinatorEpoch;
+      const isCopy = update.is === 'joined' && epoch !== this.#coordinatorEpoch;
       peer?.send(FrameType.member, encodeGroupUpdate(isCopy ? { ...update, age: 'copy' } : update));
     }
   }
 
-  #windowOf(session: Session): { readonly room: number; readonly connection: number | undefined } {
+  #windowOf(session: Session): { readonly capacity: number; readonly connection: number | undefined } {
     const inbox = this.#deps.cluster.admitsPeers ? this.#deps.inboxes.open(session) : undefined;
-    return { room: inbox?.window ?? 0, connection: inbox?.connection };
+    return { capacity: inbox?.window ?? 0, connection: inbox?.connection };
   }
 }
 

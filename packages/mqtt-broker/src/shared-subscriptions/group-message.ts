@@ -1,3 +1,4 @@
+import { assert } from '@robustmq/stdx/assert';
 import type { Assignment, AssignmentOwner, DeliveryFailure, Rejection } from '../delivery/delivery-interfaces.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
@@ -10,6 +11,21 @@ export interface GroupOutcomes {
   transferred(item: GroupMessage): void;
 }
 
+/**
+ *   - `available`: waits for a member.
+ *   - `acquired`: a member has it, or it is on its way there.
+ *   - `archiving`: its dead letter is being stored.
+ *   - `settled`: acknowledged, discarded or stored as a dead letter.
+ */
+type MessageState = 'available' | 'acquired' | 'archiving' | 'settled';
+
+const TRANSITIONS: Readonly<Record<MessageState, readonly MessageState[]>> = {
+  available: ['acquired', 'settled'],
+  acquired: ['available', 'archiving', 'settled'],
+  archiving: ['available', 'settled'],
+  settled: [],
+};
+
 /** One message of a share group, from its first dispatch until it is settled. */
 export class GroupMessage implements AssignmentOwner {
   readonly message: OutgoingMessage;
@@ -18,10 +34,12 @@ export class GroupMessage implements AssignmentOwner {
   /** The position in the order of dispatch. */
   readonly sequence: number;
   readonly #outcomes: GroupOutcomes;
+  #state: MessageState = 'available';
   /** The deliveries that failed while no other message was in flight. */
   attempts = 0;
   /** Whether the message was in flight when a member failed. */
   isSuspect = false;
+  /** Whether a persistent session owns the message, so that it does not hold back the group's cursor. */
   isTransferred = false;
 
   constructor(message: OutgoingMessage, at: StoredAt | undefined, sequence: number, outcomes: GroupOutcomes) {
@@ -29,6 +47,11 @@ export class GroupMessage implements AssignmentOwner {
     this.at = at;
     this.sequence = sequence;
     this.#outcomes = outcomes;
+  }
+
+  transitionTo(state: MessageState): void {
+    assert(TRANSITIONS[this.#state].includes(state), 'a group message cannot make this transition from', this.#state);
+    this.#state = state;
   }
 
   settled(_at: StoredAt | undefined, rejection?: Rejection): void {

@@ -125,7 +125,7 @@ export class GroupQueue implements GroupOutcomes {
   /** Offers the next QoS 1 or 2 message. A message that is dropped counts as taken. */
   offer(message: OutgoingMessage, at: StoredAt | undefined): 'taken' | 'refused' {
     if (this.#node.isPaused || this.#isClosed || this.#returned.length > 0) return 'refused';
-    if (this.#held.deadLetters > 0 && !this.#hasRoom(at)) return 'refused';
+    if (this.#held.deadLetters > 0 && !this.#canHold(at)) return 'refused';
     const item = new GroupMessage(message, at, this.#sequence++, this);
     this.#source.assign(at);
     const outcome =
@@ -133,7 +133,7 @@ export class GroupQueue implements GroupOutcomes {
         ? this.#sendToAny(item)
         : this.#keys.offer(
             item,
-            this.#hasRoom(at) && this.#source.group.members.some(({ session }) => this.#canTake(session)),
+            this.#canHold(at) && this.#source.group.members.some(({ session }) => this.#canTake(session)),
           );
     if (outcome === 'refused') this.#source.settle(at);
     return outcome;
@@ -208,12 +208,12 @@ export class GroupQueue implements GroupOutcomes {
         return;
       }
     }
-    this.#requeue(item);
+    this.#release(item);
   }
 
   withheld(item: GroupMessage, clientId: string): void {
     this.#withhold(item.message, clientId);
-    if (this.#dropIfWithheld(item) === 'refused') this.#requeue(item);
+    if (this.#dropIfWithheld(item) === 'refused') this.#release(item);
   }
 
   transferred({ at }: GroupMessage): void {
@@ -222,6 +222,7 @@ export class GroupQueue implements GroupOutcomes {
   }
 
   #finish(item: GroupMessage): void {
+    item.transitionTo('settled');
     if (item.message.qos > 0 && !item.isTransferred) this.transferred(item);
     if (this.#keys?.settled(item)) this.#wakeSoon();
     this.#resends?.get(item)?.(true);
@@ -231,6 +232,7 @@ export class GroupQueue implements GroupOutcomes {
   async #deadLetter(item: GroupMessage, cause: Rejection | 'timeout' | 'disconnected'): Promise<void> {
     if (this.#isClosed && !item.isTransferred) return; // the cursor has not passed the message
     const { message, attempts } = item;
+    item.transitionTo('archiving');
     if (this.#keys?.settled(item)) this.#wakeSoon();
     this.#held.deadLetters++;
     this.#hold(item, 1);
@@ -238,12 +240,17 @@ export class GroupQueue implements GroupOutcomes {
       await this.#deps.deadLetter({ name: this.#source.name, message, reason: describeCause(cause), attempts });
       this.#finish(item);
     } catch {
-      if (this.#node.isPaused || cause === 'timeout' || cause === 'disconnected') this.#requeue(item);
+      if (this.#node.isPaused || cause === 'timeout' || cause === 'disconnected') this.#release(item);
       else this.#finish(item); // the limit was removed, and without one the message is discarded
     }
     this.#held.deadLetters--;
     this.#hold(item, -1);
     this.#wakeSoon();
+  }
+
+  #release(item: GroupMessage): void {
+    item.transitionTo('available');
+    this.#requeue(item);
   }
 
   /** The message stays assigned, which holds back the cursor. */
@@ -271,7 +278,7 @@ export class GroupQueue implements GroupOutcomes {
     return items;
   }
 
-  #hasRoom(at: StoredAt | undefined): boolean {
+  #canHold(at: StoredAt | undefined): boolean {
     const { messages, bytes } = this.#held;
     const { queuedMessagesMax, queuedBytesMax } = this.#deps.options;
     if (at === undefined && (messages >= queuedMessagesMax || bytes >= queuedBytesMax)) return false;
@@ -310,6 +317,7 @@ export class GroupQueue implements GroupOutcomes {
     const { session, qos, retainAsPublished, subscriptionIdentifier } = member;
     const { message, at, isSuspect } = item;
     const subscriptionIdentifiers = subscriptionIdentifier === undefined ? undefined : [subscriptionIdentifier];
+    item.transitionTo('acquired'); // first, because the offer may settle it
     const outcome = this.#deps.inboxes.offer(session, {
       owner: item,
       message,
@@ -320,6 +328,7 @@ export class GroupQueue implements GroupOutcomes {
       isShared: true,
       monitoring: isSuspect && this.#monitoring ? { ...this.#monitoring, isSuspect } : this.#monitoring,
     });
+    if (outcome !== 'taken') item.transitionTo('available');
     if (outcome === 'withheld') this.#withhold(message, session.clientId);
     else if (outcome === 'taken' && lowerQoS(message.qos, qos) === 0) this.#finish(item);
     return outcome;

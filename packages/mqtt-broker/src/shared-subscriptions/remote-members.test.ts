@@ -19,21 +19,21 @@ import { RemoteMembers } from './remote-members.js';
 
 const MEMBER = { clientId: 'über', group: 'g', filter: 'a/#' };
 
-it('reports members and lent messages according to the received updates', () => {
+it('reports members and assigned messages according to the received updates', () => {
   const terms = { qos: 2, retainAsPublished: true, subscriptionIdentifier: 7 } as const;
   const news: readonly GroupUpdate[] = [
-    { is: 'come', ...MEMBER, age: 'new', lifetime: 'durable', ...terms, room: 3 },
+    { is: 'joined', ...MEMBER, age: 'new', lifetime: 'durable', ...terms, capacity: 3 },
     {
-      is: 'come',
+      is: 'joined',
       ...MEMBER,
       age: 'known',
       lifetime: 'transient',
       ...terms,
       subscriptionIdentifier: undefined,
-      room: 0,
+      capacity: 0,
     },
-    { is: 'gone', ...MEMBER },
-    { is: 'room', clientId: 'c', room: 65_535 },
+    { is: 'left', ...MEMBER },
+    { is: 'capacity', clientId: 'c', capacity: 65_535 },
     { is: 'all' },
   ];
   for (const one of news) expect(decodeGroupUpdate(encodeGroupUpdate(one))).toEqual(one);
@@ -42,13 +42,13 @@ it('reports members and lent messages according to the received updates', () => 
   expect(() => decodeOutcome(Buffer.from([0, 0, 0, 1, 9]))).toThrow('unknown outcome');
 });
 
-it('lends a client no more than its capacity, and reclaims messages that its broker does not confirm', () => {
+it('assigns a client no more than its capacity, and reclaims messages that its broker does not confirm', () => {
   const sent: Buffer[] = [];
-  const fleeting: Buffer[] = [];
+  const volatile: Buffer[] = [];
   const peer = {
     isHeard: true,
-    send: (type: number, content: Buffer) => type === FrameType.lent && sent.push(content),
-    sendFleeting: (frame: Buffer) => fleeting.push(frame),
+    send: (type: number, content: Buffer) => type === FrameType.assignment && sent.push(content),
+    sendVolatile: (frame: Buffer) => volatile.push(frame),
   } as unknown as PeerConnection; // a partial stub
   const events: string[] = [];
   const offer = (payload: string, qos: QoS = 1): Assignment => ({
@@ -81,15 +81,15 @@ it('lends a client no more than its capacity, and reclaims messages that its bro
   member.connected(2);
   expect(['1', '2', '3'].map((payload) => member.take(offer(payload)))).toEqual(['taken', 'taken', 'refused']);
   expect(member.take(offer('0', 0))).toBe('taken'); // QoS 0 needs no window
-  expect(fleeting).toHaveLength(1);
-  const lent = sent.map(decodeForwarded);
-  expect(lent[0]).toMatchObject({ clientId: 'c', at: { shard: 3, offset: 2 ** 40 }, terms: offer('1').terms });
-  expect(new StoredMessage(lent[0]?.stored ?? Buffer.alloc(0)).payload.toString()).toBe('1');
+  expect(volatile).toHaveLength(1);
+  const assigned = sent.map(decodeForwarded);
+  expect(assigned[0]).toMatchObject({ clientId: 'c', at: { shard: 3, offset: 2 ** 40 }, terms: offer('1').terms });
+  expect(new StoredMessage(assigned[0]?.stored ?? Buffer.alloc(0)).payload.toString()).toBe('1');
 
-  broker.onOutcome(lent[0]?.number ?? 0, 'declined');
+  broker.onOutcome(assigned[0]?.number ?? 0, 'declined');
   expect([member.take(offer('1')), member.take(offer('4'))]).toEqual(['refused', 'taken']); // a/1 is denied
-  broker.onOutcome(lent[1]?.number ?? 0, 'done');
-  broker.onOutcome(lent[1]?.number ?? 0, 'done'); // a duplicate is ignored
+  broker.onOutcome(assigned[1]?.number ?? 0, 'done');
+  broker.onOutcome(assigned[1]?.number ?? 0, 'done'); // a duplicate is ignored
   broker.end();
   expect(events).toEqual(['returned 1', `settled ${2 ** 40}`, 'returned 4']);
   expect([member.canTakeMessage, member.inflightCount, member.heldBytes]).toEqual([false, 0, 0]);

@@ -1,9 +1,9 @@
 // Represents the share group members on one peer, as seen by a broker that dispatches to them.
 //
 // Invariants:
-//   - This broker holds a lent message until the peer reports its outcome. If the peer stops first, the message is
+//   - This broker holds an assigned message until the peer reports its outcome. If the peer stops first, the message is
 //     dispatched to other members.
-//   - At most one send window of messages is lent to a client. The peer queues the messages for which the window has no
+//   - At most one send window of messages is assigned to a client. The peer queues the messages for which the window has no
 //     space.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -25,13 +25,13 @@ const DECLINED_MAX = 1000;
 
 export class RemoteMembers {
   readonly #peer: PeerConnection;
-  /** Maximum bytes lent to one client at a time. */
+  /** Maximum bytes assigned to one client at a time. */
   readonly bytesMax: number;
   readonly #members = new Map<string, RemoteMember>();
   readonly #forwardings = new Map<number, Forwarding>();
   #lastNumber = 0;
   /** `known`: the peer has sent its complete initial member snapshot. */
-  state: 'telling' | 'known' | 'ended' = 'telling';
+  state: 'announcing' | 'known' | 'ended' = 'announcing';
 
   constructor(peer: PeerConnection, bytesMax: number) {
     this.#peer = peer;
@@ -75,25 +75,28 @@ export class RemoteMembers {
     const { clientId, connection } = member;
     if (lowerQoS(message.qos, terms.qos) === 0) {
       const content = encodeForwarded(message, { number: 0, clientId, terms, at: undefined });
-      this.#peer.sendFleeting(encodeFrame(FrameType.lentFleeting, content));
+      this.#peer.sendVolatile(encodeFrame(FrameType.volatileAssignment, content));
       return;
     }
     message.own(); // it may be redispatched later
-    // When the number wraps around, the oldest loan has long ended.
+    // When the number wraps around, the oldest assignment has long ended.
     this.#lastNumber = this.#lastNumber === NUMBER_MAX ? 1 : this.#lastNumber + 1;
     const number = this.#lastNumber;
     assert(!this.#forwardings.has(number), 'a forwarding number must be unique');
     this.#forwardings.set(number, { member, assignment });
     member.heldBytes += message.heldBytes;
     member.inflightCount++;
-    assert(member.inflightCount <= member.room, 'forwarding must stay within the client’s window');
-    this.#peer.send(FrameType.lent, encodeForwarded(message, { number, clientId, terms, at, connection, monitoring }));
+    assert(member.inflightCount <= member.capacity, 'forwarding must stay within the client’s window');
+    this.#peer.send(
+      FrameType.assignment,
+      encodeForwarded(message, { number, clientId, terms, at, connection, monitoring }),
+    );
   }
 
-  /** Ends a loan and returns its member, which can now accept another message. */
+  /** Ends an assignment and returns its member, which can now accept another message. */
   onOutcome(number: number, outcome: ForwardOutcome): RemoteMember | undefined {
     const forwarding = this.#forwardings.get(number);
-    if (forwarding === undefined) return undefined; // lent by an earlier coordinator
+    if (forwarding === undefined) return undefined; // assigned by an earlier coordinator
     if (outcome === 'transferred') {
       forwarding.assignment.owner.transferred?.();
       return undefined;
@@ -108,7 +111,7 @@ export class RemoteMembers {
   /** Called when the peer has stopped. Returns its unconfirmed messages to their groups. */
   end(): void {
     this.state = 'ended';
-    for (const member of this.#members.values()) member.room = 0;
+    for (const member of this.#members.values()) member.capacity = 0;
     const forwardings = [...this.#forwardings.values()];
     this.#forwardings.clear();
     for (const forwarding of forwardings) this.#end(forwarding, 'returned');
@@ -135,7 +138,7 @@ export class RemoteMember implements GroupMember {
   /** The member's groups, keyed by group name and filter. */
   readonly groups = new Map<string, { readonly group: string; readonly filter: string }>();
   /** The client's send window; 0 while it is offline. */
-  room = 0;
+  capacity = 0;
   /** Undefined if the peer's version cannot monitor messages. */
   connection: number | undefined;
   inflightCount = 0;
@@ -149,11 +152,11 @@ export class RemoteMember implements GroupMember {
   }
 
   get isConnected(): boolean {
-    return this.room > 0;
+    return this.capacity > 0;
   }
 
   get canTakeMessage(): boolean {
-    return this.inflightCount < this.room && this.heldBytes <= this.#broker.bytesMax && this.#broker.isReachable;
+    return this.inflightCount < this.capacity && this.heldBytes <= this.#broker.bytesMax && this.#broker.isReachable;
   }
 
   take(assignment: Assignment): 'taken' | 'refused' {
@@ -176,9 +179,9 @@ export class RemoteMember implements GroupMember {
   }
 
   /** Called when the client connects or disconnects. Clears the cached authorization failures. */
-  connected(room: number, connection?: number): void {
+  connected(capacity: number, connection?: number): void {
     this.connection = connection;
-    this.room = room;
+    this.capacity = capacity;
     this.#declined = undefined;
   }
 }

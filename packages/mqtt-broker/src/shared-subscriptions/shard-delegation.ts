@@ -16,6 +16,7 @@ import type { PeerConnection } from '../cluster/peer-connection.js';
 import type { MessageShards } from '../log/message-shards.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import { DelegatedShards, type DelegatedShardsDeps, DRAIN_MS } from './delegated-shards.js';
+import { AWAITING_EARLIER, type ShardState } from './shard-state.js';
 import type { ShareBacklog } from './share-backlog.js';
 
 export interface ShardDelegationDeps extends DelegatedShardsDeps {
@@ -25,16 +26,16 @@ export interface ShardDelegationDeps extends DelegatedShardsDeps {
   readonly cursors: Pick<CursorCommitter, 'moved'>;
 }
 
-/** Where one shard of a group is dispatched. */
+/** One shard of a group, and the earliest time at which it may move. */
 interface Placement {
   readonly backlog: ShareBacklog;
   readonly shard: number;
-  delegate?: { readonly id: number; readonly epoch: number } | undefined;
-  /** Set while the coordinator waits for acknowledgements in order to delegate the shard. */
-  drainUntilMs?: number | undefined;
   nextMoveMs: number;
-  /** Whether the delegate has been asked to give the shard back. */
-  isRecalled?: boolean;
+}
+
+function delegationOf({ backlog, shard }: Placement): Extract<ShardState, { kind: 'delegated' }> | undefined {
+  const state = backlog.stateOf(shard);
+  return state.kind === 'delegated' ? state : undefined;
 }
 
 /** The interval between checks. A shard is not dispatched during a move, so moves are checked more often. */
@@ -76,8 +77,10 @@ export class ShardDelegation {
 
   onBrokersChanged(): void {
     this.#held.onBrokersChanged();
-    for (const placement of this.#delegated.values())
-      if (placement.delegate && !this.#deps.cluster.isListed(placement.delegate.epoch)) this.#reclaim(placement);
+    for (const placement of this.#delegated.values()) {
+      const delegation = delegationOf(placement);
+      if (delegation && !this.#deps.cluster.isListed(delegation.epoch)) this.#reclaim(placement);
+    }
     if (this.isEnabled && !this.#isRunning) void this.#run();
   }
 
@@ -90,22 +93,24 @@ export class ShardDelegation {
       return;
     }
     const placement = this.#delegated.get(frame.id);
-    if (placement?.delegate?.epoch !== from.epoch) return;
+    const delegation = placement && delegationOf(placement);
+    if (placement === undefined || delegation?.epoch !== from.epoch) return;
     const { backlog, shard } = placement;
-    backlog.setProgress(shard, frame.progress, frame.is === 'idle');
+    backlog.setProgress(shard, { progress: frame.progress, isIdle: frame.is === 'idle' });
     if (frame.is !== 'idle') cursors.moved(backlog, shard);
     if (frame.is !== 'release') return;
     this.#reclaim(placement);
-    if (!placement.isRecalled) placement.nextMoveMs = clock.now() + RETRY_MS.declined;
+    if (!delegation.isRecalled) placement.nextMoveMs = clock.now() + RETRY_MS.declined;
   }
 
   /** Ends the delegations of a group. Resolves after the last reports or a timeout; undefined if none is awaited. */
   revoke(backlog: ShareBacklog): Promise<void> | undefined {
     if (backlog.isDelegate) this.#held.releaseAll(backlog);
-    const placements = this.#placements.get(backlog)?.filter(({ delegate }) => delegate !== undefined) ?? [];
+    const placements = this.#placements.get(backlog)?.filter(delegationOf) ?? [];
     if (placements.length === 0) return undefined;
     // The cursors must not follow the log end while nothing is dispatched.
-    for (const shard of this.#deps.shards.ids.keys()) backlog.suspend(shard);
+    for (const shard of this.#deps.shards.ids.keys())
+      if (backlog.stateOf(shard).kind === 'local') backlog.suspend(shard, AWAITING_EARLIER);
     this.#revoking.add(backlog);
     return this.#revoke(placements).finally(() => this.#revoking.delete(backlog));
   }
@@ -121,7 +126,7 @@ export class ShardDelegation {
     const { clock } = this.#deps;
     for (const placement of placements) this.#ask(placement, 'revoke');
     const endMs = clock.now() + DRAIN_MS + 2 * CHECK_MS.steady;
-    while (placements.some(({ delegate }) => delegate) && clock.now() < endMs) await pause(clock, CHECK_MS.moving);
+    while (placements.some(delegationOf) && clock.now() < endMs) await pause(clock, CHECK_MS.moving);
     for (const placement of placements) this.#reclaim(placement);
   }
 
@@ -152,9 +157,10 @@ export class ShardDelegation {
         placements[shard] ??= { backlog, shard, nextMoveMs: 0 };
         const placement = placements[shard];
         const peer = backlog.group.strategy.needsOneDispatcher ? undefined : peers.get(shard);
-        if (placement.delegate === undefined) this.#checkLocal(placement, peer);
-        else if (placement.delegate.epoch !== peer?.epoch) this.#recall(placement);
-        isMoving ||= placement.drainUntilMs !== undefined;
+        const delegation = delegationOf(placement);
+        if (delegation === undefined) this.#checkLocal(placement, peer);
+        else if (delegation.epoch !== peer?.epoch) this.#recall(placement);
+        isMoving ||= backlog.stateOf(shard).kind === 'draining';
       }
     }
     return isMoving;
@@ -164,19 +170,17 @@ export class ShardDelegation {
     const { clock, shares } = this.#deps;
     const { backlog, shard } = placement;
     const nowMs = clock.now();
-    if (nowMs > (placement.drainUntilMs ?? nowMs)) placement.nextMoveMs = nowMs + RETRY_MS.timedOut;
+    const state = backlog.stateOf(shard);
+    if (state.kind === 'draining' && nowMs > state.untilMs) placement.nextMoveMs = nowMs + RETRY_MS.timedOut;
     if (!peer?.isHeard || nowMs < placement.nextMoveMs || !this.#isInTurn(placement)) {
-      placement.drainUntilMs = undefined;
       shares.resume(backlog, shard);
       return;
     }
-    backlog.suspend(shard);
-    placement.drainUntilMs ??= nowMs + DRAIN_MS;
+    if (state.kind !== 'draining')
+      backlog.suspend(shard, { kind: 'draining', untilMs: nowMs + DRAIN_MS, isForced: false });
     if (backlog.hasAssignedIn(shard)) return;
     const id = ++this.#lastId;
-    placement.drainUntilMs = undefined;
-    placement.isRecalled = false;
-    placement.delegate = { id, epoch: peer.epoch };
+    backlog.suspend(shard, { kind: 'delegated', id, epoch: peer.epoch, isRecalled: false });
     this.#delegated.set(id, placement);
     this.#counts[shard] = (this.#counts[shard] ?? 0) + 1;
     this.#send(peer.epoch, { is: 'delegate', id, ...backlog.name, shard, progress: backlog.progressOf(shard) });
@@ -201,17 +205,20 @@ export class ShardDelegation {
   }
 
   #ask(placement: Placement, is: 'recall' | 'revoke'): void {
-    placement.isRecalled = true;
-    if (placement.delegate) this.#send(placement.delegate.epoch, { is, id: placement.delegate.id });
+    const delegation = delegationOf(placement);
+    if (delegation === undefined) return;
+    delegation.isRecalled = true;
+    this.#send(delegation.epoch, { is, id: delegation.id });
   }
 
   /** The next check resumes the shard or delegates it again. */
   #reclaim(placement: Placement): void {
-    const { delegate, shard } = placement;
-    if (delegate === undefined) return;
-    this.#delegated.delete(delegate.id);
+    const { backlog, shard } = placement;
+    const delegation = delegationOf(placement);
+    if (delegation === undefined) return;
+    this.#delegated.delete(delegation.id);
     this.#counts[shard] = (this.#counts[shard] ?? 0) - 1;
-    placement.delegate = undefined;
+    backlog.suspend(shard, AWAITING_EARLIER);
     placement.nextMoveMs = 0;
   }
 

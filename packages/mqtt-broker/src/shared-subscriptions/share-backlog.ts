@@ -8,7 +8,7 @@
 //   - Each matching stored message is assigned to one member, settled, returned or unread. The committed cursor is the
 //     lowest offset that is assigned, returned or unread, so a crash causes redelivery rather than loss.
 //   - Returned messages are dispatched before new messages.
-//   - A suspended shard is not dispatched here, and its cursor follows its recorded progress (shard-delegation.ts).
+//   - A shard that is not local (shard-state.ts) is suspended: its cursor follows its recorded progress.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { ShardProgress } from '../cluster/delegation-frames.js';
@@ -27,6 +27,7 @@ import type { SharedGroup } from '../routing/shared-group.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import { type DeliveredOffsetsByShard, NONE_DELIVERED } from './acked-offset-tracker.js';
 import { GroupQueue, type GroupQueueDeps, type NodeQueueState } from './group-queue.js';
+import { AWAITING_EARLIER, assertShardTransition, LOCAL, type ShardState } from './shard-state.js';
 
 /** A message that waits for a member. */
 export interface WaitingMessage {
@@ -44,6 +45,22 @@ export interface ShareBacklogDeps extends SubscriberQueueDeps, GroupQueueDeps {
 
 interface Node extends NodeQueueState {
   readonly wake: (backlog: ShareBacklog) => void;
+}
+
+/** What this broker does for the group: volatile ⇄ coordinator, or volatile → delegate. */
+type Role =
+  /** The group has no cursor, and queues in memory. */
+  | { readonly kind: 'volatile' }
+  /** Reads the log and commits the cursors. `since` is the group's start offset, by message shard. */
+  | { readonly kind: 'coordinator'; readonly positions: UnreadOffsetTracker; readonly since: readonly number[] }
+  /** Reads the shards that the coordinator has delegated to this broker. */
+  | { readonly kind: 'delegate'; readonly positions: UnreadOffsetTracker; readonly shards: Set<number> };
+
+interface SuspendedShard {
+  state: Exclude<ShardState, typeof LOCAL>;
+  readonly progress: ShardProgress;
+  /** Whether the delegate had seen no acknowledgement for several seconds when it reported the progress. */
+  readonly isIdle: boolean;
 }
 
 /** Records the positions of the group's messages while all members are offline. */
@@ -75,18 +92,12 @@ export class ShareBacklog implements CursorOwner {
   readonly #assigned = new OffsetSets();
   /** The number of assigned or returned messages that are not in the log. */
   #assignedInMemory = 0;
-  /** The group's read positions in the log; undefined while it has no persistent member. */
-  #positions: UnreadOffsetTracker | undefined;
-  /** The group's start offset, by message shard. */
-  #since: readonly number[] = [];
+  #role: Role = { kind: 'volatile' };
   #deliveredAhead = NONE_DELIVERED;
   readonly #deps: ShareBacklogDeps;
   /** Created when the group first needs to redispatch a message or read the log. */
   reader: ShardReader | undefined;
-  /** The suspended shards. `isIdle`: the delegate has seen no acknowledgement for several seconds. */
-  readonly #suspended = new Map<number, { readonly progress: ShardProgress; readonly isIdle: boolean }>();
-  /** The shards that are delegated to this broker. Undefined on the coordinator. */
-  #delegated: Set<number> | undefined;
+  readonly #suspended = new Map<number, SuspendedShard>();
   /** Increases when the progress of a shard changes. */
   changes = 0;
   readonly #node: Node;
@@ -104,7 +115,15 @@ export class ShareBacklog implements CursorOwner {
   }
 
   get isDurable(): boolean {
-    return this.#positions !== undefined;
+    return this.#role.kind !== 'volatile';
+  }
+
+  get #positions(): UnreadOffsetTracker | undefined {
+    return this.#role.kind === 'volatile' ? undefined : this.#role.positions;
+  }
+
+  #startOf(shard: number): number {
+    return this.#role.kind === 'coordinator' ? (this.#role.since[shard] ?? 0) : 0;
   }
 
   get hasWork(): boolean {
@@ -116,60 +135,80 @@ export class ShareBacklog implements CursorOwner {
    * already received.
    */
   becomeDurable(positions: readonly number[], deliveredAhead = NONE_DELIVERED): void {
-    const { log, offlineIndex } = this.#deps;
-    assert(this.#positions === undefined, 'the group must not have a cursor yet');
-    this.#positions = new UnreadOffsetTracker(positions, { ...log, places: offlineIndex.of(() => [this.places]) });
-    this.#since = positions;
+    this.#role = { kind: 'coordinator', positions: this.#openPositions(positions), since: positions };
     this.cursorState = 'kept';
     this.#deliveredAhead = deliveredAhead;
   }
 
-  get isDelegate(): boolean {
-    return this.#delegated !== undefined;
+  #openPositions(offsets: readonly number[]): UnreadOffsetTracker {
+    const { log, offlineIndex } = this.#deps;
+    assert(this.#role.kind === 'volatile', 'the group must not have a cursor yet');
+    return new UnreadOffsetTracker(offsets, { ...log, places: offlineIndex.of(() => [this.places]) });
   }
 
-  /** Prepares the backlog to dispatch shards on behalf of the coordinator, which commits the cursors. */
-  becomeDelegate(): void {
-    this.becomeDurable(this.#deps.log.ends());
-    this.#positions?.arrive();
-    this.#since = [];
-    this.cursorState = 'lent';
-    this.#delegated = new Set();
+  get isDelegate(): boolean {
+    return this.#role.kind === 'delegate';
+  }
+
+  /** Takes a shard to dispatch on behalf of the coordinator, which commits the cursors. */
+  acceptDelegation(shard: number, progress: ShardProgress): void {
+    if (this.#role.kind !== 'delegate') {
+      this.#role = { kind: 'delegate', positions: this.#openPositions(this.#deps.log.ends()), shards: new Set() };
+      this.#role.positions.arrive();
+      this.cursorState = 'suspended';
+    }
+    this.#role.shards.add(shard);
+    this.#record(shard, { state: AWAITING_EARLIER, progress, isIdle: false });
   }
 
   /** Returns whether the shard is delegated to this broker. */
   holds(shard: number): boolean {
-    return this.#delegated?.has(shard) === true;
+    return this.#role.kind === 'delegate' && this.#role.shards.has(shard);
   }
 
-  /** Ends the delegation of a shard to this broker. */
-  giveUp(shard: number): 'last' | 'more' {
-    this.suspend(shard);
+  endDelegation(shard: number): 'last' | 'more' {
+    assert(this.#role.kind === 'delegate', 'only a delegate can give a shard back');
+    if (!this.#suspended.has(shard)) this.suspend(shard, AWAITING_EARLIER);
     this.#suspended.delete(shard);
-    this.#delegated?.delete(shard);
-    return this.#delegated?.size === 0 ? 'last' : 'more';
+    this.#role.shards.delete(shard);
+    return this.#role.shards.size === 0 ? 'last' : 'more';
   }
 
-  /** Stops reading a shard that was dispatched up to `end`. Its assigned messages stay assigned. */
-  suspend(shard: number, end?: number): void {
-    if (this.#suspended.has(shard)) return;
-    this.setProgress(shard, this.#unassignedIn(shard, end));
-    this.moveTo({ shard, offset: Number.MAX_SAFE_INTEGER });
+  stateOf(shard: number): ShardState {
+    return this.#suspended.get(shard)?.state ?? LOCAL;
   }
 
-  /** Records where a suspended shard resumes. */
-  setProgress(shard: number, progress: ShardProgress, isIdle = false): void {
-    const { left, unread, end } = progress;
-    this.#delegated?.add(shard);
-    this.#suspended.set(shard, { progress, isIdle });
+  /** Changes the state of a shard. A local shard was dispatched up to `end`, and its assigned messages stay assigned. */
+  suspend(shard: number, state: SuspendedShard['state'], end?: number): void {
+    assertShardTransition(this.stateOf(shard), state);
+    const suspended = this.#suspended.get(shard);
+    if (suspended !== undefined) suspended.state = state;
+    else {
+      this.#record(shard, { state, progress: this.#unassignedIn(shard, end), isIdle: false });
+      this.moveTo({ shard, offset: Number.MAX_SAFE_INTEGER });
+    }
+  }
+
+  /** Records a delegate's report. */
+  setProgress(shard: number, report: Omit<SuspendedShard, 'state'>): void {
+    const state = this.stateOf(shard);
+    assert(state.kind === 'delegated', 'only a delegated shard has reports');
+    this.#record(shard, { state, ...report });
+  }
+
+  #record(shard: number, suspended: SuspendedShard): void {
+    const { left, unread, end } = suspended.progress;
+    this.#suspended.set(shard, suspended);
     this.#deliveredAhead = this.#deliveredAhead.with(shard, { to: unread[0]?.from ?? end, left });
   }
 
-  /** Returns whether the shard was suspended and is read again. This broker must first have reached its progress. */
+  /** Cancels a move. Returns whether the shard was suspended and has become local. */
   resume(shard: number): boolean {
+    if (this.stateOf(shard).kind === 'draining') this.suspend(shard, AWAITING_EARLIER);
     const progress = this.#suspended.get(shard)?.progress;
     if (progress === undefined || this.#deps.log.endOf(shard) < progress.end || this.#awaitsEarlier(shard))
       return false;
+    assertShardTransition(this.stateOf(shard), LOCAL);
     const positions = this.#positions;
     assert(positions?.isOffline === false, 'a suspended shard requires an online group');
     positions.leave();
@@ -182,7 +221,7 @@ export class ShareBacklog implements CursorOwner {
   /** Returns whether the message's shard is suspended. Suspends it if an earlier generation must be finished first. */
   skips({ shard, offset }: StoredAt): boolean {
     if (this.#suspended.size === 0) return false;
-    if (!this.#suspended.has(shard) && this.#awaitsEarlier(shard)) this.suspend(shard, offset);
+    if (!this.#suspended.has(shard) && this.#awaitsEarlier(shard)) this.suspend(shard, AWAITING_EARLIER, offset);
     return this.#suspended.has(shard);
   }
 
@@ -210,7 +249,7 @@ export class ShareBacklog implements CursorOwner {
 
   #unassignedIn(shard: number, dispatched = this.#deps.log.endOf(shard)): ShardProgress {
     const ranges = [...(this.#positions?.unreadRanges() ?? [])].filter((range) => range.shard === shard);
-    const end = Math.max(dispatched, this.#since[shard] ?? 0, ranges.at(-1)?.to ?? 0);
+    const end = Math.max(dispatched, this.#startOf(shard), ranges.at(-1)?.to ?? 0);
     const ahead = this.#deliveredAhead.from({ shard, offset: ranges[0]?.offset ?? end });
     const unread = ranges.flatMap(({ offset, to }) => (to > ahead.to ? { from: Math.max(offset, ahead.to), to } : []));
     return { left: ahead.left, unread, end: Math.max(end, ahead.to) };
@@ -225,7 +264,7 @@ export class ShareBacklog implements CursorOwner {
   /** Returns the lowest offset of each shard that is neither assigned nor settled. */
   #lowestUnassigned(): number[] {
     // This broker's read position may still be below the group's start offset.
-    const lowest = this.#positions?.lowest().map((offset, shard) => Math.max(offset, this.#since[shard] ?? 0)) ?? [];
+    const lowest = this.#positions?.lowest().map((offset, shard) => Math.max(offset, this.#startOf(shard))) ?? [];
     for (const [shard, { progress }] of this.#suspended)
       lowest[shard] = progress.left[0] ?? progress.unread[0]?.from ?? progress.end;
     return lowest;
@@ -249,12 +288,12 @@ export class ShareBacklog implements CursorOwner {
    * messages.
    */
   startsAfter({ shard, offset }: StoredAt): boolean {
-    return offset < (this.#since[shard] ?? 0);
+    return offset < this.#startOf(shard);
   }
 
-  becomeTransient(): void {
-    assert(this.#positions !== undefined, 'the group must have a cursor');
-    this.#positions = undefined;
+  becomeVolatile(): void {
+    assert(this.#role.kind === 'coordinator', 'the group must have a cursor');
+    this.#role = { kind: 'volatile' };
   }
 
   /** If the group is offline, returns the offset from which it relies on the offline index. */

@@ -20,7 +20,7 @@ class Worker implements GroupMember {
   readonly inflightCount = 0;
   readonly clientId: string;
   readonly taken: string[] = [];
-  room = 0;
+  capacity = 0;
   asked = 0;
 
   constructor(clientId: string) {
@@ -29,12 +29,12 @@ class Worker implements GroupMember {
 
   get canTakeMessage(): boolean {
     this.asked++;
-    return this.room > 0;
+    return this.capacity > 0;
   }
 
   take({ message }: Parameters<GroupMember['take']>[0]): 'taken' | 'refused' {
-    if (this.room === 0) return 'refused';
-    this.room--;
+    if (this.capacity === 0) return 'refused';
+    this.capacity--;
     this.taken.push(message.topicName);
     return 'taken';
   }
@@ -73,7 +73,7 @@ it('An acknowledgement visits only the groups of its client, however many others
   shares.onCapacity(new Worker('in no group'));
   expect(asked()).toBe(0);
   const seventh = workers[7] as Worker; // below GROUPS
-  seventh.room = 1;
+  seventh.capacity = 1;
   shares.onCapacity(seventh);
   expect(seventh.taken).toEqual(['jobs/7']);
   expect(asked()).toBe(seventh.asked);
@@ -84,11 +84,11 @@ it('An acknowledgement visits only the groups of its client, however many others
 it('A client with little capacity receives only what fits, and its other groups are not visited', () => {
   const worker = new Worker('w');
   const { shares } = waitingGroups([worker]);
-  worker.room = 2;
+  worker.capacity = 2;
   shares.onCapacity(worker);
   expect(worker.taken).toEqual(['jobs/0', 'jobs/1']);
   expect(worker.asked).toBeLessThan(20);
-  worker.room = GROUPS;
+  worker.capacity = GROUPS;
   shares.onAnyCapacity();
   expect(worker.taken).toHaveLength(GROUPS);
 });

@@ -10,7 +10,7 @@ import { LEARNED } from './topic-history.js';
 import { TOPICS_MAX } from './topic-table.js';
 import type { WatchRule } from './watch-rules.js';
 
-export type Peer = Pick<PeerConnection, 'node' | 'epoch' | 'isHeard' | 'sendFleeting'>;
+export type Peer = Pick<PeerConnection, 'node' | 'epoch' | 'isHeard' | 'sendVolatile'>;
 
 /** A published topic. Earlier releases omit whether its client had just connected. */
 export type Activity = readonly [topic: string, client: string, isAtStart?: boolean];
@@ -21,7 +21,7 @@ export type Poll =
   | ({ readonly kind: 'response'; readonly at: number } & ReturnType<ActivityBuffer['collect']>);
 
 export function sendPoll(peer: Peer, poll: Poll): void {
-  peer.sendFleeting(encodeFrame(FrameType.activity, Buffer.from(JSON.stringify(poll))));
+  peer.sendVolatile(encodeFrame(FrameType.activity, Buffer.from(JSON.stringify(poll))));
 }
 
 /** The topics published on this broker that the watching broker has not confirmed yet. */
