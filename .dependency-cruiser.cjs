@@ -222,10 +222,12 @@ module.exports = {
     ),
     ...order('roles', [
       'terminal',
+      'node-state',
       'broker-election',
       'fault-tolerance',
       'data-directory',
       'rpc-clients',
+      'departure',
       'recovery',
       'memory',
       'node',

@@ -122,6 +122,10 @@ export class MetaNode implements MetaService {
     return this.#first.group.space === 'enough';
   }
 
+  isLowOnSpace(): boolean {
+    return this.#components.raft.space.own === 'short';
+  }
+
   warnings(): readonly string[] {
     const { raft, options, guard } = this.#components;
     const short = this.#shortMembers();

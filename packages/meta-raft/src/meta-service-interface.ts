@@ -30,6 +30,8 @@ export interface MetaService extends AsyncDisposable {
   whyLeaderless(): string | undefined;
   /** Returns false while no quorum has enough disk space. Only writes that free space are then accepted. */
   isWritable(): boolean;
+  /** Returns whether this node's own disk is below its reserve. @internal */
+  isLowOnSpace?(): boolean;
   /** Returns the problems that need an operator's attention. Empty if the node is healthy. */
   warnings(): readonly string[];
   /** Transfers leadership if possible, finishes accepted writes, and releases the directory. */

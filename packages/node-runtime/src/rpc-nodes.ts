@@ -20,6 +20,13 @@ export const NODE_SERVICE = NodeServiceService;
 
 export type BrokerSummary = GetBrokerResponse;
 
+/** See GetBrokerRequest in proto/robustmq/node. */
+export interface BrokerQuery {
+  readonly skipHealthChecks?: boolean | undefined;
+  readonly probePeers?: boolean | undefined;
+  readonly relayTo?: number | undefined;
+}
+
 export interface ConnectedClients {
   /** The total number of matching clients. */
   readonly total: number;
@@ -35,7 +42,7 @@ export type BrokerOrder =
 
 /** The request handlers of a node. If `change` rejects, the error is returned to the caller. */
 export interface NodeAnswers {
-  readonly broker: () => Promise<BrokerSummary>;
+  readonly broker: (query?: BrokerQuery) => Promise<BrokerSummary>;
   readonly clients: (matching: string) => ConnectedClients | Promise<ConnectedClients>;
   readonly change: (order: BrokerOrder) => Promise<void>;
   /** Handles a dashboard query by name. The input is not validated yet. */
@@ -73,7 +80,7 @@ export function nodeService(answers: NodeAnswers, node?: number): NodeServiceSer
       if (coordinateGroup === undefined) return answer({ code: status.UNIMPLEMENTED });
       settle(call, answer, async () => ({ result: await coordinateGroup(call.request.request) }));
     },
-    getBroker: (call, answer) => settle(call, answer, broker),
+    getBroker: (call, answer) => settle(call, answer, () => broker(call.request)),
     listClients: (call, answer) =>
       settle(call, answer, async () => {
         const found = await clients(call.request.matching);
@@ -110,6 +117,10 @@ function orderOf({ change, count }: { readonly change: BrokerChange; readonly co
 /** The call timeout. A healthy node responds within milliseconds. */
 const CALL_TIMEOUT_MS = 2_000;
 
+/** Allows for the calls that the queried node makes in turn. */
+const timeoutOf = ({ probePeers, relayTo }: BrokerQuery): number =>
+  probePeers || relayTo !== undefined ? 2 * CALL_TIMEOUT_MS : CALL_TIMEOUT_MS;
+
 interface CallTarget {
   readonly address: string;
   readonly to: number | undefined;
@@ -133,8 +144,9 @@ export class NodeCalls {
     this.#secret = secret;
   }
 
-  broker(address: string, to?: number): Promise<BrokerSummary> {
-    return this.#call({ address, to }, (client, ...rest) => client.getBroker({}, ...rest));
+  broker(address: string, to?: number, query: BrokerQuery = {}): Promise<BrokerSummary> {
+    const target = { address, to, timeoutMs: timeoutOf(query) };
+    return this.#call(target, (client, ...rest) => client.getBroker(query, ...rest));
   }
 
   clients(address: string, matching: string, to?: number): Promise<ConnectedClients> {
@@ -180,6 +192,41 @@ export class NodeCalls {
       );
     });
     return asked.finally(() => client.close());
+  }
+}
+
+/** Queries one node repeatedly over a connection that stays open. @internal */
+export class NodeProbe {
+  readonly #target: CallTarget;
+  readonly #options: NodeCallOptions;
+  #client: NodeServiceClient | undefined;
+
+  constructor(address: string, to: number, options: NodeCallOptions) {
+    this.#target = { address, to };
+    this.#options = options;
+  }
+
+  /** Errors: NO_ANSWER, USAGE. */
+  query(query: BrokerQuery): Promise<BrokerSummary> {
+    const { secret, credentials } = this.#options;
+    // The probes make keepalive pings unnecessary. A shared connection would outlive close().
+    const options = { ...CHANNEL_OPTIONS, 'grpc.keepalive_time_ms': -1, 'grpc.use_local_subchannel_pool': 1 };
+    this.#client ??= new NodeServiceClient(this.#target.address, channelCredentials(credentials), options);
+    const client = this.#client;
+    const deadline = systemClock.wallTime() + timeoutOf(query);
+    return new Promise((resolve, reject) => {
+      client.getBroker(query, headersOf(secret, this.#target.to), { deadline }, (error, response) => {
+        if (!error) return resolve(response);
+        // A connection that has lost packets may stay silent long after the network has recovered.
+        if (error.code !== status.FAILED_PRECONDITION && client === this.#client) this.close();
+        reject(errorOf(error, timeoutOf(query)));
+      });
+    });
+  }
+
+  close(): void {
+    this.#client?.close();
+    this.#client = undefined;
   }
 }
 

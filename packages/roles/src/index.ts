@@ -1,6 +1,5 @@
 export { forgetAllHolders, forgetHolders } from './broker-election/claim-record.js';
 export {
-  expectRestart,
   forgetNode,
   isTrackedNode,
   type UnreachableNode,
@@ -18,9 +17,11 @@ export {
   readRunningServer,
   writeServerFile,
 } from './data-directory/server-address-file.js';
-export { checkDecommission, checkNodeRemoval, checkStop, type Obstacle } from './fault-tolerance/departure-check.js';
+export { type ClusterAccess, type ProbedNode, probeCluster } from './departure/cluster-probe.js';
+export { type DepartureCheck, tryLockForStop, withDepartureLock } from './departure/departure-lock.js';
+export { memberStateOf, metadataOf } from './departure/member-state.js';
+export { checkDecommission, checkNodeRemoval, type Obstacle } from './fault-tolerance/departure-check.js';
 export { type ClusterTopology, outagesWithout, quorumOf } from './fault-tolerance/outages.js';
-export { readTopology } from './fault-tolerance/read-topology.js';
 export {
   countReplicas,
   mostMissingFirst,
@@ -36,6 +37,7 @@ export { offlineVoters, REPLICATION_ADVICE } from './node/cluster-health.js';
 export { ClusterNodes, type ClusterResponses, type MissingNode } from './node/cluster-nodes.js';
 export { listenerAddresses, listenersOf } from './node/describe-listeners.js';
 export { healthProblems, NOT_STARTED, ownChecks } from './node/health-problems.js';
+export { localState } from './node/local-state.js';
 export { type AppIdentity, type Node, type Page, runNode, runsRole } from './node/node.js';
 export { clusterOrphans, type NodeBridges } from './node/orphaned-bridge-queues.js';
 export { preloadPlugins } from './node/plugin-loader.js';
@@ -57,7 +59,7 @@ export {
   type ServerStatus,
   withRunningAddresses,
 } from './node/running-server.js';
-export { AWAITING_READINESS, STEPS } from './node/startup-step-names.js';
+export { STEPS } from './node/startup-step-names.js';
 export {
   describeBackup,
   describeBackupProblem,
@@ -71,6 +73,9 @@ export {
   describeUnderReplicated,
   describeUnreachable,
 } from './node/status-descriptions.js';
+export { type BrokenLink, describeLinks, describePairs, LINK_ADVICE } from './node-state/broken-links.js';
+export { isNotServing, NOT_SERVING, nodeStateOf, phaseOfStatus } from './node-state/legacy-state.js';
+export type { NodeState } from './node-state/node-state.js';
 export { applyRecovery } from './recovery/apply-recovery.js';
 export { checkDataDirectoryEmpty, type EmptyDirectories, fillDataDirectory } from './recovery/fill-data-directory.js';
 export { metaDirectoryError } from './recovery/meta-directory-error.js';

@@ -2,6 +2,7 @@
 // node as soon as it is not ready, long before it exits.
 
 import { RuntimeError } from '@robustmq/node-runtime';
+import { nodeStateOf } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
@@ -11,9 +12,6 @@ import { listNodes } from '../operations/nodes.js';
 const POLL_INTERVAL_MS = 250;
 /** Nothing listens at the address, or its name is gone with its container. A reverse proxy reports this as 502. */
 const PORT_CLOSED = /ECONNREFUSED|ENOTFOUND|\(HTTP 502\)/;
-
-/** The state of a node during its shutdown, in all versions. */
-const SHUTTING_DOWN = /^not ready: closing |it is stopping/;
 
 interface StoppingNode {
   readonly nodeId: number;
@@ -50,7 +48,10 @@ async function hasExited({ nodeId, pid }: StoppingNode, client: Client): Promise
   // Another node has responded, or this one was restarted in a container, where it has the same process id.
   const { items, unreachableNodes } = await client.call(listNodes, { limit: 1000 });
   const reason = unreachableNodes.find((one) => one.nodeId === nodeId)?.reason;
-  if (reason === undefined) return !items.some((one) => one.nodeId === nodeId && SHUTTING_DOWN.test(one.message ?? ''));
+  if (reason === undefined)
+    return !items.some(
+      (one) => one.nodeId === nodeId && (one.state ?? nodeStateOf({ state: one.message ?? '' })).phase === 'stopping',
+    );
   if (reason.startsWith('no connection')) return true;
   throw new RuntimeError('NO_ANSWER', `it does not respond to node ${status.node}: ${reason}`);
 }

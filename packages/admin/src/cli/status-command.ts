@@ -2,10 +2,10 @@
 
 import { EXIT_CODES, type ExitCode, isWildcard, parseAddress } from '@robustmq/node-runtime';
 import {
-  AWAITING_READINESS,
   describeBackup,
   describeBackupProblem,
   describeBrokers,
+  describeLinks,
   describeMetadata,
   describeProcesses,
   describeStreams,
@@ -15,6 +15,7 @@ import {
   localAddress,
   NOT_STARTED,
   ownChecks,
+  phaseOfStatus,
   type Row,
   rows,
   type ServerStatus,
@@ -47,6 +48,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['MQTT', listeners.join(', ')],
     ['Metadata', status.metadata === undefined ? '' : describeMetadata(status.metadata)],
     ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
+    ['Links', describeLinks(status.brokenLinks ?? [])],
     ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs)],
     ['Messages', messages ?? ''],
     ['Shards', describeShards(status)],
@@ -96,8 +98,9 @@ function locationOf(text: string): string {
 /** Returns the node's state, followed by its most serious problem and the remedy. */
 function headline(status: ServerStatus, nowMs: number): string {
   const { activity, health, silentNodes = [] } = status;
-  if (health.checks['process']?.ok === false || activity.startsWith('closing ')) return `stopping (${activity})`;
-  const isStarted = activity === 'serving' || activity === AWAITING_READINESS || activity.startsWith(ON_STANDBY);
+  const phase = phaseOfStatus(status);
+  if (health.checks['process']?.ok === false || phase === 'stopping') return `stopping (${activity})`;
+  const isStarted = phase !== 'starting';
   const problems = isStarted ? healthProblems(silentNodes.length === 0 ? health : ownChecks(health)) : [];
   const [worst] = problems;
   const unreachable = silentNodes.length === 0 ? undefined : unreachableRows(silentNodes, nowMs);
@@ -111,15 +114,18 @@ function headline(status: ServerStatus, nowMs: number): string {
   return `${stateOf(status)}, with ${count === 1 ? '1 problem' : `${count} problems`}: ${text}`;
 }
 
-function stateOf({ activity, waitingFor, activeBroker, health }: ServerStatus): string {
-  if (activity.startsWith(ON_STANDBY) && health.status === 'standing by') {
+function stateOf(status: ServerStatus): string {
+  const { activity, waitingFor, activeBroker, health } = status;
+  const phase = phaseOfStatus(status);
+  const isOnStandby = phase === 'standby' || phase === 'drained';
+  if (isOnStandby && health.status === 'standing by') {
     if (!activeBroker) return `standby; ${activity.slice(ON_STANDBY.length)}`;
     const where = activeBroker.mqtt === undefined ? '' : ` (${activeBroker.mqtt})`;
     return `standby; node ${activeBroker.node} is the active broker${where}`;
   }
-  if (activity.startsWith(ON_STANDBY)) return `not ready; ${activity.slice(ON_STANDBY.length)}`;
+  if (isOnStandby) return `not ready; ${activity.slice(ON_STANDBY.length)}`;
   // The activity and the health come from separate requests, and startup may finish between them.
-  if (activity === 'serving' || activity === AWAITING_READINESS || health.status === 'ready') return health.status;
+  if (phase === 'running' || health.status === 'ready') return health.status;
   return waitingFor === undefined ? activity : `${activity}; ${waitingFor}`;
 }
 

@@ -1,6 +1,14 @@
 // The bodies of /status, /clients and /brokers. They work without the metadata.
 
-import { addressesOf, clientCount, describeClients, describeStorage, hasDashboard, type Node } from '@robustmq/roles';
+import {
+  addressesOf,
+  clientCount,
+  describeClients,
+  describeStorage,
+  hasDashboard,
+  localState,
+  type Node,
+} from '@robustmq/roles';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 
 export const nodeReports = (node: Node, cluster: () => Promise<PeerQueryFanOut>) => ({
@@ -61,6 +69,8 @@ async function statusOf(node: Node): Promise<object> {
     dataPath: directory.path,
     addresses: Object.fromEntries(addressesOf(node)),
     activity: health.standsBy === undefined ? (steps.activity ?? 'serving') : `standing by: ${health.standsBy}`,
+    state: localState(node),
+    brokenLinks: facts.peers?.lastingLinks,
     waitingFor: health.standsBy === undefined ? steps.waitingFor : undefined,
     activeBroker,
     connections: serving && clientCount(node),

@@ -1,6 +1,13 @@
 // Derives alarms from the state of the nodes. Each alarm has a cause, a consequence and a remedy.
 
-import { describeUnderReplicated, quorumOf, REPLICATION_ADVICE } from '@robustmq/roles';
+import {
+  type BrokenLink,
+  describePairs,
+  describeUnderReplicated,
+  LINK_ADVICE,
+  quorumOf,
+  REPLICATION_ADVICE,
+} from '@robustmq/roles';
 import { toTimestamp } from '../api-schemas/v2/common-fields.js';
 import type { Alarm, BackupStatus, NodeSummary } from '../api-schemas/v2/index.js';
 import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
@@ -14,19 +21,21 @@ type NodeReport = Pick<QueryResult<'node'>, 'remarks' | 'problems' | 'losing' | 
 /** The disk usage above which an alarm is raised. */
 const FULL = 0.9;
 const DROPPING_CLIENTS_MAX = 5;
+const LINK_ALARMS_MAX = 20;
 
 /** Returns the alarms, most serious first. */
 export function alarmsOf(
   nodes: readonly NodeSummary[],
   reports: readonly NodeReport[],
   underReplicatedSegments = 0,
+  links: readonly BrokenLink[] = [],
 ): Alarm[] {
   const full = nodes.filter(({ fullestDiskUsageRatio = 0 }) => fullestDiskUsageRatio > FULL);
   const dropping = reports.flatMap((one) => one.losing ?? []).sort((one, other) => other.count - one.count);
   return [
-    ...failingNodes(nodes, reports),
+    ...failingNodes(nodes, reports, links),
     ...degradedNodes(nodes, reports),
-    ...(underReplicatedSegments === 0 ? [] : [underReplicated(underReplicatedSegments)]),
+    ...(underReplicatedSegments === 0 ? [] : [underReplicated(underReplicatedSegments, links)]),
     ...full.map(diskFull),
     ...pendingStreamChange(reports),
     ...reports.flatMap(({ node, remarks = [], problems = [] }) =>
@@ -56,6 +65,22 @@ export function unavailableMessageAlarms(problem: string | undefined): Alarm[] {
   ];
 }
 
+/** Returns one alarm per pair of nodes. */
+export function brokenLinkAlarms(links: readonly BrokenLink[]): Alarm[] {
+  return describePairs(links)
+    .slice(0, LINK_ALARMS_MAX)
+    .map(({ id, text }) => ({
+      id: `link-${id}-broken`,
+      severity: 'critical',
+      message: sentence(text).slice(0, -1),
+      details: 'Both nodes are running. Until the link is repaired, the cluster may tolerate fewer failures.',
+      recommendations: [
+        { message: `${LINK_ADVICE}. Each node must reach the others at grpc.bind and mqtt.cluster.bind.` },
+        { message: 'Check the fault tolerance before you stop a node.', command: 'robust-server status' },
+      ],
+    }));
+}
+
 export function backupAlarms({ status, lastSuccess, lastFailure: failure }: Partial<BackupStatus> = {}): Alarm[] {
   if (status === 'failed' && failure) return [backupFailed(failure)];
   return status === 'failed' || status === 'overdue' ? [backupOverdue(lastSuccess)] : [];
@@ -83,12 +108,15 @@ const backupOverdue = (lastSuccess: BackupStatus['lastSuccess']): Alarm => ({
   recommendations: [CHECK_BACKUP_JOB, { message: 'If this is intended, raise backup.max_age_ms, or set it to 0.' }],
 });
 
-const underReplicated = (segments: number): Alarm => ({
+const underReplicated = (segments: number, links: readonly BrokenLink[]): Alarm => ({
   id: 'under-replicated',
   severity: 'critical',
   message: describeUnderReplicated(segments),
   details: 'Their messages survive fewer failures than planned.',
-  recommendations: [{ message: `${REPLICATION_ADVICE.replaceAll('`', '"')}.`, command: 'robust-server journal nodes' }],
+  recommendations:
+    links.length > 0
+      ? [{ message: 'Repair the broken links. The missing replicas are then copied automatically.' }]
+      : [{ message: `${REPLICATION_ADVICE.replaceAll('`', '"')}.`, command: 'robust-server journal nodes' }],
 });
 
 /** Every broker reports the same change. A node that has the new streams describes it best, because it names them. */
@@ -173,8 +201,15 @@ function droppingClient({ client, reason, sinceMs }: NonNullable<NodeReport['los
 
 const isFailing = ({ status, message }: NodeSummary): boolean => message !== undefined && status !== 'standby';
 
-function failingNodes(nodes: readonly NodeSummary[], reports: readonly NodeReport[]): Alarm[] {
-  const failing = nodes.filter(isFailing);
+function failingNodes(
+  nodes: readonly NodeSummary[],
+  reports: readonly NodeReport[],
+  links: readonly BrokenLink[],
+): Alarm[] {
+  // A registered node behind a broken link is running, and the link has its own alarm.
+  const isBehindLink = ({ nodeId, status, unreachableSince }: NodeSummary) =>
+    status === 'unreachable' && unreachableSince === undefined && links.some(({ toNodeId }) => toNodeId === nodeId);
+  const failing = nodes.filter((node) => isFailing(node) && !isBehindLink(node));
   const unreachable = failing.filter(({ version }) => version === undefined);
   return [
     ...(unreachable.length === 0 ? [] : [unreachableNodes(unreachable, nodes)]),

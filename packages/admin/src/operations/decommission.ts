@@ -5,12 +5,12 @@
 
 import { segmentsToMove, setJournalNodeMode } from '@robustmq/journal-engine/client';
 import { RuntimeError } from '@robustmq/node-runtime';
-import { type ClusterTopology, checkDecommission, forgetNode } from '@robustmq/roles';
+import { type ClusterTopology, checkDecommission, forgetNode, type ProbedNode, probeCluster } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId } from '../api-schemas/v2/common-fields.js';
 import { Decommission, type ProblemDetails } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
-import { nodeCalls, type ProbedNode, probeCluster } from './cluster-probe.js';
+import { clusterAccess, nodeCalls } from './cluster-access.js';
 import { assertSafe, force, type RemovalRequest, withRemovalLock } from './departure-guard.js';
 import { unregisterJournalNode } from './journal.js';
 import { assertAllowed, removeFromMembers } from './membership.js';
@@ -77,7 +77,7 @@ type Step = Pick<Decommission, 'phase' | 'message' | 'warnings'>;
 /** Errors: NOT_FOUND; NODE_STILL_REGISTERED; CONFLICT if the node cannot leave. */
 async function planDecommission(request: RemovalRequest, context: Context<'metadata'>): Promise<Plan> {
   const { nodeId: node } = request;
-  const { topology, registered, membership } = await probeCluster(node, context);
+  const { topology, registered, membership } = await probeCluster(node, await clusterAccess(context));
   const disk = topology.journal.disks.find(({ replica }) => replica.node === node);
   const isKnown = disk !== undefined || topology.nodes.some(({ id }) => id === node);
   const isMarked = (await (await context.meta()).get(DECOMMISSIONED + node)) !== undefined;
@@ -87,7 +87,7 @@ async function planDecommission(request: RemovalRequest, context: Context<'metad
       'A stopped broker that stores nothing has already left.',
     );
   const running = registered.find((one) => one.nodeId === node);
-  if (running && !running.summary && !running.isStopping) throw stillRegistered(node);
+  if (running && !running.state && !running.isStopping) throw stillRegistered(node);
   const member = membership?.members.find(({ id }) => id === node);
   if (membership && member) assertAllowed(checkRemoval(membership, member)); // even if forced
   const awaited = running && !request.force ? offlineJournalNodes(topology).filter((id) => id !== node) : [];
@@ -132,13 +132,13 @@ const movingReplicas = (node: number, segments: number, awaited: readonly number
 
 /** Empties a running node, and then stops it. */
 async function retire(plan: Plan, running: ProbedNode, context: Context<'metadata'>): Promise<Step> {
-  const { nodeId: node, summary, isStopping } = running;
+  const { nodeId: node, state, clients, isStopping } = running;
   const stopping = { phase: 'stopping', message: `Node ${node} is stopping.` } as const;
-  if (isStopping || summary === undefined) return stopping;
+  if (isStopping || state === undefined) return stopping;
   if (plan.segments > 0) return movingReplicas(node, plan.segments, plan.awaited);
   // A shutdown drains the clients, but a removed member exits without doing so.
-  if (plan.isMember && summary.clients > 0 && (await drainClients(running, context)))
-    return { phase: 'movingClients', message: `Moving the clients of node ${node}: ${summary.clients} left.` };
+  if (plan.isMember && clients > 0 && (await drainClients(running, context)))
+    return { phase: 'movingClients', message: `Moving the clients of node ${node}: ${clients} left.` };
   await withRemovalLock(plan.request, context, () =>
     plan.isMember ? removeMember(node, context) : requestStop(running, context),
   );
@@ -167,10 +167,10 @@ async function removeMember(node: number, context: Context<'metadata'>): Promise
 
 /** Returns false if the clients cannot move before the node stops, as in active-standby mode. */
 async function drainClients(
-  { nodeId: node, addresses, summary }: ProbedNode,
+  { nodeId: node, addresses, state }: ProbedNode,
   context: Context<'metadata'>,
 ): Promise<boolean> {
-  if (summary?.state !== 'serves') return summary?.state.includes('drained') === true;
+  if (state?.phase !== 'running' || !state.isHealthy) return state?.phase === 'drained';
   try {
     await (await nodeCalls(context)).change(addresses['grpc'] ?? '', { kind: 'drain' }, node);
     return true;

@@ -11,7 +11,7 @@ import {
   updateMember as setMemberAddress,
 } from '@robustmq/meta-raft/client';
 import { formatAddress, isWildcard, parseAddress } from '@robustmq/node-runtime';
-import { quorumOf } from '@robustmq/roles';
+import { memberStateOf, quorumOf } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
 import { LeadershipTransfer, Member, MemberList } from '../api-schemas/v2/index.js';
@@ -44,7 +44,7 @@ function toMember(member: MemberStatus, status: MembershipStatus): Member {
     nodeId: id,
     address,
     role: id === status.leader ? 'leader' : role,
-    status: quorum.stateOf(member, status),
+    status: memberStateOf(member, status),
     raftLogLagEntries: progress?.lag,
     error,
   };

@@ -2,7 +2,7 @@
 
 import { listJournalNodes } from '@robustmq/journal-engine/client';
 import { listNodes } from '@robustmq/node-runtime';
-import { nodeCalls } from './cluster-probe.js';
+import { nodeCalls } from './cluster-access.js';
 import type { Services } from './operation.js';
 import { conflict, OperationError } from './operation-error.js';
 

@@ -6,6 +6,8 @@ import {
   listenersOf,
   localAddress,
   type Node,
+  type NodeState,
+  nodeStateOf,
   offlineVoters,
   runningBroker,
 } from '@robustmq/roles';
@@ -29,7 +31,7 @@ import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { leadingReport, silenceAlarms } from '../peer-queries/silent-topics.js';
 import { withProgramName } from '../peer-queries/status-descriptions.js';
 import { SPANS, wholeSteps } from '../peer-queries/time-series.js';
-import { alarmsOf, backupAlarms, unavailableMessageAlarms } from './alarms.js';
+import { alarmsOf, backupAlarms, brokenLinkAlarms, unavailableMessageAlarms } from './alarms.js';
 import { MassDisconnectDetector } from './mass-disconnect-detector.js';
 import { defineOperation, type Services } from './operation.js';
 import { pageOf } from './paging.js';
@@ -165,9 +167,11 @@ async function currentOverview(services: Services<'node'>): Promise<Overview> {
   ]);
   const backup = report && toBackupStatus(report);
   const silence = leadingReport(answers.flatMap(({ silent }) => silent ?? []));
+  const links = facts.peers?.lastingLinks ?? [];
   const alarms = [
     ...unavailableMessageAlarms(facts.clusterHealth?.lostRedundancy?.unavailableMessages),
-    ...alarmsOf(nodes, answers, facts.clusterHealth?.lostRedundancy?.underReplicatedSegments),
+    ...brokenLinkAlarms(links),
+    ...alarmsOf(nodes, answers, facts.clusterHealth?.lostRedundancy?.underReplicatedSegments, links),
     ...(await massDisconnects(answers, services)),
     ...backupAlarms(backup),
     ...silenceAlarms(silence),
@@ -221,9 +225,20 @@ export async function listNodeSummaries({ cluster, node: { facts } }: Services<'
     byId.set(node, { status: 'unreachable', message: 'offline', roles: ['meta'] });
   for (const { node, since, roles } of lost)
     byId.set(node, { status: 'unreachable', message: 'unreachable', unreachableSince: since, roles: [...roles] });
-  for (const { node, isReady, state, roles, version, clients, diskUsed, usage, isDrained = false } of answers)
+  for (const {
+    node,
+    isReady,
+    state,
+    nodeState,
+    roles,
+    version,
+    clients,
+    diskUsed,
+    usage,
+    isDrained = false,
+  } of answers)
     byId.set(node, {
-      status: isDrained ? 'drained' : statusOf(state),
+      status: isDrained ? 'drained' : statusOf(nodeStateOf({ state, nodeState })),
       message: isReady ? undefined : state,
       roles,
       version,
@@ -231,6 +246,10 @@ export async function listNodeSummaries({ cluster, node: { facts } }: Services<'
       fullestDiskUsageRatio: diskUsed,
       ...usage,
     });
+  const states = new Map([
+    ...(facts.peers?.observation.states ?? []),
+    ...answers.map((answer) => [answer.node, nodeStateOf(answer)] as const),
+  ]);
   const { voters = [], learners = [] } = metadata ?? {};
   const metadataRoleOf = (id: number): NodeSummary['metadataRole'] => {
     if (learners.includes(id)) return 'learner';
@@ -239,15 +258,26 @@ export async function listNodeSummaries({ cluster, node: { facts } }: Services<'
   };
   const nodes = Array.from(
     byId,
-    ([nodeId, node]): NodeSummary => ({ nodeId, ...node, metadataRole: metadataRoleOf(nodeId) }),
+    ([nodeId, node]): NodeSummary => ({
+      nodeId,
+      ...node,
+      state: publicState(states.get(nodeId)),
+      metadataRole: metadataRoleOf(nodeId),
+    }),
   );
   nodes.sort((one, other) => one.nodeId - other.nodeId);
   return { nodes, unreachableNodes: toUnreachableNodes(missing), answers };
 }
 
-function statusOf(state: string): NodeSummary['status'] {
-  if (state === 'ready') return 'ready';
-  return state.startsWith('standing by') ? 'standby' : 'notReady';
+function statusOf({ phase, isHealthy }: NodeState): NodeSummary['status'] {
+  if (!isHealthy || phase === 'starting' || phase === 'stopping') return 'notReady';
+  return phase === 'running' ? 'ready' : phase;
+}
+
+function publicState(state: NodeState | undefined): NodeSummary['state'] {
+  if (state === undefined) return undefined;
+  const { isHealthy: _inStatus, ...shown } = state;
+  return shown;
 }
 
 const detectors = new WeakMap<PeerQueryFanOut, MassDisconnectDetector>();

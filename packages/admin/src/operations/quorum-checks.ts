@@ -3,10 +3,7 @@
 
 import type { MemberStatus, MembershipStatus } from '@robustmq/meta-raft/client';
 import { isLoopback, parseAddress } from '@robustmq/node-runtime';
-import { type ClusterTopology, outagesWithout, quorumOf } from '@robustmq/roles';
-
-/** A member that lags by at most this many entries catches up in a few round trips. */
-const CAUGHT_UP_ENTRIES = 1_000;
+import { memberStateOf, metadataOf, outagesWithout, quorumOf } from '@robustmq/roles';
 
 export interface Refusal {
   readonly reason: string;
@@ -18,30 +15,12 @@ export interface Refusal {
 /** What responds at an address: a member of this cluster, a node of another cluster, or nothing. */
 export type Occupant = number | 'another cluster' | undefined;
 
-export type MemberState = 'healthy' | 'lagging' | 'disconnected' | 'unreachable';
-
-/** A `disconnected` member runs, but does not follow the leader. */
-export function stateOf({ progress }: MemberStatus, { leader }: MembershipStatus): MemberState {
-  if (progress === undefined) return 'unreachable';
-  if (leader === undefined || progress.leader !== leader) return 'disconnected';
-  return progress.lag > CAUGHT_UP_ENTRIES ? 'lagging' : 'healthy';
-}
-
 export const votersOf = ({ members }: MembershipStatus): MemberStatus[] =>
   members.filter(({ role }) => role === 'voter');
 
-export function metadataOf(status: MembershipStatus): NonNullable<ClusterTopology['metadata']> {
-  const ids = (matches: (member: MemberStatus) => boolean) => status.members.filter(matches).map(({ id }) => id);
-  return {
-    voters: ids(({ role }) => role === 'voter'),
-    learners: ids(({ role }) => role === 'learner'),
-    healthy: ids((member) => stateOf(member, status) === 'healthy'),
-  };
-}
-
 /** The number of further voters that may fail. Negative if too few are healthy now. */
 export function failureTolerance(status: MembershipStatus, voters = votersOf(status)): number {
-  return voters.filter((voter) => stateOf(voter, status) === 'healthy').length - quorumOf(voters.length);
+  return voters.filter((voter) => memberStateOf(voter, status) === 'healthy').length - quorumOf(voters.length);
 }
 
 /** Whether there is no leader, although enough voters are running to elect one. */
@@ -78,7 +57,7 @@ export function checkRemoval(status: MembershipStatus, member: MemberStatus): Re
     };
   if (outagesWithout({ metadata: metadataOf(status) }, { nodes: [member.id], kind: 'removal' }).length === 0)
     return undefined;
-  const impaired = remaining.filter((voter) => stateOf(voter, status) !== 'healthy');
+  const impaired = remaining.filter((voter) => memberStateOf(voter, status) !== 'healthy');
   const needed = `${quorumOf(remaining.length)} of the remaining ${remaining.length}`;
   return {
     reason: `Removing node ${member.id} would lose the quorum of ${needed} voters: ${describeImpaired(impaired, status)}.`,
@@ -93,7 +72,7 @@ export function checkTransfer(status: MembershipStatus, target: MemberStatus): R
       reason: `Node ${target.id} is a learner, and only a voter can be the leader.`,
       advice: 'It becomes a voter once it is running and has caught up.',
     };
-  if (stateOf(target, status) === 'healthy') return undefined;
+  if (memberStateOf(target, status) === 'healthy') return undefined;
   return {
     reason: `Leadership cannot be transferred: ${describeImpaired([target], status)}.`,
     advice: 'Choose a voter that `members list` shows as healthy.',
@@ -104,7 +83,7 @@ export function checkTransfer(status: MembershipStatus, target: MemberStatus): R
 /** Returns the healthy voter with the least lag, other than the leader. */
 export function successorIn(status: MembershipStatus): MemberStatus | undefined {
   return votersOf(status)
-    .filter((voter) => voter.id !== status.leader && stateOf(voter, status) === 'healthy')
+    .filter((voter) => voter.id !== status.leader && memberStateOf(voter, status) === 'healthy')
     .sort((one, other) => (one.progress?.lag ?? 0) - (other.progress?.lag ?? 0))[0];
 }
 
@@ -152,7 +131,7 @@ export function checkAddressChange(status: MembershipStatus, change: AddressChan
 
 function describeImpaired(members: readonly MemberStatus[], status: MembershipStatus): string {
   const describe = (member: MemberStatus) => {
-    const state = stateOf(member, status);
+    const state = memberStateOf(member, status);
     if (state === 'lagging') return `node ${member.id} is ${member.progress?.lag} entries behind`;
     return `node ${member.id} ${state === 'unreachable' ? 'is unreachable' : 'has no contact with the leader'}`;
   };

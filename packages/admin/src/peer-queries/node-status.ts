@@ -4,7 +4,15 @@ import { statfs } from 'node:fs/promises';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
-import { describePending, healthProblems, type Node, ownChecks, runningBroker } from '@robustmq/roles';
+import {
+  describePending,
+  healthProblems,
+  NOT_SERVING,
+  type Node,
+  nodeStateOf,
+  ownChecks,
+  runningBroker,
+} from '@robustmq/roles';
 import type { MetricsHistory } from './metrics-history.js';
 import type { QueryResult } from './peer-query-schemas.js';
 import { describeSilence } from './silent-topics.js';
@@ -17,22 +25,24 @@ export interface NodeWithHistory extends Pick<Node, 'app' | 'clock' | 'config' |
 /** Errors: RuntimeError USAGE. */
 export function brokerOf(node: NodeWithHistory): RunningBroker {
   const broker = runningBroker(node);
-  if (broker === undefined) throw new RuntimeError('USAGE', 'it is not serving clients');
+  if (broker === undefined) throw new RuntimeError('USAGE', NOT_SERVING);
   return broker;
 }
 
 export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'node'>> {
   const { app, clock, config, facts, health, history, summary } = node;
-  const [{ state, clients, sessions }, { checks }, diskUsed] = await Promise.all([
+  const [{ state, nodeState, clients, sessions }, { checks }, diskUsed] = await Promise.all([
     summary(),
     health.report().then(ownChecks),
     fullestDisk([config.data_path, ...config.journal.data_dirs]),
   ]);
   const broker = runningBroker(node);
   const pending = broker?.streams.status.pending;
-  const isReady = state === 'serves';
+  const { phase, isHealthy = false } = nodeStateOf({ state, nodeState });
+  const isReady = phase === 'running' && isHealthy;
   return {
     isReady,
+    nodeState,
     clients,
     version: app.version,
     roles: [...config.roles],

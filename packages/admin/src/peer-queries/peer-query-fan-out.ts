@@ -8,7 +8,13 @@
 // query immediately. If it responds, only the slow query is skipped.
 
 import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
-import type { ClusterNodes, ClusterResponses, MissingNode, UnreachableNode } from '@robustmq/roles';
+import {
+  type ClusterNodes,
+  type ClusterResponses,
+  isNotServing,
+  type MissingNode,
+  type UnreachableNode,
+} from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nextTurn } from '@robustmq/stdx/pause';
@@ -26,9 +32,9 @@ type SkippedNode = Map<number, { readonly missing: MissingNode; readonly untilMs
 
 const byNode = (one: { readonly node: number }, other: { readonly node: number }): number => one.node - other.node;
 
-/** A standby refuses queries about clients, in these words in all versions. */
+/** A standby refuses queries about clients. */
 export const withoutStandbys = (missing: readonly MissingNode[]): readonly MissingNode[] =>
-  missing.filter(({ reason }) => !reason.includes('not serving'));
+  missing.filter(({ reason }) => !isNotServing(reason));
 
 /** Returns the nodes that may have what no response had. If no broker serves, a standby is about to take over. */
 export const unsearchedNodes = ({ answers, missing }: ClusterResponses<object>): readonly MissingNode[] =>

@@ -82,6 +82,7 @@ export const QUERIES = {
       sessions: z.number(),
       unheard: z.array(z.number()),
       runs: z.boolean(),
+      nodeState: z.string().optional(),
     }),
   },
   /** The ListClients RPC: the first connected clients. Earlier versions have no such filter in the `clients` query. */
@@ -100,6 +101,8 @@ export const QUERIES = {
     answer: z.object({
       isReady: z.boolean(),
       state: z.string(),
+      /** See nodeStateOf(). */
+      nodeState: z.string().optional(),
       roles: z.array(z.string()),
       version: z.string(),
       clients: z.number(),

@@ -19,6 +19,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
+import { nodeStateOf } from '../node-state/legacy-state.js';
 import type { StandbyReason } from './election-attempt.js';
 import { listenerBinds } from './listener-binds.js';
 import { WatchedRead } from './watched-read.js';
@@ -126,7 +127,7 @@ export class ClusterJoin implements AsyncDisposable {
       blocker = await this.#findBlocker(await this.#write({ state: 'arriving', misses: [] }, signal), signal);
       if (blocker !== undefined) await this.#write({ state: 'waiting', misses: blocker.misses }, signal);
     }
-    return blocker && { why: blocker.why, needs: 'help' };
+    return blocker && { why: blocker.why, unreachable: blocker.misses, needs: 'help' };
   }
 
   /** Removes the key. To be called when the listeners are open. */
@@ -271,7 +272,7 @@ export class ClusterJoin implements AsyncDisposable {
 }
 
 /** Earlier versions do not report `runs`. */
-const runsBroker = ({ runs, state }: BrokerSummary) => runs || state === 'serves';
+const runsBroker = (summary: BrokerSummary) => summary.runs || nodeStateOf(summary).acceptsClients;
 
 function decodeJoinRecord({ key, value, modRevision }: KeyValue): JoinRecord & { node: number; modRevision: number } {
   return { ...JSON.parse(value.toString()), node: Number(key.slice(JOIN_PREFIX.length)), modRevision };

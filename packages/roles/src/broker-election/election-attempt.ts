@@ -50,6 +50,8 @@ export interface StandbyReason {
   readonly why: string;
   /** The node that runs the only broker, if one is known. */
   readonly activeBroker?: number | undefined;
+  /** The running brokers that this node cannot reach. */
+  readonly unreachable?: readonly number[];
   /** `help`: an operator has to intervene. */
   readonly needs?: 'help';
 }

@@ -45,7 +45,7 @@ interface Expectation {
 }
 
 interface StoredNodes {
-  readonly registered: ReadonlySet<number>;
+  readonly nodes: readonly NodeRecord[];
   /** The keys below EXPECTED_NODES. */
   readonly kvs: readonly KeyValue[];
 }
@@ -59,6 +59,8 @@ interface UnreachableNodesDeps {
   /** The under-replicated segments that this node's journal has found. */
   readonly underReplicated?: () => number;
   readonly onPoll?: (poll: ClusterPoll) => void;
+  /** Called at each poll with the gRPC addresses of the registered nodes, and the ids of the silent ones. */
+  readonly onAddresses?: (addresses: ReadonlyMap<number, string>, silent: readonly number[]) => void;
 }
 
 const POLL_INTERVAL_MS = 5_000;
@@ -140,13 +142,14 @@ export class UnreachableNodeTracker {
 
   async #read(signal: AbortSignal): Promise<StoredNodes> {
     const { meta } = this.#deps;
-    const registered = new Set((await listNodes(meta, { signal })).map(({ nodeId }) => nodeId));
+    const nodes = await listNodes(meta, { signal });
     const { kvs } = await meta.range({ prefix: EXPECTED_NODES }, { signal });
-    return { registered, kvs };
+    return { nodes, kvs };
   }
 
-  async #poll({ registered, kvs }: StoredNodes, signal: AbortSignal): Promise<void> {
-    const { meta, clock, log, onPoll } = this.#deps;
+  async #poll({ nodes, kvs }: StoredNodes, signal: AbortSignal): Promise<void> {
+    const { meta, clock, log, onPoll, onAddresses } = this.#deps;
+    const registered = new Set(nodes.map(({ nodeId }) => nodeId));
     const silent: (Pick<UnreachableNode, 'node' | 'roles'> & { readonly sinceMs: number })[] = [];
     let underReplicatedSegments = 0;
     for (const entry of kvs) {
@@ -168,6 +171,11 @@ export class UnreachableNodeTracker {
     this.#known = byTime
       .sort((one, other) => one.node - other.node)
       .map(({ sinceMs, ...one }) => ({ ...one, since: new Date(sinceMs).toISOString() }));
+    const addresses = new Map(nodes.flatMap(({ nodeId, addresses: { grpc } }) => (grpc ? [[nodeId, grpc]] : [])));
+    onAddresses?.(
+      addresses,
+      this.#known.map(({ node }) => node),
+    );
     onPoll?.({ online: registered, unreachable: this.#known, underReplicatedSegments });
     if (this.#self && registered.has(this.#self.node_id)) await this.#updateSelf(this.#self, kvs, signal);
   }

@@ -15,7 +15,7 @@ import { becomeReady, startGrpc, startRegistration } from '../start/node-startup
 import { type EmbeddedBrokerHost, startEmbeddedBroker } from './embedded-broker-role.js';
 import { nodeLogger } from './node-logger.js';
 
-export type EmbeddedNode = Pick<Node, 'health' | 'metrics'>;
+export type EmbeddedNode = Pick<Node, 'health' | 'metrics' | 'config' | 'clock' | 'tls' | 'facts'>;
 
 export interface EmbeddedNodeOptions {
   readonly loaded: LoadedConfig;

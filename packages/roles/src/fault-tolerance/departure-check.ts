@@ -6,7 +6,9 @@ import {
   liveNodesOf,
   segmentsBeingReplicated,
 } from '@robustmq/journal-engine/client';
-import { lowestReplicationFactor, replicationFactorCommand, servingNodes, startAdvice } from './fault-tolerance.js';
+import { isCutOffStandby, lacksWritableDisk, type NodeState } from '../node-state/node-state.js';
+import { lowestReplicationFactor, replicationFactorCommand, servingNodes } from './fault-tolerance.js';
+import { repairAdvice } from './observed-topology.js';
 import { type ClusterTopology, countOf, describeOutage, type Outage, outagesWithout } from './outages.js';
 
 export interface Obstacle {
@@ -23,7 +25,7 @@ export function checkStop(topology: ClusterTopology, node: number): Obstacle | u
   const segments = segmentsBeingReplicated(dependingOn(topology, node).journal);
   if (obstacle || segments === 0) return obstacle;
   const reason = `The replicas of ${countOf(segments, 'segment')} are still being copied.`;
-  return { needs: 'time', reason, advice: 'See `journal nodes`.' };
+  return { needs: 'time', reason, advice: ['See `journal nodes`.', ...repairAdvice(topology)].join(' ') };
 }
 
 /** Checks in advance whether the node could leave for good after its journal has been drained. */
@@ -67,8 +69,7 @@ function checkDeparture(topology: ClusterTopology, node: number, kind: Departure
   if (lasting.length > 0)
     return { needs: 'reconfiguration', reason, advice: lasting.map((one) => remedyFor(one, own, node)).join(' ') };
   const needs = outagesIn(caughtUp(own)).length === 0 ? 'time' : 'nodes';
-  const otherwise = needs === 'time' ? 'The other nodes are catching up.' : 'Check the disks of the other nodes.';
-  return { needs, reason, advice: offline.length > 0 ? startAdvice(offline) : otherwise };
+  return { needs, reason, advice: repairAdvice(topology).join(' ') || 'The other nodes are catching up.' };
 }
 
 /** Until a lower factor is applied, any replica that makes a departure look safe may be deleted. */
@@ -79,34 +80,53 @@ function checkSurplusReplicas({ journal: { sets, disks, targetFactor } }: Cluste
   return { needs: 'time', reason, advice: `\`${replicationFactorCommand(targetFactor)}\` shows the progress.` };
 }
 
-function dependingOn({ nodes, metadata, journal, brokers }: ClusterTopology, node: number): ClusterTopology {
+function dependingOn(topology: ClusterTopology, node: number): ClusterTopology {
+  const { nodes, metadata, journal, brokers, brokenLinks = [] } = topology;
+  const isOnline = nodes.some((one) => one.id === node && one.isOnline);
+  // Other nodes may depend on this one as the only leader or writer that they all reach.
+  if (isOnline && brokenLinks.length > 0) return topology;
   return {
-    nodes,
+    ...topology,
     metadata: metadata?.voters.includes(node) ? metadata : undefined,
     journal: { ...journal, sets: journal.sets.filter(({ replicas }) => replicas.some((one) => one.node === node)) },
-    brokers: brokers.healthy.includes(node) ? brokers : { all: [], healthy: [] },
+    brokers: isOnline && brokers.all.includes(node) ? brokers : { all: [], healthy: [] },
   };
 }
 
-/** The topology once every node has returned with healthy disks. */
+/** The topology once every node has returned with healthy disks, memory and links. */
 function withAllNodes(topology: ClusterTopology): ClusterTopology {
   const { nodes, journal } = topology;
   const healthy = { standing: 'live', full: undefined, isAway: undefined } as const;
   const isExpected = (node: number) => nodes.some(({ id }) => id === node);
   const disks = journal.disks.map((disk) => (isExpected(disk.replica.node) ? { ...disk, ...healthy } : disk));
-  return { ...topology, nodes: nodes.map((node) => ({ ...node, isOnline: true })), journal: { ...journal, disks } };
+  return {
+    ...topology,
+    nodes: nodes.map((node) => ({ id: node.id, isOnline: true })),
+    brokenLinks: [],
+    journal: { ...journal, disks },
+  };
 }
 
 /** The topology once the running nodes have caught up. */
-function caughtUp({ nodes, metadata, journal, brokers }: ClusterTopology): ClusterTopology {
+function caughtUp(topology: ClusterTopology): ClusterTopology {
+  const { nodes, metadata, journal, brokers } = topology;
   const online = nodes.filter(({ isOnline }) => isOnline).map(({ id }) => id);
   const isOnline = (node: number) => online.includes(node);
   const voters = metadata && [...metadata.voters, ...metadata.learners.filter(isOnline)];
+  const without = (problem: (state: NodeState) => boolean) =>
+    online.filter((node) => !nodes.some(({ id, state }) => id === node && state && problem(state)));
+  // A broker that is starting or not ready recovers by itself.
+  const recovering = without((state) => state.memoryPressure === 'critical' || isCutOffStandby(state));
   return {
-    nodes,
-    metadata: voters && { voters, learners: [], healthy: online },
+    ...topology,
+    metadata: voters && {
+      ...metadata,
+      voters,
+      learners: [],
+      healthy: without((state) => lacksWritableDisk(state, 'meta')),
+    },
     journal: afterReReplication(journal),
-    brokers: { ...brokers, healthy: brokers.all.filter(isOnline) },
+    brokers: { ...brokers, healthy: brokers.all.filter((node) => recovering.includes(node)) },
   };
 }
 

@@ -1,8 +1,11 @@
 // Caches the fault tolerance on a node. It is computed on demand, because that reads the records of all segments.
 
+import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '@robustmq/stdx/clock';
 import { waitAtMost } from '@robustmq/stdx/pause';
+import type { Observation, PeerMonitor } from '../node-state/peer-monitor.js';
 import { type FaultTolerance, faultToleranceOf } from './fault-tolerance.js';
+import { withObservation } from './observed-topology.js';
 import { type ClusterTopology, describeOutage, outagesWithout } from './outages.js';
 
 /** A request waits this long for a read, and then gets the previous result. */
@@ -20,13 +23,14 @@ const SETTLE_MS = 20_000;
 export interface FaultToleranceReport extends FaultTolerance {
   /** RFC 3339. */
   readonly measuredAt: string;
-  /** Whether the metadata did not respond in time, so that the report is based on an earlier read. */
+  /** Whether the metadata or a node did not respond in time, so that the report is based on an earlier read. */
   readonly stale: boolean;
 }
 
 interface MonitorDeps {
   readonly clock: Clock;
   readonly program: string;
+  readonly peers: Pick<PeerMonitor, 'observation' | 'refresh'>;
   readonly read: () => Promise<ClusterTopology>;
   /** Whether this node is a member, and knows that the metadata has no leader. */
   readonly isLeaderless: () => boolean;
@@ -34,7 +38,9 @@ interface MonitorDeps {
 
 export class FaultToleranceMonitor {
   readonly #deps: MonitorDeps;
-  #last: { readonly topology: ClusterTopology; readonly report: FaultToleranceReport } | undefined;
+  #last: { readonly topology: ClusterTopology; readonly measuredAt: string } | undefined;
+  /** The result for `#last` and an observation. */
+  #derived: { readonly observation: Observation; readonly tolerance: FaultTolerance } | undefined;
   #reading: Promise<void> | undefined;
   #hasFailed = false;
   #steadyIntervalMs = CACHE_MS_MAX;
@@ -51,6 +57,12 @@ export class FaultToleranceMonitor {
     return this.#last?.topology.nodes.length === 1;
   }
 
+  /** False if that is unknown, because the metadata is unavailable. */
+  isRegistered(node: number): boolean {
+    if (this.#hasFailed || this.#deps.isLeaderless()) return false;
+    return this.#last?.topology.nodes.some(({ id, isOnline }) => id === node && isOnline) ?? false;
+  }
+
   /** Describes the stored messages that were unreadable at the last read. A full disk has its own health check. */
   get unavailableMessages(): string | undefined {
     const outages = this.#last ? outagesWithout(this.#last.topology, { nodes: [], kind: 'failure' }) : [];
@@ -60,14 +72,19 @@ export class FaultToleranceMonitor {
 
   /** Never rejects. Returns undefined if the topology has never been read. */
   async report(): Promise<FaultToleranceReport | undefined> {
-    const { clock, isLeaderless } = this.#deps;
-    const isLate = !isLeaderless() && (await waitAtMost(clock, RESPONSE_MS_MAX, this.#refresh())) === 'late';
-    const report = this.#last?.report;
-    if (report === undefined) return undefined;
-    return isLeaderless() || this.#hasFailed ? withoutMetadata(report) : { ...report, stale: isLate };
+    const { clock, isLeaderless, peers, program } = this.#deps;
+    const refresh = () => Promise.all([this.#refresh(), peers.refresh()]);
+    const isLate = !isLeaderless() && (await waitAtMost(clock, RESPONSE_MS_MAX, refresh())) === 'late';
+    if (this.#last === undefined) return undefined;
+    const { topology, measuredAt } = this.#last;
+    const { observation } = peers;
+    if (!this.#derived || !isDeepStrictEqual(this.#derived.observation, observation))
+      this.#derived = { observation, tolerance: faultToleranceOf(withObservation(topology, observation), program) };
+    const report = { ...this.#derived.tolerance, measuredAt, stale: isLate };
+    return isLeaderless() || this.#hasFailed ? withoutMetadata(report) : report;
   }
 
-  /** Keeps `unavailableMessages` current. `state` is any text that changes when a node comes or goes. */
+  /** Keeps `unavailableMessages` current. `state` is any text that changes when a node comes, goes or stops responding. */
   onPoll(state: string): void {
     const nowMs = this.#deps.clock.now();
     if (state !== this.#polled.state) {
@@ -87,13 +104,14 @@ export class FaultToleranceMonitor {
   }
 
   async #read(): Promise<void> {
-    const { clock, read, program } = this.#deps;
+    const { clock, read } = this.#deps;
     this.#readAtMs = clock.now();
     const topology = await read().catch(() => undefined); // the metadata has its own health check
     this.#hasFailed = topology === undefined;
     if (topology === undefined) return;
     const measuredAt = new Date(clock.wallTime()).toISOString();
-    this.#last = { topology, report: { ...faultToleranceOf(topology, program), measuredAt, stale: false } };
+    this.#last = { topology, measuredAt };
+    this.#derived = undefined;
     const segments = topology.journal.sets.reduce((sum, set) => sum + set.segments, 0);
     this.#steadyIntervalMs = Math.min(Math.max(segments * STEADY_MS_PER_SEGMENT, CACHE_MS_MAX), STEADY_MS_MAX);
     this.#freshUntilMs = clock.now() + Math.min(CACHE_MS_MIN + segments * CACHE_MS_PER_SEGMENT, CACHE_MS_MAX);

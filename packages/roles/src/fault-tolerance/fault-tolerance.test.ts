@@ -129,6 +129,7 @@ describe('the monitor', () => {
     const monitor = new FaultToleranceMonitor({
       clock,
       program: 'p',
+      peers: { observation: { states: new Map(), unresponsive: [], brokenLinks: [] }, refresh: async () => {} },
       read: () => source.read(),
       isLeaderless: () => source.isLeaderless,
     });

@@ -1,7 +1,16 @@
 // Derives how many node failures a cluster tolerates, what limits that number, and how to raise it. Pure.
 
 import { liveNodesOf, type ReplicaLayout } from '@robustmq/journal-engine/client';
-import { type ClusterTopology, type Component, countOf, describeOutage, outagesWithout, quorumOf } from './outages.js';
+import { nodeList, repairAdvice } from './observed-topology.js';
+import {
+  type ClusterTopology,
+  COMPONENTS,
+  type Component,
+  countOf,
+  describeOutage,
+  outagesWithout,
+  quorumOf,
+} from './outages.js';
 
 export interface FaultTolerance {
   /** Any nodes of this number may fail at once. */
@@ -26,6 +35,9 @@ interface Recommendation {
   readonly command?: string;
 }
 
+/** If more combinations of failures would have to be tried, the tolerance is a lower bound. */
+const COMBINATIONS_MAX = 250;
+
 const LIMITS = { metadata: 'metadata voters', messages: 'message replicas', brokers: 'brokers' } as const;
 
 export const replicationFactorCommand = (factor: number): string => `journal set-replication-factor ${factor}`;
@@ -33,12 +45,14 @@ export const replicationFactorCommand = (factor: number): string => `journal set
 /** `program` is the executable in recommended commands. */
 export function faultToleranceOf(topology: ClusterTopology, program = 'robust-server'): FaultTolerance {
   const outages = outagesWithout(topology, { nodes: [], kind: 'failure' });
-  const components = componentsOf(topology).map(({ name, tolerated, message }) => ({
-    name,
-    available: tolerated >= 0,
-    toleratedNodeFailures: Math.max(0, tolerated),
-    message,
-  }));
+  const components = componentsOf(topology)
+    .map((one) => withBrokenLinks(one, topology))
+    .map(({ name, tolerated, message }) => ({
+      name,
+      available: tolerated >= 0,
+      toleratedNodeFailures: Math.max(0, tolerated),
+      message,
+    }));
   const tolerated = components.length === 0 ? 0 : Math.min(...components.map((one) => one.toleratedNodeFailures));
   const limitedBy = components
     .filter((one) => (outages.length > 0 ? !one.available : one.toleratedNodeFailures === tolerated))
@@ -63,10 +77,36 @@ export function faultToleranceOf(topology: ClusterTopology, program = 'robust-se
   };
 }
 
-/** `tolerated` is -1 for a component that is unavailable. */
-function componentsOf(topology: ClusterTopology): { name: Component; tolerated: number; message: string }[] {
+interface Assessment {
+  readonly name: Component;
+  /** -1 if the component is unavailable. */
+  readonly tolerated: number;
+  readonly message: string;
+}
+
+/** With broken links, no order of failures is known to be the worst, so this tries the combinations. */
+function withBrokenLinks(intact: Assessment, topology: ClusterTopology): Assessment {
+  const { name, message } = intact;
+  if (!topology.brokenLinks?.some(({ port }) => port === 'grpc')) return intact;
+  const online = topology.nodes.filter(({ isOnline }) => isOnline).map(({ id }) => id);
+  const relevant = name === 'messages' ? topology : { ...topology, journal: { ...topology.journal, sets: [] } };
+  const isFatal = (nodes: number[]) =>
+    outagesWithout(relevant, { nodes, kind: 'failure' }).some(({ component }) => component === name);
+  let failures: number[][] = [[]];
+  for (let count = 0; count <= intact.tolerated; count++) {
+    if (failures.length > COMBINATIONS_MAX || failures.some(isFatal))
+      return { name, tolerated: count - 1, message: `${message} Broken links lower the tolerance.` };
+    failures = failures.flatMap((nodes) =>
+      online.filter((id) => nodes.every((one) => one < id)).map((id) => [...nodes, id]),
+    );
+  }
+  return intact;
+}
+
+/** Assumes that all links work. */
+function componentsOf(topology: ClusterTopology): Assessment[] {
   const { metadata, journal, brokers } = topology;
-  const found: ReturnType<typeof componentsOf> = [];
+  const found: Assessment[] = [];
   if (metadata) {
     const { voters } = metadata;
     const healthy = voters.filter((node) => metadata.healthy.includes(node));
@@ -77,7 +117,8 @@ function componentsOf(topology: ClusterTopology): { name: Component; tolerated: 
   if (factor !== undefined) {
     const serving = servingNodes(journal);
     const live = servingNodes({ disks: journal.disks.filter(({ standing }) => standing === 'live') });
-    const message = `${live} of ${countOf(serving, 'journal node')} available; the replication factor is ${factor}.`;
+    const full = live - servingNodes({ disks: journal.disks.filter((disk) => disk.standing === 'live' && !disk.full) });
+    const message = `${live} of ${countOf(serving, 'journal node')} available${full > 0 ? `, ${full} of them without a writable disk` : ''}; the replication factor is ${factor}.`;
     found.push({ name: 'messages', tolerated: toleranceOfMessages(topology), message });
   }
   if (brokers.all.length > 0) {
@@ -122,16 +163,15 @@ function zonesOf(topology: ClusterTopology): FaultTolerance['zones'] {
 }
 
 function recommendationsFor(topology: ClusterTopology, components: readonly ComponentTolerance[]): Recommendation[] {
-  const [metadata, messages, brokers] = (['metadata', 'messages', 'brokers'] as const).map(
+  const [metadata, messages, brokers] = COMPONENTS.map(
     (wanted) => components.find(({ name }) => name === wanted)?.toleratedNodeFailures,
   );
-  const offline = topology.nodes.filter(({ isOnline }) => !isOnline).map(({ id }) => id);
   const online = topology.nodes.filter(({ isOnline }) => isOnline);
   const withoutZone = online.filter(({ zone }) => zone === undefined).map(({ id }) => id);
-  const found: Recommendation[] = [];
-  if (offline.length > 0) found.push({ message: startAdvice(offline) });
+  const repairs = repairAdvice(topology);
+  const found: Recommendation[] = repairs.map((message) => ({ message }));
   if (metadata !== undefined && (messages ?? metadata) < metadata) found.push(...replicationAdvice(topology));
-  if (metadata !== undefined && (brokers ?? metadata) < metadata && offline.length === 0)
+  if (metadata !== undefined && (brokers ?? metadata) < metadata && repairs.length === 0)
     found.push({ message: 'The brokers tolerate fewer failures than the metadata. Add a broker.' });
   if (withoutZone.length > 0 && withoutZone.length < online.length)
     found.push({ message: `Set the zone of ${nodeList(withoutZone)}: a node without one counts toward no zone.` });
@@ -159,8 +199,3 @@ export function lowestReplicationFactor({ sets }: ReplicaLayout): number | undef
 /** Counts the journal nodes that are not draining. */
 export const servingNodes = ({ disks }: Pick<ReplicaLayout, 'disks'>): number =>
   new Set(disks.filter(({ mode }) => mode === 'serves').map(({ replica }) => replica.node)).size;
-
-const nodeList = (nodes: readonly number[]): string => `${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}`;
-
-export const startAdvice = (offline: readonly number[]): string =>
-  `Start ${nodeList(offline)}, or decommission ${offline.length === 1 ? 'it' : 'them'} if permanently lost.`;

@@ -2,18 +2,28 @@
 // removal is derived from outagesWithout().
 
 import { type Departure, type ReplicaLayout, unavailableShards } from '@robustmq/journal-engine/client';
+import type { BrokenLink } from '../node-state/broken-links.js';
+import type { NodeState } from '../node-state/node-state.js';
+import { Connectivity } from './connectivity.js';
 
 export interface ClusterTopology {
   /** The nodes of any role that are running or expected to return. */
-  readonly nodes: readonly { readonly id: number; readonly isOnline: boolean; readonly zone?: string | undefined }[];
+  readonly nodes: readonly {
+    readonly id: number;
+    readonly isOnline: boolean;
+    readonly zone?: string | undefined;
+    readonly state?: NodeState | undefined;
+  }[];
   /** Absent with an external etcd. */
   readonly metadata?: (Members & { readonly healthy: readonly number[] }) | undefined;
   readonly journal: ReplicaLayout;
   /** A standby is healthy, because it takes over. */
   readonly brokers: { readonly all: readonly number[]; readonly healthy: readonly number[] };
+  readonly brokenLinks?: readonly BrokenLink[];
 }
 
 export interface Members {
+  readonly leader?: number | null | undefined;
   readonly voters: readonly number[];
   readonly learners: readonly number[];
 }
@@ -25,35 +35,109 @@ export type Outage =
 
 export type Component = Outage['component'];
 
+export const COMPONENTS: readonly Component[] = ['metadata', 'messages', 'brokers'];
+
 export const quorumOf = (voters: number): number => Math.floor(voters / 2) + 1;
 
 /**
  * Returns what does not work after the departure, including what does not work now. If the result is empty, publishing
- * continues, and every acknowledged message is readable.
+ * continues, and every acknowledged message is readable. With broken links, that must hold whichever node becomes the
+ * leader or a writer.
  */
-export function outagesWithout(
-  { metadata, journal, brokers }: Partial<ClusterTopology>,
-  departure: Departure,
-): Outage[] {
+export function outagesWithout(topology: Partial<ClusterTopology>, departure: Departure): Outage[] {
+  const { metadata, journal, brokers, brokenLinks = [] } = topology;
   const { kind } = departure;
   const stays = (node: number) => !departure.nodes.includes(node);
-  const outages: Outage[] = [];
+  const network = new Connectivity(
+    brokenLinks.filter(({ fromNodeId, toNodeId }) => stays(fromNodeId) && stays(toNodeId)),
+  );
+  const outages: (Outage | undefined)[] = [];
+  let outcomes: number[][] = [[]];
   if (metadata) {
     // One of an even number of voters becomes a learner when it stops, which lowers the quorum.
     const isDemoted = kind === 'stop' && departure.nodes.length === 1 && metadata.voters.length % 2 === 0;
     const voters = kind === 'removal' || isDemoted ? metadata.voters.filter(stays) : metadata.voters;
-    const healthy = voters.filter((node) => stays(node) && metadata.healthy.includes(node)).length;
-    if (healthy < quorumOf(voters.length)) outages.push({ component: 'metadata', voters: voters.length, healthy });
+    const candidates = voters.filter((node) => stays(node) && metadata.healthy.includes(node));
+    const quorum = quorumOf(voters.length);
+    // A voter that reaches a quorum may have too short a log to win. Among fully connected voters, one can always win.
+    const healthy = network.largestClique(candidates);
+    const electable = candidates.filter((node) => network.reachedBy(node, candidates).length >= quorum);
+    const current = electable.filter((node) => node === metadata.leader);
+    if (current.length === 0 && healthy < quorum)
+      outages.push({ component: 'metadata', voters: voters.length, healthy });
+    else
+      outcomes = distinct(
+        (current.length > 0 ? current : electable).map((leader) =>
+          isolatedUnder(leader, metadata, network, candidates),
+        ),
+      );
   }
-  if (journal) {
-    // A relaxed stream is meant to depend on one disk, so it only matters if that disk leaves for good.
-    const sets = journal.sets.filter(({ isRelaxed }) => !isRelaxed || kind === 'removal');
-    const shards = unavailableShards({ ...journal, sets }, departure);
-    if (shards.unreadable.length + shards.unwritable.length > 0) outages.push({ component: 'messages', ...shards });
+  for (const isolated of outcomes) {
+    const layout = journal && withoutNodes(journal, isolated);
+    const storing = nodesOf(layout?.disks.filter(({ standing }) => standing === 'live') ?? []).filter(stays);
+    const writers = layout ? possibleWriters(layout, storing, network) : [];
+    const views = distinct(writers.map((writer) => network.cutFrom(writer)));
+    for (const unreachable of views)
+      outages.push(layout && messageOutage(withoutNodes(layout, unreachable), departure));
+    // A broker that reaches most journal nodes makes the shards move to them.
+    const reachesShards = (node: number) => {
+      const reached = network.reachedBy(node, writers).length;
+      return (
+        reached === writers.length || (reached > 0 && network.reachedBy(node, storing).length > storing.length / 2)
+      );
+    };
+    const serves = (node: number) => stays(node) && !isolated.includes(node) && reachesShards(node);
+    if (brokers && brokers.all.length > 0 && !brokers.healthy.some(serves)) outages.push({ component: 'brokers' });
   }
-  if (brokers && brokers.all.length > 0 && !brokers.healthy.some(stays)) outages.push({ component: 'brokers' });
-  return outages;
+  return COMPONENTS.flatMap((name) => outages.find((outage) => outage?.component === name) ?? []);
 }
+
+/** Returns the nodes that lose the metadata, and thus all their roles. Only non-members can use any voter. */
+function isolatedUnder(
+  leader: number,
+  { voters, learners }: Members,
+  network: Connectivity,
+  healthy: readonly number[],
+): number[] {
+  const following = network.reachedBy(leader, healthy);
+  const isMember = (node: number) => voters.includes(node) || learners.includes(node);
+  return network
+    .cutFrom(leader)
+    .filter((node) => isMember(node) || following.every((voter) => !network.connects(node, voter)));
+}
+
+/** The journal moves its shards to the nodes with the fewest broken links. */
+function possibleWriters({ disks }: ReplicaLayout, storing: readonly number[], network: Connectivity): number[] {
+  const usable = nodesOf(disks.filter(({ mode, full }) => mode === 'serves' && !full)).filter((node) =>
+    storing.includes(node),
+  );
+  const candidates = usable.length > 0 ? usable : storing;
+  const reached = candidates.map((node) => network.reachedBy(node, storing).length);
+  const most = Math.max(...reached);
+  return candidates.filter((_, at) => reached[at] === most);
+}
+
+function messageOutage(journal: ReplicaLayout, departure: Departure): Outage | undefined {
+  // A relaxed stream is meant to depend on one disk, so it only matters if that disk leaves for good.
+  const sets = journal.sets.filter(({ isRelaxed }) => !isRelaxed || departure.kind === 'removal');
+  const shards = unavailableShards({ ...journal, sets }, departure);
+  return shards.unreadable.length + shards.unwritable.length > 0 ? { component: 'messages', ...shards } : undefined;
+}
+
+function withoutNodes(journal: ReplicaLayout, nodes: readonly number[]): ReplicaLayout {
+  if (nodes.length === 0) return journal;
+  // These nodes may still be live in the metadata, and then no peer continues alone.
+  const disks = journal.disks.map((disk) =>
+    nodes.includes(disk.replica.node) ? { ...disk, standing: 'gone' as const, leftAlone: undefined } : disk,
+  );
+  return { ...journal, disks };
+}
+
+const nodesOf = (disks: ReplicaLayout['disks']): number[] => [...new Set(disks.map(({ replica }) => replica.node))];
+
+/** Never empty. */
+const distinct = (lists: readonly number[][]): number[][] =>
+  lists.length === 0 ? [[]] : [...new Map(lists.map((list) => [list.join(), list])).values()];
 
 export const countOf = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
 

@@ -6,22 +6,15 @@ import { listNodes } from '@robustmq/node-runtime';
 import { readExpectedRoles } from '../broker-election/unreachable-node-tracker.js';
 import type { ClusterTopology, Members } from './outages.js';
 
-/**
- * A registered node counts as healthy, unless it is among the `unresponsive` ones. Errors: MetaError; JournalError
- * UNAVAILABLE.
- */
-export async function readTopology(
-  meta: MetaClient,
-  members: Members | undefined,
-  unresponsive: readonly number[] = [],
-): Promise<ClusterTopology> {
+/** A registered node counts as healthy; see withObservation(). Errors: MetaError; JournalError UNAVAILABLE. */
+export async function readTopology(meta: MetaClient, members: Members | undefined): Promise<ClusterTopology> {
   const layout = await readReplicaLayout(meta);
   const [registered, expected] = await Promise.all([listNodes(meta), readExpectedRoles(meta)]);
   const memberIds = members && [...members.voters, ...members.learners];
   // A removed member does not return.
   const returning = [...expected].filter(([id, had]) => !had.includes('meta') || (memberIds?.includes(id) ?? true));
   const roles = new Map([...returning, ...registered.map((node) => [node.nodeId, node.roles] as const)]);
-  const online = registered.map(({ nodeId }) => nodeId).filter((id) => !unresponsive.includes(id));
+  const online = registered.map(({ nodeId }) => nodeId);
   // A standalone journal has no liveness record, and no replicated shards. Other nodes may have joined since its start.
   const isStandalone = (node: number) =>
     !layout.disks.some(({ replica, standing }) => replica.node === node && standing === 'live') &&
@@ -41,7 +34,7 @@ export async function readTopology(
     (registered.find(({ nodeId }) => nodeId === id) ?? disks.find(({ replica }) => replica.node === id))?.zone;
   return {
     nodes: ids.map((id) => ({ id, isOnline: online.includes(id), zone: zoneOf(id) })),
-    metadata: members && { voters: members.voters, learners: members.learners, healthy: online },
+    metadata: members && { ...members, healthy: online },
     journal: { ...layout, disks },
     brokers: { all: brokers, healthy: brokers.filter((id) => online.includes(id)) },
   };

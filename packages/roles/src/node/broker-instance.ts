@@ -53,6 +53,8 @@ export class BrokerInstance implements AsyncDisposable {
   readonly reloadable: Reloadable[] = [];
   /** The active broker while this instance is on standby, with its MQTT address. */
   activeBroker: { readonly node: number; readonly mqtt?: string | undefined } | undefined;
+  /** The brokers that keep this instance on standby, because it cannot reach them. */
+  unreachableBrokers: readonly number[] = [];
   serving: ServingBroker | undefined;
   /** Started after the listeners have opened. */
   bridges: RunningBridges | undefined;

@@ -1,9 +1,11 @@
-// Reports failed nodes and lost redundancy. Every node derives the same report from the metadata, whatever its roles.
+// Reports failed nodes, broken links and lost redundancy. Every node derives the same report, whatever its roles.
 
 import type { CheckResult } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { ClusterPoll } from '../broker-election/unreachable-node-tracker.js';
+import { type BrokenLink, describeLinks, LINK_ADVICE } from '../node-state/broken-links.js';
+import type { Observation } from '../node-state/peer-monitor.js';
 import { describeQuorum, describeUnderReplicated, listOf, type MetadataStatus } from './status-descriptions.js';
 
 /**
@@ -25,6 +27,8 @@ interface ClusterHealthDeps {
   readonly members: () => Omit<MetadataStatus, 'offline'> | undefined;
   /** Describes the stored messages that cannot be read, if there are any. */
   readonly unavailableMessages?: () => string | undefined;
+  /** The links that have been broken for longer than their own grace period. */
+  readonly brokenLinks?: () => readonly BrokenLink[];
 }
 
 export class ClusterHealth {
@@ -82,14 +86,27 @@ export class ClusterHealth {
     return detail === undefined ? { ok: true } : { ok: true, degraded: true, detail };
   }
 
-  #describe(): string | undefined {
-    const { metadata, underReplicatedSegments = 0, unavailableMessages } = this.#lost ?? {};
-    const failed = this.#poll?.unreachable.map(({ node }) => node) ?? [];
+  /** Describes what is wrong now, without a grace period. */
+  describeNow({ unresponsive, brokenLinks }: Observation): string | undefined {
+    const { metadata: polled, underReplicatedSegments } = this;
+    const metadata = polled && { ...polled, offline: [...polled.offline, ...unresponsive] };
+    const unavailableMessages = this.#deps.unavailableMessages?.();
+    return this.#describe({ metadata, underReplicatedSegments, unavailableMessages }, brokenLinks, unresponsive);
+  }
+
+  #describe(
+    redundancy = this.#lost,
+    links = this.#deps.brokenLinks?.() ?? [],
+    unresponsive: readonly number[] = [],
+  ): string | undefined {
+    const { metadata, underReplicatedSegments = 0, unavailableMessages } = redundancy ?? {};
+    const failed = [...new Set([...(this.#poll?.unreachable.map(({ node }) => node) ?? []), ...unresponsive])];
     const voters = offlineVoters(metadata);
     const stopped = voters.filter((node) => !failed.includes(node));
     const are = (nodes: readonly number[], state: string) =>
       nodes.length > 0 && `${listOf(nodes)} ${nodes.length === 1 ? 'is' : 'are'} ${state}`;
     const findings = [
+      describeLinks(links),
       are(failed, 'unreachable'),
       are(stopped, 'offline'),
       unavailableMessages,
@@ -99,7 +116,7 @@ export class ClusterHealth {
     if (findings.length === 0) return undefined;
     const missing = failed.length + stopped.length;
     const advice = missing === 0 ? REPLICATION_ADVICE : `Start or replace the missing node${missing === 1 ? '' : 's'}`;
-    return `${findings.join('; ')}. ${advice}`;
+    return `${findings.join('; ')}. ${links.length > 0 ? LINK_ADVICE : advice}`;
   }
 }
 

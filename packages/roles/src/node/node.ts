@@ -29,6 +29,8 @@ import { explainForeignFiles, preserveOwnership, serviceAccountOf } from '../dat
 import { removeStaleServerFile, writeServerFile } from '../data-directory/server-address-file.js';
 import type { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
 import { MemoryMonitor } from '../memory/memory-monitor.js';
+import type { NodeState } from '../node-state/node-state.js';
+import type { PeerMonitor } from '../node-state/peer-monitor.js';
 import { applyRecovery } from '../recovery/apply-recovery.js';
 import { repairWithoutLoss } from '../recovery/lossless-repair.js';
 import { RecoveryRequestWatch } from '../recovery/recovery-request.js';
@@ -109,6 +111,12 @@ export interface Node {
 }
 
 export interface NodeFacts {
+  /** Undefined until all roles have started. */
+  lifecycle?: 'started' | 'stopping';
+  metaDisk?: () => NodeState['disks'][number];
+  journalDisks?: () => NodeState['disks'];
+  /** The states of the other nodes, once this node is registered. */
+  peers?: PeerMonitor;
   /** The metadata client, once it is connected. */
   meta?: MetaClient;
   /** The broker of this node, whether it serves clients or stands by. A restart replaces it. */
@@ -297,12 +305,14 @@ async function serveUntilStopped(
     // stopping a standby is not a failed start
     const wasStandby = health.standsBy !== undefined && context.stopSignal.aborted;
     if (!wasStandby && (context.stopSignal.aborted || !recoveryRequested.aborted)) {
+      node.facts.lifecycle = 'stopping';
       health.stopping(); // its ports may be open already
       throw error;
     }
   }
   quiet.end();
   const reason = await Promise.race([context.shutdownRequested(), whenAborted(recoveryRequested)]);
+  node.facts.lifecycle = 'stopping';
   health.stopping();
   if (reason === 'recoveryRequested') log.warn('this node is restarting to recover without the lost nodes');
   else if (reason.kind === 'failure') log.info('a component failed: stopping');

@@ -28,6 +28,8 @@ import {
   readRunningServer,
 } from '../data-directory/server-address-file.js';
 import type { FaultToleranceReport } from '../fault-tolerance/fault-tolerance-monitor.js';
+import type { BrokenLink } from '../node-state/broken-links.js';
+import type { NodeState } from '../node-state/node-state.js';
 import { reachable } from '../rpc-clients/bind-to-connect-address.js';
 import type { BackupReport } from './backup-monitor.js';
 import type { MetadataStatus, ServingBrokers } from './status-descriptions.js';
@@ -49,6 +51,9 @@ export interface ServerStatus {
   readonly addresses: Readonly<Record<string, string>>;
   /** `serving`, `starting journal`, `closing broker`, `standing by: …`. */
   readonly activity: string;
+  readonly state?: NodeState;
+  /** The links between running nodes that have been failing for some seconds. */
+  readonly brokenLinks?: readonly BrokenLink[];
   /** What the step in progress waits for: `waiting for node 2 (…)`. */
   readonly waitingFor?: string;
   /** The active broker while this node is on standby, with its MQTT address. */

@@ -95,6 +95,12 @@ export async function startJournalRole(
   const service = mountJournalService(options, { storage, claims, onShardReleased, clock, rpc, metrics });
   const lost = new LostRecords(meta.client, clock, node.app.name);
   await lost.log(log.child({ part: 'journal' }));
+  node.facts.journalDisks = () =>
+    journal.disks.map(({ directory, status }) => ({
+      role: 'journal',
+      directory,
+      status: status.kind === 'read-only' ? 'readOnly' : status.kind,
+    }));
   node.health.bind('storage', () => lost.appendTo(checkJournal(journal)));
   return {
     storage,

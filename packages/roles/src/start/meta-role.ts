@@ -96,6 +96,11 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
     otherGroups.map((group) => [group, writes.monitored(meta.group(group).client)]),
   );
   node.facts.members = () => membersOf(meta);
+  node.facts.metaDisk = () => ({
+    role: 'meta',
+    directory: pathOf(node, 'meta'),
+    status: meta.isLowOnSpace?.() ? 'readOnly' : 'writable',
+  });
   node.facts.removedMembers = () => [
     ...(meta.status().membership.retired ?? []),
     ...(isRemoved ? [config.node_id] : []),

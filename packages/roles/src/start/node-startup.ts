@@ -12,6 +12,7 @@ import {
   registerNode,
   startRpcServer,
 } from '@robustmq/node-runtime';
+import { NodeProbe } from '@robustmq/node-runtime/rpc-nodes';
 import { pause } from '@robustmq/stdx/pause';
 import { type ClusterPoll, UnreachableNodeTracker } from '../broker-election/unreachable-node-tracker.js';
 import { writeServerFile } from '../data-directory/server-address-file.js';
@@ -23,9 +24,11 @@ import { BackupMonitor } from '../node/backup-monitor.js';
 import { addressesOf, clientCount, runningBroker } from '../node/broker-instance.js';
 import { ClusterHealth } from '../node/cluster-health.js';
 import { ClusterNodes } from '../node/cluster-nodes.js';
+import { localState } from '../node/local-state.js';
 import { MemoryAlarms } from '../node/memory-alarms.js';
 import { type Node, runsRole } from '../node/node.js';
 import { AddressConflicts } from '../node/unreachable-address-warnings.js';
+import { PeerMonitor } from '../node-state/peer-monitor.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { adviceFor, thisMachine } from './choose-process-count.js';
 import { watchCpuSaturation } from './cpu-saturation-warning.js';
@@ -141,19 +144,23 @@ export async function startRegistration(
   node.facts.meta = meta;
   node.facts.backups = new BackupMonitor(config.backup.max_age_ms, { meta, clock });
   node.facts.nodes = new ClusterNodes(node, localHandlers(node), meta);
+  const peers = peerMonitorOf(node);
+  node.facts.peers = peers;
   node.facts.silentNodes = new UnreachableNodeTracker({
     meta,
     clock,
     log,
     removed,
     underReplicated: () => journal?.underReplicatedSegments() ?? 0,
-    onPoll: monitorCluster(node, meta),
+    onPoll: monitorCluster(node, meta, peers),
+    onAddresses: (addresses, silent) => peers.setPeers(addresses, silent),
   });
   await node.facts.silentNodes.expect({ node_id: config.node_id, roles: [...node.roles] });
   const untilStopped = AbortSignal.any([context.stopSignal, node.recoveryRequested]);
   const address = new AddressConflicts(config, (text) => log.warn(text));
   void node.facts.nodes.follow(untilStopped, (nodes) => address.check(nodes));
   void node.facts.silentNodes.follow(untilStopped);
+  void peers.follow(untilStopped);
   node.facts.memoryAlarms = memoryAlarmsOf(node, meta);
   void node.facts.memoryAlarms.follow(untilStopped);
   if (journal) void followRemovedNodes({ meta, clock, removed }, untilStopped);
@@ -176,21 +183,43 @@ function memoryAlarmsOf(node: Node, meta: MetaClient): MemoryAlarms {
   });
 }
 
+function peerMonitorOf(node: Node): PeerMonitor {
+  const { config, clock, tls, facts } = node;
+  return new PeerMonitor({
+    nodeId: config.node_id,
+    clock,
+    connect: (address, id) => new NodeProbe(address, id, { secret: config.grpc.secret, credentials: tls?.client }),
+    localState: () => localState(node),
+    isRegistered: (id) => facts.faultTolerance?.isRegistered(id) ?? false,
+  });
+}
+
 /** Sets up the reports on the whole cluster, and returns the function that updates them. */
-function monitorCluster({ app, clock, log, health, facts }: Node, meta: MetaClient): (poll: ClusterPoll) => void {
+function monitorCluster(
+  { app, clock, log, health, facts }: Node,
+  meta: MetaClient,
+  peers: PeerMonitor,
+): (poll: ClusterPoll) => void {
   const members = () => facts.members?.();
   const tolerance = new FaultToleranceMonitor({
     clock,
     program: app.name,
+    peers,
     read: () => readTopology(meta, members()),
     isLeaderless: () => members()?.leader === null,
   });
-  const cluster = new ClusterHealth({ clock, log, members, unavailableMessages: () => tolerance.unavailableMessages });
+  const cluster = new ClusterHealth({
+    clock,
+    log,
+    members,
+    unavailableMessages: () => tolerance.unavailableMessages,
+    brokenLinks: () => peers.lastingLinks,
+  });
   health.bind('cluster', () => cluster.check());
   facts.clusterHealth = cluster;
   facts.faultTolerance = tolerance;
   return (poll) => {
-    tolerance.onPoll([...poll.online].join());
+    tolerance.onPoll(`${[...poll.online]} ${peers.unreachable}`);
     cluster.update(poll);
   };
 }
@@ -242,6 +271,7 @@ async function awaitReadiness({ health, clock, steps, context }: Node): Promise<
  * exiting would not help any client.
  */
 export async function becomeReady(node: Node, registration: NodeRegistration): Promise<'serving' | 'standby'> {
+  node.facts.lifecycle ??= 'started';
   await registerAddresses(node, registration);
   const missing = await awaitReadiness(node);
   if (node.health.standsBy !== undefined) return 'standby'; // reportServingAgain() reports later

@@ -4,10 +4,15 @@ import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerSummary, ConnectedClients, NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
 import { clientCount, runningBroker } from '../node/broker-instance.js';
+import { localState } from '../node/local-state.js';
 import type { Node } from '../node/node.js';
 import { AWAITING_READINESS, STEPS } from '../node/startup-step-names.js';
+import { NOT_SERVING } from '../node-state/legacy-state.js';
+import type { NodeState } from '../node-state/node-state.js';
 
 const CLAIMING = `starting ${STEPS.claim.name}`;
+/** Leaves time for the probes and the health checks within the caller's timeout. */
+const LIST_MS_MAX = 500;
 const NO_CLIENTS: ConnectedClients = { total: 0, clients: [] };
 
 export function localHandlers(node: Pick<Node, 'health' | 'steps' | 'facts'>): Required<NodeAnswers> {
@@ -22,7 +27,11 @@ export function localHandlers(node: Pick<Node, 'health' | 'steps' | 'facts'>): R
       if (groups) return groups.onForwarded(request);
       throw new RuntimeError('USAGE', 'it has no Kafka listener');
     },
-    broker: () => summaryOf(node),
+    broker: async ({ skipHealthChecks, probePeers, relayTo } = {}) => {
+      if (relayTo !== undefined) return onlyState(await facts.peers?.relay(relayTo));
+      if (probePeers) await refreshPeers(node);
+      return skipHealthChecks ? onlyState(localState(node)) : await summaryOf(node);
+    },
     clients: (matching) => {
       const broker = runningBroker(node);
       return broker === undefined ? NO_CLIENTS : connectedClients(broker, matching);
@@ -38,14 +47,25 @@ export function localHandlers(node: Pick<Node, 'health' | 'steps' | 'facts'>): R
       const { state } = await summaryOf(node);
       throw new RuntimeError(
         'USAGE',
-        state === 'serves' ? 'it does not have the broker role' : `it is not serving clients (${state})`,
+        localState(node).phase === 'running' ? 'it does not have the broker role' : `${NOT_SERVING} (${state})`,
       );
     },
   };
 }
 
+function onlyState(state: NodeState | undefined): BrokerSummary {
+  return { state: '', clients: 0, sessions: 0, unheard: [], runs: false, nodeState: state && JSON.stringify(state) };
+}
+
+/** Probes all peers, including those that have registered since the last poll. Never rejects. */
+export async function refreshPeers({ facts }: Pick<Node, 'facts'>): Promise<void> {
+  await facts.silentNodes?.list(LIST_MS_MAX);
+  await facts.peers?.refresh();
+}
+
 export async function summaryOf({ health, steps, facts }: Parameters<typeof localHandlers>[0]): Promise<BrokerSummary> {
-  const { status, waitsFor, checks } = await health.report();
+  const report = await health.report();
+  const { status, waitsFor, checks } = report;
   const failing = Object.entries(checks).flatMap(([name, check]) => (check.ok ? [] : [`${name}: ${check.reason}`]));
   const step =
     steps.activity === AWAITING_READINESS
@@ -59,6 +79,7 @@ export async function summaryOf({ health, steps, facts }: Parameters<typeof loca
     sessions: broker?.stats.sessions ?? 0,
     unheard: [...(broker?.cluster?.silent ?? [])],
     runs: broker !== undefined,
+    nodeState: JSON.stringify(localState({ health, facts }, report)),
   };
 }
 

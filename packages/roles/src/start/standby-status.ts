@@ -28,10 +28,11 @@ export class StandbyStatus {
   }
 
   /** Called repeatedly while the node is on standby. */
-  enter({ why, activeBroker }: StandbyReason): void {
+  enter({ why, activeBroker, unreachable = [] }: StandbyReason): void {
     const { health, clock } = this.#node;
     const instance = this.#instance;
     health.standBy(why);
+    instance.unreachableBrokers = unreachable;
     if (activeBroker !== instance.activeBroker?.node) {
       instance.activeBroker = activeBroker === undefined ? undefined : { node: activeBroker };
       this.#polls = 0;
@@ -46,6 +47,7 @@ export class StandbyStatus {
   leave(): void {
     this.#node.health.standBy(undefined);
     this.#instance.activeBroker = undefined;
+    this.#instance.unreachableBrokers = [];
   }
 
   /** Shows the standby banner once the active broker's address is known, or after the last lookup. */

@@ -18,6 +18,8 @@ export const FaultTolerance = z.object({
     .describe('Whether the cluster survives the loss of each zone. Empty if no node has a zone.'),
   recommendations: z.array(Recommendation),
   measuredAt: timestamp,
-  stale: z.boolean().describe('The metadata did not respond in time, so the result is based on an earlier read.'),
+  stale: z
+    .boolean()
+    .describe('The metadata or a node did not respond in time, so the result is based on an earlier read.'),
 });
 export type FaultTolerance = z.infer<typeof FaultTolerance>;

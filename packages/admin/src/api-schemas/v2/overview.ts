@@ -72,6 +72,24 @@ export const NodeSummary = z.object({
       '`standby`: it takes over if the active broker fails. `drained`: an operator has moved its clients away.',
     ),
   message: z.string().optional().describe('Why the node is not ready.'),
+  state: z
+    .object({
+      phase: z.enum(['starting', 'running', 'standby', 'drained', 'stopping']),
+      acceptsClients: z.boolean().describe('Whether a client of another node could move here now.'),
+      memoryPressure: z.enum(['normal', 'high', 'critical']),
+      disks: z.array(
+        z.object({
+          role: z.enum(['meta', 'journal']),
+          directory: z.string(),
+          status: z.enum(['writable', 'readOnly', 'failed']),
+        }),
+      ),
+      unreachablePeers: z
+        .array(z.object({ nodeId, port: z.enum(['grpc', 'broker']) }))
+        .describe('The nodes to which this one cannot connect, whether they are running or not.'),
+    })
+    .optional()
+    .describe('As the node reports it, directly or through a peer. Absent if no node can reach it.'),
   unreachableSince: timestamp.optional(),
   roles: z
     .array(z.string())

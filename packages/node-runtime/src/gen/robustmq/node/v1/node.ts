@@ -64,7 +64,18 @@ export interface AskResponse {
   answer: string;
 }
 
+/** Older versions ignore these fields. */
 export interface GetBrokerRequest {
+  /** Responds from memory, and leaves `state` empty. */
+  skipHealthChecks?:
+    | boolean
+    | undefined;
+  /** Probes the other nodes before responding. */
+  probePeers?:
+    | boolean
+    | undefined;
+  /** Probes this other node, and responds with its `node_state`. */
+  relayTo?: number | undefined;
 }
 
 export interface GetBrokerResponse {
@@ -77,6 +88,8 @@ export interface GetBrokerResponse {
   unheard: number[];
   /** Whether a broker is running, even if it is not accepting clients. Older versions omit this field. */
   runs: boolean;
+  /** JSON, defined in packages/roles/src/node-state/node-state.ts. Older versions omit this field. */
+  nodeState?: string | undefined;
 }
 
 export interface ListClientsRequest {
@@ -306,11 +319,20 @@ export const AskResponse: MessageFns<AskResponse> = {
 };
 
 function createBaseGetBrokerRequest(): GetBrokerRequest {
-  return {};
+  return { skipHealthChecks: undefined, probePeers: undefined, relayTo: undefined };
 }
 
 export const GetBrokerRequest: MessageFns<GetBrokerRequest> = {
-  encode(_: GetBrokerRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: GetBrokerRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.skipHealthChecks !== undefined) {
+      writer.uint32(8).bool(message.skipHealthChecks);
+    }
+    if (message.probePeers !== undefined) {
+      writer.uint32(16).bool(message.probePeers);
+    }
+    if (message.relayTo !== undefined) {
+      writer.uint32(24).uint32(message.relayTo);
+    }
     return writer;
   },
 
@@ -327,6 +349,30 @@ export const GetBrokerRequest: MessageFns<GetBrokerRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.skipHealthChecks = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.probePeers = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.relayTo = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -341,7 +387,7 @@ export const GetBrokerRequest: MessageFns<GetBrokerRequest> = {
 };
 
 function createBaseGetBrokerResponse(): GetBrokerResponse {
-  return { state: "", clients: 0, sessions: 0, unheard: [], runs: false };
+  return { state: "", clients: 0, sessions: 0, unheard: [], runs: false, nodeState: undefined };
 }
 
 export const GetBrokerResponse: MessageFns<GetBrokerResponse> = {
@@ -364,6 +410,9 @@ export const GetBrokerResponse: MessageFns<GetBrokerResponse> = {
     }
     if (message.runs !== false) {
       writer.uint32(40).bool(message.runs);
+    }
+    if (message.nodeState !== undefined) {
+      writer.uint32(50).string(message.nodeState);
     }
     return writer;
   },
@@ -429,6 +478,14 @@ export const GetBrokerResponse: MessageFns<GetBrokerResponse> = {
             }
 
             message.runs = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.nodeState = reader.string();
             continue;
           }
         }

@@ -1,0 +1,22 @@
+// Gives operations access to the other nodes.
+
+import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
+import { loadRpcTls } from '@robustmq/node-runtime/tls';
+import type { ClusterAccess } from '@robustmq/roles';
+import { membershipWithLeader } from './membership.js';
+import type { Services } from './operation.js';
+
+export async function nodeCalls({ config }: Services<'metadata'>): Promise<NodeCalls> {
+  const { secret, tls } = config().grpc;
+  return new NodeCalls({ secret, credentials: (await loadRpcTls(tls))?.client });
+}
+
+export async function clusterAccess(services: Services<'metadata'>): Promise<ClusterAccess> {
+  const isEmbedded = services.config().meta.backend === 'embedded';
+  return {
+    clock: services.clock,
+    meta: await services.meta(),
+    calls: await nodeCalls(services),
+    membership: async () => (isEmbedded ? (await membershipWithLeader(services)).status : undefined),
+  };
+}

@@ -1,0 +1,73 @@
+// Reads the topology for a decision about a stop or a removal, from no cache. It asks every node, because a node stays
+// registered for some seconds after a crash. Each node in turn probes its links.
+
+import type { MembershipStatus, MetaClient } from '@robustmq/meta-raft/client';
+import { listNodes, type NodeRecord } from '@robustmq/node-runtime';
+import type { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
+import type { Clock } from '@robustmq/stdx/clock';
+import { withObservation } from '../fault-tolerance/observed-topology.js';
+import type { ClusterTopology } from '../fault-tolerance/outages.js';
+import { readTopology } from '../fault-tolerance/read-topology.js';
+import { reportedLinks } from '../node-state/broken-links.js';
+import { nodeStateOf } from '../node-state/legacy-state.js';
+import type { NodeState } from '../node-state/node-state.js';
+import { metadataOf } from './member-state.js';
+
+export interface ClusterAccess {
+  readonly clock: Clock;
+  readonly meta: MetaClient;
+  readonly calls: NodeCalls;
+  /** Resolves with undefined if the metadata is in an external etcd. */
+  readonly membership: () => Promise<MembershipStatus | undefined>;
+}
+
+export interface ProbedNode extends NodeRecord {
+  /** Undefined if the node does not respond. */
+  readonly state: NodeState | undefined;
+  readonly clients: number;
+  readonly isStopping: boolean;
+}
+
+export interface ProbedCluster {
+  readonly topology: ClusterTopology;
+  readonly registered: readonly ProbedNode[];
+  /** Undefined with an external etcd. */
+  readonly membership: MembershipStatus | undefined;
+}
+
+/**
+ * `leaving` counts as running for as long as it is registered, because it may only be slow. Errors: MetaError,
+ * JournalError, and those of `membership`.
+ */
+export async function probeCluster(leaving: number, access: ClusterAccess): Promise<ProbedCluster> {
+  const { meta, calls } = access;
+  const membership = await access.membership();
+  const metadata = membership && metadataOf(membership);
+  const members = metadata && [...metadata.voters, ...metadata.learners];
+  /** The states of the nodes that probe their peers, which older versions do not. */
+  const witnesses: NodeState[] = [];
+  const probe = async (node: NodeRecord): Promise<ProbedNode> => {
+    const { grpc } = node.addresses;
+    const summary =
+      grpc === undefined
+        ? undefined
+        : await calls.broker(grpc, node.nodeId, { probePeers: true }).catch(() => undefined);
+    const state = summary && nodeStateOf(summary);
+    if (state?.phase === 'running' && summary?.nodeState !== undefined) witnesses.push(state);
+    const isRemoved = node.roles.includes('meta') && members?.includes(node.nodeId) === false;
+    return { ...node, state, clients: summary?.clients ?? 0, isStopping: isRemoved || state?.phase === 'stopping' };
+  };
+  const registered = await Promise.all((await listNodes(meta)).map(probe));
+  const states = new Map(registered.flatMap(({ nodeId, state }) => (state ? [[nodeId, state]] : [])));
+  const silent = registered.filter(({ state }) => !state).map(({ nodeId }) => nodeId);
+  const runsElsewhere = (id: number) =>
+    silent.includes(id) &&
+    witnesses.some(({ unreachablePeers }) => unreachablePeers.every(({ nodeId }) => nodeId !== id));
+  const observation = {
+    states,
+    unresponsive: silent.filter((id) => id !== leaving),
+    brokenLinks: reportedLinks(states).filter(({ toNodeId }) => states.has(toNodeId) || runsElsewhere(toNodeId)),
+  };
+  const topology = withObservation({ ...(await readTopology(meta, metadata)), metadata }, observation);
+  return { topology, registered, membership };
+}

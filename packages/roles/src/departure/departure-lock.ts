@@ -1,0 +1,90 @@
+// A lock in the metadata lets one running node leave at a time, so that two requests cannot both take the last spare
+// node.
+
+import { hostname } from 'node:os';
+import { LeaseRenewer, unchanged } from '@robustmq/meta-raft/client';
+import { expectRestart } from '../broker-election/unreachable-node-tracker.js';
+import { checkStop, type Obstacle } from '../fault-tolerance/departure-check.js';
+import type { ClusterTopology } from '../fault-tolerance/outages.js';
+import { type ClusterAccess, type ProbedCluster, probeCluster } from './cluster-probe.js';
+
+const LOCK = 'stopping-node';
+/**
+ * The lock outlives a stop by `ttlMs`. That must be well above three seconds, because a stopped journal node may count
+ * as live for that long.
+ */
+const LOCK_LEASE = { ttlMs: 10_000, renewEveryMs: 2_000 } as const;
+
+const BUSY: Obstacle = { needs: 'time', reason: 'Another node is stopping, or has just stopped.', advice: '' };
+
+export type DepartureCheck = (topology: ClusterTopology, node: number) => Obstacle | undefined;
+
+export type StopAttempt =
+  | { readonly obstacle: Obstacle }
+  | { readonly obstacle?: undefined; readonly release: () => void };
+
+/**
+ * Takes the lock if the node may stop now. The lock expires some time after `release`, or after this process has ended.
+ * Errors: those of probeCluster().
+ */
+export async function tryLockForStop(node: number, access: ClusterAccess): Promise<StopAttempt> {
+  const lease = newLease(access);
+  try {
+    const { obstacle, registered } = await checkAndLock(node, { check: checkStop, lease }, access);
+    if (obstacle) {
+      await unlock(lease);
+      return { obstacle };
+    }
+    const own = registered.find(({ nodeId }) => nodeId === node);
+    if (own && lease.id !== undefined) await expectRestart(access.meta, own);
+    return { release: () => lease.stop() };
+  } catch (error) {
+    await unlock(lease);
+    throw error;
+  }
+}
+
+/** Calls `act` with the result of the check: under the lock, unless there is an obstacle. Errors: those of probeCluster(). */
+export async function withDepartureLock<Result>(
+  node: number,
+  check: DepartureCheck,
+  access: ClusterAccess,
+  act: (obstacle: Obstacle | undefined) => Promise<Result>,
+): Promise<Result> {
+  const lease = newLease(access);
+  try {
+    return await act((await checkAndLock(node, { check, lease }, access)).obstacle);
+  } finally {
+    await unlock(lease);
+  }
+}
+
+const newLease = ({ meta, clock }: ClusterAccess): LeaseRenewer => new LeaseRenewer(LOCK_LEASE, { meta, clock });
+
+/** If this fails, the lease expires. */
+const unlock = (lease: LeaseRenewer): Promise<void> => lease.revoke().catch(() => {});
+
+async function checkAndLock(
+  node: number,
+  { check, lease }: { readonly check: DepartureCheck; readonly lease: LeaseRenewer },
+  access: ClusterAccess,
+): Promise<ProbedCluster & { readonly obstacle: Obstacle | undefined }> {
+  const evaluate = async () => {
+    const cluster = await probeCluster(node, access);
+    const obstacle = check(cluster.topology, node);
+    const isBusy = cluster.registered.some(({ nodeId, isStopping }) => nodeId !== node && isStopping);
+    return { ...cluster, obstacle: isBusy && obstacle?.needs !== 'reconfiguration' ? BUSY : obstacle };
+  };
+  const before = await evaluate();
+  const { nodes, metadata } = before.topology;
+  const isRunning = nodes.some(({ id, isOnline }) => id === node && isOnline) || metadata?.healthy.includes(node);
+  if (before.obstacle || !isRunning || nodes.length === 1) return before;
+  const { meta } = access;
+  const id = await lease.acquire();
+  const put = { key: LOCK, value: Buffer.from(JSON.stringify({ host: hostname(), node })), lease: id };
+  await meta.transact({ when: [unchanged(LOCK, undefined)], then: [{ put }] });
+  const isHeld = async () => (await meta.get(LOCK))?.lease === id;
+  if (!(await isHeld())) return { ...before, obstacle: BUSY };
+  const after = await evaluate(); // the previous holder may have stopped its node since the first check
+  return (await isHeld()) ? after : { ...after, obstacle: BUSY };
+}

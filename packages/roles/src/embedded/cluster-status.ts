@@ -1,0 +1,43 @@
+// What an application needs to know before it stops its node. Both answers use current facts, without a grace period.
+
+import { fetchMembership } from '@robustmq/meta-raft/client';
+import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
+import { assert } from '@robustmq/stdx/assert';
+import { type StopAttempt, tryLockForStop } from '../departure/departure-lock.js';
+import type { FaultToleranceReport } from '../fault-tolerance/fault-tolerance-monitor.js';
+import type { Node } from '../node/node.js';
+import { knownMetaEndpoints } from '../rpc-clients/create-meta-client.js';
+import { refreshPeers } from '../start/peer-request-handlers.js';
+
+export interface ClusterStatus {
+  /** Undefined until the node has read the metadata. */
+  readonly faultTolerance: FaultToleranceReport | undefined;
+  /** Replaces the health check `cluster`, which has a grace period. */
+  readonly problems: string[];
+}
+
+/** Never rejects. */
+export async function currentClusterStatus({ facts }: Pick<Node, 'facts'>): Promise<ClusterStatus> {
+  await refreshPeers({ facts });
+  const faultTolerance = await facts.faultTolerance?.report();
+  const observation = facts.peers?.observation;
+  const problem = observation && facts.clusterHealth?.describeNow(observation);
+  const changing = [...(observation?.states ?? [])].flatMap(([node, { phase }]) =>
+    phase === 'starting' || phase === 'stopping' ? `node ${node} is ${phase}` : [],
+  );
+  return { faultTolerance, problems: [...(problem ? [problem] : []), ...changing] };
+}
+
+/** See tryLockForStop(). Errors: MetaError, JournalError. */
+export async function lockOwnStop({
+  config,
+  clock,
+  tls,
+  facts: { meta },
+}: Pick<Node, 'config' | 'clock' | 'tls' | 'facts'>): Promise<StopAttempt> {
+  assert(meta !== undefined, 'the node has started');
+  const identity = { secret: config.grpc.secret, credentials: tls?.client };
+  const query = { ...identity, endpoints: await knownMetaEndpoints(config), groups: config.meta.groups };
+  const membership = () => fetchMembership(query, { clock });
+  return await tryLockForStop(config.node_id, { clock, meta, calls: new NodeCalls(identity), membership });
+}

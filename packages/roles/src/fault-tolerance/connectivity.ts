@@ -1,0 +1,38 @@
+// Which nodes can work together over gRPC. Peers call each other, so a link that fails in one direction is cut. Pure.
+
+import type { BrokenLink } from '../node-state/broken-links.js';
+
+export class Connectivity {
+  readonly #links: readonly BrokenLink[];
+  readonly #cut = new Map<number, Set<number>>();
+
+  constructor(links: readonly BrokenLink[]) {
+    this.#links = links.filter(({ port }) => port === 'grpc');
+    for (const { fromNodeId: from, toNodeId: to } of this.#links) {
+      this.#cut.set(from, (this.#cut.get(from) ?? new Set<number>()).add(to));
+      this.#cut.set(to, (this.#cut.get(to) ?? new Set<number>()).add(from));
+    }
+  }
+
+  /** For a client, only its own direction matters. */
+  connects(client: number, server: number): boolean {
+    return !this.#links.some(({ fromNodeId, toNodeId }) => fromNodeId === client && toNodeId === server);
+  }
+
+  cutFrom(node: number): number[] {
+    return [...(this.#cut.get(node) ?? [])];
+  }
+
+  /** A node reaches itself. */
+  reachedBy(node: number, nodes: readonly number[]): readonly number[] {
+    const cut = this.#cut.get(node);
+    return cut ? nodes.filter((other) => !cut.has(other)) : nodes;
+  }
+
+  /** Returns the size of the largest subset in which all nodes reach each other. Exponential, so only for voters. */
+  largestClique([first, ...rest]: readonly number[]): number {
+    if (first === undefined) return 0;
+    const reached = this.reachedBy(first, rest);
+    return Math.max(1 + this.largestClique(reached), reached.length < rest.length ? this.largestClique(rest) : 0);
+  }
+}

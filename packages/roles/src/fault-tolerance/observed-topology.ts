@@ -1,0 +1,64 @@
+// Corrects the topology in the metadata with what the nodes report, and advises on their problems. Pure.
+
+import { describeLinks, LINK_ADVICE } from '../node-state/broken-links.js';
+import { canTakeClients, lacksWritableDisk, type NodeState } from '../node-state/node-state.js';
+import type { Observation } from '../node-state/peer-monitor.js';
+import type { ClusterTopology } from './outages.js';
+
+/** A node without a state keeps what the metadata says about it. */
+export function withObservation(
+  { nodes, metadata, journal, brokers }: ClusterTopology,
+  { states, unresponsive, brokenLinks }: Observation,
+): ClusterTopology {
+  const responds = (id: number) => !unresponsive.includes(id);
+  const reports = (id: number, problem: (state: NodeState) => boolean) => {
+    const state = states.get(id);
+    return state !== undefined && problem(state);
+  };
+  const isFull = (id: number, role: 'meta' | 'journal') => reports(id, (state) => lacksWritableDisk(state, role));
+  return {
+    nodes: nodes.map((node) => ({ ...node, isOnline: node.isOnline && responds(node.id), state: states.get(node.id) })),
+    metadata: metadata && {
+      ...metadata,
+      healthy: metadata.healthy.filter((id) => responds(id) && !isFull(id, 'meta')),
+    },
+    journal: {
+      ...journal,
+      disks: journal.disks.map((disk) => ({
+        ...disk,
+        standing: responds(disk.replica.node) ? disk.standing : 'gone',
+        full: isFull(disk.replica.node, 'journal') || disk.full,
+      })),
+    },
+    brokers: {
+      ...brokers,
+      healthy: brokers.healthy.filter((id) => responds(id) && !reports(id, (state) => !canTakeClients(state))),
+    },
+    brokenLinks,
+  };
+}
+
+export const nodeList = (nodes: readonly number[]): string =>
+  `${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}`;
+
+/** Returns a remedy for each kind of problem that needs an operator. */
+export function repairAdvice({ nodes, journal, brokenLinks = [] }: ClusterTopology): string[] {
+  const where = (matches: (node: (typeof nodes)[number]) => boolean | undefined) =>
+    nodes.filter(matches).map(({ id }) => id);
+  const isCutOff = (id: number) => brokenLinks.some(({ fromNodeId, toNodeId }) => fromNodeId === id || toNodeId === id);
+  const offline = where(({ id, isOnline }) => !isOnline && !isCutOff(id));
+  const lowOnMemory = where(({ state }) => state?.memoryPressure === 'critical');
+  const unwritable = where(
+    ({ id, state }) =>
+      journal.disks.some(({ replica, full }) => replica.node === id && full) ||
+      state?.disks.some(({ status }) => status !== 'writable'),
+  );
+  return [
+    offline.length > 0 &&
+      `Start ${nodeList(offline)}, or decommission ${offline.length === 1 ? 'it' : 'them'} if permanently lost.`,
+    brokenLinks.length > 0 && `${LINK_ADVICE}: ${describeLinks(brokenLinks)}.`,
+    unwritable.length > 0 && `Check the disks of ${nodeList(unwritable)}: free space, or replace a failed disk.`,
+    lowOnMemory.length > 0 &&
+      `Memory is too low for more clients on ${nodeList(lowOnMemory)}: add memory, or delete unused sessions and retained messages.`,
+  ].filter((advice) => advice !== false);
+}

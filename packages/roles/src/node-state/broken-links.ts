@@ -1,0 +1,46 @@
+// Derives and describes the network links that fail between running nodes. Pure.
+
+import type { NodeState } from './node-state.js';
+
+/** The connections that one node opens to a port of another fail. */
+export interface BrokenLink {
+  readonly fromNodeId: number;
+  readonly toNodeId: number;
+  readonly port: 'grpc' | 'broker';
+}
+
+export const LINK_ADVICE = 'Check the network and the firewall between these nodes';
+
+/** Bounds a description. A partition between two zones breaks a link for every pair of their nodes. */
+const NAMED_MAX = 6;
+
+/** Returns every failed connection that the nodes report, sorted. Its target may simply be down. */
+export function reportedLinks(states: ReadonlyMap<number, NodeState>): BrokenLink[] {
+  // The broker port of a node that does not serve clients is expected to be silent.
+  const mayListen = (node: number) => ['running', 'drained', undefined].includes(states.get(node)?.phase);
+  return [...states]
+    .flatMap(([fromNodeId, { unreachablePeers }]) =>
+      unreachablePeers.map(({ nodeId: toNodeId, port }) => ({ fromNodeId, toNodeId, port })),
+    )
+    .filter(({ toNodeId, port }) => port === 'grpc' || mayListen(toNodeId))
+    .sort((one, other) => one.fromNodeId - other.fromNodeId || one.toNodeId - other.toNodeId);
+}
+
+/** Returns one description per pair of nodes, with the direction and the ports. */
+export function describePairs(links: readonly BrokenLink[]): { readonly id: string; readonly text: string }[] {
+  const idOf = ({ fromNodeId: from, toNodeId: to }: BrokenLink) => `${Math.min(from, to)}-${Math.max(from, to)}`;
+  return Array.from(new Map(links.map((link) => [idOf(link), link])), ([id, { fromNodeId: from, toNodeId: to }]) => {
+    const own = links.filter((link) => idOf(link) === id);
+    const ports = [...new Set(own.map(({ port }) => (port === 'grpc' ? 'gRPC' : port)))].sort().reverse();
+    const who = own.some(({ fromNodeId }) => fromNodeId === to)
+      ? `nodes ${Math.min(from, to)} and ${Math.max(from, to)} cannot reach each other`
+      : `node ${from} cannot reach node ${to}`;
+    return { id, text: `${who} (${ports.join(' and ')} ${ports.length === 1 ? 'port' : 'ports'})` };
+  });
+}
+
+export function describeLinks(links: readonly BrokenLink[]): string {
+  const pairs = describePairs(links).map(({ text }) => text);
+  const more = pairs.splice(NAMED_MAX).length;
+  return [...pairs, ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
+}

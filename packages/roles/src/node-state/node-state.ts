@@ -1,0 +1,41 @@
+// The state of a node, as the node itself reports it. Fault tolerance, safe stops, removals, alarms and health decide
+// on this model, never on a message. Nodes exchange it as JSON, so a later version may add fields, but not values.
+
+import * as z from 'zod';
+
+export const NodeState = z.object({
+  /** A `standby` or `drained` node accepts clients as soon as no other broker does. */
+  phase: z.enum(['starting', 'running', 'standby', 'drained', 'stopping']),
+  /** Whether a client of another node could move here now. */
+  acceptsClients: z.boolean(),
+  /** This node's own pressure. `high` refuses new state, and `critical` also the clients of other nodes. */
+  memoryPressure: z.enum(['normal', 'high', 'critical']),
+  disks: z.array(
+    z.object({
+      role: z.enum(['meta', 'journal']),
+      directory: z.string(),
+      status: z.enum(['writable', 'readOnly', 'failed']),
+    }),
+  ),
+  /** The peers to which this node cannot connect, whether they are running or not. */
+  unreachablePeers: z.array(z.object({ nodeId: z.number(), port: z.enum(['grpc', 'broker']) })),
+  /** The result of the health checks. Periodic probes omit it, because the checks cost reads and writes. */
+  isHealthy: z.boolean().optional(),
+});
+export type NodeState = z.infer<typeof NodeState>;
+
+/** Whether clients would be served here if the other brokers stopped. */
+export function canTakeClients(state: NodeState): boolean {
+  if (state.phase !== 'standby' && state.phase !== 'drained') return state.acceptsClients;
+  return !isCutOffStandby(state) && state.memoryPressure !== 'critical' && state.isHealthy !== false;
+}
+
+/** A broker cannot join while it cannot reach one of the others. */
+export const isCutOffStandby = ({ phase, unreachablePeers }: NodeState): boolean =>
+  phase === 'standby' && unreachablePeers.some(({ port }) => port === 'broker');
+
+/** Whether the node has disks for the role, and none of them accepts writes. */
+export function lacksWritableDisk({ disks }: NodeState, role: 'meta' | 'journal'): boolean {
+  const own = disks.filter((disk) => disk.role === role);
+  return own.length > 0 && own.every(({ status }) => status !== 'writable');
+}

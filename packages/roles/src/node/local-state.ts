@@ -1,0 +1,36 @@
+// Collects the state of this node from its components, without I/O.
+
+import type { HealthReport } from '@robustmq/node-runtime';
+import type { NodeState } from '../node-state/node-state.js';
+import { runningBroker } from './broker-instance.js';
+import type { Node } from './node.js';
+
+type LocalNode = Pick<Node, 'health' | 'facts'>;
+
+/** With a `report`, the state includes the result of the health checks. */
+export function localState(node: LocalNode, report?: HealthReport): NodeState {
+  const { memory, peers, brokerInstance, metaDisk, journalDisks } = node.facts;
+  const phase = phaseOf(node);
+  const broker = runningBroker(node);
+  const memoryPressure = memory?.pressure ?? 'normal';
+  const isHealthy = report && report.status !== 'not ready';
+  const brokers = broker?.cluster?.silent ?? brokerInstance?.unreachableBrokers ?? [];
+  return {
+    phase,
+    acceptsClients: phase === 'running' && broker !== undefined && memoryPressure !== 'critical' && isHealthy !== false,
+    memoryPressure,
+    disks: [...(metaDisk ? [metaDisk()] : []), ...(journalDisks?.() ?? [])],
+    unreachablePeers: [
+      ...(peers?.unreachable ?? []).map((nodeId) => ({ nodeId, port: 'grpc' as const })),
+      ...brokers.map((nodeId) => ({ nodeId, port: 'broker' as const })),
+    ],
+    isHealthy,
+  };
+}
+
+function phaseOf({ health, facts: { lifecycle, brokerInstance } }: LocalNode): NodeState['phase'] {
+  if (lifecycle === 'stopping') return 'stopping';
+  if (brokerInstance?.drain?.isDrained) return 'drained';
+  if (health.standsBy !== undefined) return 'standby';
+  return (brokerInstance ? brokerInstance.serving : lifecycle) === undefined ? 'starting' : 'running';
+}
