@@ -203,6 +203,7 @@ module.exports = {
       'delayed',
       'streams',
       'dead-letters',
+      'queues',
       'silence',
       'presence',
       'engine-api',

@@ -76,6 +76,7 @@ const MOSTLY_LONG = {
       'engine-clauses',
       'engine-guarantees',
       'hooks',
+      'declared-queues',
       'offline-delivery',
       'protocol-checks',
       'retained-reader',

@@ -8,6 +8,7 @@ import type { DelayedPublisher } from './delayed/delayed-publisher.js';
 import type { DelayedStore } from './delayed/delayed-store.js';
 import type { DeliveryStats } from './delivery/delivery-stats.js';
 import type { QueueMemoryBudget } from './delivery/queue-memory-budget.js';
+import { QUEUE_MEMBER } from './delivery/share-group-member.js';
 import type { EngineStats, MessageShardControl, SessionEngine, StreamControl } from './engine-api/engine-contract.js';
 import { pauseCounts } from './limits/backlog.js';
 import type { RecordCounter } from './log/record-counter.js';
@@ -167,7 +168,8 @@ interface StatsSources {
 export function engineStats(sources: StatsSources): EngineStats {
   const { registry, lifecycle, index, groups, replays, retained, delayedStore, delayed } = sources;
   const { queueBudget, publishPath, stats, cursors, losses, silence } = sources;
-  const { foreign } = groups; // remote share group members, which their own brokers count
+  // Remote members are counted by their own brokers, and a queue is not a subscription.
+  const foreign = groups.foreign + (index.groupsOf(QUEUE_MEMBER)?.size ?? 0);
   const logMessages = cursors.countStored(sources.counter);
   const current = {
     sessions: registry.size,

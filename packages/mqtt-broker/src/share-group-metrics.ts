@@ -15,13 +15,19 @@ export function registerShareGroupMetrics(metrics: MetricsRegistry, groups: Shar
   if (metrics === nullMetrics) return;
   void groups.measurePeriodically();
   const labelled = new Set<string>();
-  const byGroup = (figureOf: (status: ShareGroupStatus) => number, combine: typeof sum) => () => {
+  // An autoscaler must not mistake an unknown backlog for an empty one, so only a queue's coordinator reports it.
+  const ifKnown = (status: ShareGroupStatus, figure: number) =>
+    !status.isQueue || groups.hasBacklog(status) ? figure : undefined;
+  const byGroup = (figureOf: (status: ShareGroupStatus) => number | undefined, combine: typeof sum) => () => {
     const values = new Map(Array.from(groups.deadLetterCounts().keys(), (group) => [group, 0]));
     for (const status of groups.current()) {
       const { group } = status;
       if (!values.has(group) && labelled.size < LABELS_MAX && group.length <= LABEL_CHARACTERS_MAX) labelled.add(group);
-      const label = values.has(group) || labelled.has(group) ? group : OTHER;
-      values.set(label, combine(values.get(label) ?? 0, figureOf(status)));
+      const isBesideQueue = (status.filter ?? status.topicFilter) !== status.topicFilter;
+      const label = (values.has(group) || labelled.has(group)) && !isBesideQueue ? group : OTHER;
+      const figure = figureOf(status);
+      if (figure === undefined) values.delete(label);
+      else values.set(label, combine(values.get(label) ?? 0, figure));
     }
     return toSamples(values);
   };
@@ -31,11 +37,11 @@ export function registerShareGroupMetrics(metrics: MetricsRegistry, groups: Shar
   );
   metrics.gauge(
     { name: 'mqtt_share_group_backlog_messages', help: 'Messages that no member has acknowledged (estimate).' },
-    byGroup(({ backlog }) => backlog, sum),
+    byGroup((status) => ifKnown(status, status.backlog), sum),
   );
   metrics.gauge(
     { name: 'mqtt_share_group_oldest_message_age_seconds', help: 'Age of the oldest unacknowledged message.' },
-    byGroup(({ oldestAgeMs }) => oldestAgeMs / 1000, Math.max),
+    byGroup((status) => ifKnown(status, status.oldestAgeMs / 1000), Math.max),
   );
   metrics.counter(
     { name: 'mqtt_share_group_dead_letters_total', help: 'Messages that were stored as dead letters.' },

@@ -57,6 +57,13 @@ export function groupBacklog(backlog: ShareBacklog): BacklogSnapshot {
   return { inMemory, stored: [...atPositions(assigned), ...inRanges(unread, isUnread)] };
 }
 
+/** What a queue loses when it is deleted, or when it changes to `keptFilter`. */
+export function purgedBacklog(backlog: ShareBacklog, keptFilter: string | undefined): BacklogSnapshot {
+  const whole = groupBacklog(backlog);
+  if (keptFilter === undefined) return whole;
+  return { ...whole, stored: narrowed(whole.stored, ({ topicName }) => !topicMatches(keptFilter, topicName)) };
+}
+
 /** What is lost with a session. A clean session keeps no copy of the messages that it has sent. */
 export function sessionBacklog(session: Session, deps: BacklogSnapshotDeps): BacklogSnapshot {
   const { inflight, inMemory } = session.delivery.contents();

@@ -17,6 +17,7 @@ import type { StoredAt } from '../log/message-position.js';
 import type { StoredMessage } from '../log/stored-message.js';
 import { resolveStreamPolicies, type StreamPolicy } from '../log/stream-config-parser.js';
 import { overlaps, topicMatches } from '../protocol/topic-filter.js';
+import type { QueueDeclaration } from '../routing/share-group-policy.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
@@ -35,6 +36,7 @@ import {
   groupBacklog,
   inflightBacklog,
   narrowed,
+  purgedBacklog,
   queuedWithout,
   replayBacklog,
   sessionBacklog,
@@ -47,7 +49,7 @@ import type { StreamQueriesDeps } from './stream-queries.js';
 export interface DeletionPreviewDeps {
   readonly log: BacklogSnapshotDeps & StreamQueriesDeps;
   readonly sessions: Pick<SessionRegistry, 'get' | 'values'>;
-  readonly shares: Pick<ShareDispatcher, 'backlogs' | 'isCoordinator'>;
+  readonly shares: Pick<ShareDispatcher, 'find' | 'backlogs' | 'isCoordinator'>;
   readonly delayedStore: Pick<DelayedStore, 'entries' | 'read'>;
 }
 
@@ -100,6 +102,18 @@ export class DeletionPreview {
       groups.push({ name, members: group.members.length, ...(await counter.count(groupBacklog(backlog))) });
     }
     return groups;
+  }
+
+  /**
+   * @internal Counts what a queue loses when it is deleted, or when it changes to `keptFilter`. Returns undefined
+   * unless this broker is the coordinator.
+   */
+  async ofQueue(queue: QueueDeclaration, keptFilter?: string): Promise<MessageCount | undefined> {
+    const { log, shares } = this.#deps;
+    const backlog = shares.isCoordinator === 'here' ? shares.find(queue) : undefined;
+    if (!backlog?.isDurable) return undefined;
+    const { messages, isExact } = await new BacklogCounter(log, COUNT_MS_MAX).count(purgedBacklog(backlog, keptFilter));
+    return { messages, isExact };
   }
 
   async ofSession(clientId: string): Promise<PreviewedDeletion> {

@@ -17,6 +17,7 @@ import {
   below,
   groupBacklog,
   narrowed,
+  purgedBacklog,
   queuedWithout,
   replayBacklog,
   sessionBacklog,
@@ -75,6 +76,11 @@ export class DeletionRecorder {
 
   beforeGroupEnds(backlog: ShareBacklog, cause: string): void {
     this.#add(cause, backlog.shareName, groupBacklog(backlog));
+  }
+
+  beforeQueuePurged(backlog: ShareBacklog, keptFilter: string | undefined): void {
+    const cause = keptFilter === undefined ? 'the queue was deleted' : 'the filter of the queue was changed';
+    this.#add(cause, backlog.shareName, purgedBacklog(backlog, keptFilter));
   }
 
   /** Covers the messages in the log. Those in memory or in flight reach onRevoked() when they are dropped. */

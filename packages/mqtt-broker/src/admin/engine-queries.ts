@@ -405,7 +405,7 @@ export class EngineQueries {
       const { receivers, more } = reportReceivers(message, match, dispatcher.groupsOf(match), FLOW_RECEIVERS_MAX);
       most = Math.max(most, more);
       for (const { clientId, fate, waiting, group: shared } of receivers) {
-        if (fate === 'no local' || fate === 'nobody') continue;
+        if (fate === 'no local' || fate === 'nobody' || shared?.members === 0) continue;
         const share = rate / (shared?.members ?? 1);
         const key = JSON.stringify([group, clientId]);
         const known = found.get(key);

@@ -3,13 +3,24 @@
 
 import { ageOf } from '@robustmq/stdx/clock';
 import { nextTurn, pause, waitAtMost } from '@robustmq/stdx/pause';
+import type { DeadLetterCounter } from '../dead-letters/dead-letter-counter.js';
 import type { DeadLetterCount, DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
 import type { DeadLetterStore } from '../dead-letters/dead-letter-store.js';
 import { CleanSessionDelivery } from '../delivery/clean-session-delivery.js';
 import { shareName } from '../delivery/subscriber-queue.js';
+import { CounterRates } from '../diagnostics/counter-rates.js';
+import type { MessageShards } from '../log/message-shards.js';
 import { check } from '../protocol/errors.js';
 import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
-import { resolveShareGroups, type ShareGroupPolicies, type ShareGroupPolicy } from '../routing/share-group-policy.js';
+import type { DeclaredQueues } from '../queues/declared-queues.js';
+import {
+  type QueueDeclaration,
+  resolveQueue,
+  resolveShareGroups,
+  type ShareGroupPolicies,
+  type ShareGroupPolicy,
+  shardOrderWarning,
+} from '../routing/share-group-policy.js';
 import type { ShareStrategyName } from '../routing/share-strategy.js';
 import { Session } from '../session/session.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
@@ -23,20 +34,25 @@ import { groupBacklog } from './backlog-snapshots.js';
 
 export interface ShareGroupAdminDeps {
   readonly log: BacklogCounterDeps;
+  readonly shards: Pick<MessageShards, 'current' | 'streams'>;
   readonly index: SessionIndex;
   readonly shares: ShareDispatcher;
   readonly sharePolicies: ShareGroupPolicies;
+  readonly queues: DeclaredQueues;
   readonly defaultStrategy: ShareStrategyName;
   readonly deadLetters: DeadLetterStore;
+  readonly deadLetterCounter: DeadLetterCounter;
   readonly resender: DeadLetterResender;
   readonly streamChanges: StreamChanges;
 }
 
 /** A shared subscription, with the members and the part of the backlog that one broker has. */
 export interface ShareGroupStatus extends ShareGroupPolicy {
-  /** `$share/<group>/<filter>` */
+  /** `$share/<group>/<filter>`. The filter is empty for a configured group that has no subscription. */
   readonly name: string;
   readonly topicFilter: string;
+  /** Whether the subscription is a declared queue. */
+  readonly isQueue: boolean;
   readonly strategy: ShareStrategyName;
   /** `inflightCount` includes the member's other subscriptions. */
   readonly members: readonly {
@@ -50,7 +66,15 @@ export interface ShareGroupStatus extends ShareGroupPolicy {
   readonly isExact: boolean;
   /** 0 without a backlog. */
   readonly oldestAgeMs: number;
+  /** Acknowledged messages per second, since an earlier measurement that is at least four seconds old. */
+  readonly ackRate: number;
+  /** The stored dead letters that have not been resent. */
+  readonly deadLetters: number;
+  /** False if there may be more than `deadLetters`. */
+  readonly areDeadLettersCounted: boolean;
   readonly isResending: boolean;
+  /** Likely mistakes, such as members with another filter than their queue. */
+  readonly warnings: readonly string[];
 }
 
 export interface ShareGroupQuery {
@@ -74,19 +98,22 @@ interface Measurement {
 const NO_BACKLOG: BacklogFigures = { backlog: 0, isExact: true, oldestAgeMs: 0 };
 /** Within the timeout of a query between nodes. */
 const LIST_MS_MAX = 700;
+const DEAD_LETTERS_MS_MAX = 300;
 const BACKGROUND = { intervalMs: 5000, budgetMs: 100 } as const;
 const GROUPS_PER_TURN = 64;
 const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 
-/** Lists the shared subscriptions of one broker, and resends their dead letters. */
+/** Lists the shared subscriptions of one broker, declares queues, and resends dead letters. */
 export class ShareGroupAdmin {
   readonly #deps: ShareGroupAdminDeps;
   readonly #measurements = new WeakMap<ShareBacklog, Measurement>();
+  readonly #ackRates: CounterRates<string>;
   readonly #closed = new AbortController();
 
   /** @internal */
   constructor(deps: ShareGroupAdminDeps) {
     this.#deps = deps;
+    this.#ackRates = new CounterRates(deps.log.clock.now());
   }
 
   /** Sorted by name. In a cluster, add up the results of all brokers. Errors: INVALID_ARGUMENT. */
@@ -95,13 +122,16 @@ export class ShareGroupAdmin {
     check.string('group', group ?? '');
     check.string('after', after);
     check.integer('limit', limit ?? 0);
-    const names = [...this.#names()]
+    const { log, shares, deadLetterCounter } = this.#deps;
+    const isCoordinator = shares.isCoordinator === 'here';
+    if (isCoordinator) await waitAtMost(log.clock, DEAD_LETTERS_MS_MAX, deadLetterCounter.update());
+    const names = [...(isCoordinator ? this.#namesWithInactive() : this.#names())]
       .filter(([key, name]) => key > after && (group ?? name.group) === name.group)
       .sort(([one], [other]) => (one < other ? -1 : 1))
       .slice(0, limit)
       .map(([, name]) => name);
     const measured = new Map<GroupName, BacklogFigures>();
-    await waitAtMost(this.#deps.log.clock, LIST_MS_MAX, this.#measureAll(names, LIST_MS_MAX, measured));
+    await waitAtMost(log.clock, LIST_MS_MAX, this.#measureAll(names, LIST_MS_MAX, measured));
     return names.map((name) => this.#statusOf(name, measured.get(name)));
   }
 
@@ -115,14 +145,71 @@ export class ShareGroupAdmin {
     return await this.#deps.resender.request(target);
   }
 
+  /**
+   * Creates a queue, or replaces its options. Resolves when all brokers store its messages. An existing group keeps its
+   * backlog. To change the filter, pass the current one as `replacesFilter`; queued messages that the new filter does
+   * not match are deleted. Errors: INVALID_ARGUMENT, INVALID_OPTION, QUEUE_CONFLICT, QUEUE_UNAVAILABLE, QUOTA_EXCEEDED,
+   * ENGINE_CLOSED, MetaError.
+   */
+  async declare(
+    queue: QueueDeclaration | string,
+    options: { readonly replacesFilter?: string | undefined } = {},
+  ): Promise<void> {
+    const { replacesFilter } = check.object('options', options);
+    check.string('replacesFilter', replacesFilter ?? '');
+    await this.#deps.queues.declare(resolveQueue(queue), replacesFilter);
+  }
+
+  /**
+   * Deletes a queue and its backlog. Its members continue as an ordinary group. Resolves with false if there is no such
+   * queue. Errors: INVALID_ARGUMENT, QUEUE_CONFLICT, QUEUE_UNAVAILABLE, ENGINE_CLOSED, MetaError.
+   */
+  async delete(group: string): Promise<boolean> {
+    return await this.#deps.queues.delete(check.string('group', group));
+  }
+
+  /** Returns the stored declaration of a queue. Errors: INVALID_ARGUMENT. */
+  declaration(group: string): QueueDeclaration | undefined {
+    const queue = this.#deps.queues.get(check.string('group', group));
+    return queue && { ...queue };
+  }
+
+  /** @internal Returns this broker's entry for the group. */
+  configured(group: string): ShareGroupPolicy | undefined {
+    return this.#deps.sharePolicies.configured.get(group);
+  }
+
+  /** @internal Throws what declare() would refuse on this broker, and returns the warnings. */
+  checkDeclaration(given: QueueDeclaration): string[] {
+    const queue = resolveQueue(given);
+    this.#deps.queues.checkDeclaration(queue);
+    return this.#orderWarnings(queue, queue.strategy ?? this.configured(queue.group)?.strategy);
+  }
+
+  /** @internal Errors: QUEUE_CONFLICT. */
+  checkDeletion(group: string): void {
+    this.#deps.queues.checkDeletion(group);
+  }
+
+  /** @internal Describes the filters of these entries that do not take effect. Errors: INVALID_OPTION. */
+  unappliedFilters(entries: readonly string[]): string[] {
+    return resolveShareGroups(entries).flatMap((entry) => this.#deps.queues.describeUnapplied(entry) ?? []);
+  }
+
+  /** @internal Whether this broker knows the backlog of a subscription. None does during a failover. */
+  hasBacklog({ group, topicFilter: filter }: ShareGroupStatus): boolean {
+    return this.#backlogOf({ group, filter })?.isDurable === true;
+  }
+
   /** @internal Validates new policies, and returns a function that applies them. Errors: INVALID_OPTION. */
   prepare(entries: readonly (ShareGroupPolicy | string)[]): () => Promise<void> {
-    const { sharePolicies, streamChanges } = this.#deps;
+    const { sharePolicies, streamChanges, queues } = this.#deps;
     const policies = resolveShareGroups(entries);
     streamChanges.checkShareGroups(policies);
-    return () => {
+    return async () => {
       sharePolicies.set(policies);
-      return streamChanges.onShareGroupsChanged();
+      await streamChanges.onShareGroupsChanged();
+      await queues.applyConfiguration();
     };
   }
 
@@ -158,6 +245,48 @@ export class ShareGroupAdmin {
     return new Map(names.map((name) => [shareName(name), name]));
   }
 
+  /** Adds the subscriptions of which only dead letters are left, and the configured groups without a subscription. */
+  #namesWithInactive(): Map<string, GroupName> {
+    const { deadLetterCounter, sharePolicies } = this.#deps;
+    const names = this.#names();
+    for (const subscription of deadLetterCounter.subscriptions()) {
+      const name = parseTopicFilter(subscription, LIMITS);
+      if (name.kind === 'shared' && sharePolicies.get(name.group) && this.#deadLettersOf(name) > 0)
+        names.set(subscription, name);
+    }
+    const listed = new Set(Array.from(names.values(), ({ group }) => group));
+    for (const { group, filter = '' } of sharePolicies.all)
+      if (!listed.has(group)) names.set(shareName({ group, filter }), { group, filter });
+    return names;
+  }
+
+  #deadLettersOf(name: GroupName): number {
+    return this.#deps.deadLetterCounter.count(shareName(name), this.#deps.resender.resentUpTo(name));
+  }
+
+  #acknowledgedOf(name: GroupName): number {
+    return this.#deps.shares.find(name)?.queue.acknowledged ?? 0;
+  }
+
+  #warningsOf(name: GroupName): string[] {
+    const { queues, sharePolicies } = this.#deps;
+    const [entry, queue] = [this.configured(name.group), queues.get(name.group)];
+    const warnings = this.#orderWarnings(name, sharePolicies.get(name.group)?.strategy);
+    if (queue === undefined && entry?.filter !== undefined)
+      warnings.push(`The configured queue ${name.group} is not declared yet. The log says why.`);
+    else if (queue !== undefined && queue.filter !== name.filter)
+      warnings.push(
+        `${shareName(name)} is a separate group, because its filter differs from the queue ${shareName(queue)}.`,
+      );
+    return warnings.concat((entry && queues.describeUnapplied(entry)) ?? []);
+  }
+
+  #orderWarnings({ group, filter }: GroupName, strategy = this.#deps.defaultStrategy): string[] {
+    const { shards } = this.#deps;
+    if (shards.streams.covering(filter) !== undefined) return [];
+    return shardOrderWarning(`The group ${group}`, strategy, shards.current.length);
+  }
+
   /** The coordinator's backlog includes the shards that it has delegated. */
   #backlogOf(name: GroupName): ShareBacklog | undefined {
     const backlog = this.#deps.shares.find(name);
@@ -165,21 +294,25 @@ export class ShareGroupAdmin {
   }
 
   #statusOf(name: GroupName, figures = this.#extrapolate(name)): ShareGroupStatus {
-    const { index, sharePolicies, defaultStrategy, resender } = this.#deps;
-    const { strategy = defaultStrategy, ackTimeoutMs, deliveriesMax } = sharePolicies.get(name.group) ?? {};
+    const { log, index, sharePolicies, defaultStrategy, resender, deadLetterCounter } = this.#deps;
+    const { strategy = defaultStrategy, ...policy } = sharePolicies.get(name.group) ?? {};
     const members = (index.groupOf(name)?.members ?? [])
       .filter(({ session }) => session instanceof Session)
       .map(({ session: { clientId, isConnected, inflightCount } }) => ({ clientId, isConnected, inflightCount }));
     return {
+      ...policy,
       name: shareName(name),
       group: name.group,
       topicFilter: name.filter,
       strategy,
-      ackTimeoutMs,
-      deliveriesMax,
+      isQueue: sharePolicies.isQueue(name),
       members,
       ...figures,
+      ackRate: this.#ackRates.perSecond(shareName(name), this.#acknowledgedOf(name), log.clock.now()),
+      deadLetters: this.#deadLettersOf(name),
+      areDeadLettersCounted: deadLetterCounter.isComplete || sharePolicies.get(name.group) === undefined,
       isResending: resender.isResending(name),
+      warnings: this.#warningsOf(name),
     };
   }
 
@@ -187,6 +320,8 @@ export class ShareGroupAdmin {
   async #measureAll(names: GroupName[], budgetMs: number, results?: Map<GroupName, BacklogFigures>): Promise<void> {
     const { log } = this.#deps;
     const deadlineMs = log.clock.now() + budgetMs;
+    const counts = () => new Map(Array.from(this.#names(), ([key, name]) => [key, this.#acknowledgedOf(name)]));
+    this.#ackRates.sample(log.clock.now(), counts);
     const due = names.flatMap((name) => {
       const backlog = this.#backlogOf(name);
       return backlog ? { name, backlog, atMs: this.#measurements.get(backlog)?.atMs ?? -1 } : [];

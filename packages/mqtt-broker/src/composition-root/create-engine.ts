@@ -18,8 +18,10 @@ import { ShareGroupAdmin } from '../admin/share-group-admin.js';
 import { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
+import { DeadLetterCounter } from '../dead-letters/dead-letter-counter.js';
 import { DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
 import { DeadLetterStore } from '../dead-letters/dead-letter-store.js';
+import { withDeadLetterStream } from '../dead-letters/group-dead-letter.js';
 import { DelayedPublisher } from '../delayed/delayed-publisher.js';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
 import { DeliveryStats } from '../delivery/delivery-stats.js';
@@ -46,6 +48,9 @@ import { Dispatcher } from '../publish/dispatcher.js';
 import { DuplicateQos2Publish } from '../publish/duplicate-qos2-publish.js';
 import { InProcessSubscribers } from '../publish/in-process-subscribers.js';
 import { PublishPath } from '../publish/publish-path.js';
+import { DeclaredQueues } from '../queues/declared-queues.js';
+import { QueueReconciler } from '../queues/queue-reconciler.js';
+import { QueueStore, readQueues } from '../queues/queue-store.js';
 import { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
 import { UndeliveredRetainedTracker } from '../retained/undelivered-retained-tracker.js';
 import { ShareGroupPolicies } from '../routing/share-group-policy.js';
@@ -123,7 +128,10 @@ export interface CreateEngineDeps {
 }
 
 /** Resolves when the broker may accept clients. Errors: StorageError, MetaError, MqttError INVALID_OPTION. */
-export async function createEngine(options: ResolvedEngineOptions, deps: CreateEngineDeps): Promise<Engine> {
+export async function createEngine(configured: ResolvedEngineOptions, deps: CreateEngineDeps): Promise<Engine> {
+  // A stored queue may need the dead-letter stream, which would end if this broker started without it.
+  const policies = [...configured.shareGroups, ...(await readQueues(deps.meta, configured.tenant))];
+  const options = { ...configured, streams: withDeadLetterStream(configured.streams, policies) };
   const { storages = {}, meta, sessionMeta, clock, logger, onProgress, batchSessionWrites } = deps;
   const { permissions, traces, events, limitReporter, ownership, outboundMemory, cluster } = deps;
   const { tenant, appendingBytesMax: bytesMax, appendingMessagesMax: messagesMax } = options;
@@ -478,6 +486,11 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     knownEnds: () => dispatched.knownEnds(),
     catchUp: () => catchUp.all(),
     onTaken: scanBacklog,
+    queues: {
+      load: () => queueStore.load(), // created below
+      resume: () => queueReconciler.resume(),
+      isRewound: (name, places) => queueReconciler.isRewound(name, places),
+    },
     onDeleting: (backlog, cause) => deletions.beforeGroupEnds(backlog, cause),
   });
   const log = {
@@ -503,6 +516,38 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     discards,
     ends: () => dispatched.ends(),
   });
+  // The stored declarations of the queues.
+  const queueStore: QueueStore = new QueueStore({
+    meta: cluster.fencedMeta(meta),
+    tenant,
+    clock,
+    logger,
+    onChange: (previous) => queueReconciler.onChange(previous),
+  });
+  // Keeps a share group for each of them.
+  const queueReconciler: QueueReconciler = new QueueReconciler({
+    clock,
+    logger,
+    store: queueStore,
+    index,
+    announcer: cluster.announcer,
+    sharePolicies,
+    shares,
+    groups,
+    knownEnds: () => dispatched.knownEnds(),
+    updateStreams: () => streamChanges.onShareGroupsChanged(), // created below
+    onDeleting: (backlog, keptFilter) => deletions.beforeQueuePurged(backlog, keptFilter),
+  });
+  // Declares and deletes queues, on request and from the configuration.
+  const queues: DeclaredQueues = new DeclaredQueues({
+    clock,
+    logger,
+    cluster,
+    store: queueStore,
+    reconciler: queueReconciler,
+    sharePolicies,
+    checkStreams: (queue) => streamChanges.checkShareGroups([queue]),
+  });
   // The locks of `$exclusive/` filters. An `owner` is a client id and its session epoch. release() frees a lock, and
   // leave() keeps it for a session that moves to a peer.
   const exclusive = new ExclusiveSubscriptionLocks({
@@ -525,6 +570,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     retainedOnSubscribe,
     sinceFor: (session, requests) => startOffsetsFor(session, requests, { shards, cursors, dispatched }),
     groups,
+    queues,
     replays,
     announcer: cluster.announcer,
     changedSubscriptions,
@@ -787,11 +833,14 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // Reports and configures the share groups.
   const shareGroups = new ShareGroupAdmin({
     log,
+    shards,
     index,
     shares,
     sharePolicies,
+    queues,
     defaultStrategy: options.shareStrategy,
     deadLetters,
+    deadLetterCounter: new DeadLetterCounter(streams, consumers),
     resender,
     streamChanges,
   });
@@ -859,6 +908,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     logger,
     streamChanges,
     shareGroups,
+    queueStore,
     resender,
     deadLetters,
     presence,
@@ -907,6 +957,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     silence,
     presence,
     delayed,
+    queueStore,
+    queues,
     resender,
     streamChanges,
     shards,

@@ -85,6 +85,7 @@ export interface EngineComponents {
   readonly logger: Logger;
   readonly streamChanges: Closable;
   readonly shareGroups: Closable;
+  readonly queueStore: Closable;
   readonly resender: Closable;
   readonly deadLetters: Closable;
   readonly presence: AsyncClosable & { stop(): void };
@@ -143,6 +144,7 @@ export async function closeEngine(
     // 3. Stop the background work, and shorten the waits for storage and metadata.
     () => engine.streamChanges.close(),
     () => engine.shareGroups.close(),
+    () => engine.queueStore.close(),
     () => engine.resender.close(),
     () => engine.presence.stop(),
     () => void finishAppends(), // during a storage outage, retries would block the wills behind them

@@ -12,6 +12,8 @@ import type { MessageShards } from '../log/message-shards.js';
 import type { Presence } from '../presence/presence.js';
 import { MqttError } from '../protocol/errors.js';
 import type { PublishPath } from '../publish/publish-path.js';
+import type { DeclaredQueues } from '../queues/declared-queues.js';
+import type { QueueStore } from '../queues/queue-store.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
@@ -49,6 +51,8 @@ interface StartupComponents {
   readonly silence: SilenceWatch;
   readonly presence: Presence;
   readonly delayed: DelayedPublisher;
+  readonly queueStore: QueueStore;
+  readonly queues: DeclaredQueues;
   readonly resender: DeadLetterResender;
   readonly streamChanges: StreamChanges;
   readonly shards: MessageShards;
@@ -71,6 +75,7 @@ interface StartupComponents {
 /** Resolves when the broker may accept clients. Closes the engine if it fails. Errors: StorageError, MetaError. */
 export async function startEngine(recoveredState: OpenedLog, engine: StartupComponents): Promise<void> {
   try {
+    await engine.queueStore.load();
     await engine.recovery.run(recoveredState);
   } catch (error) {
     await closeEngine(engine.toClose, 'partly recovered');
@@ -130,6 +135,7 @@ async function startServing(engine: StartupComponents): Promise<void> {
   await cluster.whenReady();
   if (cluster.isClosed) return;
   await cluster.serve();
+  await engine.queues.applyConfiguration();
   silence.onBrokersChanged();
   // `delayed` calls it before it deletes a QoS 2 message, so that a resent PUBLISH is recognized as a duplicate.
   const persistPacketId: StoreIncoming = async (clientId, packetId, at) => {

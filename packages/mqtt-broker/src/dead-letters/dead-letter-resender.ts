@@ -69,6 +69,7 @@ export class DeadLetterResender {
   /** The keys of the incomplete resends, and of those that have a loop. */
   readonly #requested = new Set<string>();
   readonly #running = new Set<string>();
+  readonly #resent = new Map<string, StoredAt>();
   #watcher: Promise<PrefixWatcher | undefined> | undefined;
 
   constructor(deps: DeadLetterResenderDeps) {
@@ -90,6 +91,11 @@ export class DeadLetterResender {
 
   isResending(name: GroupName): boolean {
     return this.#requested.has(this.#keyOf(name));
+  }
+
+  /** Returns the position after the last dead letter that was resent. */
+  resentUpTo(name: GroupName): StoredAt | undefined {
+    return this.#resent.get(this.#keyOf(name));
   }
 
   /** Resolves when the request is durable. Errors: STREAM_NOT_KEPT, MetaError. */
@@ -121,6 +127,7 @@ export class DeadLetterResender {
   #onRecords(changes: Changes): void {
     for (const [suffix, value] of changes) {
       const [key, record] = [this.#prefix + suffix, decodeRecord(value)];
+      if (record?.resent.last) this.#resent.set(key, { shard: record.resent.last.shard, offset: record.resent.next });
       if (record?.until === undefined) this.#requested.delete(key);
       else {
         this.#requested.add(key);

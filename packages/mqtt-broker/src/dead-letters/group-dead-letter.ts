@@ -76,6 +76,10 @@ export function toDeadLetter(failed: FailedMessage, size: 'whole' | 'truncated')
   };
 }
 
+/** Returns `$share/<group>/<filter>`, or an empty string if the dead letter is truncated. */
+export const subscriptionOf = ({ properties }: DeadLetter): string =>
+  splitRejection(properties?.userProperties ?? []).before.at(-3)?.[1] ?? '';
+
 /** Restores the original message. Returns undefined if the dead letter is truncated or of another subscription. */
 export function fromDeadLetter(name: GroupName, { topicName, payload, properties }: DeadLetter): Message | undefined {
   const { before, acceptedAt = 0 } = splitRejection(properties?.userProperties ?? []);

@@ -18,3 +18,14 @@ export interface GroupMember extends ShareMember {
   /** Called when the group's queue is nearly full (inflight-byte-limiter.ts). */
   expedite?(): void;
 }
+
+/** The member that keeps the group of a declared queue. It acts as a persistent session that never connects. */
+export const QUEUE_MEMBER: GroupMember = {
+  clientId: '',
+  lifetime: 'durable',
+  isConnected: false,
+  isLocal: false,
+  canTakeMessage: false,
+  inflightCount: 0,
+  take: () => 'refused',
+};

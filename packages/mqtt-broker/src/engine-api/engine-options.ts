@@ -7,7 +7,7 @@ import { resolveStorageRules, type StorageRule } from '../log/storage-rules.js';
 import { type ResolvedStreamPolicy, resolveStreamPolicies, type StreamPolicy } from '../log/stream-config-parser.js';
 import type { Warn } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
-import { resolveShareGroups, type ShareGroupPolicy } from '../routing/share-group-policy.js';
+import { resolveShareGroups, type ShareGroupPolicy, shardOrderWarning } from '../routing/share-group-policy.js';
 import { resolveWatchRules, type WatchRule } from '../silence/watch-rules.js';
 
 export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
@@ -33,8 +33,8 @@ export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
    */
   readonly watch?: readonly string[];
   /**
-   * Settings of individual share groups: `workers strategy=hash_topic ack_timeout=30s max_deliveries=5`, or the
-   * equivalent object. Set them on all brokers of a cluster. Default: none.
+   * Settings of individual share groups: `workers filter=jobs/# ack_timeout=30s max_deliveries=5`, or the
+   * equivalent object. A filter declares a queue. Set them on all brokers of a cluster. Default: none.
    */
   readonly shareGroups?: readonly (ShareGroupPolicy | string)[];
   /**
@@ -76,8 +76,15 @@ export function resolveEngineOptions(given: EngineOptions, warn?: Warn): Resolve
   const { presence = DEFAULTS.presence, presenceExpirySeconds: expiry = DEFAULTS.presenceExpirySeconds } = given;
   if (typeof presence !== 'boolean') throw refuse('presence must be true or false');
   const shareGroups = resolveShareGroups(given.shareGroups ?? DEFAULTS.shareGroups);
+  const resolved = resolveOptions(SESSION_OPTIONS, given, '');
+  const { shareStrategy, publisherShards } = resolved;
+  const orderWarnings = [
+    ...shardOrderWarning('the default share strategy', shareStrategy, publisherShards),
+    ...shareGroups.flatMap((one) => shardOrderWarning(`the share group ${one.group}`, one.strategy, publisherShards)),
+  ];
+  for (const warning of orderWarnings) warn?.(warning);
   return {
-    ...resolveOptions(SESSION_OPTIONS, given, ''),
+    ...resolved,
     tenant,
     shareGroups,
     streams: withDeadLetterStream(resolveStreamPolicies(streams, warn), shareGroups),

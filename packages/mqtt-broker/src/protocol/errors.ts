@@ -86,6 +86,16 @@ export const MQTT_ERRORS = {
     when: 'a replay was requested for a filter that no single stream covers',
     reasonCode: ReasonCode.implementationSpecificError,
   },
+  QUEUE_CONFLICT: {
+    next: 'never',
+    when: 'a queue is declared with another filter than its stored one, or a request contradicts its configured entry',
+    reasonCode: ReasonCode.implementationSpecificError,
+  },
+  QUEUE_UNAVAILABLE: {
+    next: 'later',
+    when: 'a node runs a release without declared queues, or a change of a queue is stored but not yet complete',
+    reasonCode: ReasonCode.serverUnavailable,
+  },
   INVALID_ARGUMENT: {
     next: 'never',
     when: 'an argument is missing or has the wrong type; the message names it, and the call has no effect',
@@ -98,7 +108,7 @@ export const MQTT_ERRORS = {
   },
   QUOTA_EXCEEDED: {
     next: 'later',
-    when: 'a limit on retained messages, subscriptions or queued bytes is reached',
+    when: 'a limit on retained messages, subscriptions, queues or queued bytes is reached',
     reasonCode: ReasonCode.quotaExceeded,
   },
   RATE_EXCEEDED: {

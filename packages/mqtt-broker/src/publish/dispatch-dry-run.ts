@@ -1,7 +1,7 @@
 // Performs a dry run of the dispatcher: reports which sessions would receive a message, and why the others would not.
 
 import { lowerQoS } from '../delivery/effective-qos.js';
-import type { GroupMember } from '../delivery/share-group-member.js';
+import { type GroupMember, QUEUE_MEMBER } from '../delivery/share-group-member.js';
 import type { QoS } from '../protocol/packets.js';
 import { mergeReceivers, type Receiver, receiverOf } from '../routing/matched-subscriber.js';
 import type { SharedGroup } from '../routing/shared-group.js';
@@ -112,13 +112,14 @@ function groupReport({ group, filter, members }: SharedGroup<GroupMember>): Rece
   const ready =
     members.find(({ session }) => session.canTakeMessage) ?? members.find(({ session }) => session.isConnected);
   const isStored = members.some(({ session, qos }) => qos > 0 && session.lifetime === 'durable');
-  const [first] = members;
+  const clients = members.filter(({ session }) => session !== QUEUE_MEMBER);
+  const [first] = clients;
   const absent = isStored ? 'away' : 'nobody';
   return {
     clientId: (ready ?? first)?.session.clientId ?? '',
     fate: ready === undefined ? absent : ready.session.canTakeMessage ? 'got' : 'behind',
     waiting: 0,
-    group: { name: `$share/${group}/${filter}`, members: members.length },
+    group: { name: `$share/${group}/${filter}`, members: clients.length },
   };
 }
 

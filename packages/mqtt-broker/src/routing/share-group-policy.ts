@@ -28,61 +28,132 @@ export interface ShareGroupPolicy {
   readonly retryDelayMs?: number | undefined;
 }
 
-const POLICIES_MAX = 2000;
+/** The policy of a declared queue. */
+export interface QueueDeclaration extends ShareGroupPolicy {
+  /** The topic filter in `$share/<group>/<filter>`. */
+  readonly filter: string;
+}
+
+export const isQueueDeclaration = (policy: ShareGroupPolicy): policy is QueueDeclaration => policy.filter !== undefined;
+
+export const SHARE_GROUP_OPTIONS = [
+  { name: 'filter', field: 'filter' },
+  { name: 'strategy', field: 'strategy' },
+  { name: 'ack_timeout', field: 'ackTimeoutMs' },
+  { name: 'max_deliveries', field: 'deliveriesMax' },
+  { name: 'max_inflight', field: 'inflightMax' },
+  { name: 'retry_delay', field: 'retryDelayMs' },
+] as const;
+
+/** Also limits the entries of the configuration. */
+export const QUEUES_MAX = 2000;
+/** Small, so that the first worker leaves a backlog to those that start after it. */
+const QUEUE_INFLIGHT_MAX = 16;
 const FILTER_LIMITS = { bytesMax: 512, levelsMax: 128 };
 const NAME_CHARACTERS_MAX = 256;
-const FIELDS = ['group', 'filter', 'strategy', 'ackTimeoutMs', 'deliveriesMax', 'inflightMax', 'retryDelayMs'];
-const OPTION = /^(filter|strategy|ack_timeout|max_deliveries|max_inflight|retry_delay)=(.*)$/;
+const FIELDS = ['group', ...SHARE_GROUP_OPTIONS.map(({ field }) => field)];
+const OPTION = new RegExp(`^(${SHARE_GROUP_OPTIONS.map(({ name }) => name).join('|')})=(.*)$`);
 const FORMAT =
   'the format is "<group> [filter=FILTER] [strategy=NAME] [ack_timeout=N(ms|s|m|h)] [max_deliveries=N] [max_inflight=N] [retry_delay=N(ms|s|m|h)]"';
 
-/** The current policies of a broker. */
+/** The policies in effect on a broker: the stored declaration of a queue, or else the group's configured entry. */
 export class ShareGroupPolicies {
-  #byGroup: ReadonlyMap<string, ShareGroupPolicy> = new Map();
-  readonly #listeners: (() => void)[] = [];
+  #configured: ReadonlyMap<string, ShareGroupPolicy> = new Map();
+  readonly #queues = new Map<string, QueueDeclaration>();
+  readonly #listeners: ((groups: ReadonlySet<string>) => void)[] = [];
 
   constructor(policies: readonly ShareGroupPolicy[] = []) {
     this.set(policies);
   }
 
   get all(): readonly ShareGroupPolicy[] {
-    return [...this.#byGroup.values()];
+    return [...this.#configured.values()]
+      .filter(({ group }) => !this.#queues.has(group))
+      .concat(...this.#queues.values());
+  }
+
+  /** This broker's entries, by group. */
+  get configured(): ReadonlyMap<string, ShareGroupPolicy> {
+    return this.#configured;
   }
 
   get(group: string): ShareGroupPolicy | undefined {
-    return this.#byGroup.get(group);
+    return this.#queues.get(group) ?? this.#configured.get(group);
+  }
+
+  /** Returns the filter of the group's declared queue. */
+  queueFilterOf(group: string): string | undefined {
+    return this.#queues.get(group)?.filter;
+  }
+
+  isQueue({ group, filter }: { readonly group: string; readonly filter: string }): boolean {
+    return this.queueFilterOf(group) === filter;
   }
 
   set(policies: readonly ShareGroupPolicy[]): void {
-    this.#byGroup = new Map(policies.map((policy) => [policy.group, policy]));
-    for (const listener of this.#listeners) listener();
+    const before = this.#configured;
+    this.#configured = new Map(policies.map((policy) => [policy.group, policy]));
+    this.#notify([...before.keys(), ...this.#configured.keys()]);
   }
 
-  /** The listener is called after every set(), even if no policy differs. */
-  onChange(listener: () => void): void {
+  /** Sets or removes the declarations of these groups. */
+  setQueues(changes: readonly (readonly [group: string, queue: QueueDeclaration | undefined])[]): void {
+    for (const [group, queue] of changes) {
+      if (queue === undefined) this.#queues.delete(group);
+      else this.#queues.set(group, { ...queue, inflightMax: queue.inflightMax ?? QUEUE_INFLIGHT_MAX });
+    }
+    this.#notify(changes.map(([group]) => group));
+  }
+
+  /** The listener receives the groups whose policy may have changed. */
+  onChange(listener: (groups: ReadonlySet<string>) => void): void {
     this.#listeners.push(listener);
+  }
+
+  #notify(groups: readonly string[]): void {
+    for (const listener of this.#listeners) listener(new Set(groups));
   }
 }
 
+const refuse = (why: string): MqttError => new MqttError('INVALID_OPTION', why);
+
 /** Errors: INVALID_OPTION. */
 export function resolveShareGroups(given: readonly (ShareGroupPolicy | string)[]): readonly ShareGroupPolicy[] {
-  const refuse = (why: string) => new MqttError('INVALID_OPTION', why);
-  if (checkOption.array('shareGroups', given).length > POLICIES_MAX)
-    throw refuse(`${given.length} share group entries: at most ${POLICIES_MAX} are allowed`);
+  if (checkOption.array('shareGroups', given).length > QUEUES_MAX)
+    throw refuse(`${given.length} share group entries: at most ${QUEUES_MAX} are allowed`);
   const policies = new Map<string, ShareGroupPolicy>();
   for (const [index, entry] of given.entries()) {
-    const option = `shareGroups[${index}]`;
-    const invalid = (why: string) =>
-      refuse(typeof entry === 'string' ? invalidEntry('share group entry', entry, why) : `${option}: ${why}`);
-    const policy = typeof entry === 'string' ? parsePolicy(entry) : { ...checkOption.object(option, entry) };
-    if (typeof policy === 'string') throw invalid(policy);
-    const why = whyInvalid(policy);
-    if (why !== undefined) throw invalid(why);
+    const policy = resolvePolicy(`shareGroups[${index}]`, entry);
     if (policies.has(policy.group))
       throw refuse(`the share group ${policy.group} has two entries: put all of its options into one`);
     policies.set(policy.group, policy);
   }
   return [...policies.values()];
+}
+
+/** Errors: INVALID_OPTION. */
+export function resolveQueue(given: QueueDeclaration | string): QueueDeclaration {
+  const policy = resolvePolicy('queue', given);
+  if (!isQueueDeclaration(policy)) throw refuse(`the queue ${policy.group} needs a filter, such as jobs/#`);
+  return policy;
+}
+
+function resolvePolicy(option: string, entry: ShareGroupPolicy | string): ShareGroupPolicy {
+  const invalid = (why: string) =>
+    refuse(typeof entry === 'string' ? invalidEntry('share group entry', entry, why) : `${option}: ${why}`);
+  const policy = typeof entry === 'string' ? parsePolicy(entry) : { ...checkOption.object(option, entry) };
+  if (typeof policy === 'string') throw invalid(policy);
+  const why = whyInvalid(policy);
+  if (why !== undefined) throw invalid(why);
+  return policy;
+}
+
+/** Returns a warning if the strategy orders each topic, which several shards do only for each publisher. */
+export function shardOrderWarning(subject: string, strategy: ShareStrategyName | undefined, shards: number): string[] {
+  if (strategy !== 'hash_topic' || shards === 1) return [];
+  return [
+    `${subject} uses hash_topic with ${shards} message shards, so a topic stays in order only while one client id publishes it. Give each device a fixed client id, or store its topics in a stream`,
+  ];
 }
 
 /** Returns an error message if the entry is malformed. */
@@ -154,6 +225,7 @@ function whyInvalidFilter(filter: string): string | undefined {
   if (typeof filter !== 'string' || /[\p{Cc}\p{Cs}]/u.test(filter)) return 'the filter must be printable text';
   if (/^\$(?:share|queue|exclusive|replay|delayed)(?:\/|$)/.test(filter))
     return 'the filter must not have a prefix; for $share/workers/jobs/#, it is jobs/#';
+  if (filter.startsWith('$SYS/')) return 'the $SYS topics are not stored';
   const target = parseTopicFilter(filter, FILTER_LIMITS);
   return target.kind === 'invalid' ? `the filter is invalid: ${target.why}` : undefined;
 }

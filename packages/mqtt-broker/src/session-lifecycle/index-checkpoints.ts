@@ -191,7 +191,7 @@ export class IndexCheckpoints {
   restoreSession(session: Session, { positions, checkpoint }: ResumePoint): void {
     const { index, offlineIndex } = this.#deps;
     if (session.durable === undefined) return;
-    this.#scanFrom(positions, checkpoint?.index);
+    this.scanFrom(positions, checkpoint?.index);
     if (checkpoint === undefined) return;
     for (const [filter, subscribers] of indexedFilters(session, index)) {
       const offsets = checkpoint.index.has('filter', filter) ? queuedOffsetsOf(subscribers) : undefined;
@@ -207,10 +207,10 @@ export class IndexCheckpoints {
       const ranges = this.#usable(checkpoint)?.rangesOf('group', backlog.consumer, cursors);
       if (ranges === undefined) continue;
       this.#deps.offlineIndex.restore(backlog.places, ranges);
-      this.#scanFrom(cursors, checkpoint.index);
+      this.scanFrom(cursors, checkpoint.index);
       return;
     }
-    this.#scanFrom(cursors, undefined);
+    this.scanFrom(cursors);
   }
 
   /** Called for a reader that this broker's checkpoint does not list: it came from another broker, or was rewound. */
@@ -225,7 +225,7 @@ export class IndexCheckpoints {
   }
 
   /** Schedules the scan for a reader, over the part of the log that the checkpoint does not cover. */
-  #scanFrom(positions: readonly number[], checkpoint: IndexCheckpoint | undefined): void {
+  scanFrom(positions: readonly number[], checkpoint?: IndexCheckpoint): void {
     const { dispatched, offlineIndex, cluster, shards } = this.#deps;
     const ranges: UnreadRange[] = [];
     dispatched.ends().forEach((to, shard) => {

@@ -457,9 +457,10 @@ export class CursorCommitter {
     // Read first, so that an owner created meanwhile starts above these offsets.
     const lowest = this.#owners.settledEnds().map((end, shard) => Math.min(end, endOf(shard)));
     assert(lowest.length === shards.ids.length, 'each shard must have a settled end offset');
-    const lagging: CursorOwner[] = [...this.#owners.groups()]; // few, and each reads the log itself after a restart
+    const lagging: CursorOwner[] = [...this.#owners.groups()]; // each reads the log itself after a restart
+    const laggingMax = lagging.length + LAGGING_COMMITS_MAX;
     await this.#lower(lowest, { owners: lagging, onLag: () => {} });
-    const onLag = (owner: CursorOwner) => lagging.length < LAGGING_COMMITS_MAX && lagging.push(owner);
+    const onLag = (owner: CursorOwner) => lagging.length < laggingMax && lagging.push(owner);
     await this.#lower(lowest, { owners: this.#owners.sessions(), onLag });
     await this.#inBatches(lagging, (owner) => this.commitAllShards(owner));
     const failed = (error: unknown, shard?: ShardId) =>

@@ -37,6 +37,7 @@ import {
   type GroupMembership,
   type GroupUpdate,
 } from '../cluster/share-group-frames.js';
+import { QUEUE_MEMBER } from '../delivery/share-group-member.js';
 import type { SharedSubscription } from '../routing/shared-group.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
@@ -67,6 +68,16 @@ export interface GroupCoordinatorDeps {
     loadStopped(): Promise<void>;
     /** Adds the backlog of a group that resumes at these cursors to the offline index. */
     restoreGroup(backlog: ShareBacklog, cursors: readonly number[]): void;
+    /** Schedules a scan of the log from these cursors. */
+    scanFrom(cursors: readonly number[]): void;
+  };
+  readonly queues: {
+    /** Adds the groups of all declared queues to the index. Errors: MetaError. */
+    load(): Promise<void>;
+    /** Ensures their cursors. */
+    resume(): void;
+    /** Returns whether the cursor may have moved back since the group's progress was last recorded. */
+    isRewound(name: GroupName, cursors: readonly number[]): boolean;
   };
   readonly forwarded: ForwardedMessageDelivery;
   readonly inboxes: MemberInboxes;
@@ -145,7 +156,7 @@ export class GroupCoordinator {
     if (this.#coordinatorEpoch === undefined || this.#ended.signal.aborted) return Promise.resolve();
     return new Promise<void>((resolve, reject) => {
       if (age === 'new') member.refuse = reject;
-      if (this.#coordinatorEpoch === this.#deps.cluster.epoch) this.#ensureCursor(name, age).then(resolve, reject);
+      if (this.#coordinatorEpoch === this.#deps.cluster.epoch) this.ensureCursor(name, age).then(resolve, reject);
       else member.waiters.push(resolve);
       this.#announceMember(member, age);
     }).finally(() => {
@@ -184,6 +195,34 @@ export class GroupCoordinator {
       this.#dropCursor(this.#deps.shares.backlogOf(rest));
   }
 
+  onQueueRemoved(name: GroupName): void {
+    this.#forgetIfEmpty(name, undefined);
+  }
+
+  /**
+   * Restarts a group at the cursors that `choose` returns, and resolves when they are stored. Messages in flight are
+   * forgotten. Rejects if this broker stops first.
+   */
+  async moveCursor(name: GroupName, choose: (backlog: ShareBacklog) => readonly number[]): Promise<void> {
+    const { shares, cursors, delegation, checkpoints, onTaken } = this.#deps;
+    this.#ended.signal.throwIfAborted();
+    const old = shares.find(name);
+    assert(old?.isDurable === true, 'only an existing cursor can be moved');
+    cursors.suspend(old);
+    await cursors.commit(old); // a commit in flight must not overwrite the new cursor
+    const places = [...choose(old)];
+    const revoked = delegation.revoke(old);
+    shares.forget(name);
+    cursors.release(old);
+    const backlog = shares.backlogOf(old.group);
+    checkpoints.scanFrom(places);
+    backlog.becomeDurable(places);
+    await Promise.all([revoked, this.ensureCursor(name, 'known')]);
+    this.#ended.signal.throwIfAborted();
+    shares.wake(backlog);
+    onTaken();
+  }
+
   connected(session: Session): void {
     const { clientId, subscriptions } = session;
     for (const { target } of subscriptions.values()) {
@@ -195,26 +234,38 @@ export class GroupCoordinator {
   }
 
   /**
-   * Resumes the groups of restored sessions from their cursors, without a write. Call after all those sessions are
-   * loaded. Errors: StorageError, MetaError.
+   * Resumes the queues and the groups of restored sessions from their cursors, without a write. Call after all those
+   * sessions are loaded. Errors: StorageError, MetaError.
    */
   async restore(onProgress?: (text: string) => void): Promise<void> {
-    const { cluster, index, shares, cursors, handoverRecord, ends } = this.#deps;
+    const { cluster, index, shares, cursors, queues } = this.#deps;
     this.#coordinatorEpoch = cluster.epoch;
     await this.#readHandover();
-    const groups = [...new Set(Array.from(this.#own.values(), ({ membership }) => index.groupOf(membership)))];
+    const groups = [...index.sharedGroups()];
     for (const [done, group] of groups.entries()) {
-      assert(group !== undefined, 'each member’s group must be in the index');
       onProgress?.(`reading the cursors of share groups, ${done} of ${groups.length} so far`);
       if (!shares.needsCursor(group)) continue;
       const backlog = shares.backlogOf(group);
+      // A queue whose creation was interrupted starts at the log end.
+      if (index.groupsOf(QUEUE_MEMBER)?.has(group) && (await cursors.find(backlog.consumer)) === undefined) continue;
       const places = await cursors.read(backlog.consumer, { beginnings: [] });
-      this.#deps.checkpoints.restoreGroup(backlog, places);
-      backlog.becomeDurable(places, handoverRecord.of(backlog.name, ends()));
+      this.#resumeAt(backlog, places);
       cursors.restored(backlog, places);
       shares.wake(backlog);
     }
     shares.isCoordinator = 'here';
+    queues.resume();
+  }
+
+  #resumeAt(backlog: ShareBacklog, places: readonly number[]): void {
+    const { queues, checkpoints, handoverRecord, ends } = this.#deps;
+    if (queues.isRewound(backlog.name, places)) {
+      checkpoints.scanFrom(places);
+      backlog.becomeDurable(places);
+      return;
+    }
+    checkpoints.restoreGroup(backlog, places);
+    backlog.becomeDurable(places, handoverRecord.of(backlog.name, ends()));
   }
 
   /** Yields the groups that have a cursor. */
@@ -330,11 +381,12 @@ export class GroupCoordinator {
 
   /** Takes over the cursors of all groups after the previous coordinator has stopped. */
   async #takeOver(): Promise<void> {
-    const { clock, logger, cluster, shares, catchUp } = this.#deps;
+    const { clock, logger, cluster, shares, catchUp, queues } = this.#deps;
     const { signal } = this.#ended;
     const load = async (): Promise<void> => {
       while (cluster.isSettling && !signal.aborted) await pause(clock, RETRY_MS, signal);
       signal.throwIfAborted();
+      await queues.load(); // a lagging watch could miss a queue, whose cursor would then be deleted
       await catchUp(); // advance past all group cursors
       await Promise.all([this.#readHandover(), this.#deps.checkpoints.loadStopped()]);
     };
@@ -344,8 +396,9 @@ export class GroupCoordinator {
     if (signal.aborted) return;
     shares.isCoordinator = 'here';
     this.#begin();
+    queues.resume();
     for (const { membership, waiters } of this.#own.values())
-      void this.#ensureCursor(membership, 'known').then(() => {
+      void this.ensureCursor(membership, 'known').then(() => {
         for (const resolve of waiters.splice(0)) resolve();
       });
   }
@@ -358,7 +411,7 @@ export class GroupCoordinator {
   }
 
   /** Ensures that the group has a stored cursor, if it needs one. Never rejects. */
-  async #ensureCursor(name: GroupName, age: 'new' | 'known'): Promise<void> {
+  async ensureCursor(name: GroupName, age: 'new' | 'known'): Promise<void> {
     this.#unconfirmed++;
     await this.#resolveCursor(name, age);
     this.#unconfirmed--;
@@ -393,19 +446,7 @@ export class GroupCoordinator {
 
   /** Resumes the group from its stored cursor, if it has one. */
   async #loadCursor({ consumer, name }: ShareBacklog, age: 'new' | 'known'): Promise<void> {
-    const {
-      clock,
-      logger,
-      index,
-      shares,
-      cursors,
-      lowWatermarks,
-      checkpoints,
-      ends,
-      knownEnds,
-      handoverRecord,
-      onTaken,
-    } = this.#deps;
+    const { clock, logger, index, shares, cursors, lowWatermarks, ends, knownEnds, onTaken } = this.#deps;
     const { signal } = this.#ended;
     const since = age === 'new' ? knownEnds() : ends();
     const resume = async (): Promise<void> => {
@@ -414,8 +455,7 @@ export class GroupCoordinator {
       const group = index.groupOf(name); // the members may have changed
       if (group === undefined) return;
       const backlog = shares.backlogOf(group);
-      checkpoints.restoreGroup(backlog, places);
-      backlog.becomeDurable(places, handoverRecord.of(name, ends()));
+      this.#resumeAt(backlog, places);
       await this.#commitCursor(backlog);
       shares.wake(backlog);
       onTaken();
@@ -531,7 +571,7 @@ export class GroupCoordinator {
         if (shares.isCoordinator === 'elsewhere') this.joined(update);
         return;
       }
-      void this.#ensureCursor(update, age).then(() => {
+      void this.ensureCursor(update, age).then(() => {
         if (shares.isCoordinator === 'elsewhere') return;
         if (this.#ended.signal.aborted && !this.#hasCursor(update)) return; // left to the next coordinator
         from.send(FrameType.memberConfirmed, encodeMembership(update));

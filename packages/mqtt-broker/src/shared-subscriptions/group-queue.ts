@@ -67,6 +67,8 @@ interface QueueSource {
 const HELD_MAX = { messages: 10_000, bytes: 16 * MiB, nodeBytes: 128 * MiB };
 
 export class GroupQueue implements GroupOutcomes {
+  /** The number of messages that members have acknowledged. */
+  acknowledged = 0;
   readonly #source: QueueSource;
   readonly #deps: GroupQueueDeps;
   readonly #node: NodeQueueState;
@@ -192,6 +194,7 @@ export class GroupQueue implements GroupOutcomes {
   }
 
   settled(item: GroupMessage, rejection: Rejection | undefined): void {
+    if (rejection === undefined) this.acknowledged++;
     if (rejection === undefined || this.#policy?.deliveriesMax === undefined) this.#finish(item);
     else {
       item.attempts++;

@@ -45,8 +45,9 @@ export class ShareDispatcher {
   constructor(deps: ShareDispatcherDeps) {
     this.#deps = deps;
     this.storesAll = deps.storesAll;
-    deps.policies.onChange(() => {
+    deps.policies.onChange((groups) => {
       for (const backlog of this.#backlogs.values()) {
+        if (!groups.has(backlog.name.group)) continue;
         this.#configure(backlog);
         this.wake(backlog);
       }

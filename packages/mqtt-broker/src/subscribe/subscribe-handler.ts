@@ -27,6 +27,7 @@ import type { QoS, SubscribePacket, SubscriptionRequest, UnsubscribePacket } fro
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import { reasonText } from '../protocol/reason-text.js';
 import { parseTopicFilter, type SubscriptionTarget } from '../protocol/topic-filter.js';
+import type { DeclaredQueues } from '../queues/declared-queues.js';
 import type { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { ActiveSubscription, LinkToClient, Session } from '../session/session.js';
@@ -57,6 +58,7 @@ export interface SubscribeHandlerDeps {
   /** Returns the start offsets of a new subscription: the log ends of its streams and of lagging shards. */
   readonly sinceFor: (session: Session, requests: readonly SubscriptionRequest[]) => ReadonlyMap<number, number>;
   readonly groups: Pick<GroupCoordinator, 'register' | 'joined' | 'left'>;
+  readonly queues: Pick<DeclaredQueues, 'grantedQoS'>;
   readonly replays: ReplaySubscriptions;
   /** Announces this broker's filters to its peers. */
   readonly announcer: FilterAnnouncer;
@@ -83,6 +85,8 @@ interface Granted extends ActiveSubscription {
 /** The inputs to a subscription record that do not come from the client. */
 interface RecordInputs {
   readonly target: SubscriptionTarget;
+  /** The requested QoS, or that of a declared queue. */
+  readonly asked: QoS;
   readonly known: SubscriptionRecord | undefined;
   readonly ends: ReadonlyMap<number, number>;
   readonly hasRetained: boolean;
@@ -377,8 +381,11 @@ export class SubscribeHandler {
     const before = subscriptionInEitherForm(session, topicFilter, target);
     const refusal = this.#refusalOf(session, target, before);
     if (refusal !== undefined) return refusal;
+    const qos =
+      target.kind === 'shared' ? this.#deps.queues.grantedQoS(target, session.clientId, request.qos) : request.qos;
+    if (typeof qos === 'string') return { reasonCode: ReasonCode.implementationSpecificError, why: qos };
     const hasRetained = this.#getsRetained(target, { retainHandling, isNew: before === undefined });
-    const record = this.#recordOf(session, request, { target, known: before?.record, ends, hasRetained });
+    const record = this.#recordOf(session, request, { target, asked: qos, known: before?.record, ends, hasRetained });
     const replay = retainHandling === 0 || before === undefined ? 'restart' : 'resume';
     const kept = this.#activate(session, { target, record, replay });
     kept.catch(() => {}); // reported by #keep()
@@ -423,16 +430,8 @@ export class SubscribeHandler {
    */
   #recordOf(
     session: Session,
-    {
-      topicFilter,
-      noLocal,
-      retainAsPublished,
-      retainHandling,
-      identifier,
-      qos: asked,
-      requestedFilter,
-    }: IdentifiedRequest,
-    { target, known, ends, hasRetained }: RecordInputs,
+    { topicFilter, noLocal, retainAsPublished, retainHandling, identifier, requestedFilter }: IdentifiedRequest,
+    { target, asked, known, ends, hasRetained }: RecordInputs,
   ): SubscriptionRecord {
     const { options, retained: store, replays } = this.#deps;
     const isPinned = target.kind === 'replay' && isBridge(session.clientId);

@@ -1,0 +1,133 @@
+// Makes the share groups follow the stored queues. Every broker gives each queue a member that is always offline, so
+// that its messages are stored and its group never ends. The group coordinator also carries out the requested changes.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { retryUntilAborted } from '@robustmq/stdx/retry';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
+import type { FilterAnnouncer } from '../cluster/filter-announcer.js';
+import { QUEUE_MEMBER } from '../delivery/share-group-member.js';
+import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
+import type { SessionIndex } from '../session/subscription-index-types.js';
+import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
+import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
+import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
+import type { GroupName } from '../shared-subscriptions/share-groups.js';
+import { type QueueRecord, subscriptionsOf } from './queue-record.js';
+import type { QueueStore } from './queue-store.js';
+
+interface QueueReconcilerDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly store: QueueStore;
+  readonly index: SessionIndex;
+  readonly announcer: FilterAnnouncer;
+  readonly sharePolicies: ShareGroupPolicies;
+  readonly shares: ShareDispatcher;
+  readonly groups: GroupCoordinator;
+  /** Returns the highest log end known to this broker, by message shard. */
+  readonly knownEnds: () => readonly number[];
+  /** Adds or removes the dead-letter stream. */
+  readonly updateStreams: () => Promise<void>;
+  /** Records the deletion of a backlog, except for the messages that match `keptFilter`. */
+  readonly onDeleting: (backlog: ShareBacklog, keptFilter?: string) => void;
+}
+
+const RETRY_MS = 500;
+const SUBSCRIPTION = {
+  session: QUEUE_MEMBER,
+  qos: 1,
+  retainAsPublished: false,
+  subscriptionIdentifier: undefined,
+} as const;
+
+export class QueueReconciler {
+  readonly #deps: QueueReconcilerDeps;
+  readonly #log: RateLimitedLog;
+  /** The coordinator's steps, by group. */
+  readonly #steps = new Map<string, SerialQueue>();
+  /** Resolves when the streams reflect the last change. Never rejects. */
+  streamsUpdated: Promise<void> = Promise.resolve();
+
+  constructor(deps: QueueReconcilerDeps) {
+    this.#deps = deps;
+    this.#log = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
+  }
+
+  onChange(previous: ReadonlyMap<string, QueueRecord | undefined>): void {
+    const { store, sharePolicies, updateStreams } = this.#deps;
+    sharePolicies.setQueues(Array.from(previous.keys(), (group) => [group, store.records.get(group)?.queue]));
+    const updated = updateStreams().catch((error: unknown) => this.#log.log({}, errorMessage(error)));
+    this.streamsUpdated = this.streamsUpdated.then(() => updated);
+    for (const [group, before] of previous) {
+      const record = store.records.get(group);
+      this.#replaceMembers(subscriptionsOf(before), subscriptionsOf(record));
+      if (record === undefined) this.#steps.delete(group);
+      else this.#coordinate(record, record.state === 'creating' ? 'new' : 'known');
+    }
+  }
+
+  /** Resumes all queues and their incomplete changes, if this broker is the coordinator. */
+  resume(): void {
+    for (const record of this.#deps.store.records.values()) this.#coordinate(record, 'known');
+  }
+
+  /** Returns whether these cursors have yet to pass a change of the filter. */
+  isRewound({ group }: GroupName, cursors: readonly number[]): boolean {
+    const { state, rewoundAt = [] } = this.#deps.store.records.get(group) ?? {};
+    return state === 'changingFilter' || rewoundAt.some((end, shard) => (cursors[shard] ?? 0) < end);
+  }
+
+  #replaceMembers(before: readonly GroupName[], after: readonly GroupName[]): void {
+    const { index, announcer, groups } = this.#deps;
+    for (const name of after)
+      if (index.addShared(name, SUBSCRIPTION) === 'added') void announcer.hold(name.filter, 'shared');
+    for (const name of before) {
+      if (after.some(({ filter }) => filter === name.filter)) continue;
+      index.removeShared(name, QUEUE_MEMBER);
+      announcer.release(name.filter, 'shared');
+      groups.onQueueRemoved(name);
+    }
+  }
+
+  #coordinate(record: QueueRecord, age: 'new' | 'known'): void {
+    const { clock, store, shares, groups } = this.#deps;
+    if (shares.isCoordinator !== 'here') return;
+    for (const name of subscriptionsOf(record)) void groups.ensureCursor(name, age);
+    if (record.state === 'active') return;
+    const { group } = record.queue;
+    const complete = () => store.complete(group, (current) => this.#carryOut(current));
+    const onRetry = (error: unknown) => this.#log.log({ group }, `a queue change is delayed: ${errorMessage(error)}`);
+    const steps = this.#steps.get(group) ?? new SerialQueue();
+    this.#steps.set(group, steps);
+    void steps.run(() => retryUntilAborted(complete, { clock, delays: RETRY_MS, signal: store.closed, onRetry }));
+  }
+
+  async #carryOut(record: QueueRecord): Promise<QueueRecord | undefined> {
+    const { announcer, groups, shares, knownEnds } = this.#deps;
+    const { queue } = record;
+    for (const name of subscriptionsOf(record)) await groups.ensureCursor(name, 'known');
+    if (record.state === 'deleting') return void (await this.#purge(queue));
+    await announcer.hold(queue.filter, 'shared'); // a peer may not have seen the record yet
+    announcer.release(queue.filter, 'shared');
+    if (record.state !== 'changingFilter') return { queue, state: 'active' };
+    const previous = { group: queue.group, filter: record.previousFilter };
+    await groups.moveCursor(queue, (backlog) => {
+      const carried = shares.find(previous)?.cursors() ?? [];
+      return backlog.cursors().map((offset, shard) => Math.min(offset, carried[shard] ?? offset));
+    });
+    await this.#purge(previous, queue.filter);
+    return { queue, state: 'active', rewoundAt: knownEnds() };
+  }
+
+  /** Deletes the backlog, also if the group still has members. */
+  #purge(name: GroupName, keptFilter?: string): Promise<void> {
+    const { groups, onDeleting, knownEnds } = this.#deps;
+    return groups.moveCursor(name, (backlog) => {
+      onDeleting(backlog, keptFilter);
+      return knownEnds();
+    });
+  }
+}

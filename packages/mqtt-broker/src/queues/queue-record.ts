@@ -1,0 +1,76 @@
+// The stored declaration of a queue, and the rules for changing it.
+//
+//   mqtt/<tenant>/queues/<group>    {"queue":{"group":"workers","filter":"jobs/#",…},"state":"active"}
+//
+// Any broker requests a change by writing another state than `active`. The group coordinator carries it out, and then
+// writes `active` or deletes the key. Every step can be repeated, so the next coordinator completes it after a crash.
+
+import { withoutUndefined } from '@robustmq/stdx/without-undefined';
+import { MqttError } from '../protocol/errors.js';
+import { type QueueDeclaration, SHARE_GROUP_OPTIONS, type ShareGroupPolicy } from '../routing/share-group-policy.js';
+import { object, text } from '../session/json-field-validators.js';
+import type { GroupName } from '../shared-subscriptions/share-groups.js';
+
+export type QueueRecord = {
+  readonly queue: QueueDeclaration;
+  /** The log ends at the last change of the filter, which may have moved the cursor back. */
+  readonly rewoundAt?: readonly number[] | undefined;
+} & (
+  | { readonly state: 'creating' | 'active' | 'deleting' }
+  | { readonly state: 'changingFilter'; readonly previousFilter: string }
+);
+
+/** Errors: TypeError, SyntaxError. */
+export function decodeQueueRecord(value: Buffer): QueueRecord {
+  const record = JSON.parse(value.toString());
+  const queue = object(object(record, 'queue record')['queue'], 'queue');
+  for (const field of ['group', 'filter']) text(queue[field], field);
+  return record;
+}
+
+/** Returns the shared subscriptions whose messages the record keeps. */
+export function subscriptionsOf(record: QueueRecord | undefined): GroupName[] {
+  if (record === undefined) return [];
+  const { group, filter } = record.queue;
+  const previous = record.state === 'changingFilter' ? [{ group, filter: record.previousFilter }] : [];
+  return [{ group, filter }, ...previous];
+}
+
+/** Returns the options that differ, by their names in an entry. */
+export const differences = (one: ShareGroupPolicy, other: ShareGroupPolicy): string[] =>
+  SHARE_GROUP_OPTIONS.flatMap(({ name, field }) => (one[field] === other[field] ? [] : name));
+
+/** An entry with a filter determines all options of its queue, and an entry without one only those that it names. */
+export const withEntry = (queue: QueueDeclaration, entry: ShareGroupPolicy | undefined): QueueDeclaration => ({
+  ...(entry?.filter === undefined && queue),
+  ...withoutUndefined(entry ?? {}),
+  group: queue.group,
+  filter: queue.filter,
+});
+
+/** Refuses a declaration that the next start or reload would undo. Errors: QUEUE_CONFLICT. */
+export function checkAgainstEntry(queue: QueueDeclaration, entry: ShareGroupPolicy | undefined): void {
+  const configured = { ...withEntry(queue, entry), filter: entry?.filter ?? queue.filter };
+  const conflicts = differences(configured, { ...configured, ...withoutUndefined(queue) });
+  if (conflicts.length > 0)
+    throw new MqttError(
+      'QUEUE_CONFLICT',
+      `the configuration determines ${conflicts.join(', ')} of the queue ${queue.group}: change or remove its share group entry first`,
+    );
+}
+
+/** Returns the record that declares the queue, which is `stored` if nothing changes. Errors: QUEUE_CONFLICT. */
+export function declaring(
+  stored: QueueRecord | undefined,
+  queue: QueueDeclaration,
+  replacesFilter?: string,
+): QueueRecord {
+  if (stored === undefined) return { queue, state: 'creating' };
+  const { filter } = stored.queue;
+  if (filter === queue.filter) return differences(stored.queue, queue).length === 0 ? stored : { ...stored, queue };
+  if (filter === replacesFilter) return { queue, state: 'changingFilter', previousFilter: filter };
+  throw new MqttError(
+    'QUEUE_CONFLICT',
+    `the queue ${queue.group} has the filter ${filter}, not ${queue.filter}: use another name, or change the filter explicitly, which deletes the queued messages that the new filter does not match`,
+  );
+}

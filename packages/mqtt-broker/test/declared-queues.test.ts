@@ -1,0 +1,192 @@
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { BROKER_KEYS } from '../src/cluster/broker-list.js';
+import type { EngineOptions } from '../src/engine-api/engine-options.js';
+import { DeletionStore } from '../src/losses/deletion-store.js';
+import { Cluster, type Life } from './cluster-fixture.js';
+import type { ClientOptions, ScriptedClient } from './scripted-client.js';
+
+let cluster: Cluster;
+let lives: Life[];
+let base: EngineOptions;
+let clients = 0;
+
+afterEach(() => cluster.close());
+
+/** The first is the coordinator, and the clients use the last. */
+const on = (n: number) => lives.at(n) as Life;
+const admin = (n = -1) => on(n).engine.admin.shareGroups;
+const declare = (entry: string, replacesFilter?: string) => cluster.during(admin().declare(entry, { replacesFilter }));
+const reload = (...entries: string[]) => cluster.during(admin().prepare(entries)());
+const status = () => cluster.during(admin(0).list());
+const logged = (text: string) => cluster.logged.filter((line) => line.includes(text));
+
+async function start(nodes: number, options: EngineOptions = {}, shareGroups: string[] = []): Promise<void> {
+  cluster = new Cluster({ ...options, shareGroups }, nodes === 1 ? 'one' : 'many');
+  [lives, base] = [[], options];
+  for (let node = 1; node <= nodes; node++) lives.push(await cluster.start(node));
+}
+
+/** Kills and restarts each broker in turn. */
+async function crash(...shareGroups: string[]): Promise<void> {
+  for (const [n, life] of lives.entries()) {
+    cluster.kill(life);
+    lives[n] = await cluster.start(life.node, { ...base, shareGroups });
+  }
+  await wait(2);
+}
+
+async function wait(seconds: number): Promise<void> {
+  for (let n = 0; n < 2 * seconds; n++) await cluster.pass(500);
+}
+
+async function publish(...topics: string[]): Promise<void> {
+  const device = await cluster.connect(on(-1), { clientId: 'device' });
+  for (const topic of topics) device.publish(topic, topic, { qos: 2 });
+  await cluster.pass(50);
+}
+
+async function join(filter: string, qos: 0 | 1 | 2 = 1, options: Partial<ClientOptions> = {}): Promise<ScriptedClient> {
+  const client = await cluster.connect(on(-1), { clientId: `pod-${clients++}`, ...options });
+  client.subscribe(`$share/q/${filter}`, { qos });
+  await wait(1);
+  return client;
+}
+
+async function deletions(): Promise<string[]> {
+  await wait(2);
+  const found = await new DeletionStore(cluster.meta, 'default').list();
+  return found.map(({ cause, messages }) => `${messages}: ${cause}`);
+}
+
+describe.each([
+  ['one broker', 1, 1],
+  ['two brokers', 2, 1],
+  ['two brokers and two shards', 2, 2],
+])('with %s', (_, nodes, publisherShards) => {
+  const options = { publisherShards, trimIntervalMs: 1000, indexCheckpointBytes: 1 };
+
+  it('a backlog outlasts its workers, trimming, crashes and its entry', async () => {
+    await start(nodes, options, ['q filter=t/#']);
+    await publish('t/1', 'other');
+    await cluster.during((await join('t/#', 1, { acks: 'manual' })).drop());
+    await publish('t/2');
+    await crash();
+    await publish('t/3');
+    await wait(15);
+    expect(await status()).toMatchObject([{ name: '$share/q/t/#', members: [], backlog: 3 }]);
+    expect(on(0).engine.stats.subscriptions).toBe(0);
+    expect((await join('t/#')).payloads).toEqual(['t/1', 't/2', 't/3']);
+    expect(await deletions()).toEqual([]);
+  });
+
+  it.each([0, 3600])('declaring a group keeps its backlog (session expiry %i)', async (expirySeconds) => {
+    await start(nodes, options);
+    const { options: member } = await join('t/#', 1, { acks: 'manual', receiveMaximum: 1, expirySeconds });
+    await publish('t/1', 't/2');
+    await cluster.during(Promise.all([admin(0).declare('q filter=t/#'), admin().declare('q filter=t/#')]));
+    await cluster.connect(on(-1), { clientId: member.clientId, cleanStart: true });
+    await publish('t/3');
+    expect((await join('t/#')).payloads).toEqual(['t/1', 't/2', 't/3']);
+  });
+
+  it('a deletion is recorded, and its messages return neither to a member nor to a new queue', async () => {
+    await start(nodes, options);
+    await declare('q filter=t/#');
+    await cluster.during((await join('t/#', 1, { expirySeconds: 3600 })).disconnect());
+    await publish('t/1', 't/2');
+    expect([await cluster.during(admin().delete('q')), await cluster.during(admin().delete('q'))]).toEqual([
+      true,
+      false,
+    ]);
+    expect(await deletions()).toEqual(['2: the queue was deleted']);
+    await declare('q filter=t/#');
+    await publish('t/3');
+    await crash();
+    expect((await join('t/#')).payloads).toEqual(['t/3']);
+  });
+
+  it.each(['none', 'a crash'])('a new filter keeps the messages that it matches (then %s)', async (event) => {
+    await start(nodes, options);
+    await declare('q filter=t/#');
+    await publish('t/a/1', 't/b/1', 't/a/2');
+    // The checkpoint of this early worker's group says that it needs none of these messages.
+    await cluster.during((await join('+/a/#', 1, { expirySeconds: 3600 })).disconnect());
+    await publish('u/a/1');
+    await wait(6);
+    expect(logged('forms a separate group')).toHaveLength(1);
+    await expect(declare('q filter=+/a/#')).rejects.toMatchObject({ code: 'QUEUE_CONFLICT' });
+    await declare('q filter=+/a/#', 't/#');
+    if (event === 'a crash') await crash();
+    else expect(await deletions()).toEqual(['1: the filter of the queue was changed']);
+    expect((await join('+/a/#')).payloads).toEqual(['t/a/1', 't/a/2', 'u/a/1']);
+    expect((await status()).map(({ name }) => name)).toEqual(['$share/q/+/a/#']);
+  });
+
+  it('the next coordinator completes an interrupted change', async () => {
+    await start(nodes, options);
+    await declare('q filter=t/#');
+    await publish('t/1');
+    on(0).storage.kill();
+    admin()
+      .declare('q filter=#', { replacesFilter: 't/#' })
+      .catch(() => {});
+    await cluster.pass(50);
+    await crash();
+    expect((await join('#')).payloads).toEqual(['t/1']);
+  });
+});
+
+it('grants QoS 1 for 2, and refuses 0', async () => {
+  await start(1, {}, ['q filter=t/#']);
+  await publish('t/1');
+  const [lossy, exact] = [await join('t/#', 0), await join('t/#', 2)];
+  expect([lossy, exact].map(({ log }) => log.find((line) => line.startsWith('suback')))).toEqual([
+    'suback 1 0x83',
+    'suback 1 0x01',
+  ]);
+  expect(exact.received).toMatchObject([{ payload: 't/1', qos: 1 }]);
+  expect(logged('subscribe at QoS 1')).toHaveLength(1);
+});
+
+it('the configuration and a request never silently undo each other', async () => {
+  await start(1, {}, ['q max_deliveries=3']);
+  await declare('q filter=t/# ack_timeout=5s');
+  await expect(declare('q filter=t/# max_deliveries=4')).rejects.toThrow('determines max_deliveries');
+  await crash('q max_deliveries=3');
+  expect(admin().declaration('q')).toEqual({ group: 'q', filter: 't/#', ackTimeoutMs: 5000, deliveriesMax: 3 });
+
+  await reload('q filter=u/# max_deliveries=3');
+  expect(admin().declaration('q')).toEqual({ group: 'q', filter: 't/#', deliveriesMax: 3 });
+  expect([logged('has changed ack_timeout').length, logged('keeps its filter t/#').length]).toEqual([1, 1]);
+  await declare('q filter=u/#', 't/#');
+  await expect(admin().delete('q')).rejects.toThrow('would create it again');
+  await reload();
+  expect(admin().declaration('q')).toEqual({ group: 'q', filter: 'u/#', deliveriesMax: 3 });
+});
+
+it('an entry waits until no broker runs an earlier release', async () => {
+  await start(2);
+  const key = `${BROKER_KEYS.brokers}1`;
+  const current = String((await cluster.meta.get(key))?.value);
+  await cluster.meta.put(key, JSON.stringify({ ...JSON.parse(current), featureLevel: 1 }));
+  await cluster.pass(1);
+  await expect(declare('q filter=t/#')).rejects.toMatchObject({ code: 'QUEUE_UNAVAILABLE' });
+  await reload('q filter=t/#');
+  expect([admin().declaration('q'), logged('not in effect yet').length]).toEqual([undefined, 1]);
+  await cluster.meta.put(key, current);
+  await wait(2);
+  expect(admin(0).declaration('q')).toBeDefined();
+});
+
+it('idle queues write no metadata, and their number is limited', async () => {
+  await start(
+    1,
+    {},
+    Array.from({ length: 2000 }, (_, n) => `q${n} filter=t/${n}`),
+  );
+  await expect(declare('q filter=t/#')).rejects.toMatchObject({ code: 'QUOTA_EXCEEDED' });
+  const revision = async () => (await cluster.meta.range({ key: 'any' })).revision;
+  const before = await revision();
+  await cluster.pass(120_000);
+  expect(await revision()).toBe(before);
+}, 60_000);
