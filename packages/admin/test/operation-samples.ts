@@ -205,6 +205,11 @@ const CLUSTER: Samples = {
   retryBridge: ofBridge,
   resendDeadLetters: ofBridge,
   listShareGroups: { input: {} },
+  declareQueue: { input: { group: 'workers', topicFilter: 'jobs/#' } },
+  deleteQueue: async (api) => {
+    await api.broker.broker.admin.shareGroups.declare('unused filter=jobs/#');
+    return { input: { group: 'unused' } };
+  },
   resendGroupDeadLetters: { input: { group: 'workers' }, output: { message } },
   assignBridgeQueue: { input: { name: 'old', to: 'cloud' }, output: { message } },
   deleteBridgeQueue: ofBridge,

@@ -1,4 +1,5 @@
 import type { JSX } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
 import { Confirm } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { PolledSection } from '../components/polled-section.js';
@@ -7,7 +8,7 @@ import type { ShareGroup, ShareGroupList, StreamList } from '../data/api-types.j
 import { hasRole } from '../data/login-state.js';
 import { link, route } from '../data/router.js';
 import { useWholeList } from '../data/use-polling.js';
-import { describeUnreachable, duration, formatInteger, truncateMiddle } from '../format.js';
+import { asWarning, describeUnreachable, duration, formatCompact, formatInteger, truncateMiddle } from '../format.js';
 
 const shortened = (text: string): JSX.Element => <bdi title={text}>{truncateMiddle(text, 36)}</bdi>;
 
@@ -20,12 +21,13 @@ const columnsFor = (chosen: ShareGroup | undefined): Column<ShareGroup>[] => [
       </a>
     ),
   },
-  { name: 'Topic filter', cell: ({ topicFilter }) => shortened(topicFilter) },
+  { name: 'Topic filter', cell: ({ topicFilter }) => shortened(topicFilter || '–') },
+  { name: 'Type', cell: ({ declared }) => (declared ? 'queue' : 'group') },
   {
     name: 'Connected',
     isNumeric: true,
-    cell: ({ connectedMemberCount: connected, memberCount }) => (
-      <span class={connected === 0 ? 'lost-t' : ''}>{`${connected} of ${memberCount}`}</span>
+    cell: ({ connectedMemberCount: connected, memberCount, backlogMessages }) => (
+      <span class={connected === 0 && backlogMessages > 0 ? 'lost-t' : ''}>{`${connected} of ${memberCount}`}</span>
     ),
   },
   {
@@ -38,7 +40,21 @@ const columnsFor = (chosen: ShareGroup | undefined): Column<ShareGroup>[] => [
     isNumeric: true,
     cell: (group) => (group.backlogMessages === 0 ? '–' : duration(group.oldestMessageAgeMs)),
   },
+  { name: 'Acknowledged', isNumeric: true, cell: (group) => `${formatCompact(group.acknowledgedPerSecond ?? 0)}/s` },
+  {
+    name: 'Dead letters',
+    isNumeric: true,
+    cell: ({ deadLetters = 0, deadLettersIncomplete }) => (
+      <span
+        class={deadLetters > 0 ? 'lost-t' : ''}
+      >{`${deadLettersIncomplete ? 'at least ' : ''}${formatInteger(deadLetters)}`}</span>
+    ),
+  },
 ];
+
+const WARNINGS_MAX = 5;
+
+const inSeconds = (ms: number | undefined): string => (ms === undefined ? 'none' : `${ms / 1000} s`);
 
 const MEMBER_COLUMNS: readonly Column<ShareGroup['members'][number]>[] = [
   { name: 'Member', cell: ({ clientId: id }) => <a href={link('clients', { id })}>{shortened(id)}</a> },
@@ -52,11 +68,17 @@ export function ShareGroups(): JSX.Element {
   const { items = [], unreachableNodes = [] } = polled.data ?? {};
   const name = route.value.query.get('name');
   const chosen = items.find(({ subscription }) => name === null || subscription === name);
+  const warnings = new Set([chosen, ...items].flatMap((group) => group?.warnings ?? []));
   return (
     <>
       <h1 class="unseen">Share groups</h1>
       <PolledSection title="Share groups" polled={polled}>
         <DataTable columns={columnsFor(chosen)} items={items} keyOf={({ subscription }) => subscription} />
+        {[...warnings].slice(0, WARNINGS_MAX).map((warning) => (
+          <p key={warning} class="after">
+            {asWarning(warning)}
+          </p>
+        ))}
         {unreachableNodes.length > 0 && <p class="dim after">{describeUnreachable(unreachableNodes)}</p>}
         {polled.data && items.length + unreachableNodes.length === 0 && (
           <p class="summary">
@@ -71,18 +93,36 @@ export function ShareGroups(): JSX.Element {
 }
 
 function GroupDetail({ group }: { group: ShareGroup }): JSX.Element {
-  const { subscription, strategy, ackTimeoutMs, maxDeliveries, members } = group;
+  const { subscription, strategy, ackTimeoutMs, maxDeliveries, maxInflight, retryDelayMs } = group;
+  const members = [...group.members].sort((one, other) => Number(other.connected) - Number(one.connected));
+  const title = useRef<HTMLDivElement>(null);
+  const isSelected = route.value.query.has('name');
+  // A long list of groups would hide the details.
+  useEffect(() => {
+    if (isSelected) title.current?.scrollIntoView({ block: 'center' });
+  }, [isSelected]);
   return (
     <section>
-      <div class="title">
+      <div class="title" ref={title}>
         <h2>{shortened(subscription)}</h2>
       </div>
-      <DataTable columns={MEMBER_COLUMNS} items={members} keyOf={({ clientId, nodeId }) => `${nodeId} ${clientId}`} />
-      <p class="dim after">
-        Strategy: {strategy}. Acknowledgement timeout: {ackTimeoutMs ? `${ackTimeoutMs / 1000} s` : 'none'}. Delivery
-        limit: {maxDeliveries ?? 'none'}. {group.resendingDeadLetters && 'Dead letters are being resent.'}
+      <p class="dim">
+        Strategy: {strategy}. Acknowledgement timeout: {inSeconds(ackTimeoutMs)}. Delivery limit:{' '}
+        {maxDeliveries ?? 'none'}. In-flight limit: {maxInflight ?? 'none'}. Retry delay: {inSeconds(retryDelayMs)}.{' '}
+        {group.resendingDeadLetters && 'Dead letters are being resent.'}
       </p>
       {maxDeliveries !== undefined && hasRole('read') && <DeadLetters group={group.group} />}
+      <div class="after">
+        <DataTable columns={MEMBER_COLUMNS} items={members} keyOf={({ clientId, nodeId }) => `${nodeId} ${clientId}`} />
+        {group.memberCount === 0 && (
+          <p>
+            No worker is subscribed.{' '}
+            {group.declared
+              ? 'The queue stores its messages.'
+              : 'The group stores no messages, because it is not a declared queue.'}
+          </p>
+        )}
+      </div>
     </section>
   );
 }

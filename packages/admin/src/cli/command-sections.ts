@@ -13,7 +13,7 @@ export const GROUPS = {
   bridges: 'manage bridges, which forward messages to other systems',
   brokers: 'manage the nodes that serve MQTT clients',
   clients: 'list, inspect, disconnect and rewind clients',
-  groups: 'list share groups, and resend their dead letters',
+  groups: 'list share groups, declare queues, and resend dead letters',
   losses: 'list and confirm data losses that the broker has detected',
   journal: 'manage the journal nodes of a running cluster',
   kafka: 'list, reset or delete Kafka consumer groups',

@@ -2,15 +2,27 @@
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import { formatDuration } from '@robustmq/roles';
+import { parseDuration } from '@robustmq/stdx/duration';
 import type { ShareGroup, ShareGroupList } from '../api-schemas/v2/index.js';
 import type { CommandContext } from './command-context.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
+import { PREVIEW_FLAGS } from './config-flags.js';
 import { columns } from './text-output.js';
 
 const GROUP_ARG = {
   group: { type: 'string', demandOption: true, describe: 'the name in $share/GROUP/FILTER' },
 } as const;
 
+const QUEUE_FLAGS = {
+  filter: { type: 'string', describe: 'the topic filter; required for a new queue' },
+  strategy: { type: 'string', describe: 'how a worker is chosen, such as hash_topic' },
+  'ack-timeout': { type: 'string', describe: 'how long a worker may take for a job, such as 30s' },
+  'max-deliveries': { type: 'string', describe: 'the failed deliveries after which a job becomes a dead letter' },
+  'max-inflight': { type: 'string', describe: 'the unacknowledged jobs per worker' },
+  'retry-delay': { type: 'string', describe: 'the delay before the first retry, such as 5s' },
+} as const;
+
+const queueOperations = () => import('../operations/queues.js');
 const operations = () => import('../operations/share-groups.js');
 
 export const shareGroupCommands: readonly AdminCommand[] = [
@@ -20,8 +32,24 @@ export const shareGroupCommands: readonly AdminCommand[] = [
     examples: [{ typed: 'groups list', does: 'list the share groups of the whole cluster' }],
     run: async (_, context) => {
       const groups = await fetchGroups(undefined, context);
-      const rows = groups.map((one) => [one.group, one.topicFilter, ...statusCells(one), one.strategy]);
-      const heads = ['GROUP', 'FILTER', 'CONNECTED', 'BACKLOG', 'OLDEST', 'STRATEGY'];
+      const rows = groups.map((one) => [
+        one.group,
+        one.topicFilter || '-',
+        ...statusCells(one),
+        one.strategy,
+        ...queueCells(one),
+      ]);
+      const heads = [
+        'GROUP',
+        'FILTER',
+        'CONNECTED',
+        'BACKLOG',
+        'OLDEST',
+        'STRATEGY',
+        'DECLARED',
+        'ACKED/S',
+        'DEAD LETTERS',
+      ];
       context.result(groups, rows.length === 0 ? [] : columns([heads, ...rows]));
       if (rows.length === 0) context.remark('no shared subscriptions');
     },
@@ -39,6 +67,38 @@ export const shareGroupCommands: readonly AdminCommand[] = [
     },
   }),
   serverCommand({
+    typed: 'groups declare <group>',
+    about: 'create or change a queue, which stores its messages without workers',
+    args: GROUP_ARG,
+    flags: { ...QUEUE_FLAGS, ...PREVIEW_FLAGS },
+    examples: [
+      { typed: "groups declare workers --filter 'jobs/#'", does: 'store the messages of $share/workers/jobs/#' },
+      { typed: 'groups declare workers --max-inflight 100', does: 'change one option, and keep the others' },
+      { typed: 'groups declare workers --ack-timeout default', does: 'restore the default of an option' },
+    ],
+    run: async (given, { client, report }) => {
+      const input = {
+        group: given.group,
+        topicFilter: given.filter,
+        strategy: given.strategy === 'default' ? null : given.strategy,
+        ackTimeoutMs: parseOption('ack-timeout', given.ackTimeout, TIME),
+        maxDeliveries: parseOption('max-deliveries', given.maxDeliveries, COUNT),
+        maxInflight: parseOption('max-inflight', given.maxInflight, COUNT),
+        retryDelayMs: parseOption('retry-delay', given.retryDelay, TIME),
+      };
+      report(await client.call((await queueOperations()).declareQueue, input));
+    },
+  }),
+  serverCommand({
+    typed: 'groups delete <group>',
+    about: 'delete a declared queue and its backlog',
+    args: GROUP_ARG,
+    flags: PREVIEW_FLAGS,
+    examples: [{ typed: 'groups delete workers --dry-run', does: 'count the messages that would be deleted' }],
+    run: async ({ group }, { client, report }) =>
+      report(await client.call((await queueOperations()).deleteQueue, { group })),
+  }),
+  serverCommand({
     typed: 'groups resend <group>',
     about: 'resend the dead letters of a share group to its members',
     args: GROUP_ARG,
@@ -48,14 +108,32 @@ export const shareGroupCommands: readonly AdminCommand[] = [
   }),
 ];
 
-async function fetchGroups(group: string | undefined, { client, remark }: CommandContext): Promise<ShareGroup[]> {
+const TIME = { expected: 'a time such as 30s', parse: (text: string) => parseDuration(text) };
+const COUNT = { expected: 'an integer', parse: (text: string) => (/^\d{1,15}$/.test(text) ? Number(text) : undefined) };
+
+/** Returns null for `default`. Errors: USAGE. */
+function parseOption(
+  flag: string,
+  text: string | undefined,
+  { expected, parse }: typeof TIME,
+): number | null | undefined {
+  if (text === undefined) return undefined;
+  if (text === 'default') return null;
+  const value = parse(text);
+  if (value === undefined) throw new RuntimeError('USAGE', `--${flag} must be ${expected}, or "default"`);
+  return Math.round(value);
+}
+
+async function fetchGroups(group: string | undefined, { client, remark, warn }: CommandContext): Promise<ShareGroup[]> {
   const { listShareGroups } = await operations();
   const pages: ShareGroupList[] = [];
   do pages.push(await client.call(listShareGroups, { group, limit: 1000, cursor: pages.at(-1)?.nextCursor }));
   while (pages.at(-1)?.nextCursor !== undefined);
   for (const node of new Set(pages.flatMap(({ unreachableNodes }) => unreachableNodes.map(({ nodeId }) => nodeId))))
     remark(`node ${node} did not respond, so members and backlog may be missing`);
-  return pages.flatMap(({ items }) => items);
+  const groups = pages.flatMap(({ items }) => items);
+  warn({ warnings: [...new Set(groups.flatMap(({ warnings = [] }) => warnings))] });
+  return groups;
 }
 
 const statusCells = (group: ShareGroup): [connected: string, backlog: string, oldest: string] => [
@@ -64,15 +142,29 @@ const statusCells = (group: ShareGroup): [connected: string, backlog: string, ol
   group.backlogMessages === 0 ? '-' : formatDuration(group.oldestMessageAgeMs),
 ];
 
+const queueCells = (group: ShareGroup): [declared: string, rate: string, deadLetters: string] => [
+  group.declared ? 'yes' : 'no',
+  group.acknowledgedPerSecond?.toFixed(1) ?? '-',
+  `${group.deadLetters ?? '-'}${group.deadLettersIncomplete ? '+' : ''}`,
+];
+
+const inSeconds = (ms: number | undefined): string => (ms === undefined ? 'none' : `${ms / 1000} s`);
+
 function describeGroup(group: ShareGroup): string[] {
   const [connected, backlog, oldest] = statusCells(group);
+  const [declared, rate, deadLetters] = queueCells(group);
   const facts = [
-    ['Subscription', group.subscription],
+    ['Subscription', group.topicFilter === '' ? 'none' : group.subscription],
+    ['Declared queue', declared],
     ['Strategy', group.strategy],
-    ['Ack timeout', group.ackTimeoutMs === undefined ? 'none' : `${group.ackTimeoutMs / 1000} s`],
+    ['Ack timeout', inSeconds(group.ackTimeoutMs)],
     ['Delivery limit', String(group.maxDeliveries ?? 'none')],
+    ['In-flight limit', String(group.maxInflight ?? 'none')],
+    ['Retry delay', inSeconds(group.retryDelayMs)],
     ['Backlog', backlog],
     ['Oldest message', oldest],
+    ['Acked per second', rate],
+    ['Dead letters', deadLetters],
     ['Connected', connected],
   ];
   const members = group.members.map((one) => [
@@ -81,5 +173,6 @@ function describeGroup(group: ShareGroup): string[] {
     one.connected ? 'connected' : 'offline',
     String(one.inflightMessages),
   ]);
+  if (members.length === 0) return [...columns(facts)];
   return [...columns(facts), '', ...columns([['MEMBER', 'NODE', 'STATE', 'IN FLIGHT'], ...members])];
 }

@@ -24,7 +24,7 @@ export const reloadConfiguration = defineOperation({
   run: async (_input, { node, audit }) => {
     const { applied, pending, waiting, failures, say } = await reloadOf(node)('dashboard').catch(asRefusal);
     await audit(`reloaded the configuration of node ${node.config.node_id}`); // also if only some changes were applied
-    const message = `Node ${node.config.node_id}: ${say}.`;
+    const message = [`Node ${node.config.node_id}: ${say}.`, ...unappliedFilters(node, node.reread.config)].join(' ');
     if (failures.length > 0) throw new OperationError('INVALID_CONFIG', message);
     return { message, applied: [...applied], pending: [...pending], restartRequired: [...waiting] };
   },
@@ -42,6 +42,7 @@ async function previewReload({
     `Node ${nodeId} would ${applied.length > 0 ? `apply ${applied.join(', ')}` : 'reload its files, and change no setting'}.`,
     ...(waiting.length > 0 ? [`A restart is required for ${waiting.join(', ')}.`] : []),
     ...shardRaiseEffects(node, config),
+    ...unappliedFilters(node, config),
     ...expiring.map(
       ({ stream, messages, isExact }) =>
         `The lower retention of the stream ${stream} would expire ${isExact ? '' : 'about '}${plural(messages, 'stored message')} at once.`,
@@ -79,6 +80,9 @@ function shardRaiseEffects(node: Node, next: Config): string[] {
     'Messages of different publishers have no order, even on one topic.',
   ];
 }
+
+const unappliedFilters = (node: Node, config = node.config): string[] =>
+  runningBroker(node)?.admin.shareGroups.unappliedFilters(config.mqtt.topics.share_groups) ?? [];
 
 function reloadOf({ facts }: Node): NonNullable<Node['facts']['reload']> {
   if (facts.reload === undefined) throw unavailable('This node is still starting.');

@@ -20,6 +20,7 @@ import { nodeOperations } from './nodes.js';
 import type { Operation } from './operation.js';
 import { overviewOperations } from './overview.js';
 import { publish } from './publish.js';
+import { queueOperations } from './queues.js';
 import { replicationOperations } from './replication.js';
 import { retainedMessageOperations } from './retained-messages.js';
 import { rewindSession } from './rewind.js';
@@ -39,6 +40,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   rewindSession,
   ...subscriptionOperations,
   ...shareGroupOperations,
+  ...queueOperations,
   ...topicOperations,
   getTopicHistory,
   getMessageFlow,

@@ -10,9 +10,10 @@ import { defineOperation } from './operation.js';
 import { notFound, unavailable } from './operation-error.js';
 import { decodeCursor, pageOf } from './paging.js';
 
-const groupName = z.string().min(1).max(65_535).describe('The name in `$share/GROUP/FILTER`.');
+export const groupName = z.string().min(1).max(65_535).describe('The name in `$share/GROUP/FILTER`.');
 
 const combine = (one: ShareGroup, other: ShareGroup): ShareGroup => ({
+  ...other,
   ...one,
   memberCount: one.memberCount + other.memberCount,
   connectedMemberCount: one.connectedMemberCount + other.connectedMemberCount,
@@ -21,10 +22,15 @@ const combine = (one: ShareGroup, other: ShareGroup): ShareGroup => ({
   backlogIsEstimated: one.backlogIsEstimated || other.backlogIsEstimated,
   oldestMessageAgeMs: Math.max(one.oldestMessageAgeMs, other.oldestMessageAgeMs),
   resendingDeadLetters: one.resendingDeadLetters || other.resendingDeadLetters,
+  acknowledgedPerSecond: (one.acknowledgedPerSecond ?? 0) + (other.acknowledgedPerSecond ?? 0),
+  deadLetters: (one.deadLetters ?? 0) + (other.deadLetters ?? 0),
+  // An earlier release counts none.
+  deadLettersIncomplete: (one.deadLettersIncomplete ?? true) || (other.deadLettersIncomplete ?? true),
+  warnings: [...new Set([...(one.warnings ?? []), ...(other.warnings ?? [])])],
 });
 
 /** Also returns a node that serves clients. Errors: UNAVAILABLE. */
-async function findGroups(query: Input<'share group status'>, cluster: PeerQueryFanOut) {
+export async function findGroups(query: Input<'share group status'>, cluster: PeerQueryFanOut) {
   const { answers, missing } = await cluster.query('share group status', query);
   const [first] = answers;
   if (first === undefined) throw unavailable(`No node is serving clients.${describeMissing(missing)}`);
@@ -59,7 +65,10 @@ export const resendGroupDeadLetters = defineOperation({
   needs: 'cluster',
   input: z.strictObject({ group: groupName }),
   run: async ({ group }, { cluster }) => {
-    const { groups, node, missing } = await findGroups({ group }, cluster);
+    const { groups: all, node, missing } = await findGroups({ group }, cluster);
+    const groups = all.filter(
+      ({ declared, memberCount, backlogMessages }) => declared || memberCount + backlogMessages > 0,
+    );
     if (groups.length === 0 && missing.length > 0)
       throw unavailable(`No responding node has a member of the group ${group}.${describeMissing(missing)}`);
     if (groups.length === 0)

@@ -8,6 +8,7 @@ import type { INSPECTION_QUERIES, PeerMessage } from './inspection-query-schemas
 import { messageOf } from './message-to-json.js';
 import { brokerOf, type NodeWithHistory } from './node-status.js';
 import type { Input, QueryResult } from './peer-query-schemas.js';
+import { changeQueue, checkQueueChange } from './queue-change-handlers.js';
 
 type Inspection = RunningBroker['admin'];
 
@@ -36,6 +37,8 @@ export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
     const groups = await brokerOf(node).admin.shareGroups.list(query);
     return { groups: groups.map((one) => toShareGroup(one, node.config.node_id, LISTED_MEMBERS_MAX / groups.length)) };
   },
+  'check queue change': (input) => checkQueueChange(input, brokerOf(node)),
+  'change queue': (input) => changeQueue(input, brokerOf(node), node.clock),
   'resend to group': async ({ subscription }) => await brokerOf(node).admin.shareGroups.resend(subscription),
   'stream status': async () => {
     const status = runningBroker(node)?.streams.status;
@@ -87,9 +90,12 @@ const toShareGroup = (status: ShareGroupStatus, nodeId: number, membersMax: numb
   subscription: status.name,
   group: status.group,
   topicFilter: status.topicFilter,
+  declared: status.isQueue,
   strategy: status.strategy,
   ackTimeoutMs: status.ackTimeoutMs,
   maxDeliveries: status.deliveriesMax,
+  maxInflight: status.inflightMax,
+  retryDelayMs: status.retryDelayMs,
   memberCount: status.members.length,
   connectedMemberCount: status.members.filter(({ isConnected }) => isConnected).length,
   members: status.members.slice(0, membersMax).map((member) => ({
@@ -101,7 +107,11 @@ const toShareGroup = (status: ShareGroupStatus, nodeId: number, membersMax: numb
   backlogMessages: status.backlog,
   backlogIsEstimated: !status.isExact,
   oldestMessageAgeMs: status.oldestAgeMs,
+  acknowledgedPerSecond: status.ackRate,
+  deadLetters: status.deadLetters,
+  deadLettersIncomplete: !status.areDeadLettersCounted,
   resendingDeadLetters: status.isResending,
+  warnings: [...status.warnings],
 });
 
 /** 0 stands for no limit. */

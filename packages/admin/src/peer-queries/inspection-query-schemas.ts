@@ -3,10 +3,16 @@
 import * as z from 'zod';
 import { TopicMessage } from '../api-schemas/index.js';
 import { PendingStreamChange, ShareGroup, Stream, WatchedTopic, WatchRule } from '../api-schemas/v2/index.js';
+import { QUEUE_FIELDS } from '../api-schemas/v2/share-groups.js';
 
 const message = TopicMessage.extend({ topic: z.string(), expiresAtMs: z.number().optional() });
 const limits = { limit: z.number(), payloadBytesMax: z.number() };
 const messageCount = z.object({ messages: z.number(), isExact: z.boolean() });
+/** Without `fields`, the queue is deleted. */
+const queueChange = z.object({ group: z.string(), fields: z.object(QUEUE_FIELDS).optional() });
+const refusal = z
+  .object({ code: z.enum(['INVALID_REQUEST', 'CONFLICT', 'UNAVAILABLE']), message: z.string() })
+  .optional();
 const queuePosition = z.tuple([z.number(), z.number()]).readonly().optional();
 
 export type PeerMessage = z.infer<typeof message>;
@@ -54,6 +60,21 @@ export const INSPECTION_QUERIES = {
   'share group status': {
     input: z.object({ group: z.string().optional(), after: z.string().optional(), limit: z.number().optional() }),
     answer: z.object({ groups: z.array(ShareGroup) }),
+  },
+  /** Each broker checks its own configuration. Only the group coordinator counts the `deleted` messages. */
+  'check queue change': {
+    input: queueChange,
+    answer: z.object({
+      refusal,
+      storedFilter: z.string().optional(),
+      deleted: messageCount.optional(),
+      warnings: z.array(z.string()).optional(),
+    }),
+  },
+  /** Can be repeated while it is pending. */
+  'change queue': {
+    input: queueChange.extend({ storedFilter: z.string().optional() }),
+    answer: z.object({ refusal, isPending: z.boolean().optional() }),
   },
   'resend to group': {
     input: z.object({ subscription: z.string() }),

@@ -4,10 +4,13 @@ import { listOf, nodeId, unreachableNodes } from './common-fields.js';
 export const ShareGroup = z.object({
   subscription: z.string().describe('`$share/GROUP/FILTER`. Each filter of a group has its own members and backlog.'),
   group: z.string(),
-  topicFilter: z.string(),
+  topicFilter: z.string().describe('Empty for a configured group that has no subscription.'),
+  declared: z.boolean().optional().describe('Whether it is a declared queue, which stores messages without members.'),
   strategy: z.string().describe('How the member for a message is chosen, such as `round_robin` or `hash_topic`.'),
   ackTimeoutMs: z.number().optional(),
   maxDeliveries: z.number().optional(),
+  maxInflight: z.number().optional(),
+  retryDelayMs: z.number().optional(),
   memberCount: z.number(),
   connectedMemberCount: z.number(),
   members: z
@@ -23,9 +26,23 @@ export const ShareGroup = z.object({
   backlogMessages: z.number().describe('The messages that no member has acknowledged, including those in flight.'),
   backlogIsEstimated: z.boolean().describe('A large backlog is extrapolated from samples.'),
   oldestMessageAgeMs: z.number().describe('0 without a backlog.'),
+  acknowledgedPerSecond: z.number().optional().describe('The average of about the last ten seconds.'),
+  deadLetters: z.number().optional().describe('The stored dead letters that have not been resent.'),
+  deadLettersIncomplete: z.boolean().optional().describe('True if there may be more than `deadLetters`.'),
   resendingDeadLetters: z.boolean(),
+  warnings: z.array(z.string()).optional().describe('Likely mistakes, such as a filter that differs from the queue.'),
 });
 export type ShareGroup = z.infer<typeof ShareGroup>;
+
+/** An omitted field keeps its value, and null restores its default. */
+export const QUEUE_FIELDS = {
+  topicFilter: z.string().optional().describe('Required for a new queue.'),
+  strategy: z.string().nullish().describe('Such as `hash_topic`. For all options, null restores the default.'),
+  ackTimeoutMs: z.number().nullish(),
+  maxDeliveries: z.number().nullish(),
+  maxInflight: z.number().nullish(),
+  retryDelayMs: z.number().nullish(),
+};
 
 export const ShareGroupList = listOf(ShareGroup)
   .extend({ unreachableNodes })

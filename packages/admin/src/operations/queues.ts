@@ -1,0 +1,129 @@
+// Creates, changes and deletes declared queues. Every broker checks a change, and one applies it.
+
+import * as z from 'zod';
+import type { Preview } from '../api-schemas/v2/index.js';
+import { QUEUE_FIELDS } from '../api-schemas/v2/share-groups.js';
+import { withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
+import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
+import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
+import { describeQueued } from './message-deletion.js';
+import { type Context, defineOperation } from './operation.js';
+import { notFound, OperationError, unavailable } from './operation-error.js';
+import { findGroups, groupName } from './share-groups.js';
+
+type Change = Input<'check queue change'>;
+
+interface Plan extends Pick<QueryResult<'check queue change'>, 'storedFilter' | 'deleted'> {
+  readonly change: Change;
+  readonly kind: 'create' | 'update' | 'change filter' | 'delete';
+  /** A node that serves clients. */
+  readonly node: number;
+  readonly warnings: string[];
+}
+
+/** Each takes a second while the change is pending. */
+const ATTEMPTS_MAX = 20;
+
+export const declareQueue = defineOperation({
+  summary: 'Creates a declared queue, or changes the given options of one',
+  method: 'PATCH',
+  path: '/share-groups/{group}',
+  role: 'admin',
+  needs: 'cluster',
+  input: z.strictObject({ group: groupName, ...QUEUE_FIELDS }),
+  preview: async ({ group, ...fields }, context) => toPreview(await planChange({ group, fields }, context)),
+  run: async ({ group, ...fields }, context) => apply(await planChange({ group, fields }, context), context),
+  audit: ({ group, ...fields }) => `declared the queue ${group} with ${JSON.stringify(fields)}`,
+});
+
+export const deleteQueue = defineOperation({
+  summary: 'Deletes a declared queue and its backlog',
+  method: 'DELETE',
+  path: '/share-groups/{group}',
+  role: 'admin',
+  needs: 'cluster',
+  input: z.strictObject({ group: groupName }),
+  preview: async (change, context) => toPreview(await planChange(change, context)),
+  run: async (change, context) => apply(await planChange(change, context), context),
+  audit: ({ group }) => `deleted the queue ${group}`,
+});
+
+/** Errors: INVALID_REQUEST, CONFLICT, NOT_FOUND, UNAVAILABLE. */
+async function planChange(change: Change, { cluster }: Context<'cluster'>): Promise<Plan> {
+  const { group, fields } = change;
+  const { answers, missing } = await cluster.query('check queue change', change);
+  for (const answer of answers) throwIfRefused(answer);
+  const answer = answers.find(({ deleted }) => deleted !== undefined) ?? answers[0];
+  if (answer === undefined) throw unavailable(`No node can change queues.${describeMissing(missing)}`);
+  const { node, storedFilter, deleted } = answer;
+  if (fields === undefined && storedFilter === undefined)
+    throw notFound(
+      `There is no declared queue ${JSON.stringify(group)}.`,
+      'Any other group ends with its last member.',
+    );
+  const filter = fields && (fields.topicFilter ?? storedFilter);
+  const warnings = [...new Set(answers.flatMap((one) => one.warnings ?? []))];
+  const unchecked = describeMissing(withoutStandbys(missing));
+  if (unchecked !== '') warnings.push(`The configuration of some nodes could not be checked.${unchecked}`);
+  for (const { subscription, topicFilter, memberCount, deadLetters = 0 } of (await findGroups({ group }, cluster))
+    .groups) {
+    if (topicFilter === filter) continue;
+    if (memberCount > 0)
+      warnings.push(`${subscription} continues as an ordinary group with ${plural(memberCount, 'member')}.`);
+    if (deadLetters > 0 && fields)
+      warnings.push(
+        `${subscription} has ${plural(deadLetters, 'dead letter')}, which cannot be resent to another filter.`,
+      );
+  }
+  return { change, kind: kindOf(storedFilter, filter), node, storedFilter, deleted, warnings };
+}
+
+function kindOf(storedFilter: string | undefined, filter: string | undefined): Plan['kind'] {
+  if (storedFilter === undefined) return 'create';
+  if (filter === undefined) return 'delete';
+  return filter === storedFilter ? 'update' : 'change filter';
+}
+
+function describe({ kind, change: { group, fields }, storedFilter, deleted }: Plan, verb: 'was' | 'would be'): string {
+  const lost = deleted ? describeQueued(deleted.messages, deleted.isExact) : 'an unknown number of queued messages';
+  const usage = `Workers subscribe to $share/${group}/${fields?.topicFilter} at QoS 1.`;
+  switch (kind) {
+    case 'create':
+      return `The queue ${group} ${verb} declared. ${usage}`;
+    case 'update':
+      return `The queue ${group} ${verb} updated.`;
+    case 'change filter':
+      return `The filter ${storedFilter} of the queue ${group} ${verb} replaced, which deletes ${lost} outside the new filter. ${usage}`;
+    case 'delete':
+      return `The queue ${group} ${verb} deleted, with ${lost}.`;
+  }
+}
+
+function toPreview(plan: Plan): Omit<Preview, 'dryRun'> {
+  const { kind, deleted, warnings } = plan;
+  const isUncounted = deleted === undefined && (kind === 'delete' || kind === 'change filter');
+  return {
+    message: describe(plan, 'would be'),
+    wouldDelete: { queues: kind === 'delete' ? 1 : 0, queuedMessages: deleted?.messages ?? 0 },
+    warnings,
+    ...(isUncounted && { incomplete: true }),
+  };
+}
+
+async function apply(plan: Plan, { cluster, audit }: Context<'cluster'>) {
+  const { change, storedFilter, node, warnings } = plan;
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const [answer] = (await cluster.query('change queue', { ...change, storedFilter }, node)).answers;
+    if (answer === undefined) break;
+    throwIfRefused(answer);
+    if (!answer.isPending) return { message: describe(plan, 'was'), warnings };
+  }
+  await audit(`tried to ${change.fields ? 'declare' : 'delete'} the queue ${change.group}, which no node confirmed`);
+  throw unavailable(`Node ${node} has not confirmed the change, which may still take effect.`, 'Repeat the request.');
+}
+
+function throwIfRefused({ node, refusal }: QueryResult<'change queue'> & { readonly node: number }): void {
+  if (refusal !== undefined) throw new OperationError(refusal.code, `Node ${node}: ${refusal.message}.`);
+}
+
+export const queueOperations = { declareQueue, deleteQueue };

@@ -1,0 +1,71 @@
+// Checks and applies the change of a declared queue on this node's broker.
+
+import type { QueueDeclaration, RunningBroker } from '@robustmq/mqtt-broker';
+import type { Clock } from '@robustmq/stdx/clock';
+import { CodedError } from '@robustmq/stdx/coded-error';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import type { Input, QueryResult } from './peer-query-schemas.js';
+
+type Change = Input<'check queue change'>;
+type Refusal = NonNullable<QueryResult<'change queue'>['refusal']>;
+
+/** Within the timeout of a query between nodes. */
+const WAIT_MS_MAX = 1000;
+const REFUSALS: Readonly<Record<string, Refusal['code']>> = {
+  INVALID_OPTION: 'INVALID_REQUEST',
+  QUEUE_CONFLICT: 'CONFLICT',
+  QUOTA_EXCEEDED: 'CONFLICT',
+};
+
+export async function checkQueueChange(
+  change: Change,
+  { admin }: RunningBroker,
+): Promise<QueryResult<'check queue change'>> {
+  const stored = admin.shareGroups.declaration(change.group);
+  const queue = changed(stored, change);
+  try {
+    if (queue === undefined) admin.shareGroups.checkDeletion(change.group);
+    const warnings = queue && admin.shareGroups.checkDeclaration(queue);
+    const isPurged = stored !== undefined && stored.filter !== queue?.filter;
+    const deleted = isPurged ? await admin.deletionPreview.ofQueue(stored, queue?.filter) : undefined;
+    return { storedFilter: stored?.filter, deleted, warnings };
+  } catch (error) {
+    return { refusal: toRefusal(error) };
+  }
+}
+
+export async function changeQueue(
+  change: Input<'change queue'>,
+  { admin: { shareGroups } }: RunningBroker,
+  clock: Clock,
+): Promise<QueryResult<'change queue'>> {
+  const { group, storedFilter: replacesFilter } = change;
+  const queue = changed(shareGroups.declaration(group), change);
+  try {
+    const changing = queue ? shareGroups.declare(queue, { replacesFilter }) : shareGroups.delete(group);
+    return { isPending: (await waitAtMost(clock, WAIT_MS_MAX, changing)) === 'late' };
+  } catch (error) {
+    return { refusal: toRefusal(error) };
+  }
+}
+
+/** Returns undefined for a deletion. */
+function changed(stored: QueueDeclaration | undefined, { group, fields }: Change): QueueDeclaration | undefined {
+  if (fields === undefined) return undefined;
+  const merge = <Value>(given: Value | null | undefined, before: Value | undefined) =>
+    given === null ? undefined : (given ?? before);
+  return {
+    group,
+    filter: merge(fields.topicFilter, stored?.filter),
+    strategy: merge(fields.strategy, stored?.strategy),
+    ackTimeoutMs: merge(fields.ackTimeoutMs, stored?.ackTimeoutMs),
+    deliveriesMax: merge(fields.maxDeliveries, stored?.deliveriesMax),
+    inflightMax: merge(fields.maxInflight, stored?.inflightMax),
+    retryDelayMs: merge(fields.retryDelayMs, stored?.retryDelayMs),
+  } as QueueDeclaration; // the broker validates it
+}
+
+function toRefusal(error: unknown): Refusal {
+  if (!(error instanceof CodedError)) throw error;
+  return { code: REFUSALS[error.code] ?? 'UNAVAILABLE', message: error.message };
+}
