@@ -74,6 +74,23 @@ export function robustmq(settings: readonly string[] = [], launcher = LAUNCHER):
   };
 }
 
+/** One node of a cluster whose nodes reach each other on `ports`. */
+export async function robustmqNode(
+  ports: readonly number[],
+  index: number,
+  settings: readonly string[],
+  launcher?: string,
+): Promise<BrokerKind> {
+  const cluster = [
+    `node_id=${index + 1}`,
+    `grpc.bind=127.0.0.1:${ports[index]}`,
+    `mqtt.cluster.bind=127.0.0.1:${await freePort()}`,
+    'mqtt.cluster.brokers=many',
+    ...ports.map((port, i) => `meta.peers.${i + 1}=127.0.0.1:${port}`),
+  ];
+  return robustmq([...cluster, ...settings], launcher);
+}
+
 /** Returns this build, and the earlier one if there is one. */
 export function builds(earlier: string | undefined): BrokerKind[] {
   return [robustmq(), ...(earlier ? [{ ...robustmq([], earlier), name: EARLIER }] : [])];
@@ -149,7 +166,7 @@ export function withPlugin(source: string): readonly [ours: BrokerKind, aedes: B
 }
 
 /** Returns a NATS node that serves MQTT from streams with a replica on each node. Without routes, it runs alone. */
-export function natsNode(peer: NatsPeer, routePorts: readonly number[] = [], index = 0): BrokerKind {
+export function natsNode(peer: NatsPeer, routePorts: readonly number[] = [], index = 0, natsPort?: number): BrokerKind {
   return {
     name: peer.name,
     isNative: true,
@@ -157,7 +174,7 @@ export function natsNode(peer: NatsPeer, routePorts: readonly number[] = [], ind
       const routes = routePorts.map((route) => `"nats://127.0.0.1:${route}"`).join(', ');
       const lines = [
         `server_name: node${index}`,
-        `listen: 127.0.0.1:${await freePort()}`,
+        `listen: 127.0.0.1:${natsPort ?? (await freePort())}`,
         jetStreamConfig(peer, directory),
         routes && `cluster { name: bench, listen: 127.0.0.1:${routePorts[index]}, routes: [${routes}] }`,
         `mqtt { listen: 127.0.0.1:${port}, stream_replicas: ${routePorts.length || 1}, max_ack_pending: 1000, ack_wait: "60s" }`,

@@ -2,7 +2,7 @@
 // A single node of each runs the same durable workloads.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Broker, type BrokerKind, natsNode, robustmq } from './brokers.js';
+import { Broker, type BrokerKind, natsNode, robustmq, robustmqNode } from './brokers.js';
 import { findNats } from './peers.js';
 import { cpuMicroseconds, elapsedMs, freePort, pinToClientCore, poll } from './processes.js';
 import {
@@ -156,16 +156,7 @@ function build(name: string, launcher?: string): Contender {
     sessions: 1000,
     code: 'cold',
     single: robustmq([], launcher),
-    node: async (ports, index) => {
-      const settings = [
-        `node_id=${index + 1}`,
-        `grpc.bind=127.0.0.1:${ports[index]}`,
-        `mqtt.cluster.bind=127.0.0.1:${await freePort()}`,
-        'mqtt.cluster.brokers=many',
-        ...ports.map((port, i) => `meta.peers.${i + 1}=127.0.0.1:${port}`),
-      ];
-      return robustmq(settings, launcher);
-    },
+    node: (ports, index) => robustmqNode(ports, index, [], launcher),
   };
 }
 

@@ -28,6 +28,7 @@ const SECTIONS = {
   cores: 3,
   load: 3,
   presence: 2,
+  queues: 7,
   tarball: 3,
   backup: 30,
   silence: 20,
