@@ -1,13 +1,14 @@
 // Tests the users, acl and bans commands against metadata behind gRPC, and a broker that applies the changes.
 
-import { mkdtemp } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { META_SERVICES, type MetaService, startMeta } from '@robustmq/meta-raft';
 import { ReasonCode } from '@robustmq/mqtt-broker';
 import { TestBroker } from '@robustmq/mqtt-broker/testing';
 import { Health, type RpcServer, startRpcServer } from '@robustmq/node-runtime';
+import { createUserBatch } from '../src/operations/users.js';
 import { runCommand } from './command-runner.js';
 
 const SECRET = 'correct horse battery staple';
@@ -141,5 +142,65 @@ describe('bans', () => {
       await expect(type(['bans', 'add', 'client', 'x', '--for', duration])).rejects.toMatchObject({ code: 'USAGE' });
     }
     expect(await type(['bans', 'list'])).toEqual([]);
+  });
+});
+
+describe('generated passwords', () => {
+  const rowsOf = async (file: string) =>
+    (await readFile(file, 'utf8'))
+      .split('\n')
+      .slice(1, -1)
+      .map((line) => ({ username: line.split(',')[0], password: line.split(',')[1] }));
+
+  async function prepare(names: readonly string[]) {
+    const directory = await mkdtemp(join(tmpdir(), 'robustmq-provision-'));
+    const [list, output] = [join(directory, 'list'), join(directory, 'out.csv')];
+    await writeFile(list, `\ufeff${names.join('\r\n')}`, 'utf16le');
+    return {
+      directory,
+      output,
+      run: (...more: string[]) => type(['users', 'provision', list, '--output', output, ...more]),
+    };
+  }
+
+  it('are printed once, and a list replaces them only on request', async () => {
+    const [password] = await type(['users', 'add', 'fan-1', '--generate', '--role', 'view']);
+    const fan = { username: 'fan-1', password };
+    const first = await prepare(['fan-2', 'fan-1']);
+    await expect(first.run()).rejects.toThrow('list:2: the user fan-1 exists');
+    expect(await first.run('--existing', 'replace', '--dry-run')).toContainEqual(
+      expect.stringContaining('1 existing user would'),
+    );
+    await first.run('--existing', 'skip');
+    expect(await rowsOf(first.output)).toMatchObject([{ username: 'fan-2' }]);
+    expect((await stat(first.output)).mode & 0o777).toBe(0o600);
+    await expect(first.run('--existing', 'replace')).rejects.toThrow('choose another --output');
+    expect(await connectUntil(0, fan)).toBe(0);
+    await (await prepare(['fan-1'])).run('--existing', 'replace');
+    expect(await connectUntil(0x86, fan)).toBe(0x86);
+    expect(await type(['users', 'list'])).toContainEqual(expect.stringContaining('fan-1 (role view)'));
+  });
+
+  const names = Array.from({ length: 1002 }, (_, i) => `pump-${i}`);
+
+  it('are not created if a line after the first batch is bad', async () => {
+    const { directory, run } = await prepare([...names, 'a,b']);
+    await expect(run()).rejects.toThrow('list:1003:');
+    expect(await readdir(directory)).toEqual(['list']);
+    expect((await type(['users', 'list'])).join()).not.toContain('pump-');
+  });
+
+  it('are complete after a lost response and a second run', async () => {
+    const { output, run } = await prepare(names);
+    const save = createUserBatch.run;
+    const lost: typeof save = (...given) => save(...given).then(() => Promise.reject(new Error('response lost')));
+    jest.spyOn(createUserBatch, 'run').mockImplementationOnce(save).mockImplementationOnce(lost);
+    await expect(run()).rejects.toThrow('response lost');
+    await type(['users', 'provision', `${output}.remaining`, '--existing', 'replace', '--output', `${output}.2`]);
+    const rows = [...(await rowsOf(output)), ...(await rowsOf(`${output}.2`))];
+    expect(rows.map(({ username }) => username)).toEqual(names);
+    expect(new Set(rows.map(({ password }) => password)).size).toBe(names.length);
+    for (const row of rows.slice(-4)) expect(await connectUntil(0, row)).toBe(0);
+    await expect((await prepare(names)).run()).rejects.toThrow('1,002 in all');
   });
 });

@@ -138,7 +138,7 @@ it('every command with a result has --json, and every other server command is ru
     .filter((name) => !LINES.some((line) => `${line} `.startsWith(`${name} `)));
   expect(
     untested.filter((name) => !/^(members|meta|journal|brokers|bridges|backup|kafka|groups) /.test(name)).sort(),
-  ).toEqual(['decommission', 'stop', 'subscribe', 'trace']);
+  ).toEqual(['decommission', 'stop', 'subscribe', 'trace', 'users provision']);
 });
 
 describe.each([

@@ -138,6 +138,8 @@ const ACCESS_CONTROL: Samples = {
   createUser: { input: { username: 'bob', password: 'secret', scram: false } },
   getUser: withUser({ username: 'ann' }),
   setUser: withUser({ username: 'ann', role: 'view' }),
+  generatePassword: { input: { username: 'pump' } },
+  createUserBatch: { input: { usernames: ['pump-1', 'pump-2'] } },
   deleteUser: withUser({ username: 'ann' }),
   listRuleSets: { input: {} },
   createRuleSet: { input: { name: 'new', rules: ['allow all #'] } },

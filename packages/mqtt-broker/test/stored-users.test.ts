@@ -5,9 +5,11 @@ import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { AccessStore } from '../src/access/access-store.js';
 import { PasswordAuthenticator } from '../src/access/password-authenticator.js';
-import { formatPasswordHash } from '../src/access/password-hash.js';
+import { formatPasswordHash, hashPassword } from '../src/access/password-hash.js';
 import { StoredUserAuthenticator } from '../src/access/stored-user-authenticator.js';
+import { decodeUser, needsNewHash, withNewHash } from '../src/access/user-record.js';
 
 const KEY = 'mqtt/default/users/ann';
 
@@ -62,4 +64,23 @@ it('the upgrade of a stored password does not recreate a user who is removed con
   await expect(transact.mock.results[0]?.value).resolves.toMatchObject({ succeeded: false });
   expect(await meta.get(KEY)).toBeUndefined();
   kept.close();
+});
+
+it('only a generated password has a fast hash, which it regains after version 0.4 has replaced it', async () => {
+  const meta = createMemoryMeta();
+  const store = new AccessStore(meta);
+  const record = async () => (await meta.get(KEY))?.value ?? Buffer.alloc(0);
+  const stateOf = (value: Buffer) => [decodeUser(value).hash?.kind, needsNewHash(decodeUser(value))];
+  const [{ password = '' } = {}] = await store.generatePasswords(['ann'], { scram: 'none' });
+  expect(password).toMatch(/^pw[\da-z]{25}$/);
+  expect(stateOf(await record())).toEqual(['sha512', false]);
+  expect([await store.verifyPassword('ann', password), await store.verifyPassword('ann', 'x')]).toEqual([true, false]);
+
+  const fields = JSON.parse(String(await record()));
+  const rehashed = Buffer.from(JSON.stringify({ ...fields, hash: await hashPassword(password) }));
+  expect(stateOf(rehashed)).toEqual(['scrypt', true]);
+  expect(stateOf(await withNewHash(rehashed, password))).toEqual(['sha512', false]);
+
+  await store.setUser('ann', `pw${'0'.repeat(25)}`, { scram: 'none' });
+  expect(stateOf(await record())).toEqual(['scrypt', false]);
 });

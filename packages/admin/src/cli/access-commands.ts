@@ -48,9 +48,10 @@ export const accessCommands: readonly AdminCommand[] = [
     args: USER_ARG,
     flags: {
       ...PREVIEW_FLAGS,
+      generate: { type: 'boolean', describe: 'generate a password that is fast to verify, and print it once' },
       'without-scram': {
         type: 'boolean',
-        describe: 'store only the scrypt hash, which disables SCRAM-SHA-256 for this user',
+        describe: 'store only the password hash, which disables SCRAM-SHA-256 for this user',
       },
       'keep-connections': {
         type: 'boolean',
@@ -65,22 +66,59 @@ export const accessCommands: readonly AdminCommand[] = [
     examples: [
       { typed: 'users add ann', does: 'prompt for the password twice' },
       { typed: 'users add ann < password.txt', does: 'read the password from the first line of a file' },
+      { typed: 'users add pump-7 --generate', does: 'print a new password for a device' },
       { typed: 'users add ann --role operate', does: 'also allow ann to operate the broker from the dashboard' },
     ],
-    run: async (given, { client, input, result, warn }) => {
-      const { setUser } = await import('../operations/users.js');
+    run: async (given, { client, input, result, remark, warn }) => {
+      const { generatePassword, setUser } = await import('../operations/users.js');
       const { name: username, role, withoutScram, keepConnections } = given;
       const user = {
         username,
-        password: await readPassword(input),
         role,
         scram: !withoutScram,
         ...(keepConnections && { keepConnections }),
       };
-      const output = await client.call(setUser, user).catch(asInvalidSetting);
+      if (given.generate) {
+        const generated = await client.call(generatePassword, user).catch(asInvalidSetting);
+        result(generated, generated.password);
+        remark(`user ${username} saved on all nodes; store this password now: it cannot be shown again`);
+        return warn(generated);
+      }
+      const password = await readPassword(input);
+      const output = await client.call(setUser, { ...user, password }).catch(asInvalidSetting);
       result(output, `user ${username} saved on all nodes`);
       return warn(output);
     },
+  }),
+  serverCommand({
+    typed: 'users provision <list>',
+    about: 'add the users of a list with generated passwords, and write their credentials as CSV',
+    args: {
+      list: { type: 'string', demandOption: true, describe: 'a file with one name per line, or CSV with a header' },
+    },
+    flags: {
+      ...PREVIEW_FLAGS,
+      output: {
+        type: 'string',
+        demandOption: true,
+        describe: 'a new file for the credentials, which only you can read',
+      },
+      column: { type: 'string', describe: 'the header of the column that has the user names' },
+      existing: {
+        type: 'string',
+        choices: ['skip', 'replace'] as const,
+        describe: 'skip existing users, or replace their passwords; if omitted, an existing user is an error',
+      },
+      'keep-connections': { type: 'boolean', describe: 'do not close the connections of users whose password changes' },
+    },
+    examples: [
+      { typed: 'users provision devices.txt --output credentials.csv', does: 'add a user for each line' },
+      {
+        typed: 'users provision fleet.csv --column serial --existing skip --output new.csv',
+        does: 'add only the new devices of a table',
+      },
+    ],
+    run: async (given, context) => (await import('./provision-users.js')).provisionUsers(given, context),
   }),
   serverCommand({
     typed: 'users remove <name>',

@@ -18,6 +18,7 @@ const WATCH_THE_SIGNAL: readonly string[] = [
   'meta repair',
   'meta restore',
   'meta snapshot',
+  'users provision',
 ];
 
 const MAYBE_CHANGED = 'a change that was already sent may still take effect: check, and repeat the command if needed';

@@ -25,16 +25,18 @@ export function nameWarning(name: string): string | undefined {
 }
 
 /**
- * Returns a warning if the user is also defined in the configuration or the password file. Those definitions take
+ * Returns a warning if one of the users is also defined in the configuration or the password file. Those definitions take
  * precedence over the metadata.
  */
 export async function configuredUserWarning(
   { users, password_file: file }: Pick<Config['mqtt']['auth'], 'users' | 'password_file'>,
-  name: string,
+  ...names: readonly string[]
 ): Promise<string | undefined> {
   const inFile = file === undefined ? undefined : await readPasswordFile(file).catch(() => undefined);
-  const source = Object.hasOwn(users, name) ? 'mqtt.auth.users' : inFile?.has(name) ? file : undefined;
-  return source && `${name} is defined in ${source}, so this change does not affect its MQTT clients: edit it there`;
+  const name = names.find((one) => Object.hasOwn(users, one) || inFile?.has(one));
+  if (name === undefined) return undefined;
+  const source = Object.hasOwn(users, name) ? 'mqtt.auth.users' : file;
+  return `${name} is defined in ${source}, so this change does not affect its MQTT clients: edit it there`;
 }
 
 /**

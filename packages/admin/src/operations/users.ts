@@ -1,12 +1,23 @@
 import { AccessStore, type User as StoredUser } from '@robustmq/mqtt-broker/access';
+import { assert } from '@robustmq/stdx/assert';
 import * as z from 'zod';
 import { WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
-import { DeletedUser, ReplacedUser, type Result, Role, User, UserList } from '../api-schemas/v2/index.js';
+import {
+  DeletedUser,
+  GeneratedPassword,
+  ReplacedUser,
+  type Result,
+  Role,
+  User,
+  UserBatch,
+  UserList,
+} from '../api-schemas/v2/index.js';
+import { plural } from '../peer-queries/status-descriptions.js';
 import { ApiTokenStore } from './api-token-store.js';
 import { itemOperation } from './item-operation.js';
 import { withDisconnect } from './message-deletion.js';
 import { type Context, defineOperation } from './operation.js';
-import { asInvalidField, conflict, notFound, OperationError } from './operation-error.js';
+import { asInvalidField, conflict, invalidField, notFound, OperationError } from './operation-error.js';
 import { pageOf } from './paging.js';
 import { remainingTokensWarning, tokensCreatedBy } from './tokens.js';
 import { configuredUserWarning, firstUserWarning, nameWarning, presentWarnings } from './user-name-warnings.js';
@@ -51,7 +62,7 @@ const UserSettings = z.strictObject({
     .enum([...Role.options, 'none'])
     .optional()
     .describe('If omitted, the role is unchanged.'),
-  scram: z.boolean().default(true).describe('False stores only the scrypt hash, which disables SCRAM-SHA-256.'),
+  scram: z.boolean().default(true).describe('False stores only the password hash, which disables SCRAM-SHA-256.'),
   keepConnections: z
     .boolean()
     .optional()
@@ -88,27 +99,129 @@ export const setUser = defineOperation({
   input: UserSettings,
   preview: async ({ username: name, password, role, keepConnections }, context) => {
     const store = await storeOf(context);
-    const preview = { message: `User ${name} would be saved.`, wouldDelete: {} };
     if (password === undefined) {
       if (role === undefined) throw noChange();
       if ((await store.loginOf(name)) === undefined) throw noUser(name);
-      return preview;
+      return previewSave(name, 'keep', context);
     }
     const isChanged = await store
       .wouldChangePassword(name, password)
       .catch(asInvalidField(password === '' ? 'password' : 'username'));
-    if (!isChanged || keepConnections || (await configuredUserWarning(context.config().mqtt.auth, name)))
-      return preview;
-    const message = `The password of ${name} would change, and its connections would be closed.`;
-    return withDisconnect({ ...preview, message }, { kind: 'user', value: name }, context);
+    return previewSave(name, isChanged && !keepConnections ? 'close' : 'keep', context);
   },
   run: (input, context) => saveUser(input, context).then(({ message, warnings }) => ({ message, warnings })),
   audit: (input) => describeChange(input.password === undefined ? 'changed' : 'set the password of', input),
 });
 
-async function saveUser(settings: UserSettings, context: Context<'metadata'>): Promise<Result & { replaced: boolean }> {
-  const { username: name, password, role, scram, keepConnections } = settings;
+async function previewSave(name: string, connections: 'close' | 'keep', context: Context<'metadata'>) {
+  if (connections === 'keep' || (await configuredUserWarning(context.config().mqtt.auth, name)))
+    return { message: `User ${name} would be saved.`, wouldDelete: {} };
+  const message = `The password of ${name} would change, and its connections would be closed.`;
+  return withDisconnect({ message, wouldDelete: {} }, { kind: 'user', value: name }, context);
+}
+
+export const generatePassword = defineOperation({
+  summary: 'Adds a user with a generated password, or replaces its password with one',
+  method: 'POST',
+  path: '/users/{username}/generate-password',
+  role: 'admin',
+  needs: 'metadata',
+  input: UserSettings.omit({ password: true }),
+  output: GeneratedPassword,
+  preview: async ({ username: name, keepConnections }, context) => {
+    const { length } = await (await storeOf(context)).existingUsers([name]).catch(asInvalidField('username'));
+    const preview = await previewSave(name, length > 0 && !keepConnections ? 'close' : 'keep', context);
+    return { ...preview, wouldDelete: { ...preview.wouldDelete, passwords: length } };
+  },
+  run: async (settings, context) => {
+    const { username: name } = settings;
+    const store = await storeOf(context);
+    const existing = await store.existingUsers([name]).catch(asInvalidField('username'));
+    const tokens = remainingTokensWarning(name, existing.length > 0 ? await tokensCreatedBy(name, context) : []);
+    const warnings = presentWarnings([...(await warningsAbout([name], context)), tokens]);
+    const [credentials] = await store.generatePasswords([name], optionsOf(settings));
+    assert(credentials !== undefined, 'each user must get a password');
+    return { message: `User ${name} saved on all nodes.`, ...credentials, warnings };
+  },
+  audit: (input) => describeChange('generated a password for', input),
+});
+
+export const BATCH_USERS_MAX = 1000;
+
+const BatchSettings = z.strictObject({
+  usernames: z.array(z.string()).min(1).max(BATCH_USERS_MAX),
+  replace: z
+    .boolean()
+    .default(false)
+    .describe('True gives existing users a new password. Otherwise, an existing user fails the whole request.'),
+  keepConnections: UserSettings.shape.keepConnections,
+});
+
+export const createUserBatch = defineOperation({
+  summary: 'Adds up to 1,000 users with generated passwords, without SCRAM-SHA-256',
+  method: 'POST',
+  path: '/user-batches',
+  role: 'admin',
+  needs: 'metadata',
+  input: BatchSettings,
+  output: UserBatch,
+  preview: async (input, context) => {
+    const { length } = await checkBatch(input, context);
+    const message = describeBatch(input.usernames.length - length, length, input);
+    return { message, wouldDelete: { passwords: length } };
+  },
+  run: async (input, context) => {
+    const { usernames } = input;
+    await checkBatch(input, context);
+    const warnings = presentWarnings(await warningsAbout(usernames, context));
+    // A SCRAM verifier takes 10 ms, which is a quarter of an hour for 100,000 devices.
+    const credentials = await (await storeOf(context)).generatePasswords(
+      usernames,
+      optionsOf({ ...input, scram: false }),
+    );
+    return { message: `${plural(usernames.length, 'user')} saved on all nodes.`, credentials, warnings };
+  },
+  audit: ({ usernames }) =>
+    `generated passwords for ${plural(usernames.length, 'user')}, from ${usernames[0]} to ${usernames.at(-1)}`,
+});
+
+export function describeBatch(
+  added: number,
+  replaced: number,
+  { keepConnections }: Pick<UserSettings, 'keepConnections'>,
+): string {
+  const closed = keepConnections ? '' : ' and be disconnected, which deletes the queues of clean sessions';
+  const replacement = replaced === 0 ? '' : ` ${plural(replaced, 'existing user')} would get a new password${closed}.`;
+  return `${plural(added, 'user')} would be added.${replacement}`;
+}
+
+/** Returns the users that would be replaced. Errors: INVALID_REQUEST, CONFLICT. */
+async function checkBatch(
+  { usernames, replace }: z.output<typeof BatchSettings>,
+  context: Context<'metadata'>,
+): Promise<string[]> {
+  const repeated = usernames.toSorted().find((name, i, sorted) => name === sorted[i + 1]);
+  if (repeated !== undefined) throw invalidField('usernames', `${repeated} is listed twice`);
+  const existing = await (await storeOf(context)).existingUsers(usernames).catch(asInvalidField('usernames'));
+  if (existing.length > 0 && !replace) throw conflict(`User ${existing[0]} exists.`, 'Leave it out, or set replace.');
+  return existing;
+}
+
+/** Must precede the change, which may add the first user. */
+async function warningsAbout(names: readonly string[], context: Context<'metadata'>): Promise<(string | undefined)[]> {
   const { mqtt } = context.config();
+  return [
+    await configuredUserWarning(mqtt.auth, ...names),
+    names.map(nameWarning).find((warning) => warning !== undefined),
+    await firstUserWarning(mqtt, await storeOf(context)),
+  ];
+}
+
+const optionsOf = ({ scram, keepConnections, role }: Omit<UserSettings, 'username'>) =>
+  ({ scram: scram ? 'kept' : 'none', connections: keepConnections ? 'keep' : 'close', ...(role && { role }) }) as const;
+
+async function saveUser(settings: UserSettings, context: Context<'metadata'>): Promise<Result & { replaced: boolean }> {
+  const { username: name, password, role } = settings;
   const store = await storeOf(context);
   const tokens = remainingTokensWarning(name, await tokensCreatedBy(name, context));
   const isDemoted = role !== undefined && role !== 'admin';
@@ -118,22 +231,13 @@ async function saveUser(settings: UserSettings, context: Context<'metadata'>): P
     const message = role === 'none' ? `${name} no longer has a role.` : `${name} has the role ${role}.`;
     return { message, replaced: true, warnings: presentWarnings([isDemoted ? tokens : undefined]) };
   }
-  const firstUser = await firstUserWarning(mqtt, store);
+  const aboutName = await warningsAbout([name], context);
   const outcome = await store
-    .saveUser(name, password, {
-      scram: scram ? 'kept' : 'none',
-      connections: keepConnections ? 'keep' : 'close',
-      ...(role && { role }),
-    })
+    .saveUser(name, password, optionsOf(settings))
     .catch(asInvalidField(password === '' ? 'password' : 'username'));
   const replaced = outcome !== 'created';
   const losesAccess = outcome === 'changed' || (replaced && isDemoted);
-  const warnings = presentWarnings([
-    await configuredUserWarning(mqtt.auth, name),
-    nameWarning(name),
-    firstUser,
-    losesAccess ? tokens : undefined,
-  ]);
+  const warnings = presentWarnings([...aboutName, losesAccess ? tokens : undefined]);
   return { message: `User ${name} saved on all nodes.`, replaced, warnings };
 }
 
@@ -203,4 +307,12 @@ const revokedText = (verb: string, tokens: readonly string[]): string =>
 const noChange = () => new OperationError('INVALID_REQUEST', 'Specify a password or a role.');
 const noUser = (name: string, hint?: string) => notFound(`User ${name} not found.`, hint);
 
-export const userOperations = { listUsers, createUser, getUser, setUser, deleteUser };
+export const userOperations = {
+  listUsers,
+  createUser,
+  getUser,
+  setUser,
+  generatePassword,
+  createUserBatch,
+  deleteUser,
+};

@@ -3,7 +3,13 @@
 //   mqtt/<tenant>/users/<name>   →   user-record.ts
 //   mqtt/<tenant>/acl/<name>     →   {"rules": ["allow all …", …]}      evaluated by name, after the configured rules
 
-import { DEFAULT_REQUEST_LIMITS, type MetaClient, type RangeOptions, unchanged } from '@robustmq/meta-raft/client';
+import {
+  DEFAULT_REQUEST_LIMITS,
+  type KeyValue,
+  type MetaClient,
+  type RangeOptions,
+  unchanged,
+} from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -17,7 +23,7 @@ import { type AclRule, DENY_ALL, parseAclRule, parseStoredRule } from './acl-rul
 import { type RuleChanges, RuleTable } from './acl-rule-table.js';
 import { storedRuleWarnings } from './acl-rule-warnings.js';
 import { PasswordCache } from './password-cache.js';
-import { DUMMY_HASH, verifyPassword } from './password-hash.js';
+import { DUMMY_HASH, fitsQuickHash, generatePassword, verifyPassword } from './password-hash.js';
 import { newPasswords, PasswordHashQueue } from './password-hash-queue.js';
 import type { UserRole } from './user-record.js';
 import {
@@ -119,6 +125,48 @@ export class AccessStore {
     return isSame ? 'unchanged' : 'changed';
   }
 
+  /**
+   * Gives each user a generated password, and adds those that do not exist. The names must differ. After a MetaError,
+   * some may have been saved. Errors: INVALID_OPTION, before any change; MetaError.
+   * @internal
+   */
+  async generatePasswords(
+    names: readonly string[],
+    options: SetUserOptions,
+  ): Promise<{ username: string; password: string }[]> {
+    names.forEach(checkName);
+    const { scram = 'kept', role, connections } = options;
+    const keepConnections = connections === 'keep' || undefined;
+    const credentials = names.map((username) => ({ username, password: generatePassword() }));
+    const save = async (some: typeof credentials): Promise<void> => {
+      const found = await this.#readUsers(some.map(({ username }) => username));
+      const then = await Promise.all(
+        some.map(async ({ username, password }, i) => {
+          const own = role === 'none' ? undefined : (role ?? (found[i] && decodeUser(found[i].value).role));
+          const value = await encodeUser({ password, generated: true, scram, role: own, keepConnections });
+          return { put: { key: usersPrefix(this.#tenant) + username, value } };
+        }),
+      );
+      const when = then.map(({ put }, i) => unchanged(put.key, found[i]));
+      if (!(await this.#meta.transact({ when, then })).succeeded) await save(some); // retry after a concurrent update
+    };
+    for (const some of perTransaction(credentials)) await save(some);
+    return credentials;
+  }
+
+  /** @internal Returns the names that are users. Errors: INVALID_OPTION for an invalid name; MetaError. */
+  async existingUsers(names: readonly string[]): Promise<string[]> {
+    names.forEach(checkName);
+    const found = (await Promise.all(perTransaction(names).map((some) => this.#readUsers(some)))).flat();
+    return names.filter((_, i) => found[i] !== undefined);
+  }
+
+  async #readUsers(names: readonly string[]): Promise<(KeyValue | undefined)[]> {
+    const then = names.map((name) => ({ get: { key: usersPrefix(this.#tenant) + name } }));
+    const { results } = await this.#meta.transact({ when: [], then });
+    return results.map((result) => ('get' in result ? result.get.kvs[0] : undefined));
+  }
+
   /** @internal Returns whether saveUser() would replace a different password. Errors: INVALID_OPTION; MetaError. */
   async wouldChangePassword(name: string, password: string): Promise<boolean> {
     const { found, isSame } = await this.#comparePassword(name, password);
@@ -176,10 +224,13 @@ export class AccessStore {
    */
   async verifyPassword(name: string, password: string): Promise<boolean> {
     if (!Buffer.isBuffer(password)) check.string('password', password);
-    const hash = (await this.#user(name))?.hash;
+    const user = await this.#user(name);
+    const hash = user?.hash;
     const given = Buffer.from(password);
     if (hash !== undefined && this.#passwordCache.has(name, given, hash)) return true;
-    const outcome = await httpLogins.run(() => verifyPassword(given, hash ?? DUMMY_HASH));
+    if (user?.generated && hash !== undefined && fitsQuickHash(given, hash)) return true;
+    const isWrong = user?.generated && hash?.kind === 'sha512';
+    const outcome = await httpLogins.run(() => verifyPassword(given, hash && !isWrong ? hash : DUMMY_HASH));
     if (outcome !== 'equal' || hash === undefined) return false;
     this.#passwordCache.add(name, given, hash);
     return true;
@@ -312,6 +363,11 @@ export class AccessStore {
   async #remove(key: string): Promise<'removed' | 'unknown'> {
     return (await this.#meta.delete({ key })).deleted > 0 ? 'removed' : 'unknown';
   }
+}
+
+function perTransaction<Item>(items: readonly Item[]): Item[][] {
+  const size = DEFAULT_REQUEST_LIMITS.operationsMax;
+  return Array.from({ length: Math.ceil(items.length / size) }, (_, i) => items.slice(i * size, (i + 1) * size));
 }
 
 const toUser = (name: string, { scram, role }: UserRecord): User => ({

@@ -8,6 +8,8 @@
 //   $6$salt$key                               SHA-512 of password and salt. Mosquitto 1.
 //   $7$iterations$salt$key                    PBKDF2 with SHA-512. Mosquitto 2.
 //   $argon2id$v=19$m=KiB,t=passes,p=lanes$salt$key      unpadded base64. Mosquitto 2.1, if built with Argon2.
+//
+// Generated passwords use the $6$ format, which earlier releases can verify too.
 
 import { createHash, pbkdf2, pbkdf2Sync, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -81,6 +83,18 @@ export async function hashPassword(password: string, salt: Buffer = randomBytes(
   const bytes = typeof password === 'string' ? secretBytes(password) : check.bytes('password', password);
   const hash: PasswordHash = { kind: 'scrypt', ...COST, salt: check.bytes('salt', salt), key: Buffer.alloc(KEY_BYTES) };
   return formatPasswordHash({ ...hash, key: await newPasswords.run(() => derive(bytes, hash)) });
+}
+
+/** Returns 128 random bits as 27 letters and digits. The prefix keeps a spreadsheet from reading it as a number. */
+export function generatePassword(): string {
+  const bits = BigInt(`0x${randomBytes(16).toString('hex')}`);
+  return `pw${bits.toString(36).padStart(25, '0')}`;
+}
+
+/** Only for a result of generatePassword(), which cannot be guessed however fast its hash is. */
+export function hashGeneratedPassword(password: string): string {
+  const salt = randomBytes(12);
+  return formatPasswordHash({ kind: 'sha512', salt, key: sha512(secretBytes(password), salt) });
 }
 
 /** Returns whether the hash is not scrypt, or has a lower cost than hashPassword() uses. */

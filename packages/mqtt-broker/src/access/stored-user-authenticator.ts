@@ -6,7 +6,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Changes, PrefixWatcher } from '../metadata/prefix-watcher.js';
 import { usersPrefix, type WatchDeps } from './access-store.js';
 import type { UserSource } from './password-authenticator.js';
-import { isOutdated, type PasswordHash } from './password-hash.js';
+import type { PasswordHash } from './password-hash.js';
 import type { OnUsersRevoked } from './revocation-tracker.js';
 import type { ScramSource } from './scram-authenticator.js';
 import type { ScramVerifier } from './scram-verifier.js';
@@ -14,6 +14,7 @@ import {
   closesConnections,
   decodeUser,
   KEEP_CONNECTIONS,
+  needsNewHash,
   type UserRecord,
   withNewHash,
   withScram,
@@ -74,17 +75,18 @@ export class StoredUserAuthenticator implements UserSource, ScramSource {
   }
 
   /**
-   * Upgrades a user's record with a SCRAM verifier or a stronger hash. Both require the plaintext, so this runs after a
+   * Upgrades a user's record with a SCRAM verifier or a current hash. Both require the plaintext, so this runs after a
    * successful password check. Authentication does not wait for the write, and a concurrent update is not overwritten.
    */
   async onVerified(username: string, password: Buffer): Promise<void> {
     const record = this.#records.get(username);
     if (record === undefined) return;
     const text = password.toString('utf8');
-    if (this.needsPassword(username)) {
+    const user = decodeUser(record);
+    if (user.scram === 'not yet') {
       const value = await withScram(record, text).catch(() => undefined); // retried at next login
       if (value !== undefined) void this.#replace(username, { record, value, what: 'a SCRAM-SHA-256 verifier' });
-    } else if (this.#renewing === 'no' && isOutdated(this.hashOf(username) ?? IMPOSSIBLE)) {
+    } else if (this.#renewing === 'no' && needsNewHash(user)) {
       // Rehash one user at a time, so that a reconnecting fleet is not delayed. Skipped users are rehashed later.
       this.#renewing = 'yes';
       void withNewHash(record, text)

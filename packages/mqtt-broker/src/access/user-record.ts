@@ -8,9 +8,18 @@
 //
 // `passwordId` changes with the password, but not when the same password is hashed again. In a record without one, it
 // is derived from the hash. Brokers close the user's connections when it changes, unless `keepConnections` is set.
+//
+// `"generated": true` marks a generated password, which has a fast hash. Version 0.4 replaces that hash with scrypt at
+// a login, and keeps the mark. It drops the mark when the password changes.
 
 import { createHash, randomBytes } from 'node:crypto';
-import { hashPassword, type PasswordHash, parsePasswordHash } from './password-hash.js';
+import {
+  hashGeneratedPassword,
+  hashPassword,
+  isOutdated,
+  type PasswordHash,
+  parsePasswordHash,
+} from './password-hash.js';
 import { newPasswords } from './password-hash-queue.js';
 import { saslPrep } from './sasl-prep.js';
 import { formatScramVerifier, parseScramVerifier, type ScramVerifier, scramVerifierOf } from './scram-verifier.js';
@@ -27,6 +36,7 @@ export interface UserRecord {
   readonly hash: PasswordHash | undefined;
   readonly scram: ScramVerifier | 'none' | 'not yet';
   readonly passwordId: string;
+  readonly generated: boolean;
   readonly role: UserRole | undefined;
 }
 
@@ -34,6 +44,8 @@ type Fields = { readonly [Name in keyof UserRecord | 'keepConnections']?: unknow
 
 export interface NewUser {
   readonly password: string;
+  /** Set only for a result of generatePassword(). */
+  readonly generated?: true | undefined;
   readonly scram: 'kept' | 'none';
   /** Default: a new id. */
   readonly passwordId?: string | undefined;
@@ -43,10 +55,18 @@ export interface NewUser {
 
 /** Errors: INVALID_OPTION. */
 export async function encodeUser(user: NewUser): Promise<Buffer> {
-  const { password, scram, role, passwordId = randomBytes(9).toString('base64url'), keepConnections } = user;
-  const hash = await hashPassword(password, randomBytes(16));
+  const { password, scram, role, passwordId = randomBytes(9).toString('base64url'), keepConnections, generated } = user;
+  const hash = await hashFor(password, user);
   const verifier = scram === 'kept' ? await verifierFor(password) : 'none';
-  return Buffer.from(JSON.stringify({ hash, scram: verifier, role, passwordId, keepConnections }));
+  return Buffer.from(JSON.stringify({ hash, scram: verifier, role, passwordId, keepConnections, generated }));
+}
+
+async function hashFor(password: string, { generated }: Fields): Promise<string> {
+  return generated === true ? hashGeneratedPassword(password) : await hashPassword(password);
+}
+
+export function needsNewHash({ hash, generated }: UserRecord): boolean {
+  return generated ? hash?.kind !== 'sha512' : hash === undefined || isOutdated(hash);
 }
 
 /** Returns the record with a SCRAM verifier added. The password must already be verified. */
@@ -57,7 +77,7 @@ export async function withScram(record: Buffer, password: string): Promise<Buffe
 /** Returns the record with the verified password rehashed at the current cost. */
 export async function withNewHash(record: Buffer, password: string): Promise<Buffer> {
   const fields = fieldsOf(record);
-  const hash = await hashPassword(password, randomBytes(16));
+  const hash = await hashFor(password, fields);
   return Buffer.from(JSON.stringify({ ...fields, hash, passwordId: passwordIdOf(fields) }));
 }
 
@@ -102,6 +122,7 @@ export function decodeUser(record: Buffer): UserRecord {
     hash: typeof hash === 'string' ? parsePasswordHash(hash) : undefined,
     scram: verifier,
     passwordId: passwordIdOf(fields),
+    generated: fields.generated === true,
     role: USER_ROLES.find((known) => known === role),
   };
 }

@@ -69,6 +69,15 @@ const replaced = z.boolean().describe('Whether an existing one was replaced. A P
 
 export const CreatedBan = Result.extend({ ...Ban.shape, replaced });
 
+const credentials = z.object({
+  username: z.string(),
+  password: z.string().describe('The generated password, with 128 random bits. It cannot be shown again.'),
+});
+
+export const GeneratedPassword = Result.extend(credentials.shape);
+
+export const UserBatch = Result.extend({ credentials: z.array(credentials).describe('In the order of the request.') });
+
 export const ReplacedUser = Result.extend({ replaced });
 
 const apiTokens = z

@@ -6,12 +6,14 @@ export {
   BanList,
   CreatedBan,
   DeletedUser,
+  GeneratedPassword,
   PermissionChange,
   ReplacedUser,
   RuleSet,
   RuleSetList,
   RuleSetPreview,
   User,
+  UserBatch,
   UserList,
 } from './access-control.js';
 export {

@@ -1,0 +1,149 @@
+// `users provision`. The whole list is checked before the first change. The server shows a password only once, so each
+// batch is on disk before the next one is requested.
+
+import { type FileHandle, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { RuntimeError } from '@robustmq/node-runtime';
+import { interrupted, NOTHING_CHANGED, unlessInterrupted } from '@robustmq/roles';
+import { MiB } from '@robustmq/stdx/byte-size';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { createPrivateFile } from '@robustmq/stdx/private-files';
+import { decodeText } from '@robustmq/stdx/text-file';
+import { ALL_ITEMS } from '../api-schemas/v2/common-fields.js';
+import { DryRunEnded } from '../client/admin-client.js';
+import { BATCH_USERS_MAX, createUserBatch, describeBatch, listUsers } from '../operations/users.js';
+import { int, plural } from '../peer-queries/status-descriptions.js';
+import type { CommandContext } from './command-context.js';
+import { formatCsvRow, needsTextMark } from './csv.js';
+import { parseUserList } from './user-list.js';
+
+interface ProvisionFlags {
+  readonly list: string;
+  readonly output: string;
+  readonly column?: string | undefined;
+  readonly existing?: 'skip' | 'replace' | undefined;
+  readonly keepConnections?: boolean | undefined;
+  readonly dryRun?: boolean | undefined;
+}
+
+const LIST_MIB_MAX = 128;
+const PROGRESS_USERS = 10 * BATCH_USERS_MAX;
+
+const refused = (why: string): RuntimeError => new RuntimeError('USAGE', `${why}; ${NOTHING_CHANGED}`);
+
+export async function provisionUsers(flags: ProvisionFlags, context: CommandContext): Promise<undefined> {
+  const { confirm, remark, result, stop } = context;
+  const { names, counts } = await unlessInterrupted(stop, NOTHING_CHANGED, () => plan(flags, context));
+  const { added, replaced, skipped } = counts;
+  const message = describeBatch(added, replaced, flags);
+  if (flags.dryRun)
+    throw new DryRunEnded({ dryRun: true, message, wouldDelete: replaced > 0 ? { passwords: replaced } : {} });
+  await confirm(() => (replaced > 0 ? message : undefined));
+  const path = resolve(flags.output);
+  const file = await createPrivateFile(path).catch((error: unknown) => {
+    throw refused(`cannot create ${path}: ${errorMessage(error)}`);
+  });
+  let saved = 0;
+  try {
+    for await (saved of saveBatches(names, file, flags, context))
+      if (saved % PROGRESS_USERS === 0) remark(`${int(saved)} of ${int(names.length)} users saved`);
+  } catch (error) {
+    await file.close();
+    if (saved === 0) await rm(path);
+    else remark(`${path} has the credentials of the first ${plural(saved, 'user')}`);
+    remark(await saveRemaining(names.slice(saved), `${path}.remaining`));
+    throw error;
+  }
+  await file.close();
+  const marked = names.filter(needsTextMark);
+  if (marked.length > 0)
+    remark(
+      `a spreadsheet would convert ${plural(marked.length, 'name')}, so the file has a leading apostrophe that is not part of the name: '${marked[0]}`,
+    );
+  return result(
+    { file: path, ...counts },
+    `${plural(added, 'user')} added, ${int(replaced)} replaced, ${int(skipped)} skipped; the only copy of the passwords is in ${path}`,
+  );
+}
+
+async function plan({ list, output, column, existing }: ProvisionFlags, { client, remark }: CommandContext) {
+  if (output === '-' || output === '') throw refused('--output must name a file, such as credentials.csv');
+  if (await stat(output).catch(() => undefined))
+    throw refused(`${output} exists, and may have the only copy of some passwords: choose another --output`);
+  const { lines, remark: reading } = parseUserList(await readList(list), list, column);
+  if (reading !== undefined) remark(reading);
+  const users = await storedUsers(client);
+  const found = [...lines].filter(([name]) => users.has(name));
+  if (found[0] !== undefined && existing === undefined) {
+    const [name, line] = found[0];
+    throw refused(
+      `${list}:${line}: the user ${name} exists (${int(found.length)} in all): use --existing skip or --existing replace`,
+    );
+  }
+  const names = [...lines.keys()].filter((name) => existing === 'replace' || !users.has(name));
+  const skipped = lines.size - names.length;
+  return { names, counts: { added: lines.size - found.length, replaced: found.length - skipped, skipped } };
+}
+
+async function storedUsers(client: CommandContext['client']): Promise<Set<string>> {
+  const users = new Set<string>();
+  let cursor: string | undefined;
+  do {
+    const page = await client.call(listUsers, { ...ALL_ITEMS, ...(cursor && { cursor }) });
+    for (const { username } of page.items) users.add(username);
+    cursor = page.nextCursor;
+  } while (cursor !== undefined);
+  return users;
+}
+
+async function readList(path: string): Promise<string> {
+  try {
+    if ((await stat(path)).size > LIST_MIB_MAX * MiB) throw new RangeError(`it exceeds ${LIST_MIB_MAX} MiB: split it`);
+    const bytes = await readFile(path);
+    const isWorkbook = ['504b0304', 'd0cf11e0'].includes(bytes.toString('hex', 0, 4));
+    if (isWorkbook) throw new TypeError('it is a workbook: save it as CSV in UTF-8');
+    return decodeText(bytes, path);
+  } catch (error) {
+    throw refused(`cannot read the list: ${errorMessage(error)}`);
+  }
+}
+
+/** Yields the number of users whose credentials are on disk. */
+async function* saveBatches(
+  names: readonly string[],
+  file: FileHandle,
+  { existing, keepConnections }: ProvisionFlags,
+  { client, stop, warn }: CommandContext,
+): AsyncGenerator<number> {
+  const append = async (text: string): Promise<void> => {
+    try {
+      await file.writeFile(text);
+      await file.sync();
+    } catch (cause) {
+      throw new RuntimeError('OPERATION_FAILED', `cannot write the credentials: ${errorMessage(cause)}`, { cause });
+    }
+  };
+  // Excel needs the byte-order mark for UTF-8, but many scripts do not expect it.
+  await append(`${names.some((name) => /\P{ASCII}/u.test(name)) ? '\ufeff' : ''}username,password\n`);
+  for (let from = 0; from < names.length; from += BATCH_USERS_MAX) {
+    if (stop.aborted) throw interrupted(`${plural(names.length - from, 'user')} not saved`);
+    const usernames = names.slice(from, from + BATCH_USERS_MAX);
+    const batch = await client.callConfirmed(createUserBatch, {
+      usernames,
+      replace: existing === 'replace',
+      keepConnections,
+    });
+    await append(batch.credentials.map(({ username, password }) => formatCsvRow([username, password])).join(''));
+    warn(batch);
+    yield from + usernames.length;
+  }
+}
+
+/** Returns how to continue. The users of a failed batch may exist, with passwords that nobody has. */
+async function saveRemaining(names: readonly string[], path: string): Promise<string> {
+  const rest = await writeFile(path, ['username', ...names].map((name) => formatCsvRow([name])).join('')).then(
+    () => `the list ${path} with --column username,`,
+    () => `the names from ${names[0]} on, except those that were to be skipped, with`,
+  );
+  return `to continue, provision ${rest} --existing replace and a new --output`;
+}

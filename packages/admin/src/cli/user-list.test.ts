@@ -1,0 +1,42 @@
+import { expect, it } from '@jest/globals';
+import { formatCsvRow } from './csv.js';
+import { parseUserList } from './user-list.js';
+
+const namesOf = (text: string, column?: string) => [...parseUserList(text, 'list', column).lines.keys()];
+
+it.each([
+  'pump-1\n007',
+  '# hall 1, left\r\n pump-1 \r\n\r\n"007"\r\n',
+  'pump-1;;\n;;\n007;;\n',
+  'Device ID\npump-1\n="007"\n',
+  'sep=;\nSite;User Name\nBonn, north;pump-1\n"a;\n""b""";007\n',
+  'Our fleet,,\n\nid,username,note\n1,pump-1,5" pipe\n2,007\n',
+  '"serial"\t"site"\npump-1\ta,b\n007\t\n',
+])('reads %j', (text) => expect(namesOf(text)).toEqual(['pump-1', '007']));
+
+it.each([
+  ['\n', 'list:1: the list has no names'],
+  ['a\nb\na', 'list:3: "a" is also on line 1'],
+  ['a\nb,c', 'list:2: the line has several columns'],
+  ['Our fleet\na', 'list:1: "Our fleet" contains a space'],
+  ['a\ndevice\nb', 'list:1: line 2 looks like a header'],
+  ['id,name\n1,a', 'list:1: several columns may have the names'],
+  ['user,site\na,"x\ny"\n,z', 'list:4: the name is empty'],
+  ['site,user\nBonn, north,a', 'list:2: the line has more columns'],
+  ['user,site\na;x', 'list:2: the line has another delimiter'],
+  ['user\na\nuser\nb', 'list:3: the header is repeated'],
+  ['a\n"b\nc', 'list:2: a quoted cell does not end'],
+  ['3.56938E+14', 'list:1: a spreadsheet has rounded'],
+  ['a\n#N/A', 'list:2: "#N/A" is a result'],
+  ['pump\u20131', 'list:1: the name contains a typographic dash'],
+  ['x'.repeat(513), 'list:1: the name is longer'],
+])('refuses %j', (text, message) => expect(() => namesOf(text)).toThrow(message));
+
+it.each([
+  ...['pump-1', 'a1', '3f2a-77', 'march-hare'].map((name) => [name, name]),
+  ...['=1+A1', '+a', '-a', '@a', "'a", '007', '1e5', '12:30', 'MAR-1', 'true'].map((name) => [name, `'${name}`]),
+  ['a;=b "c"', '"a;=b ""c"""'],
+])('writes %s as the text %s, and reads it back', (name, cell) => {
+  expect(formatCsvRow([name, 'pw1'])).toBe(`${cell},pw1\n`);
+  expect(namesOf(`Nr.,password\n${cell},pw1\n`, 'nr')).toEqual([name]);
+});

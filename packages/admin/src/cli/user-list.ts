@@ -1,0 +1,116 @@
+// Reads the user names of a list: one per line, or one column of a table as a spreadsheet exports it. Pure.
+
+import { RuntimeError } from '@robustmq/node-runtime';
+import { NOTHING_CHANGED } from '@robustmq/roles';
+import { oddCharacterIn } from '@robustmq/stdx/lookalike-characters';
+import { type CsvRow, parseCsv } from './csv.js';
+
+export interface UserList {
+  /** The line of each name, in the order of the file. */
+  readonly lines: ReadonlyMap<string, number>;
+  /** Says how the file was understood, unless that is obvious. */
+  readonly remark: string | undefined;
+}
+
+interface Table {
+  readonly header?: CsvRow;
+  readonly column: number;
+  readonly rows: readonly CsvRow[];
+}
+
+type Refuse = (line: number, why: string) => never;
+
+/** A full batch of such names fits in one request. */
+const NAME_BYTES_MAX = 512;
+const TITLE_ROWS_MAX = 10;
+const DELIMITERS = ['\t', ';', ','];
+const USER_HEADER = /^(user(name)?|login)s?$/;
+const DEVICE_HEADER = /^((device|client)(id|name)?|name|id|serial(number|no)?|imei|mac(address)?)s?$/;
+const NAME_COLUMN = 'give the column of the names the header username, or name its header with --column';
+
+const keyOf = (header: string): string =>
+  header
+    .normalize()
+    .toLowerCase()
+    .replace(/[\s_.:-]/g, '');
+
+/** `column` is a header. Errors: USAGE, with the first line that cannot be understood. */
+export function parseUserList(text: string, file: string, column?: string): UserList {
+  const refuse: Refuse = (line, why) => {
+    throw new RuntimeError('USAGE', `${file}:${line}: ${why}; ${NOTHING_CHANGED}`);
+  };
+  const table = findTable(text, column, refuse);
+  const lines = new Map<string, number>();
+  for (const row of table.rows) {
+    const name = row.cells[table.column] ?? '';
+    const mistake = mistakeInRow(row, table) ?? mistakeInName(name);
+    if (mistake !== undefined) refuse(row.line, mistake);
+    if (name.includes(' ') && column === undefined)
+      refuse(
+        row.line,
+        `"${name}" contains a space: if it is a name, give the list a header and name that with --column`,
+      );
+    if (lines.has(name)) refuse(row.line, `"${name}" is also on line ${lines.get(name)}: remove one of them`);
+    lines.set(name, row.line);
+  }
+  if (lines.size === 0) refuse(1, 'the list has no names');
+  return { lines, remark: remarkOn(table) };
+}
+
+function findTable(text: string, wanted: string | undefined, refuse: Refuse): Table {
+  const declared = /^"?sep=([\t;,|])"?[\t;,]*\r?$/im.exec(text);
+  const body = declared ? text.replace(declared[0], '') : text;
+  const delimiters = declared?.[1] ? [declared[1]] : DELIMITERS.filter((one) => body.includes(one));
+  const readings = (delimiters.length > 0 ? delimiters : [',']).map((delimiter) => parseCsv(body, delimiter));
+  for (const rows of readings) {
+    const at = rows.slice(0, TITLE_ROWS_MAX).findIndex((row) => nameColumnsOf(row, wanted).length > 0);
+    const header = rows[at];
+    if (header === undefined) continue;
+    const [column = 0, other] = nameColumnsOf(header, wanted);
+    if (other !== undefined) refuse(header.line, `several columns may have the names: ${NAME_COLUMN}`);
+    // A name such as "device" must not turn the names above it into a title.
+    const isData = ({ cells }: CsvRow): boolean =>
+      cells.length === header.cells.length && /^\S+$/.test(cells[column] ?? '');
+    const above = rows.slice(0, at).find(isData);
+    if (above) refuse(above.line, `line ${header.line} looks like a header: put the header on the first line`);
+    return { header, column, rows: rows.slice(at + 1) };
+  }
+  if (wanted !== undefined) refuse(1, `no header has the column "${wanted}"`);
+  return { column: 0, rows: readings[0] ?? [] };
+}
+
+function nameColumnsOf({ cells }: CsvRow, wanted: string | undefined): number[] {
+  const where = (test: (key: string) => boolean): number[] => cells.flatMap((cell, i) => (test(keyOf(cell)) ? i : []));
+  if (wanted !== undefined) return where((key) => key === keyOf(wanted));
+  const ofUsers = where((key) => USER_HEADER.test(key));
+  return ofUsers.length > 0 ? ofUsers : where((key) => DEVICE_HEADER.test(key));
+}
+
+function mistakeInRow({ cells, isMalformed }: CsvRow, { header, column }: Table): string | undefined {
+  if (isMalformed) return 'a quoted cell does not end with a quote';
+  const name = cells[column] ?? '';
+  if (header === undefined)
+    return cells.length > 1 || /[;,|]/.test(name) ? `the line has several columns: ${NAME_COLUMN}` : undefined;
+  if (cells.length > header.cells.length) return 'the line has more columns than the header';
+  if (cells.length === 1 && header.cells.length > 1 && /[;,]/.test(name))
+    return 'the line has another delimiter than the header';
+  return name === header.cells[column] ? 'the header is repeated: remove this line' : undefined;
+}
+
+function mistakeInName(name: string): string | undefined {
+  if (name === '') return 'the name is empty';
+  if (Buffer.byteLength(name) > NAME_BYTES_MAX) return `the name is longer than ${NAME_BYTES_MAX} bytes`;
+  if (/^\d[.,]?\d*E\+\d+$/i.test(name))
+    return `a spreadsheet has rounded the name to ${name}: format its column as text, and enter the names again`;
+  if (/^(#[A-Z/0]+[!?]|#N\/A|[Tt]otal:?|TOTAL:?)$/.test(name))
+    return `"${name}" is a result of a spreadsheet, not a name`;
+  if (name.startsWith('#')) return `"${name}" starts with #: a comment needs a space after it`;
+  const odd = oddCharacterIn(name);
+  return odd && `the name contains ${odd}`;
+}
+
+function remarkOn({ header, column, rows: [first, second] }: Table): string | undefined {
+  if (header !== undefined) return `using the column "${header.cells[column]}" below line ${header.line}`;
+  const mayBeHeader = !/\d/.test(first?.cells[0] ?? '') && /\d/.test(second?.cells[0] ?? '');
+  return mayBeHeader ? `warning: "${first?.cells[0]}" is taken as a user; --column names a header` : undefined;
+}
