@@ -9,6 +9,8 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 
+const P_256 = ['ec', '-pkeyopt', 'ec_paramgen_curve:P-256'];
+
 const SETTINGS = `
 [ca]
 default_ca = it
@@ -54,8 +56,8 @@ export class OpensslAuthority {
     return (await this.text('intermediate.pem')) + (await this.text('root.pem'));
   }
 
-  async device(name: string): Promise<{ readonly cert: string; readonly key: string }> {
-    await this.#newCertificate(name, { signer: 'intermediate', extensions: 'device' });
+  async device(name: string, key = P_256): Promise<{ readonly cert: string; readonly key: string }> {
+    await this.#newCertificate(name, { signer: 'intermediate', extensions: 'device' }, key);
     return { cert: await this.text(`${name}.pem`), key: await this.text(`${name}.key`) };
   }
 
@@ -82,12 +84,12 @@ export class OpensslAuthority {
   async #newCertificate(
     name: string,
     { signer, extensions }: { readonly signer: string | undefined; readonly extensions: string },
+    key = P_256,
   ): Promise<void> {
     const env = { ...process.env, DATABASE: this.path('none') };
-    const curve = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
     const made = ['-keyout', this.path(`${name}.key`), '-subj', `/O=Test/CN=${name}`, '-config', this.path('settings')];
     const request = this.path(`${name}.csr`);
-    await run('openssl', ['req', '-new', ...curve, ...made, '-out', request], { env });
+    await run('openssl', ['req', '-new', '-newkey', ...key, '-nodes', ...made, '-out', request], { env });
     const by =
       signer === undefined
         ? ['-key', this.path(`${name}.key`)]

@@ -109,3 +109,16 @@ it.each(['tcp', 'tls', 'ws', 'wss'] as const)('A health check on a %s port is no
   faulty.destroy();
   expect(at.lines).toEqual([expect.stringMatching(kind === 'wss' || kind === 'tls' ? /does not use TLS/ : /PROXY/)]);
 });
+
+it('A key that is too short for the security level is not blamed on the CA', async () => {
+  const chain = await OpensslAuthority.create();
+  const { ca } = await toFiles({ ca: await chain.chain() });
+  const strict = { ...tls, ca, clientCertificate: 'required', ciphers: 'DEFAULT:@SECLEVEL=2' } as const;
+  await using at = await logging({ kind: 'tls', port: 0, tls: strict });
+  const old = { ...(await chain.device('pump', ['rsa:1024'])), ciphers: 'DEFAULT:@SECLEVEL=1' };
+  const socket = connectTls({ ...old, ...at.address, rejectUnauthorized: false });
+  socket.on('error', () => {}).resume();
+  await at.nextLine();
+  socket.destroy();
+  expect(at.lines).toEqual([expect.stringMatching(/short key.*@SECLEVEL=1/)]);
+});

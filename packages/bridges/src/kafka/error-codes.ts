@@ -15,7 +15,10 @@ export const needsNewProducer = (errorCode: number): boolean => [45, 47, 49, 59]
 const REJECTIONS: ReadonlyMap<number, string> = new Map([
   [10, 'the message is too large for the topic: see its max.message.bytes'],
   [18, 'the message is too large for the topic: see its segment.bytes'],
-  [32, 'the topic rejects the timestamp of the message: see its message.timestamp.before.max.ms'],
+  [
+    32,
+    'the topic rejects the timestamp of the message: the clock of this server may be ahead by more than its message.timestamp.after.max.ms (one hour in Kafka 4), or the message is older than its message.timestamp.before.max.ms',
+  ],
   [87, 'the topic rejects the record as invalid'],
 ]);
 
