@@ -179,6 +179,8 @@ const JWT: KindsOf<JwtOptions> = {
   algorithms: TEXTS,
   issuer: nullable(either(TEXT, TEXTS)),
   audience: nullable(either(TEXT, TEXTS)),
+  audienceClaim: TEXT,
+  listClaims: TEXTS,
   usernameClaim: nullable(TEXT),
   aclClaim: TEXT,
   claims: TEXTS,

@@ -225,3 +225,35 @@ it('a replay delivers only what the login allows', async () => {
   await client.subscribe('$replay/earliest/log/#', { qos: 1 });
   expect(await received(test, client)).toEqual(['log/b']);
 });
+
+it.each<[unknown, string[], string[]]>([
+  [['a'], [], []],
+  ['a', ['org'], ['own/a/a', 'other/b']],
+  [['a'], ['org'], ['own/a/a', 'other/b']],
+  [['a', 'b'], ['org'], ['own/a/a', 'own/b/b']],
+  [['a', '+', ['b'], null], ['org'], ['own/a/a']],
+  [[], ['org'], []],
+])('the claim %j with the list claims %j allows %j', async (org, listClaims, allowed) => {
+  const rules = ['allow all own/${claim.org}/${claim.org}', 'deny all other/${claim.org}', 'allow all other/#'];
+  await using test = await TestBroker.start({ auth: { jwt: { ...JWT, claims: ['org'], listClaims }, acl: { rules } } });
+  const client = await logIn(test, { org });
+  const topics = ['own/a/a', 'own/a/b', 'own/b/b', 'other/a', 'other/b'];
+  expect(await publish(client, ...topics)).toEqual(allowed);
+  await publish(client, ...topics.map((topic) => `$delayed/5/${topic}`)); // checked again with the stored login
+  await client.subscribe('#');
+  await test.advance('10s');
+  expect((await received(test, client)).sort()).toEqual(allowed.toSorted());
+});
+
+it('the audience is in client_id only if that claim is configured', async () => {
+  const tokens = [{ client_id: 'app' }, { client_id: 'other', aud: 'app' }, { aud: 'app' }, {}];
+  const admitted = async (jwt: object) => {
+    await using test = await TestBroker.start({ auth: { jwt: { ...JWT, ...jwt } } });
+    const logins = await Promise.allSettled(tokens.map((claims) => logIn(test, claims)));
+    return logins.map(({ status }) => status === 'fulfilled');
+  };
+  expect(await admitted({ audience: 'app' })).toEqual([false, true, true, false]);
+  expect(await admitted({ audience: 'app', audienceClaim: 'client_id' })).toEqual([true, false, false, false]);
+  await expect(admitted({ audienceClaim: 'client_id' })).rejects.toThrow('needs jwt.audience');
+  await expect(admitted({ listClaims: ['org'] })).rejects.toThrow('add it to jwt.claims');
+});

@@ -233,11 +233,24 @@ export interface PlainNames {
   readonly username: string | undefined;
   /** The claims of the login as they were given, including unusable ones. */
   readonly claims?: Readonly<Record<string, string | null>> | undefined;
+  /** The values of the claims that are lists. */
+  readonly lists?: Readonly<Record<string, readonly (string | null)[]>> | undefined;
 }
 
 /** Returns the rule's filter for a client, or undefined if the rule does not apply to that client. */
 export const filterFor = ({ filter }: AclRule, names: PlainNames): string | undefined =>
   typeof filter === 'string' ? filter : filter.for(names);
+
+/** Like filterFor(), with one filter for each combination of the values of list claims. */
+export function filtersFor(rule: AclRule, names: PlainNames): string[] {
+  let variants = [names];
+  for (const [name, values] of Object.entries(names.lists ?? {}))
+    if (rule.topicFilter.includes(`\${${CLAIM}${name}}`))
+      variants = variants.flatMap((one) =>
+        values.map((value) => ({ ...one, claims: { ...one.claims, [name]: value } })),
+      );
+  return variants.flatMap((one) => filterFor(rule, one) ?? []);
+}
 
 export const widestOf = ({ filter }: AclRule): string => (typeof filter === 'string' ? filter : filter.widest);
 

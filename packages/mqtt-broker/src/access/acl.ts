@@ -26,6 +26,7 @@ import {
   appliesToUser,
   claimsIn,
   filterFor,
+  filtersFor,
   type PlainNames,
   parseConfiguredRule,
   widestOf,
@@ -174,8 +175,8 @@ export class Acl implements Authorizer {
   readRules(client: ClientIdentity, topicFilter: string): Record<'server' | 'login', readonly ClientRule[]> {
     const { names, login } = this.#cacheOf(client);
     const resolve = (rule: AclRule): ClientRule[] => {
-      const filter = appliesTo(rule, client, 'subscribe') ? filterFor(rule, names) : undefined;
-      return filter !== undefined && levelsMeet(filter, topicFilter) ? [[rule.permission, filter]] : [];
+      const filters = appliesTo(rule, client, 'subscribe') ? filtersFor(rule, names) : [];
+      return filters.filter((filter) => levelsMeet(filter, topicFilter)).map((filter) => [rule.permission, filter]);
     };
     const entries = this.#rules.candidates(topicFilter, client).sort(compareEntries);
     return {
@@ -219,7 +220,8 @@ export class Acl implements Authorizer {
     let cause = 'no access rule allows it';
     if (decided !== undefined) {
       const where = 'set' in decided ? '' : ` in ${loginSourceOf(client)}`;
-      cause = `an access rule${where} denies ${filterFor(decided.rule, this.#cacheOf(client).names)}`;
+      const filter = filtersFor(decided.rule, this.#cacheOf(client).names).find((own) => concerns(own, 'deny', topic));
+      cause = `an access rule${where} denies ${filter}`;
     }
     const request = { client, action, topic };
     const name = this.#unusableName(request, decided?.rule) ?? this.#unusableClaim(request, decided?.rule);
@@ -261,10 +263,12 @@ export class Acl implements Authorizer {
   }
 
   #unusableClaim(request: Request, denial: AclRule | undefined): string | undefined {
-    const { claims } = this.#cacheOf(request.client).names;
+    const { claims, lists } = this.#cacheOf(request.client).names;
     const rules = denial ? [denial] : this.#allowRules(request);
-    const name = rules.flatMap(claimsIn).find((one) => !isPlainClaim(claims?.[one]));
-    return name && whyNoClaim(name, claims?.[name], denial ? 'deny' : 'allow');
+    for (const name of rules.flatMap(claimsIn))
+      for (const value of [lists?.[name] ?? claims?.[name]].flat())
+        if (!isPlainClaim(value)) return whyNoClaim(name, value, denial ? 'deny' : 'allow');
+    return undefined;
   }
 
   /** Returns the rules that would allow the request with suitable values for their placeholders. */
@@ -281,7 +285,10 @@ export class Acl implements Authorizer {
       return undefined;
     const { names, login } = this.#cacheOf(client);
     const matches = (rule: AclRule): boolean => {
-      const own = appliesTo(rule, client, action) ? filterFor(rule, names) : undefined;
+      if (!appliesTo(rule, client, action)) return false;
+      if (names.lists !== undefined)
+        return filtersFor(rule, names).some((own) => concerns(own, rule.permission, topic));
+      const own = filterFor(rule, names);
       return own !== undefined && concerns(own, rule.permission, topic);
     };
     const ofServer = this.#rules.find(topic, client, ({ rule }) => matches(rule));
@@ -319,7 +326,9 @@ export class Acl implements Authorizer {
 export function plainNamesOf(client: Pick<ClientIdentity, 'clientId' | 'username' | 'loginPermissions'>): PlainNames {
   const names = { clientid: levelOf('clientid', client), username: levelOf('username', client) };
   const { loginPermissions } = client;
-  return loginPermissions === undefined ? names : { ...names, claims: decodeLogin(loginPermissions).claims };
+  if (loginPermissions === undefined) return names;
+  const { claims, lists } = decodeLogin(loginPermissions);
+  return { ...names, claims, lists };
 }
 
 const appliesTo = (rule: AclRule, { clientId, username }: ClientIdentity, action: Action): boolean =>

@@ -32,12 +32,16 @@ export interface JwtOptions {
   readonly issuer?: string | undefined;
   /** The required `aud` claim. Default: any. */
   readonly audience?: string | undefined;
+  /** The claim that `audience` applies to, such as `client_id` for Amazon Cognito. Default `aud`. */
+  readonly audienceClaim?: string | undefined;
   /** The claim that holds the user name. Default `sub`. */
   readonly usernameClaim?: string | undefined;
   /** The claim that holds a list of access rules for the client. Default: none, so tokens carry no rules. */
   readonly aclClaim?: string | undefined;
   /** The claims that access rules can use as `${claim.NAME}`. Default: none. */
   readonly claims?: readonly string[] | undefined;
+  /** Those of `claims` that may be lists. A rule then applies to each value. Default: none. */
+  readonly listClaims?: readonly string[] | undefined;
 }
 
 const ALGORITHMS = /^(HS|RS|PS)(256|384|512)$|^ES(256|384|512)$|^(EdDSA|Ed25519)$/;
@@ -95,6 +99,7 @@ export class JwtAuthenticator implements Authenticator {
       );
     }
     if ((jwksUrl === undefined) === (keyFile === undefined)) throw invalid('jwt needs either a jwks_url or a key_file');
+    checkClaimOptions(options);
     const symmetric = algorithms.filter((one) => one.startsWith('HS'));
     if (keyFile !== undefined)
       return new JwtAuthenticator(options, clock, await loadKeyFile(keyFile, { algorithms, clock, logger, onRemoved }));
@@ -109,7 +114,7 @@ export class JwtAuthenticator implements Authenticator {
     if (!isPassword && !isToken(token))
       return [shown, token].some((text) => TOKEN_START.test(text)) ? MALFORMED : { kind: 'unknown' };
     if (token.length > TOKEN_BYTES_MAX) return refused(`its token is longer than ${TOKEN_BYTES_MAX} bytes`);
-    const { algorithms, issuer, audience, usernameClaim = 'sub', aclClaim, claims } = this.#options;
+    const { algorithms, issuer, audience, audienceClaim = 'aud', usernameClaim = 'sub' } = this.#options;
     let verified: VerifiedToken;
     try {
       verified = await this.#verify(token, {
@@ -118,13 +123,15 @@ export class JwtAuthenticator implements Authenticator {
         clockTolerance: CLOCK_TOLERANCE_SECONDS,
         currentDate: new Date(this.#clock.wallTime()),
         ...(issuer === undefined ? {} : { issuer }),
-        ...(audience === undefined ? {} : { audience }),
+        ...(audience === undefined || audienceClaim !== 'aud' ? {} : { audience }),
       });
     } catch (error) {
       if (error instanceof errors.JOSEError) return refused(`its token is invalid: ${errorMessage(error)}`);
       return { kind: 'refused', reasonCode: ReasonCode.serverUnavailable, why: errorMessage(error) };
     }
     const { payload, keyId } = verified;
+    if (audienceClaim !== 'aud' && !hasAudience(payload[audienceClaim], audience))
+      return refused(`its token is invalid: its "${audienceClaim}" claim is missing, or is not the audience`);
     const claim = payload[usernameClaim];
     if (claim === undefined) return refused(`its token has no ${usernameClaim}`);
     const name = Number.isSafeInteger(claim) ? String(claim) : claim; // a larger number may have been rounded
@@ -132,7 +139,8 @@ export class JwtAuthenticator implements Authenticator {
       return refused(`the ${usernameClaim} of its token must be a non-empty string, or an integer below 2^53`);
     if (username && username !== name) return refused('its token is for another user name');
     const accepted = { kind: 'accepted', username: name, expiresAtMs: (payload.exp ?? 0) * 1000, keyId } as const;
-    return withPermissions(accepted, payload, { source: 'jwt', acl: aclClaim, claims });
+    const { aclClaim: acl, claims, listClaims } = this.#options;
+    return withPermissions(accepted, payload, { source: 'jwt', acl, claims, listClaims });
   }
 
   #verify(token: string, options: JWTVerifyOptions): Promise<VerifiedToken> {
@@ -140,6 +148,16 @@ export class JwtAuthenticator implements Authenticator {
     return keys instanceof RemoteKeySet ? keys.verify(token, options) : verifyToken(token, keys.value, options);
   }
 }
+
+function checkClaimOptions({ audience, audienceClaim = 'aud', claims, listClaims }: JwtOptions): void {
+  if (audienceClaim !== 'aud' && !audience) throw invalid('jwt.audience_claim needs jwt.audience, its required value');
+  const unlisted = listClaims?.find((name) => !claims?.includes(name));
+  if (unlisted !== undefined) throw invalid(`jwt.list_claims has "${unlisted}": add it to jwt.claims too`);
+}
+
+/** As with `aud`, either may be a list. */
+const hasAudience = (claim: unknown, audience: unknown): boolean =>
+  [claim].flat().some((one) => typeof one === 'string' && [audience].flat().includes(one));
 
 /** Clients copy tokens from files and from Authorization headers. */
 const unwrapped = (text = ''): string => text.trim().replace(/^Bearer +/i, '');

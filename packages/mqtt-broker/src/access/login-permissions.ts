@@ -3,7 +3,8 @@
 //
 //   {"source":"jwt","rules":["allow all plant/#"],"claims":{"tenant":"acme","groups":null}}
 //
-// `rules` is absent if the authenticator supplies only claims. A claim of an unsupported type is null.
+// `rules` is absent if the authenticator supplies only claims. A claim of an unsupported type is null. The values of
+// a list claim are in `"lists":{"groups":["a","b"]}`, so that version 0.4 sees an unusable claim and grants nothing.
 
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -12,13 +13,23 @@ import { invalidEntry } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { levelsMeet } from '../protocol/topic-filter.js';
-import { type AclRule, claimsIn, DENY_ALL, parseAclRule, parseStoredRule, widestOf } from './acl-rule.js';
+import {
+  type AclRule,
+  claimsIn,
+  DENY_ALL,
+  type PlainNames,
+  parseAclRule,
+  parseStoredRule,
+  widestOf,
+} from './acl-rule.js';
 import type { Authentication } from './authenticator.js';
 import { isRefusedMessage } from './reserved-topics.js';
 
 /** They are stored with each session, and a check tries them one by one. */
 const RULES_MAX = 100;
 const BYTES_MAX = 8 * KiB;
+/** A check tries a rule with each combination of the values of its list claims. */
+const COMBINATIONS_MAX = 1000;
 
 /** Describes each source in a sentence about a client. */
 export const LOGIN_SOURCES = { jwt: 'its token', http: 'the response of the HTTP authenticator' } as const;
@@ -27,6 +38,7 @@ interface LoginPermissions<Rule = AclRule> {
   readonly source: keyof typeof LOGIN_SOURCES;
   readonly rules?: readonly Rule[] | undefined;
   readonly claims: Readonly<Record<string, string | null>>;
+  readonly lists?: PlainNames['lists'];
 }
 
 export interface LoginFields {
@@ -34,6 +46,7 @@ export interface LoginFields {
   /** The name of the field with the rules. */
   readonly acl: string | undefined;
   readonly claims: readonly string[] | undefined;
+  readonly listClaims?: readonly string[] | undefined;
 }
 
 /** Adds the permissions in a token's payload or an HTTP response to a login, or refuses it if they are invalid. */
@@ -47,7 +60,10 @@ export function withPermissions(result: Authentication, document: unknown, field
   }
 }
 
-function encode(document: ReadonlyMap<string, unknown>, { source, acl, claims: names = [] }: LoginFields): string {
+function encode(
+  document: ReadonlyMap<string, unknown>,
+  { source, acl, claims: names = [], listClaims = [] }: LoginFields,
+): string {
   // A missing list grants nothing, like an empty one.
   const rules = acl === undefined ? undefined : (document.get(acl) ?? []);
   if (rules !== undefined && !(Array.isArray(rules) && rules.every((rule) => typeof rule === 'string')))
@@ -55,11 +71,25 @@ function encode(document: ReadonlyMap<string, unknown>, { source, acl, claims: n
   if (rules !== undefined && rules.length > RULES_MAX)
     throw invalid(`${acl} has ${rules.length} rules, and the limit is ${RULES_MAX}. Use wildcards or stored rules`);
   const claims = Object.fromEntries(names.map((name) => [name, claimText(document.get(name))]));
-  const text = JSON.stringify({ source, rules, claims });
+  const text = JSON.stringify({ source, rules, claims, lists: listsIn(document, listClaims) });
   const bytes = Buffer.byteLength(text);
   if (bytes > BYTES_MAX) throw invalid(`the rules and claims have ${bytes} bytes, and the limit is ${BYTES_MAX}`);
   for (const line of rules ?? []) checkClaims(parseAclRule(line), names, `mqtt.auth.${source}.claims`);
   return text;
+}
+
+/** An empty list is left out, so that it restricts like a missing claim. */
+function listsIn(document: ReadonlyMap<string, unknown>, names: readonly string[]): PlainNames['lists'] {
+  const lists = names.flatMap((name) => {
+    const values = document.get(name);
+    return Array.isArray(values) && values.length > 0
+      ? [[name, values.map((one) => claimText(one) ?? null)] as const]
+      : [];
+  });
+  const count = lists.reduce((product, [, values]) => product * values.length, 1);
+  if (count > COMBINATIONS_MAX)
+    throw invalid(`the list claims have ${count} combinations of values, and the limit is ${COMBINATIONS_MAX}`);
+  return lists.length === 0 ? undefined : Object.fromEntries(lists);
 }
 
 function claimText(value: unknown): string | null | undefined {
@@ -89,8 +119,13 @@ export function decodeLogin(text: string): LoginPermissions {
   const known = decoded.get(text);
   if (known !== undefined) return known;
   try {
-    const { source, rules, claims }: LoginPermissions<string> = JSON.parse(text);
-    const login = { source, rules: rules?.map(parseStoredRule), claims: Object.assign(Object.create(null), claims) };
+    const { source, rules, claims, lists }: LoginPermissions<string> = JSON.parse(text);
+    const login = {
+      source,
+      rules: rules?.map(parseStoredRule),
+      claims: Object.assign(Object.create(null), claims),
+      lists,
+    };
     decoded.set(text, login);
     return login;
   } catch {
@@ -106,8 +141,8 @@ export function narrowLogin(
 ): string | undefined {
   // Dead letters also need the rules of their original topics.
   if (text === undefined || topics.some(isRefusedMessage)) return text;
-  const { source, rules, claims } = decodeLogin(text);
+  const { source, rules, claims, lists } = decodeLogin(text);
   const mayDecide = (rule: AclRule): boolean =>
     (rule.action === 'all' || rule.action === action) && topics.some((topic) => levelsMeet(widestOf(rule), topic));
-  return JSON.stringify({ source, rules: rules?.filter(mayDecide).map(({ line }) => line), claims });
+  return JSON.stringify({ source, rules: rules?.filter(mayDecide).map(({ line }) => line), claims, lists });
 }

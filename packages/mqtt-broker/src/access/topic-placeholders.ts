@@ -43,7 +43,7 @@ export const isPlainClaim = (value: unknown): boolean =>
 export function whyNoClaim(name: string, value: string | null | undefined, permission: 'allow' | 'deny'): string {
   let cause = 'is not a plain topic level';
   if (value === undefined) cause = 'is missing from its login';
-  else if (value === null) cause = 'is not a string, an integer or a boolean';
+  else if (value === null) cause = 'is not a string, an integer or a boolean (a list needs mqtt.auth.jwt.list_claims)';
   const effect = permission === 'allow' ? 'no allow rule with it applies' : 'it matches any value in a deny rule';
   return `the claim ${name} ${cause}, so ${effect}`;
 }

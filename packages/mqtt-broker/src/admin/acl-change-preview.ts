@@ -8,7 +8,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { plainNamesOf } from '../access/acl.js';
-import type { AclRule } from '../access/acl-rule.js';
+import { type AclRule, filtersFor } from '../access/acl-rule.js';
 import type { ClientIdentity, Verdict } from '../access/authorizer.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
 import { identityOf, type PolicyPermissions } from '../access/policy-permissions.js';
@@ -120,11 +120,9 @@ function changesOf(
   const whole = was === becomes ? [] : [{ clientId, username, action, topic, was, becomes }];
   if (action === 'publish' || was === 'deny' || becomes === 'deny') return whole;
   const rules = changed.filter((rule) => rule.action !== 'publish').slice(0, RULES_MAX);
-  const parts = rules.flatMap(({ filter }) => {
-    const own = typeof filter === 'string' ? filter : filter.for(plainNamesOf(client));
-    const isPart = own !== undefined && own !== topic && covers(topic, own);
-    return isPart && before.mayRead(client, own) !== after.mayRead(client, own) ? [own] : [];
-  });
+  const parts = rules
+    .flatMap((rule) => filtersFor(rule, plainNamesOf(client)))
+    .filter((own) => own !== topic && covers(topic, own) && before.mayRead(client, own) !== after.mayRead(client, own));
   const areAll = parts.length > 0 && rules.every(({ permission }) => permission === 'deny');
   const named = parts.map((part) => {
     const [was, becomes] = [before.mayRead(client, part), after.mayRead(client, part)];

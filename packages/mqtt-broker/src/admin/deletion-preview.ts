@@ -7,6 +7,7 @@
 import { nextTurn } from '@robustmq/stdx/pause';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { plainNamesOf } from '../access/acl.js';
+import { filtersFor } from '../access/acl-rule.js';
 import type { ClientIdentity } from '../access/authorizer.js';
 import type { Ban } from '../access/ban-record-codec.js';
 import { isBridge } from '../access/bridge-client-id.js';
@@ -240,8 +241,6 @@ export function* allBacklogs({
 function mayNarrow(topicFilter: string, client: ClientIdentity, { before, after, changed }: RuleChange): boolean {
   if (after.mayRead(client, topicFilter) === 'allow') return false;
   if (before.mayRead(client, topicFilter) === 'allow') return true;
-  return changed.some(({ action, filter }) => {
-    const own = typeof filter === 'string' ? filter : filter.for(plainNamesOf(client));
-    return action !== 'publish' && own !== undefined && (overlaps(own, topicFilter) || topicFilter.startsWith('$'));
-  });
+  const mayApply = (own: string): boolean => overlaps(own, topicFilter) || topicFilter.startsWith('$');
+  return changed.some((rule) => rule.action !== 'publish' && filtersFor(rule, plainNamesOf(client)).some(mayApply));
 }

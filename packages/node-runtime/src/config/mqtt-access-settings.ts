@@ -28,12 +28,20 @@ const jwt = z
     ),
     issuer: setting(text, 'The required value of the iss claim.'),
     audience: setting(text, 'A value that the aud claim must equal or contain.'),
+    audience_claim: setting(
+      z.string().min(1).prefault('aud'),
+      'The claim that audience applies to. Access tokens of Amazon Cognito need client_id.',
+    ),
     username_claim: setting(z.string().min(1).prefault('sub'), 'The claim that contains the username.'),
     acl_claim: setting(
       text,
       'The claim that contains a list of access rules for the client (docs/login-permissions.md). If unset, tokens carry no rules.',
     ),
     claims: setting(claims, `The claims that access rules can use as \${claim.NAME}.`),
+    list_claims: setting(
+      claims,
+      'Those of claims that may be lists. A rule with such a claim applies to each of its values.',
+    ),
   })
   .prefault({});
 

@@ -317,9 +317,11 @@ function authOf({ anonymous, users, order, ...auth }: Config['mqtt']['auth']): N
           algorithms: jwt.algorithms,
           issuer: jwt.issuer,
           audience: jwt.audience,
+          audienceClaim: jwt.audience_claim,
           usernameClaim: jwt.username_claim,
           aclClaim: jwt.acl_claim,
           claims: jwt.claims,
+          listClaims: jwt.list_claims,
         }
       : undefined,
     http:
