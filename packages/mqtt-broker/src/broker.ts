@@ -711,7 +711,7 @@ export class Broker implements AsyncDisposable {
     const emptied = new Promise<void>((resolve) => {
       this.#onEmpty = resolve;
     });
-    for (const connection of this.#connections) connection.disconnect(ReasonCode.serverShuttingDown);
+    for (const connection of this.#connections) connection.disconnect(ReasonCode.serverShuttingDown, 'operator');
     if (this.#connections.size > 0) await emptied;
     this.#sockets.close();
     await Promise.all(listeners);

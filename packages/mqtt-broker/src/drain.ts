@@ -112,7 +112,7 @@ function rotating(serverReference: string | undefined): () => string | undefined
 function send(connection: Connection, serverReference: string | undefined, otherwise: ReasonCode, text?: string): void {
   if (serverReference !== undefined && connection.phase === 'attached')
     connection.redirect({ kind: 'now', serverReference });
-  else connection.disconnect(otherwise, text);
+  else connection.disconnect(otherwise, 'operator', text);
 }
 
 interface Pace {

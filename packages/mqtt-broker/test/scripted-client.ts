@@ -3,7 +3,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { ConnectionWriteBuffer } from '../src/delivery/connection-write-buffer.js';
 import { FlushScheduler } from '../src/delivery/flush-scheduler.js';
-import type { SessionPort } from '../src/delivery/session-connection-interface.js';
+import type { CloseCause, SessionPort } from '../src/delivery/session-connection-interface.js';
 import type {
   DetachReason,
   LinkToSession,
@@ -141,7 +141,11 @@ export class ScriptedClient {
       resumeReading: () => {
         this.paused--;
       },
-      disconnect: (reason) => {
+      get closeCause() {
+        return client.closeCause;
+      },
+      disconnect: (reason, by) => {
+        this.closeCause ??= by;
         this.#writeBuffer.flush();
         this.closedWith = reason;
         this.state = 'closed';
@@ -152,6 +156,7 @@ export class ScriptedClient {
   }
 
   isDetached = false;
+  closeCause: CloseCause | undefined;
 
   get link(): LinkToSession {
     if (this.#link === undefined) throw new Error('not attached');
@@ -233,6 +238,7 @@ export class ScriptedClient {
 
   /** DISCONNECT, discarding the will. */
   async disconnect(): Promise<void> {
+    this.closeCause ??= 'orderly';
     await this.#leave({ kind: 'disconnect', keepsWill: 'no', sessionExpirySeconds: undefined });
   }
 

@@ -28,7 +28,7 @@ export async function disconnectClient(
   if (link !== undefined) {
     const ends = { kind: 'disconnect', keepsWill: 'yes', sessionExpirySeconds: 0 } as const;
     const ended = what === 'session' ? lifecycle.detach(link, ends) : undefined; // before disconnect() detaches it
-    link.port.disconnect(ReasonCode.administrativeAction, 'an operator ended the connection');
+    link.port.disconnect(ReasonCode.administrativeAction, 'operator', 'an operator ended the connection');
     await ended;
   } else if (what === 'session') await lifecycle.expireNow(session);
   await deletions.settled();

@@ -160,7 +160,7 @@ async function rewindSession(session: Session, from: UnreadRange[], deps: Rewind
       );
   });
   // Clients that are built on libmosquitto reconnect after a closed socket, but not after a DISCONNECT.
-  link?.port.disconnect(ReasonCode.administrativeAction, 'an operator rewound the session', 'omit');
+  link?.port.disconnect(ReasonCode.administrativeAction, 'operator', 'an operator rewound the session', 'omit');
   return (await Promise.all([stored, detached, waitAtMost(clock, APPLY_MS_MAX, applied)]))[0];
 }
 

@@ -67,7 +67,7 @@ export class ClientAuthState implements AuthExchangeOwner {
     const { clock } = this.#deps;
     this.#expiry?.cancel();
     this.#expiry = clock.setTimer(Math.max(0, expiresAtMs - clock.wallTime()), () =>
-      this.#owner.disconnect(ReasonCode.maximumConnectTime, 'the client’s credentials have expired'),
+      this.#owner.disconnect(ReasonCode.maximumConnectTime, 'broker', 'the client’s credentials have expired'),
     );
   }
 

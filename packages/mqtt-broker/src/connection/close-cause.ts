@@ -1,11 +1,13 @@
+import type { CloseCause } from '../delivery/session-connection-interface.js';
 import type { DetachReason } from '../engine-api/engine-contract.js';
 import { MqttError } from '../protocol/errors.js';
 import type { DisconnectPacket } from '../protocol/packets.js';
-import { ReasonCode } from '../protocol/reason-codes.js';
+import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 
 /** Describes why a connection closed, for the metrics, the log and the session. */
 export interface End {
   readonly kind: 'disconnect' | 'client-lost' | 'client-fault' | 'refused' | 'server';
+  readonly by: CloseCause;
   readonly detach: DetachReason;
   readonly error?: Error;
   /** Set if the cause has already been logged. */
@@ -25,5 +27,6 @@ export function endByDisconnect(packet: DisconnectPacket, expiryInConnect: numbe
   }
   const sessionExpirySeconds = asked === undefined ? undefined : Math.min(asked, expiryMax);
   const keepsWill = packet.reasonCode === ReasonCode.normalDisconnection ? 'no' : 'yes'; // [MQTT-3.14.4-3]
-  return { kind: 'disconnect', detach: { kind: 'disconnect', keepsWill, sessionExpirySeconds } };
+  const by = isFailure(packet.reasonCode) ? 'client' : 'orderly';
+  return { kind: 'disconnect', by, detach: { kind: 'disconnect', keepsWill, sessionExpirySeconds } };
 }

@@ -312,7 +312,7 @@ export class ConnectSteps {
     if (!isTold) this.#deps.logger.error({ clientId, err: error }, 'a client could not be admitted');
     if (!owner.isAt(this)) {
       // The client was already admitted. disconnect() does nothing if the connection has closed.
-      if (!isKnown) owner.disconnect(ReasonCode.unspecifiedError);
+      if (!isKnown) owner.disconnect(ReasonCode.unspecifiedError, 'broker');
     } else if (this.phase === 'authenticating' && isKnown && error.code === 'PROTOCOL_ERROR') owner.refuse(error);
     else owner.onRefused(isKnown ? error.reasonCode : ReasonCode.serverUnavailable, errorMessage(error));
   }

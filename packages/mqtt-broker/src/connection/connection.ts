@@ -15,7 +15,7 @@ import type { Ban } from '../access/ban-record-codec.js';
 import type { WriteBufferOwner } from '../delivery/connection-write-buffer.js';
 import { ConnectionWriteBuffer } from '../delivery/connection-write-buffer.js';
 import { OutboundAliases } from '../delivery/outbound-aliases.js';
-import type { SessionPort } from '../delivery/session-connection-interface.js';
+import type { CloseCause, SessionPort } from '../delivery/session-connection-interface.js';
 import type { DetachReason, LinkToSession } from '../engine-api/engine-contract.js';
 import type { LimitRefusal } from '../limits/connect-limiter.js';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
@@ -74,13 +74,6 @@ assert(LAST_PACKETS_MS > CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'this 
 
 /** Reason codes whose cause is logged elsewhere: once per takeover, or once per shutdown. */
 const LOGGED_ELSEWHERE: ReadonlySet<ReasonCode> = new Set([ReasonCode.sessionTakenOver, ReasonCode.serverShuttingDown]);
-/** A takeover is not among these, because it may be a crashed client that returns. */
-const ADMINISTRATIVE: ReadonlySet<ReasonCode> = new Set([
-  ReasonCode.serverShuttingDown,
-  ReasonCode.useAnotherServer,
-  ReasonCode.serverMoved,
-  ReasonCode.administrativeAction,
-]);
 /** Reason codes that do not indicate an error. */
 const GRACEFUL: ReadonlySet<ReasonCode> = new Set([...LOGGED_ELSEWHERE, ReasonCode.administrativeAction]);
 
@@ -193,7 +186,7 @@ export class Connection
     return this.writeBuffer.congested || this.isLeaving;
   }
 
-  declare isClosedByOperator?: boolean;
+  declare closeCause?: CloseCause;
 
   get isLeaving(): boolean {
     return this.writeBuffer.closed || this.#packets.isFinishing;
@@ -225,18 +218,18 @@ export class Connection
   }
 
   /** Closes the connection, and sends the reason if the client's protocol version supports that. */
-  disconnect(reason: ReasonCode, text?: string, packet?: 'omit'): void {
+  disconnect(reason: ReasonCode, by: CloseCause, text?: string, packet?: 'omit'): void {
     const cause = text ?? reasonText(reason) ?? `the server disconnects with reason code 0x${reason.toString(16)}`;
     const isLogged = text === undefined && LOGGED_ELSEWHERE.has(reason);
     const error = GRACEFUL.has(reason) ? undefined : closedBecause(cause);
-    const end: End = { kind: 'server', detach: { kind: 'lost', cause }, ...(error && { error }) };
+    const end: End = { kind: 'server', by, detach: { kind: 'lost', cause }, ...(error && { error }) };
     this.#endWithPacket(reason, isLogged ? { ...end, log: 'said' } : end, text, packet);
   }
 
   /** Disconnects the client. The caller is responsible for logging the cause. */
-  evict(reason: ReasonCode, cause: string): void {
+  evict(reason: ReasonCode, by: CloseCause, cause: string): void {
     this.#deps.connectionLog.disconnectedByBroker(this, cause);
-    this.#endWithPacket(reason, { kind: 'server', detach: { kind: 'lost', cause }, log: 'said' });
+    this.#endWithPacket(reason, { kind: 'server', by, detach: { kind: 'lost', cause }, log: 'said' });
   }
 
   // Called by the transport, the write buffer and the timer wheel.
@@ -299,27 +292,27 @@ export class Connection
     });
     const cause = `the client left ${pendingBytes} bytes unread`;
     const detach: DetachReason = { kind: 'lost', cause, reasonCode: ReasonCode.quotaExceeded };
-    this.#end({ kind: 'server', detach, error: closedBecause(cause) });
+    this.#end({ kind: 'server', by: limit === 'unread' ? 'client' : 'broker', detach, error: closedBecause(cause) });
     this.#transport.destroy(); // DISCONNECT would be stuck behind the unread data
   }
 
   onEnd(cause = 'closed by the client without DISCONNECT'): void {
     this.#deps.closeQueue.add(() =>
       this.#finish(() => {
-        this.#end({ kind: 'client-lost', detach: { kind: 'lost', cause } });
+        this.#end({ kind: 'client-lost', by: 'client', detach: { kind: 'lost', cause } });
         this.#transport.end();
       }),
     );
   }
 
-  onClose(cause: string): void {
+  onClose(cause: string, by: CloseCause = 'client'): void {
     this.#deps.closeQueue.add(() => {
       this.#isTransportClosed = true;
       this.writeBuffer.gone();
       this.writeBuffer.close();
       this.#notifyWritable();
       if (this.#state.phase === 'closing') this.#closed();
-      else this.#finish(() => this.#end({ kind: 'client-lost', detach: { kind: 'lost', cause } }));
+      else this.#finish(() => this.#end({ kind: 'client-lost', by, detach: { kind: 'lost', cause } }));
     });
   }
 
@@ -384,7 +377,7 @@ export class Connection
 
   #abandonLastPackets(): number {
     const cause = `closed by the client, and its last packets could not be processed within ${LAST_PACKETS_MS / 1000} s`;
-    this.#end({ kind: 'client-lost', detach: { kind: 'lost', cause } });
+    this.#end({ kind: 'client-lost', by: 'broker', detach: { kind: 'lost', cause } });
     this.#transport.end();
     return 0; // #end() has set its own deadline
   }
@@ -395,7 +388,12 @@ export class Connection
   }
 
   #timeOut(reason: ReasonCode, cause: string): number {
-    this.#endWithPacket(reason, { kind: 'client-fault', detach: { kind: 'lost', cause }, error: closedBecause(cause) });
+    this.#endWithPacket(reason, {
+      kind: 'client-fault',
+      by: 'client',
+      detach: { kind: 'lost', cause },
+      error: closedBecause(cause),
+    });
     return 0; // #end() has set its own deadline
   }
 
@@ -453,14 +451,14 @@ export class Connection
   }
 
   closeByExtension(): void {
-    if (this.phase === 'attached') this.disconnect(ReasonCode.administrativeAction, 'closed by a plug-in');
+    if (this.phase === 'attached') this.disconnect(ReasonCode.administrativeAction, 'operator', 'closed by a plug-in');
     else if ('tracked' in this.#state) this.onRefused(ReasonCode.serverUnavailable, 'a plug-in closed the connection');
   }
 
   closeWithoutConnack(cause: string): void {
     const { clientId, peer, username } = this;
     this.#deps.refusals.log({ clientId, username, address: peer.address }, `closed without CONNACK: ${cause}`);
-    this.#end({ kind: 'refused', detach: { kind: 'lost', cause }, error: closedBecause(cause) });
+    this.#end({ kind: 'refused', by: 'broker', detach: { kind: 'lost', cause }, error: closedBecause(cause) });
     this.#transport.destroy();
   }
 
@@ -510,7 +508,7 @@ export class Connection
     else {
       const { clientId, username, peer } = this;
       this.#deps.refusals.log({ clientId, username, address: peer.address }, `a client is disconnected: ${why}`);
-      this.evict(reasonCode, why); // [MQTT-4.12.1-2]
+      this.evict(reasonCode, 'broker', why); // [MQTT-4.12.1-2]
     }
   }
 
@@ -534,7 +532,8 @@ export class Connection
     const version = this.#packets.version;
     if (version !== undefined && this.#state.phase === 'awaiting-connect') this.profile = PLAIN_PROFILE[version];
     const detach: DetachReason = { kind: 'lost', cause: error.message };
-    this.#endWithPacket(reason, { kind: 'client-fault', detach, error, log: 'said' }, error.message);
+    const by = error instanceof MqttError ? 'client' : 'broker';
+    this.#endWithPacket(reason, { kind: 'client-fault', by, detach, error, log: 'said' }, error.message);
   }
 
   expireAt(expiresAtMs: number, keyId: string | undefined): void {
@@ -547,7 +546,7 @@ export class Connection
   redirect(redirect: Redirect): void {
     if (this.#state.phase !== 'attached') return;
     this.recordRedirect(redirect);
-    this.evict(reasonOfRedirect(redirect), 'the client is redirected to another server');
+    this.evict(reasonOfRedirect(redirect), 'operator', 'the client is redirected to another server');
   }
 
   recordRedirect({ kind, serverReference }: Redirect): void {
@@ -564,7 +563,7 @@ export class Connection
       `a client was refused: ${why}`,
     );
     this.#deps.connectionLog.refused(this, why);
-    this.#endWithPacket(reason, { kind: 'refused', detach: { kind: 'lost', cause: why } });
+    this.#endWithPacket(reason, { kind: 'refused', by: 'broker', detach: { kind: 'lost', cause: why } });
   }
 
   /** Returns and counts the ban that matches the client, if any. `username` may be unverified. */
@@ -599,7 +598,6 @@ export class Connection
 
   /** Sends a final CONNACK or DISCONNECT if the phase and protocol version call for one, and closes the connection. */
   #endWithPacket(reason: ReasonCode, end: End, reasonString?: string, packet?: 'omit'): void {
-    if (ADMINISTRATIVE.has(reason)) this.isClosedByOperator = true;
     const { phase } = this.#state;
     if (phase === 'closing' || phase === 'closed') return;
     const { version } = this.#packets;
@@ -620,6 +618,7 @@ export class Connection
     if (state.phase === 'closing' || state.phase === 'closed') return;
     assert(state.phase === 'attached' || this.#packets.link === undefined, 'a session requires admission');
     this.#state = CLOSING;
+    this.closeCause = end.by;
     this.#auth?.close();
     this.#packets.end();
     this.writeBuffer.releaseDeferred();

@@ -40,5 +40,5 @@ function endIfExcluded(connection: Connection, { refusals }: ConnectionDeps, onE
   }
   refusals.log({ clientId, username, address: peer.address }, `a client is disconnected: ${why}`);
   onEvicting(clientId, `the session ended with its connection (${why})`);
-  connection.evict(ReasonCode.administrativeAction, why); // DISCONNECT has no code for a ban (MQTT5 §3.14.2.1)
+  connection.evict(ReasonCode.administrativeAction, 'operator', why); // DISCONNECT has no code for a ban (MQTT5 §3.14.2.1)
 }

@@ -181,7 +181,7 @@ export class HookRunner {
   #leaveInFlight(client: Recipient): true {
     client.writeBuffer.flush();
     client.writeBuffer.close();
-    this.#deps.clock.setImmediate(() => client.disconnect(ReasonCode.serverBusy, 'the onDeliver hook threw'));
+    this.#deps.clock.setImmediate(() => client.disconnect(ReasonCode.serverBusy, 'broker', 'the onDeliver hook threw'));
     return true;
   }
 

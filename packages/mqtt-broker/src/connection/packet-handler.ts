@@ -451,6 +451,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     if (qos === 0) return; // QoS 0 is never resent
     this.#owner.disconnect(
       ReasonCode.serverBusy,
+      'broker',
       'the publish could not be authorized now: the client must send it again',
     );
   }

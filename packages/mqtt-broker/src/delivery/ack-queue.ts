@@ -11,6 +11,7 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import { reasonText } from '../protocol/reason-text.js';
 import type { DeliveryLink } from './delivery-interfaces.js';
 import type { OrderedAcks, PendingAck } from './pending-ack.js';
+import type { CloseCause } from './session-connection-interface.js';
 
 const PUBACK_FIRST_BYTE = ackFirstByte(PacketType.puback);
 const PUBREC_FIRST_BYTE = ackFirstByte(PacketType.pubrec);
@@ -70,9 +71,10 @@ export class AckQueue implements OrderedAcks {
     { packetId, qos }: { readonly packetId: number; readonly qos: 1 | 2 },
     reason: ReasonCode,
     text?: string,
+    cause: CloseCause = 'broker',
   ): void {
     if (this.version === 5) this.acknowledge(packetId, qos, reason);
-    else this.#link.port.disconnect(reason, text);
+    else this.#link.port.disconnect(reason, cause, text);
   }
 
   /** Rejects a packet whose ack is already queued. */
@@ -93,7 +95,7 @@ export class AckQueue implements OrderedAcks {
 
   /** Disconnects without sending the queued acks, so that the client resends those packets. */
   disconnect(reason: ReasonCode, text?: string): void {
-    this.#link.port.disconnect(reason, text);
+    this.#link.port.disconnect(reason, 'broker', text);
   }
 
   /** Takes over a pending ack from the queue of an earlier connection. */

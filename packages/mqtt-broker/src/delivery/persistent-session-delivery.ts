@@ -419,7 +419,11 @@ export class PersistentSessionDelivery
     if (link === undefined) return;
     const entry = this.#inflight.get(packetId);
     if (entry?.stage === 'unsent') {
-      link.port.disconnect(ReasonCode.protocolError, `PUBREC for packet id ${packetId}, which was not sent yet`);
+      link.port.disconnect(
+        ReasonCode.protocolError,
+        'client',
+        `PUBREC for packet id ${packetId}, which was not sent yet`,
+      );
       return;
     }
     if (entry?.source === 'group' && this.#deferRejection(link, entry, reason)) return;
@@ -468,7 +472,7 @@ export class PersistentSessionDelivery
     const overdue = at && this.#inflight.overdue(at.shard, doneMax);
     if (overdue === undefined) return;
     const text = `packet id ${overdue.packetId} is not acknowledged, and ${doneMax} later messages are`;
-    port.disconnect(ReasonCode.quotaExceeded, text);
+    port.disconnect(ReasonCode.quotaExceeded, 'client', text);
   }
 
   onPubcomp(packetId: number): void {

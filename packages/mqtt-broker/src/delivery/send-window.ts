@@ -118,6 +118,7 @@ export class SendWindow {
     }
     port.disconnect(
       ReasonCode.protocolError,
+      'client',
       `the acknowledgement of packet id ${packetId} does not match the QoS of its message`,
     );
     return 'unanswered';

@@ -20,6 +20,16 @@ export interface ClientObserver {
   onUnsubscribed(topicFilters: readonly string[]): void;
 }
 
+/**
+ * Who is responsible for the end of a connection.
+ *   - `orderly`: the client sent DISCONNECT without an error code.
+ *   - `client`: it vanished, timed out, broke the protocol or reported an error. This includes a takeover, which may be
+ *     a crashed client that returns.
+ *   - `broker`: a failure or a limit of the broker, or credentials that have expired.
+ *   - `operator`: a shutdown, drain, kick or ban.
+ */
+export type CloseCause = 'orderly' | 'client' | 'broker' | 'operator';
+
 /** The interface through which a session uses its current connection. */
 export interface SessionPort extends ClientIdentity {
   /** Maximum number of unacknowledged QoS 1 and 2 messages to the client. [MQTT-3.3.4-9] */
@@ -58,15 +68,15 @@ export interface SessionPort extends ClientIdentity {
   readonly isLeaving: boolean;
   /** Whether the client's input has unprocessed bytes, which may end with DISCONNECT. Default: false. */
   readonly isBehind?: boolean;
-  /** Whether a shutdown, drain, kick or ban has closed the connection. Default: false. */
-  readonly isClosedByOperator?: boolean;
+  /** Set before the session is detached. A session that is detached without it counts as `client`. */
+  readonly closeCause?: CloseCause | undefined;
   /** The keep alive interval; 0 disables it. */
   readonly keepAliveSeconds?: number;
   /** Pauses and resumes reading from the socket, to apply backpressure to a publisher. */
   pauseReading(): void;
   resumeReading(): void;
   /** Sends DISCONNECT if the protocol version allows it and `packet` is not `omit`, then closes the connection. */
-  disconnect(reason: ReasonCode, text?: string, packet?: 'omit'): void;
+  disconnect(reason: ReasonCode, by: CloseCause, text?: string, packet?: 'omit'): void;
 }
 
 export interface DeliveryContext {

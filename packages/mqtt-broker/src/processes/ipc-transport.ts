@@ -123,14 +123,14 @@ export class IpcTransport implements ClientTransport {
   }
 
   /** Called when the connection closes or its listener process exits. */
-  onClose(cause: string): void {
+  onClose(cause: string, by?: 'broker'): void {
     this.#counted.inFlight -= this.#inFlight;
     this.#inFlight = 0;
     const receiver = this.#receiver;
     for (const bytes of this.#queued ?? []) receiver?.onBytes(bytes); // may end with a DISCONNECT
     this.#queued = undefined;
     this.#receiver = undefined;
-    receiver?.onClose(cause);
+    receiver?.onClose(cause, by);
   }
 
   #onSent(bytes: number): void {

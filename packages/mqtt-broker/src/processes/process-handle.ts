@@ -214,7 +214,7 @@ export class ProcessHandle {
     const clients = [...this.#clients.values()];
     this.lostClients = clients.length;
     this.#clients.clear();
-    for (const transport of clients) transport.onClose('the listener process of this connection has exited');
+    for (const transport of clients) transport.onClose('the listener process of this connection has exited', 'broker');
     for (const { resolve } of this.#waiting.values()) resolve(undefined);
     this.#waiting.clear();
   }

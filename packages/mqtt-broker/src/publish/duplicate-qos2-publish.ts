@@ -64,7 +64,7 @@ export class DuplicateQos2Publish {
         ack.answer = ReasonCode.success;
         link.acks.release();
       },
-      (error: unknown) => link.port.disconnect(reasonOfFailure(error)),
+      (error: unknown) => link.port.disconnect(reasonOfFailure(error), 'broker'),
     );
   }
 

@@ -209,7 +209,7 @@ export class SessionLifecycle {
     const left: Promise<void>[] = []; // concurrent, or many clients would exceed the shutdown timeout
     for (const { link } of this.#registry.values()) {
       if (link === undefined) continue;
-      link.port.disconnect(ReasonCode.serverShuttingDown);
+      link.port.disconnect(ReasonCode.serverShuttingDown, 'operator');
       left.push(
         this.detach(link, { kind: 'lost', cause: 'the broker is closing', reasonCode: ReasonCode.serverShuttingDown }),
       );
@@ -235,7 +235,7 @@ export class SessionLifecycle {
       const drained = takeover.lastPackets(link);
       const reason = (drained && (await drained)) ?? takeover.report(link, owner);
       const left = this.#unlink(link, reason); // first, so that the connection's own detach is a no-op
-      link.port.disconnect(ReasonCode.sessionTakenOver);
+      link.port.disconnect(ReasonCode.sessionTakenOver, 'client');
       await left; // no write: the new connection or the session's end writes next
     }
     if (session.phase === 'ended') return undefined;

@@ -212,7 +212,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     const incoming = this.session.incoming.get(packetId);
     if (incoming?.kind === 'storing') {
       // PUBREL before PUBREC is a protocol violation. [MQTT-4.3.3-4]
-      this.port.disconnect(ReasonCode.protocolError, 'PUBREL for a packet id that has had no PUBREC');
+      this.port.disconnect(ReasonCode.protocolError, 'client', 'PUBREL for a packet id that has had no PUBREC');
     } else if (incoming === undefined) {
       // The PUBCOMP sent on an earlier connection may have been lost. Respond with success, because clients such as
       // mqtt.js report any other code as a failed publish.
@@ -339,7 +339,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
       { clientId: this.session.clientId, error: errorMessage(error) },
       'a packet could not be processed',
     );
-    this.port.disconnect(ReasonCode.unspecifiedError);
+    this.port.disconnect(ReasonCode.unspecifiedError, 'broker');
   }
 
   #receive(packet: PublishPacket, terms: PublishDecisions | undefined): void {
@@ -385,7 +385,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
           ? acks.length < PACKET_IDS
           : incoming.size < this.#deps.options.receiveMaximum;
     if (isWithin || port.tolerates('receive_maximum')) return true; // still bounded by the packet ids
-    port.disconnect(ReasonCode.receiveMaximumExceeded, 'more packets are unacknowledged than allowed');
+    port.disconnect(ReasonCode.receiveMaximumExceeded, 'client', 'more packets are unacknowledged than allowed');
     return false;
   }
 
@@ -411,8 +411,8 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
       bytes: Buffer.byteLength(topicName),
       why,
     });
-    if (qos === 0) this.port.disconnect(reason, why);
-    else this.acks.refuse({ packetId, qos }, reason, why);
+    if (qos === 0) this.port.disconnect(reason, 'client', why);
+    else this.acks.refuse({ packetId, qos }, reason, why, 'client');
   }
 
   #sendPubcomp(packetId: number, reasonCode: ReasonCode): void {

@@ -221,7 +221,7 @@ export class Qos2SessionLog {
       { error: errorMessage(error), clientId: session?.clientId },
       'the session log could not be written',
     );
-    session?.link?.port.disconnect(ReasonCode.implementationSpecificError, 'the session could not be stored');
+    session?.link?.port.disconnect(ReasonCode.implementationSpecificError, 'broker', 'the session could not be stored');
   }
 }
 

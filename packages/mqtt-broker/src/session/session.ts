@@ -225,7 +225,7 @@ export class Session implements GroupMember {
   }
 
   onFenced(): void {
-    this.link?.port.disconnect(ReasonCode.sessionTakenOver, 'another broker owns the session now');
+    this.link?.port.disconnect(ReasonCode.sessionTakenOver, 'broker', 'another broker owns the session now');
   }
 
   /** The subscriptions by topic filter, as sent by the client. */

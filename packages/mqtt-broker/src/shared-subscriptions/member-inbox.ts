@@ -207,7 +207,7 @@ export class MemberInbox {
   #monitor(assignment: Assignment, mayBeAlone: boolean): AssignmentOwner {
     const { owner } = assignment;
     const fail = (): DeliveryFailure | undefined => {
-      if (this.#port?.isClosedByOperator) return undefined;
+      if ((this.#port?.closeCause ?? 'client') !== 'client') return undefined;
       this.#failure ??= this.#inflight.size === 1 ? 'disconnected' : 'suspected';
       return mayBeAlone ? this.#failure : 'suspected';
     };
@@ -268,6 +268,6 @@ export class MemberInbox {
     }
     this.#failure ??= this.#inflight.size === 1 && !this.#isTimingWaiting ? 'timeout' : 'suspected';
     const text = `a message was not acknowledged within its share group's ack_timeout of ${timeoutMs} ms`;
-    this.#port?.disconnect(ReasonCode.quotaExceeded, text);
+    this.#port?.disconnect(ReasonCode.quotaExceeded, 'client', text);
   }
 }

@@ -130,7 +130,7 @@ export class SubscribeHandler {
     const { session } = link;
     assert(session.link === link, 'the subscriber must own the session');
     if (packet.subscriptions.some((asked) => this.#isLocalShare(asked))) {
-      link.port.disconnect(ReasonCode.protocolError, 'No Local is set on a shared subscription'); // [MQTT-3.8.3-4]
+      link.port.disconnect(ReasonCode.protocolError, 'client', 'No Local is set on a shared subscription'); // [MQTT-3.8.3-4]
       return;
     }
     this.#deps.onGranting(link.port);
@@ -142,7 +142,7 @@ export class SubscribeHandler {
       if (reasonCodes.some(isFailure)) this.#logRefusedAutomatic(session, packet, reasonCodes);
     } else if (link.port.version === 3) {
       if (kept) sendMqtt31Suback(link, packet, reasonCodes);
-      else link.port.disconnect(ReasonCode.unspecifiedError); // MQTT 3.1 has no failure code
+      else link.port.disconnect(ReasonCode.unspecifiedError, 'broker'); // MQTT 3.1 has no failure code
     } else {
       const properties = reasonString === undefined ? undefined : { reasonString };
       const suback = encodeSuback({ packetId: packet.packetId, reasonCodes, properties }, link.profile);
@@ -204,7 +204,7 @@ export class SubscribeHandler {
     const codes = kept ? reasonCodes : reasonCodes.map(() => ReasonCode.unspecifiedError);
     if (topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
     if (!kept && link.port.version !== 5) {
-      link.port.disconnect(ReasonCode.unspecifiedError); // no failure code in MQTT 3
+      link.port.disconnect(ReasonCode.unspecifiedError, 'broker'); // no failure code in MQTT 3
       return;
     }
     if (packet.packetId !== NO_PACKET) sendUnsuback(link, packet, codes);

@@ -278,7 +278,8 @@ export class SubscriptionRecheck {
   #finish(session: Session, port: SessionPort, { ended, isUndecided }: CheckOutcome): void {
     const { permissions } = this.#deps;
     // The session keeps its queue, but nothing is delivered until the authorizer responds.
-    if (isUndecided) port.disconnect(ReasonCode.serverBusy, 'the authorizer failed while it checked a subscription');
+    if (isUndecided)
+      port.disconnect(ReasonCode.serverBusy, 'broker', 'the authorizer failed while it checked a subscription');
     if (session.link?.port !== port) return;
     // Runs even if no subscription was revoked, because messages may still be queued for filters that the client
     // unsubscribed from.

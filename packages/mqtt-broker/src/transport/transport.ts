@@ -50,8 +50,8 @@ export interface TransportReceiver {
    * side. `cause` is undefined if the peer closed.
    */
   onEnd(cause?: string): void;
-  /** Called exactly once when the transport has closed. No events follow. */
-  onClose(cause: string): void;
+  /** Called exactly once when the transport has closed. No events follow. `by` is set if the broker failed. */
+  onClose(cause: string, by?: 'broker'): void;
 }
 
 /**
