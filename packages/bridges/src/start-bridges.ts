@@ -19,6 +19,7 @@ import { publishLocalState } from './mqtt/connection-state-topic.js';
 import { type Dial, dial, isBrokerUrl } from './mqtt/dial-socket.js';
 import { PoisonDetector } from './mqtt/poison-messages.js';
 import type { RetainedHistory } from './mqtt/retained-sync.js';
+import { clientIdOf } from './queue/local-session.js';
 import {
   closeQueue,
   filtersWithoutRoute,
@@ -240,6 +241,8 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
         clock,
         history,
         onRejected,
+        onDiscarded: (why: 'tooOld' | 'noDeadLetter', messages: number) =>
+          broker.admin.bridges.onDiscarded?.(clientIdOf(name), why, messages),
         onStalled,
         broker,
         records: deps.records,

@@ -61,3 +61,22 @@ it('a lower retention is recorded once, when all brokers have it', async () => {
     { name: GROUP, messages: 5 },
   ]);
 });
+
+it.each([
+  ['the coordinator', 0],
+  ['a peer', 1],
+])('a backlog is recorded once if its last member had a clean session on %s, which crashes', async (_, index) => {
+  const [cluster, a, b, c] = await threeBrokers({});
+  await using _cluster = { [Symbol.asyncDispose]: () => cluster.close() };
+  const life = index === 0 ? a : b;
+  const member = await cluster.connect(life, { clientId: 'worker', acks: 'manual' });
+  member.subscribe(GROUP, { qos: 1 });
+  await cluster.pass(100);
+  for (let count = 0; count < 5; count++)
+    await cluster.during(c.engine.publish({ topicName: 'jobs/1', payload: Buffer.from('x'), qos: 1, retain: false }));
+  cluster.kill(life);
+  for (let second = 0; second < 40; second++) await cluster.pass(1000);
+  expect(await new DeletionStore(cluster.meta).list()).toMatchObject([
+    { code: 'sessionEnded', queues: [{ name: GROUP, messages: 5 }] },
+  ]);
+});

@@ -77,6 +77,7 @@ export interface MessageRelayDeps {
   readonly history: RelayHistory;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
+  readonly onDiscarded: (why: 'tooOld' | 'noDeadLetter', messages: number) => void;
   /** Called when a hold begins. */
   readonly onStalled: (why: string) => void;
   /** Ends the session because the remote broker accepts nothing. Messages stay queued. */
@@ -211,6 +212,7 @@ export class MessageRelay {
     const isTooOld = maxAgeMs !== undefined && ageOf(clock, stripBrokerProperties(packet).publishedAtMs) > maxAgeMs;
     if (!isTooOld) return false;
     stats.tooOld++;
+    if (packet.qos > 0) this.#deps.onDiscarded('tooOld', 1);
     this.#done(packet);
     return true;
   }
@@ -481,6 +483,7 @@ export class MessageRelay {
   /** Discards an inbound message that is too malformed to be delivered, even as a dead letter. */
   skip({ topicName, qos, packetId, why }: UnreadablePublish): void {
     this.#deps.stats.refused++;
+    this.#deps.onDiscarded('noDeadLetter', 1);
     this.#deps.onRejected(topicName, `${why}: it is discarded`);
     if (qos > 0) this.#remote.acknowledge(packetId);
   }
@@ -567,6 +570,7 @@ export class MessageRelay {
     const { stats, onRejected } = this.#deps;
     const { packet, why } = letter;
     this.#publishLocal(toDeadLetter(this.#options.name, letter), (rejection) => {
+      if (rejection !== undefined) this.#deps.onDiscarded('noDeadLetter', 1);
       stats.refused++;
       onRejected(
         packet.topicName,

@@ -35,6 +35,7 @@ export interface SinkSessionDeps extends Omit<LocalSessionDeps, 'events'> {
   readonly history: RejectionHistory;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
+  readonly onDiscarded: (why: 'tooOld' | 'noDeadLetter', messages: number) => void;
   /** Called when a message is held, or has been deferred several times. */
   readonly onStalled: (why: string) => void;
   readonly sink: Sink;
@@ -175,6 +176,7 @@ export class SinkSession {
     const routed = out.find(packet.topicName);
     const isTooOld = source && this.#isTooOld(source);
     if (isTooOld) stats.tooOld++;
+    if (isTooOld && packet.qos > 0) this.#deps.onDiscarded('tooOld', 1);
     const why = routed === undefined && !isTooOld ? out.rejectionReason(packet) : undefined;
     if (source !== undefined && why !== undefined) {
       this.#rejectUnrouted(packet, source, why).catch((error: unknown) => this.close(errorMessage(error)));
@@ -332,6 +334,7 @@ export class SinkSession {
     if (items.length === 0) return;
     const expired = new Set(items.filter(({ source }) => this.#isTooOld(source)));
     this.#deps.stats.tooOld += expired.size;
+    this.#deps.onDiscarded('tooOld', expired.size);
     for (const item of expired) this.#finish(item);
     this.#queue.restore(items.filter((item) => !expired.has(item)));
   }
@@ -349,6 +352,7 @@ export class SinkSession {
     });
     this.#source?.connection.resume(); // the acknowledgements arrive on this connection
     const lost = await this.#deadLetters?.store(letters);
+    this.#deps.onDiscarded('noDeadLetter', lost?.size ?? 0);
     for (const letter of letters) {
       const end = lost?.has(letter) ? '; it cannot be stored as a dead letter either, and is lost' : '';
       this.#deps.onRejected(letter.packet.topicName, `${letter.why}${end}`);

@@ -20,6 +20,9 @@ export interface BacklogSnapshotDeps extends QueueQueriesDeps {
 
 type Includes = StoredBacklog['includes'];
 
+/** A trie for fewer filters would cost too much memory when a fleet's sessions end together. */
+const SCANNED_FILTERS_MAX = 8;
+
 const keyOf = ({ shard, offset }: StoredAt): string => `${shard}:${offset}`;
 
 const inRanges = (byShard: RangesByShard, includes: Includes): StoredBacklog[] =>
@@ -94,7 +97,7 @@ export function replayBacklog(
 }
 
 /** The unsent messages of a persistent session's ordinary subscriptions. */
-export function unreadBacklog(session: Session, deps: BacklogSnapshotDeps): StoredBacklog[] {
+export function unreadBacklog(session: Session, deps: BacklogSnapshotDeps, selected?: Includes): StoredBacklog[] {
   const { inflight, unread } = session.delivery.contents();
   if (unread.size === 0) return [];
   const sent = [
@@ -102,7 +105,7 @@ export function unreadBacklog(session: Session, deps: BacklogSnapshotDeps): Stor
     ...(session.durable?.qos2Snapshot() ?? []),
   ];
   const sentKeys = new Set(sent.flatMap(({ at }) => (at ? keyOf(at) : [])));
-  const isQueued = queuedWithout([], session, deps);
+  const isQueued = selected ?? queuedWithout([], session, deps);
   return inRanges(unread, (message, at) => !sentKeys.has(keyOf(at)) && isQueued(message, at));
 }
 
@@ -113,20 +116,32 @@ export function unreadBacklog(session: Session, deps: BacklogSnapshotDeps): Stor
 export function queuedWithout(
   ended: readonly ActiveSubscription[],
   session: Session,
+  deps: BacklogSnapshotDeps,
+): Includes {
+  const endedFilters = new Set(ended.map(({ record }) => record.topicFilter));
+  const kept = [...session.subscriptions.values()].filter(({ record }) => !endedFilters.has(record.topicFilter));
+  return queuedBy(kept, session, deps);
+}
+
+/** Like queuedWithout(), for a session that has only these subscriptions. */
+export function queuedBy(
+  subscriptions: readonly ActiveSubscription[],
+  session: Session,
   { index }: BacklogSnapshotDeps,
 ): Includes {
   const { clientId, imported } = session;
-  const endedFilters = new Set(ended.map(({ record }) => record.topicFilter));
-  const filters = new TopicTrie<Subscription<Session>>();
-  for (const [topicFilter, { target }] of session.subscriptions) {
-    if (endedFilters.has(topicFilter) || target.kind === 'shared' || target.kind === 'replay') continue;
-    const subscription = index.subscribersOf(target.filter)?.of(session);
-    if (subscription !== undefined) filters.set(target.filter, subscription);
-  }
+  const plain = subscriptions.flatMap(({ target: { kind, filter } }) => {
+    const subscription = kind === 'shared' || kind === 'replay' ? undefined : index.subscribersOf(filter)?.of(session);
+    return subscription === undefined ? [] : { filter, subscription };
+  });
+  const trie = plain.length > SCANNED_FILTERS_MAX ? new TopicTrie<Subscription<Session>>() : undefined;
+  for (const { filter, subscription } of plain) trie?.set(filter, subscription);
   return ({ topicName, qos, publisherId }: OutgoingMessage, at: StoredAt) => {
     if (imported && at.shard === 0 && at.offset < imported.end) return rangeAt(imported, at.offset) !== undefined;
     const matching: Subscription<Session>[] = [];
-    if (qos > 0) filters.collect(topicName, matching);
+    if (qos === 0) return false;
+    if (trie !== undefined) trie.collect(topicName, matching);
+    else for (const { filter, subscription } of plain) if (topicMatches(filter, topicName)) matching.push(subscription);
     return matching.some((subscription) => {
       const grant = grantAt(subscription, at);
       const isOwn = subscription.noLocal && publisherId === clientId;

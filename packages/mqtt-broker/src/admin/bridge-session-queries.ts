@@ -7,6 +7,7 @@ import { earliest } from '../delivery/oldest-queued-message.js';
 import type { RecordCounter } from '../log/record-counter.js';
 import { StoredMessage } from '../log/stored-message.js';
 import type { StreamShards } from '../log/stream-shards.js';
+import type { DiscardRecorder } from '../losses/discard-recorder.js';
 import type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-session-interface.js';
 import { expiryNow } from '../protocol/outgoing-message.js';
 import { topicMatches } from '../protocol/topic-filter.js';
@@ -22,9 +23,14 @@ export interface BridgeSessionQueriesDeps {
   readonly streams: StreamShards;
   readonly knownEndOf: (shard: number) => number;
   readonly counter: RecordCounter;
+  readonly discards: DiscardRecorder;
 }
 
 const PAGE = { valuesMax: 256, visitsMax: 2048 } as const;
+const DISCARDS = {
+  tooOld: { cause: 'expired', details: "the bridge's max_age passed" },
+  noDeadLetter: { cause: 'rejected', details: 'the delivery was rejected, and no dead letter could be stored' },
+} as const;
 const REMOVED = { payload: Buffer.alloc(0), properties: undefined, publisherId: '' } as const;
 
 export class BridgeSessionQueries implements BridgeSessions {
@@ -41,6 +47,10 @@ export class BridgeSessionQueries implements BridgeSessions {
 
   shardOf(filter: string): number | undefined {
     return this.#deps.streams.coveringThroughout(filter)?.shard;
+  }
+
+  onDiscarded(queue: string, why: 'tooOld' | 'noDeadLetter', messages: number): void {
+    this.#deps.discards.record({ queue, messages, ...DISCARDS[why] });
   }
 
   async subscriptionsOf(clientId: string): Promise<BridgeSubscription[] | undefined> {

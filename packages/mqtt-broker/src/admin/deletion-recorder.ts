@@ -1,34 +1,51 @@
-// Logs and records the undelivered messages that an operator's change deletes (losses/deletion-store.ts). A queue is
-// snapshotted just before its deletion, and counted in the background, so that no deletion waits for storage.
+// Finds the messages that are discarded with a session, a subscription or a share group, and passes their number to
+// the DiscardRecorder. A queue is snapshotted just before its deletion, and counted in the background, so that no
+// deletion waits for storage.
 
 import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { ClientIdentity } from '../access/authorizer.js';
 import { type CurrentPermissions, identityOf } from '../access/policy-permissions.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
+import { shareName } from '../delivery/subscriber-queue.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { ResolvedStreamPolicy } from '../log/stream-config-parser.js';
+import { DISCARD_CAUSES, type DiscardCause, isDiscardCause } from '../losses/discard.js';
 import type { DiscardRecorder } from '../losses/discard-recorder.js';
+import { topicMatches } from '../protocol/topic-filter.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
-import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
+import type { AbandonedBacklog, GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
-import { BacklogCounter, type BacklogSnapshot, isEmptyBacklog, type MessageCount } from './backlog-counter.js';
+import {
+  BacklogCounter,
+  type BacklogSnapshot,
+  isEmptyBacklog,
+  type MessageCount,
+  type StoredBacklog,
+} from './backlog-counter.js';
+import { recordsIn } from './backlog-estimate.js';
 import {
   below,
   groupBacklog,
+  inflightBacklog,
   narrowed,
   purgedBacklog,
+  queuedBy,
   queuedWithout,
   replayBacklog,
-  sessionBacklog,
   unreadBacklog,
 } from './backlog-snapshots.js';
+import { type DeletedBacklog, DeletedQueueCounter, type QueueTally } from './deleted-queue-counter.js';
 import { allBacklogs, type DeletionPreviewDeps, endsWithConnection } from './deletion-preview.js';
 import { findExpiring } from './retention-change.js';
+import type { RetentionMonitor } from './retention-monitor.js';
 
 interface DeletionRecorderDeps extends Omit<DeletionPreviewDeps, 'delayedStore'> {
   readonly discards: DiscardRecorder;
-  readonly cluster: Pick<ClusterFacade, 'epoch' | 'firstListed'>;
+  readonly cluster: Pick<ClusterFacade, 'epoch' | 'firstListed' | 'listed' | 'isSettled'>;
+  readonly retention: Pick<RetentionMonitor, 'recordedTo' | 'markRecorded'>;
+  readonly sessionExpirySecondsMax: number;
   readonly groups: Pick<GroupCoordinator, 'explainRemoval'>;
   readonly permissions: Pick<CurrentPermissions, 'snapshot'>;
   /** Returns the offset up to which each shard has been dispatched. */
@@ -37,36 +54,72 @@ interface DeletionRecorderDeps extends Omit<DeletionPreviewDeps, 'delayedStore'>
 
 type ReadRules = Pick<CurrentPermissions, 'mayRead'>;
 
-const REVOKED = 'a permission was revoked';
-const COUNT_MS_MAX = 5_000;
+/** A cause, or the description of an operator's change. Brokers send it to the group coordinator as text. */
+type Reason = DiscardCause | (string & {});
+
+interface DeletedQueue extends QueueTally {
+  readonly name: string;
+  readonly reason: Reason;
+  readonly atMs: number;
+}
+
+/** Bounds the snapshots that await their count to about 100 MB. A queue weighs as much as `perQueue` offset ranges. */
+const UNCOUNTED = { rangesMax: 1_500_000, perQueue: 15 } as const;
+/** An UNSUBSCRIBE copies at most this many of the remaining subscriptions. */
+const COPIED_SUBSCRIPTIONS_MAX = 100;
 /** The longest delay of a response, a stream change or the shutdown. */
 const WAIT_MS_MAX = 1_000;
 const RULE_VERSIONS_MAX = 16;
 
 export class DeletionRecorder {
   readonly #deps: DeletionRecorderDeps;
-  readonly #uncounted: { readonly cause: string; readonly name: string; readonly backlog: BacklogSnapshot }[] = [];
+  readonly #uncounted: DeletedQueue[] = [];
+  #uncountedRanges = 0;
   readonly #endedSessions = new WeakSet<Session>();
-  readonly #closed = new AbortController();
+  /** The sessions in which a subscription has ended while messages were in flight. */
+  readonly #endedInFlight = new WeakMap<Session, DiscardCause>();
+  #mayRead = true;
   /** Earlier access rules, each with the log ends at which it was replaced. */
   #earlierRules: readonly { readonly rules: ReadRules; readonly ends: readonly number[] }[] = [];
   #rules: ReadRules | undefined;
   /** The previous login of a session, if it had other permissions, and the log ends at which it was replaced. */
   readonly #earlierLogins = new WeakMap<Session, { client: ClientIdentity; ends: readonly number[] }>();
-  #counter: BacklogCounter | undefined;
-  #running: Promise<void> | undefined;
+  #counter: DeletedQueueCounter | undefined;
+  readonly #counts = new SerialQueue();
 
   constructor(deps: DeletionRecorderDeps) {
     this.#deps = deps;
     this.#rules = deps.permissions.snapshot?.();
   }
 
-  /** Must precede the deletion. */
-  beforeSessionEnds(session: Session, cause: string): void {
+  /** Must precede the deletion. The first reason applies. */
+  beforeSessionEnds(session: Session, given: Reason): void {
     if (this.#endedSessions.has(session)) return;
-    this.#endedSessions.add(session);
-    this.#explainRemoval(session, session.subscriptions.values(), cause);
-    this.#add(cause, session.clientId, sessionBacklog(session, this.#deps.log));
+    if (!isDiscardCause(given)) this.#endedSessions.add(session);
+    const { log, discards, sessionExpirySecondsMax } = this.#deps;
+    const { clientId, delivery, expirySeconds } = session;
+    const reason =
+      given === 'sessionExpired' && expirySeconds === sessionExpirySecondsMax ? 'sessionExpiryLimit' : given;
+    const all = [...session.subscriptions.values()];
+    this.#explainRemoval(session, all, reason);
+    if (session.lifetime === 'transient' && isDiscardCause(reason))
+      discards.record({
+        queue: clientId,
+        cause: reason,
+        messages: delivery.waiting.messages + (delivery.cleared ?? 0),
+      });
+    else if (this.#uncountedRanges > UNCOUNTED.rangesMax && log.replays.allOf(session).length === 0)
+      this.#record(reason, clientId, { messages: delivery.waiting.messages + delivery.inflight, isExact: false });
+    else {
+      const { inflight, inMemory } = delivery.contents();
+      const isQueued = queuedBy(all, session, log);
+      this.#add(reason, clientId, {
+        inMemory: inMemory.length + inflight.filter(({ returnsToGroup }) => !returnsToGroup).length,
+        stored: [...unreadBacklog(session, log, isQueued), ...replayBacklog(session, all, log)],
+        filters: session.imported ? undefined : all.map(({ target }) => target.filter),
+        undispatched: session.durable && all.length > 0 ? this.#undispatched(isQueued) : undefined,
+      });
+    }
   }
 
   beforeDisconnect(clientId: string, cause: string): void {
@@ -74,8 +127,10 @@ export class DeletionRecorder {
     if (session !== undefined && endsWithConnection(session)) this.beforeSessionEnds(session, cause);
   }
 
-  beforeGroupEnds(backlog: ShareBacklog, cause: string): void {
-    this.#add(cause, backlog.shareName, groupBacklog(backlog));
+  beforeGroupEnds(backlog: ShareBacklog, reason: Reason): void {
+    const { filter } = backlog.name;
+    const undispatched = this.#undispatched(queuedForGroup(filter));
+    this.#add(reason, backlog.shareName, { ...groupBacklog(backlog), filters: [filter], undispatched });
   }
 
   beforeQueuePurged(backlog: ShareBacklog, keptFilter: string | undefined): void {
@@ -83,26 +138,54 @@ export class DeletionRecorder {
     this.#add(cause, backlog.shareName, purgedBacklog(backlog, keptFilter));
   }
 
-  /** Covers the messages in the log. Those in memory or in flight reach onRevoked() when they are dropped. */
-  beforeSubscriptionsRevoked(session: Session, ended: readonly ActiveSubscription[]): void {
-    const { log } = this.#deps;
-    const { clientId } = session;
-    const client = identityOf(session);
-    this.#explainRemoval(session, ended, REVOKED);
-    const unread = unreadBacklog(session, log);
-    const staysQueued = unread.length === 0 ? undefined : queuedWithout(ended, session, log);
-    const lost = [
-      ...narrowed(unread, (message, at) => !staysQueued?.(message, at)),
-      ...replayBacklog(session, ended, log),
-    ];
-    const stored = narrowed(lost, ({ topicName }, at) => this.#wasReadable(client, topicName, at) ?? true);
-    this.#add(REVOKED, clientId, { inMemory: 0, stored });
+  /** Members may have received some messages after the cursor, and the log may have been trimmed past it. */
+  onGroupAbandoned(name: ShareBacklog['name'], { from, to, cause = 'sessionEnded' }: AbandonedBacklog): void {
+    const includes = queuedForGroup(name.filter);
+    const stored = to.flatMap((end, shard) => {
+      const range = { from: from[shard] ?? end, to: end };
+      return range.from < end ? { shard, ranges: [range], includes } : [];
+    });
+    this.#add(cause, shareName(name), { inMemory: 0, stored }, { isExact: false, recordedTo: [] });
   }
 
-  /** A partly readable subscription skips messages all the time. It loses only those that earlier rules allowed. */
+  /** Covers the messages in the log. Those in memory or in flight are delivered, or recorded when they are dropped. */
+  beforeSubscriptionsEnd(session: Session, ended: readonly ActiveSubscription[], cause: DiscardCause): void {
+    const { log } = this.#deps;
+    this.#explainRemoval(session, ended, cause);
+    if (session.lifetime === 'transient' && cause === 'unsubscribed') return;
+    const client = identityOf(session);
+    if (session.inflightCount > 0) this.#endedInFlight.set(session, cause);
+    const wasQueued = queuedBy(ended, session, log);
+    const staysQueued: StoredBacklog['includes'] =
+      session.subscriptionCount - ended.length <= COPIED_SUBSCRIPTIONS_MAX
+        ? queuedWithout(ended, session, log)
+        : (message, at) => (session.grantFor(message, at, log.index)?.qos ?? 0) > 0;
+    const wasReadable: StoredBacklog['includes'] = ({ topicName }, at) =>
+      cause !== 'revoked' || (this.#wasReadable(client, topicName, at) ?? true);
+    const isLost: StoredBacklog['includes'] = (message, at) =>
+      wasQueued(message, at) && !staysQueued(message, at) && wasReadable(message, at);
+    this.#add(cause, session.clientId, {
+      inMemory: 0,
+      stored: [...unreadBacklog(session, log, isLost), ...narrowed(replayBacklog(session, ended, log), wasReadable)],
+      filters: ended.map(({ target }) => target.filter),
+      undispatched: session.durable && this.#undispatched(isLost),
+    });
+  }
+
+  /** The next broker of a session resends a QoS 1 message only if a subscription still matches it. */
+  beforeSessionLeaves(session: Session): void {
+    const cause = this.#endedInFlight.get(session);
+    if (cause === undefined) return;
+    const own = session.delivery.contents().inflight.filter(({ qos, message }) => qos === 1 && message === undefined);
+    const isQueued = queuedWithout([], session, this.#deps.log);
+    const stored = narrowed(inflightBacklog(own), (message, at) => !isQueued(message, at));
+    this.#add(cause, session.clientId, { inMemory: 0, stored });
+  }
+
+  /** A partly readable subscription skips messages all the time. That is routine unless earlier rules allowed them. */
   onUnreadable(client: ClientIdentity, topicName: string, at: StoredAt): void {
-    if (this.#wasReadable(client, topicName, at))
-      this.#deps.discards.record({ queue: client.clientId, cause: 'revoked' });
+    const cause = this.#wasReadable(client, topicName, at) ? 'revoked' : 'notAuthorized';
+    this.#deps.discards.record({ queue: client.clientId, cause });
   }
 
   onLoginChanged(session: Session, previous: string | undefined): void {
@@ -120,7 +203,7 @@ export class DeletionRecorder {
 
   /** Counts what these streams would delete. The returned function records it. Errors: StorageError. */
   async prepareRetention(streams: readonly ResolvedStreamPolicy[]): Promise<() => void> {
-    const { log, cluster } = this.#deps;
+    const { log, cluster, retention, discards } = this.#deps;
     const expiring = (await findExpiring(streams, log)).filter(({ messages }) => messages > 0);
     if (expiring.length === 0) return () => {};
     const backlogs: [string, BacklogSnapshot][] = [];
@@ -133,23 +216,35 @@ export class DeletionRecorder {
     for (const [name, backlog] of backlogs) counts.set(name, await counter.count(backlog));
     return () => {
       if (cluster.firstListed === cluster.epoch)
-        for (const one of expiring) this.#tally('the retention of the stream was lowered', one.stream, one);
+        for (const one of expiring) this.#record('the retention of the stream was lowered', one.stream, one);
       for (const [name, count] of counts)
-        this.#tally('they were queued in a stream whose retention was lowered', name, count);
-      this.#start();
+        this.#record('they were queued in a stream whose retention was lowered', name, count);
+      for (const one of expiring) retention.markRecorded(one);
+      void discards.flush();
     };
   }
 
   /** Resolves when all deletions so far are recorded, or after a second. */
   async settled(): Promise<void> {
-    this.#start();
-    if (this.#running) await waitAtMost(this.#deps.log.clock, WAIT_MS_MAX, this.#running);
+    const { log, discards } = this.#deps;
+    await waitAtMost(
+      log.clock,
+      WAIT_MS_MAX,
+      this.counted().then(() => discards.flush()),
+    );
+  }
+
+  /** Resolves when the deletions so far are counted, so that their messages may be trimmed. */
+  counted(): Promise<void> {
+    return this.#counts.settled();
   }
 
   async close(): Promise<void> {
+    for (const session of this.#deps.sessions.values()) this.beforeSessionLeaves(session);
+    await waitAtMost(this.#deps.log.clock, WAIT_MS_MAX, this.counted());
+    this.#mayRead = false;
     this.#counter?.stopReading();
     await this.settled();
-    this.#closed.abort();
     this.#deps.discards.close();
   }
 
@@ -171,38 +266,72 @@ export class DeletionRecorder {
         this.#deps.groups.explainRemoval({ group: target.group, filter: target.filter, clientId }, cause);
   }
 
-  #add(cause: string, name: string, backlog: BacklogSnapshot): void {
-    if (isEmptyBacklog(backlog)) return;
-    this.#uncounted.push({ cause, name, backlog });
-    this.#start();
+  #undispatched(isQueued: StoredBacklog['includes']): DeletedBacklog['undispatched'] {
+    const { cluster, ends, log } = this.#deps;
+    if (cluster.listed.length === 1 && cluster.isSettled) return undefined;
+    const nowMs = log.clock.wallTime();
+    return { from: ends(), includes: (message, at) => message.publishedAtMs <= nowMs && isQueued(message, at) };
   }
 
-  #tally(cause: string, name: string, { messages, isExact }: MessageCount): void {
-    this.#deps.discards.record({
-      queue: name,
-      cause: cause === REVOKED ? 'revoked' : 'operator',
-      details: cause,
-      messages,
-      isExact,
-    });
-  }
-
-  #start(): void {
-    this.#running ??= this.#run();
+  #add(reason: Reason, name: string, backlog: DeletedBacklog, tally?: Partial<QueueTally>): void {
+    if (isEmptyBacklog(backlog) && backlog.undispatched === undefined) return;
+    const { log, retention } = this.#deps;
+    if (this.#uncountedRanges > UNCOUNTED.rangesMax) {
+      const messages = backlog.stored.reduce((sum, part) => sum + recordsIn(part, log), backlog.inMemory);
+      this.#record(reason, name, { messages, isExact: false });
+      return;
+    }
+    const [atMs, { recordedTo }] = [log.clock.wallTime(), retention];
+    const queue = {
+      name,
+      reason,
+      atMs,
+      backlog,
+      recordedTo,
+      messages: backlog.inMemory,
+      expired: 0,
+      isExact: true,
+      ...tally,
+    };
+    this.#uncountedRanges += weightOf(backlog);
+    if (this.#uncounted.push(queue) === 1) void this.#counts.run(() => this.#count());
   }
 
   /** Never rejects. */
-  async #run(): Promise<void> {
-    const { log } = this.#deps;
-    do {
-      await nextTurn(log.clock); // one change often deletes several queues
-      const counter = new BacklogCounter(log, this.#closed.signal.aborted ? 0 : COUNT_MS_MAX);
-      this.#counter = counter;
-      for (const { cause, name, backlog } of this.#uncounted.splice(0))
-        this.#tally(cause, name, await counter.count(backlog));
-      this.#counter = undefined;
-      await this.#deps.discards.flush();
-    } while (this.#uncounted.length > 0);
-    this.#running = undefined;
+  async #count(): Promise<void> {
+    const { log, discards } = this.#deps;
+    await nextTurn(log.clock); // one change often deletes several queues
+    const queues = this.#uncounted.splice(0);
+    this.#counter = new DeletedQueueCounter(log, queues);
+    if (!this.#mayRead) this.#counter.stopReading();
+    await this.#counter.run();
+    this.#counter = undefined;
+    await forEachTimeSliced(log.clock, queues, (queue) => {
+      this.#uncountedRanges -= weightOf(queue.backlog);
+      this.#record(queue.reason, queue.name, queue, queue.atMs);
+      this.#record('expired', queue.name, { messages: queue.expired, isExact: queue.isExact }, queue.atMs);
+    });
+    if (queues.some(({ reason }) => DISCARD_CAUSES[causeOf(reason)].kind === 'change')) void discards.flush();
+  }
+
+  #record(
+    reason: Reason,
+    queue: string,
+    { messages, isExact }: MessageCount,
+    atMs = this.#deps.log.clock.wallTime(),
+  ): void {
+    const cause = causeOf(reason);
+    const details = cause === reason ? DISCARD_CAUSES[cause].details : reason;
+    this.#deps.discards.record({ queue, cause, details, messages, isExact, atMs, isPersistent: true });
   }
 }
+
+const queuedForGroup =
+  (filter: string): StoredBacklog['includes'] =>
+  ({ qos, topicName }) =>
+    qos > 0 && topicMatches(filter, topicName);
+
+const causeOf = (reason: Reason): DiscardCause => (isDiscardCause(reason) ? reason : 'operator');
+
+const weightOf = ({ stored }: BacklogSnapshot): number =>
+  stored.reduce<number>((sum, { ranges }) => sum + ranges.length, UNCOUNTED.perQueue);

@@ -22,6 +22,7 @@ import {
   topicsBelow,
 } from '../diagnostics/topic-tree-queries.js';
 import { StoredMessage } from '../log/stored-message.js';
+import type { DiscardRecorder } from '../losses/discard-recorder.js';
 import { check } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';
 import type { QoS } from '../protocol/packets.js';
@@ -63,6 +64,7 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly events: EventLog;
   readonly deletionPreview: DeletionPreview;
   readonly shareGroups: ShareGroupAdmin;
+  readonly discards: DiscardRecorder;
   readonly deletions: DeletionRecorder;
   readonly adoption: Pick<OrphanSessionAdoption, 'adoptNow'>;
   readonly traces: PacketTraces;
@@ -162,7 +164,16 @@ export class EngineQueries {
     this.#deps = deps;
     this.portions = new SharedTimeSlice(clock);
     this.retained = new RetainedQueries({ clock, retained, portions: this.portions });
-    this.bridges = new BridgeSessionQueries({ sessions, replays, clock, retained, streams, knownEndOf, counter });
+    this.bridges = new BridgeSessionQueries({
+      sessions,
+      replays,
+      clock,
+      retained,
+      streams,
+      knownEndOf,
+      counter,
+      discards: deps.discards,
+    });
     this.streams = new StreamQueries(deps.log);
     this.#clients = new ClientStatusQueries({ clock, events, replays, sessions: () => sessions.values() });
   }

@@ -56,6 +56,8 @@ export interface RecordPage {
   readonly next: number;
   /** Set if no replica has the records before `next`. */
   readonly isLost?: true;
+  /** Set if the log starts at `next`. */
+  readonly isDeleted?: true;
 }
 
 /** Skips records that retention has deleted. Errors: StorageError. */
@@ -76,7 +78,7 @@ export async function inspectRecords(
     if (error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
     const { logStart } = await storage.describeShard(id);
     if (logStart <= offset) throw error;
-    return { records: [], next: logStart };
+    return { records: [], next: logStart, isDeleted: true };
   }
 }
 

@@ -24,7 +24,7 @@ import {
 
 export interface QueueQueriesDeps extends LogInspectionDeps {
   readonly shards: Pick<MessageShards, 'streams' | 'retired'>;
-  readonly replays: Pick<ReplaySubscriptions, 'of'>;
+  readonly replays: Pick<ReplaySubscriptions, 'of' | 'allOf'>;
   readonly permissions: Pick<CurrentPermissions, 'mayRead'>;
   /** Returns the offset up to which a shard has been dispatched. */
   readonly endOf: (shard: number) => number;

@@ -30,6 +30,7 @@ const REQUIRED_LEVELS = {
   declaredQueues: 2,
   loginPermissions: 1,
   messageShards: 1,
+  retentionCheckpoints: 2,
   sessionOwners: 2,
 } as const;
 

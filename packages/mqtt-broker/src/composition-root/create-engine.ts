@@ -9,10 +9,12 @@ import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { AuthOptions } from '../access/auth-options.js';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
+import { DeadLetterIndex } from '../admin/dead-letter-index.js';
 import { DeletionPreview } from '../admin/deletion-preview.js';
 import { DeletionRecorder } from '../admin/deletion-recorder.js';
 import { disconnectClient } from '../admin/disconnect-client.js';
 import { EngineQueries } from '../admin/engine-queries.js';
+import { RetentionMonitor } from '../admin/retention-monitor.js';
 import { rewindClient } from '../admin/rewind-client.js';
 import { ShareGroupAdmin } from '../admin/share-group-admin.js';
 import { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
@@ -42,6 +44,7 @@ import { allStorages } from '../log/stream-shard-assignment.js';
 import { DeletionStore } from '../losses/deletion-store.js';
 import type { Discard } from '../losses/discard.js';
 import { DiscardRecorder } from '../losses/discard-recorder.js';
+import { RetentionCheckpoints } from '../losses/retention-checkpoints.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import { Presence } from '../presence/presence.js';
 import { Dispatcher } from '../publish/dispatcher.js';
@@ -492,6 +495,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
       isRewound: (name, places) => queueReconciler.isRewound(name, places),
     },
     onDeleting: (backlog, cause) => deletions.beforeGroupEnds(backlog, cause),
+    onAbandoned: (name, backlog) => deletions.onGroupAbandoned(name, backlog),
   });
   const log = {
     clock,
@@ -505,8 +509,24 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     index,
     counter: reader.counter,
   };
-  // Adds the messages that an operator's change deletes to the list of losses.
+  // Finds the queued messages and dead letters that retention has deleted.
+  const retention: RetentionMonitor = new RetentionMonitor({
+    log,
+    logger,
+    shards,
+    cluster,
+    offlineIndex,
+    discards,
+    sessions: () => registry.values(),
+    groups: () => groups.owners(),
+    deadLetters: new DeadLetterIndex({ ...log, meta, resentByGroup: () => resender.checkpoints() }),
+    checkpoints: new RetentionCheckpoints(cluster.fencedMeta(meta), tenant, cluster.epoch),
+  });
+  reader.onSkipped = (queue, range) => retention.onSkipped(queue, range);
+  // Counts the messages that are discarded with a session, a subscription or a group.
   const deletions: DeletionRecorder = new DeletionRecorder({
+    retention,
+    sessionExpirySecondsMax: options.sessionExpirySecondsMax,
     log,
     sessions: registry,
     shares,
@@ -575,7 +595,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     announcer: cluster.announcer,
     changedSubscriptions,
     exclusive,
-    onRevoking: (session, revoked) => deletions.beforeSubscriptionsRevoked(session, revoked),
+    onEnding: (session, ended, cause) => deletions.beforeSubscriptionsEnd(session, ended, cause),
     onGranting: (port) => recheck.granting(port), // created below
   });
   // Retries the deletion of an ended session's record.
@@ -652,6 +672,11 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     wills,
     presence: presence.reporter,
     takeover: clientIdTakeover,
+    onDeleting: (session, cause) => deletions.beforeSessionEnds(session, cause),
+    onHandedOver: (session) => {
+      retention.beforeHandover(session);
+      deletions.beforeSessionLeaves(session);
+    },
     rewinder,
     cursors,
     sessionLog,
@@ -873,6 +898,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     liveTopics,
     silence,
     dispatcher,
+    discards,
     log,
     deletions,
     shareGroups,
@@ -937,6 +963,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     checkpoints,
     handoverRecord,
     cursors,
+    retention,
     deletions,
     follower,
     cluster,
@@ -975,6 +1002,8 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     writeTimeout,
     hasAbandonedAppend,
     snapshotIfDue,
+    retention,
+    deletions,
     toClose,
   });
   return new Engine({

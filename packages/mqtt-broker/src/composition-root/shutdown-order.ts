@@ -114,6 +114,7 @@ export interface EngineComponents {
   readonly checkpoints: AsyncClosable;
   readonly handoverRecord: HandoverRecord;
   readonly cursors: AsyncClosable;
+  readonly retention: AsyncClosable;
   readonly deletions: AsyncClosable;
   readonly follower: Closable;
   readonly cluster: AsyncClosable;
@@ -138,6 +139,7 @@ export async function closeEngine(
     () => engine.checkpoints.close(),
     () => engine.handoverRecord.leave(groups.owners()),
     () => engine.cursors.close(), // commits the final cursors
+    () => engine.retention.close(),
   ];
 
   await runAll([

@@ -2,6 +2,8 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { waitAtMost } from '@robustmq/stdx/pause';
+import type { DeletionRecorder } from '../admin/deletion-recorder.js';
+import type { RetentionMonitor } from '../admin/retention-monitor.js';
 import type { ClusterFacade, PeerHandlers } from '../cluster/cluster-facade.js';
 import type { LowWatermarks } from '../cluster/low-watermarks.js';
 import type { DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
@@ -69,6 +71,8 @@ interface StartupComponents {
   readonly writeTimeout: MetadataWriteTimeout;
   readonly hasAbandonedAppend: () => boolean;
   readonly snapshotIfDue: () => Promise<void>;
+  readonly retention: RetentionMonitor;
+  readonly deletions: DeletionRecorder;
   readonly toClose: EngineComponents;
 }
 
@@ -104,11 +108,13 @@ function startCursors(engine: StartupComponents): void {
       groups.review();
       if (groups.hasAllCursors) void checkpoints.cleanUp();
       checkpoints.writeIfDue();
+      engine.retention.pollIfDue();
       return engine.snapshotIfDue();
     },
     beforeTrim: async (offsets) => {
       if (engine.hasAbandonedAppend())
         throw new MqttError('ENGINE_CLOSED', 'the next startup determines the outcome of an append');
+      await Promise.all([engine.deletions.counted(), engine.retention.beforeTrim()]);
       await offlineIndex.dropUnneeded();
       return await unreleased.persistBelow(offsets);
     },

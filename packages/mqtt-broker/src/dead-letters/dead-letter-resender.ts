@@ -16,9 +16,11 @@ import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { retryUntilAborted } from '@robustmq/stdx/retry';
 import { filterInKey } from '../cluster/exclusive-subscription-locks.js';
+import { shareName } from '../delivery/subscriber-queue.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import { type Changes, PrefixWatcher } from '../metadata/prefix-watcher.js';
+import { readPrefix } from '../metadata/read-prefix.js';
 import { MqttError } from '../protocol/errors.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { resumeOffset, type StreamCheckpoint } from '../protocol/stream-checkpoint.js';
@@ -96,6 +98,13 @@ export class DeadLetterResender {
   /** Returns the position after the last dead letter that was resent. */
   resentUpTo(name: GroupName): StoredAt | undefined {
     return this.#resent.get(this.#keyOf(name));
+  }
+
+  /** Returns how far the dead letters of each `$share/GROUP/FILTER` have been resent. Errors: MetaError. */
+  async checkpoints(): Promise<Map<string, StreamCheckpoint>> {
+    const { entries } = await readPrefix(this.#deps.meta, this.#prefix);
+    const records = [...entries.values()].flatMap((value) => decodeRecord(value) ?? []);
+    return new Map(records.map((record) => [shareName(record), record.resent]));
   }
 
   /** Resolves when the request is durable. Errors: STREAM_NOT_KEPT, MetaError. */

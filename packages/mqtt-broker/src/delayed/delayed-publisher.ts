@@ -452,6 +452,7 @@ export class DelayedPublisher {
     const expiresAtMs = message.expiresAtMs && message.expiresAtMs - message.publishedAtMs + entry.dueAtMs;
     const isExpired = expiresAtMs !== undefined && expiresAtMs <= nowMs;
     if (qos === 0 || isExpired) await this.#remove(entry, message);
+    if (isExpired && qos > 0) stats.discards.record({ queue: '$delayed', cause: 'expired' });
     if (isExpired) stats.drop('expired', { topic: topicName });
     else {
       const retain = message.retain && this.#isNewest(topicName, entry.dueAtMs); // checked last: a newer one may have arrived

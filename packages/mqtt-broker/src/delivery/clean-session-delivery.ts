@@ -18,6 +18,7 @@ import type {
   SubscriptionGrant,
 } from './delivery-interfaces.js';
 import { lowerQoS } from './effective-qos.js';
+import { checkExpiry } from './message-expiry.js';
 import { PacketIdState } from './packet-id-table.js';
 import { type Handshakes, outcomeOf, type Sending, sendPublish } from './send-publish.js';
 import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
@@ -47,6 +48,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   #assignments: Map<number, Assignment> | undefined;
   /** Bytes of assigned messages, which stay in memory because they may be reassigned. */
   #assignedBytes = 0;
+  cleared = 0;
 
   /** `deps` is shared by all sessions, to keep idle connections small. */
   constructor(session: Session, deps: CleanSessionDeliveryDeps<Session>) {
@@ -102,6 +104,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   }
 
   leave(): void {
+    this.cleared += this.#waiting;
     this.#queue?.clear();
     this.#queue = undefined;
   }
@@ -186,6 +189,8 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   }
 
   #settled(packetId: number, reason: ReasonCode = ReasonCode.success): void {
+    if (isFailure(reason) && this.#assignments?.get(packetId)?.isShared !== true)
+      this.#deps.stats.discards.record({ queue: this.#session.clientId, cause: 'rejected' });
     if (this.#assignments !== undefined) {
       const assignment = this.#assignments.get(packetId);
       if (assignment !== undefined) {
@@ -211,12 +216,8 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
       }
       const { message } = waiting;
       const nowMs = expiryNow(this.#deps.clock, message);
-      if (message.isExpiredAt(nowMs))
-        this.#deps.stats.drop('expired', { client: this.#session.clientId, topic: message.topicName });
-      else {
-        message.ageTo(nowMs);
+      if (checkExpiry(message, nowMs, this.#deps.stats, this.#session.clientId))
         sendPublish(link.port, waiting, this.#deps.stats, this);
-      }
     }
   }
 

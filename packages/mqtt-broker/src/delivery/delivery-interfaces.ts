@@ -99,6 +99,8 @@ export interface SessionDelivery {
    * sent.
    */
   leave(): void;
+  /** The number of queued messages that leave() has discarded. */
+  readonly cleared?: number;
   detach(): void;
   /** Ends the session and releases all its messages. */
   end(): void;

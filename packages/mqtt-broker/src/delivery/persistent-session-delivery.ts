@@ -55,6 +55,7 @@ import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
 import { withStreamOffset } from './stream-offset-property.js';
 
 export interface PersistentSessionDeliveryDeps {
+  readonly clientId: string;
   /** The consumer group under which the session's cursors are committed. */
   readonly consumer: string;
   readonly generation: () => number | undefined;
@@ -143,6 +144,10 @@ export class PersistentSessionDelivery
 
   get consumer(): string {
     return this.#deps.consumer;
+  }
+
+  get queue(): string {
+    return this.#deps.clientId;
   }
 
   #begin(from: Pick<DeliveryOrigin, 'deliveries' | 'done'>): Flight {
@@ -238,6 +243,13 @@ export class PersistentSessionDelivery
   /** Returns the lowest in-flight or unread offset of each shard. Delivery resumes there after a crash. */
   cursors(): number[] {
     const lowest = this.#positions.lowest();
+    this.#flight?.inflight.lower(lowest, 'own');
+    return lowest;
+  }
+
+  /** Like cursors(), but ignores the unread messages below the given offsets. */
+  lowestFrom(offsets: readonly number[]): number[] {
+    const lowest = this.#positions.lowestFrom(offsets);
     this.#flight?.inflight.lower(lowest, 'own');
     return lowest;
   }
@@ -508,6 +520,8 @@ export class PersistentSessionDelivery
   #settled(packetId: number, reason: ReasonCode = ReasonCode.success): void {
     const entry = this.#inflight.remove(packetId);
     const assignment = entry?.assignment ?? entry?.monitored;
+    if (isFailure(reason) && entry !== undefined && assignment?.isShared !== true)
+      this.#deps.stats.discards.record({ queue: this.queue, cause: 'rejected' });
     if (assignment) assignment.owner.settled(assignment.at, isFailure(reason) ? reason : undefined);
     else if (entry?.at !== undefined) this.#deps.onProgress(entry.at.shard);
     else if (entry !== undefined) this.#deps.onRetainedTaken();
@@ -616,6 +630,7 @@ export class PersistentSessionDelivery
     if (this.#link !== link || this.#resend[0] !== entry) return; // disconnected meanwhile
     this.#resend.shift();
     if (this.#inflight.get(packetId) !== entry || entry.stage !== 'sent') return; // acknowledged meanwhile
+    if (found === undefined && at !== undefined) this.#deps.reader.onSkipped(this.queue, { ...at, to: at.offset + 1 });
     if (found === undefined || !this.#mayRead(link, found)) {
       this.#abandon(entry); // deleted by retention, or the permission was revoked
       return;
@@ -626,6 +641,7 @@ export class PersistentSessionDelivery
       this.#inflight.monitor(entry, { owner: NO_OWNER, message: found, terms, at, onDetach: 'keep' });
     }
     const message = applyDeliveryHook(link.port, { message: asPublished, terms, at: entry.at }, this.#deps.stats);
+    if (message === undefined) this.#deps.stats.discards.record({ queue: this.queue, cause: 'hook' });
     if (message === undefined || entry.earlyRejection !== undefined) {
       this.#abandon(entry);
       return;
@@ -635,6 +651,7 @@ export class PersistentSessionDelivery
     if (frame.bytes > link.port.maximumPacketSize) {
       // This connection has a smaller Maximum Packet Size than the previous connection. [MQTT-3.1.2-25]
       this.#deps.stats.drop('tooLarge', { client: link.port.clientId, topic: found.topicName });
+      this.#deps.stats.discards.record({ queue: this.queue, cause: 'tooLarge' });
       this.#abandon(entry);
       return;
     }
@@ -688,7 +705,7 @@ export class PersistentSessionDelivery
     const terms = this.#queuedGrant(message, at);
     if (terms === undefined) return 'taken';
     const link = this.#link;
-    if (!checkExpiry(message, nowMs, this.#deps.stats, link?.port.clientId)) return 'taken';
+    if (!checkExpiry(message, nowMs, this.#deps.stats, this.queue)) return 'taken';
     if (link === undefined || this.capacity === 0) return 'refused';
     if (this.#isImported(at) && !this.#mayRead(link, message)) return 'taken';
     const outcome = this.#send(link, { message, terms, at, assignment: undefined });

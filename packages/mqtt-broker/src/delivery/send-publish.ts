@@ -16,6 +16,7 @@ export interface Sending {
   readonly terms: SubscriptionGrant;
   /** Undefined for a message that is not in the log. */
   readonly at?: StoredAt | undefined;
+  readonly assignment?: Assignment | undefined;
 }
 
 /** Starts the QoS 1 and 2 handshakes of outbound messages. */
@@ -50,6 +51,7 @@ export function sendPublish<Sent extends Sending>(
   const frame = message.frame(shape);
   if (frame.bytes > port.maximumPacketSize) {
     stats.drop('tooLarge', { client: port.clientId, topic: message.topicName }); // [MQTT-3.1.2-25]
+    recordDiscard(port, sending, 'tooLarge', stats);
     return 'dropped';
   }
   stats.onDelivered(message.payload.length);
@@ -95,7 +97,21 @@ export function hasDeliveryChecks({ maySend, mayRead }: SessionPort): boolean {
 /** Applies the delivery hook and the permission check. Returns undefined if either blocks the message. */
 function applyDeliveryChecks(port: SessionPort, sending: Sending, stats: DeliveryStats): OutgoingMessage | undefined {
   const changed = applyDeliveryHook(port, sending, stats);
-  return port.mayRead?.(sending.message.topicName) === false ? undefined : changed;
+  if (port.mayRead?.(sending.message.topicName) === false) return undefined;
+  if (changed === undefined) recordDiscard(port, sending, 'hook', stats);
+  return changed;
+}
+
+/** A share group records its own discards, because another member may still get the message. */
+function recordDiscard(
+  port: SessionPort,
+  sending: Sending,
+  cause: 'tooLarge' | 'hook',
+  { discards }: DeliveryStats,
+): void {
+  const { message, terms, assignment } = sending;
+  if (lowerQoS(message.qos, terms.qos) > 0 && assignment?.isShared !== true)
+    discards.record({ queue: port.clientId, cause });
 }
 
 /** Applies the application's delivery hook. Returns undefined if the hook blocks the message. */

@@ -26,6 +26,7 @@ import { type MessagePage, type MessageRange, pageFrom, type ReadMessage } from 
 import { ReadCoalescer } from './read-coalescer.js';
 import { RecordCounter } from './record-counter.js';
 import { StoredMessage } from './stored-message.js';
+import type { UnreadRange } from './unread-offset-tracker.js';
 
 /** Default page size limit, regardless of the record count. It bounds the memory of a reading session. */
 const PAGE_BYTES = 256 * 1024;
@@ -57,6 +58,8 @@ export class CachedPageReader {
   bytesRead = 0;
   /** The approximate size of the records that filtered pages have omitted. */
   bytesOmitted = 0;
+  /** Called when a queue moves past records that retention has deleted. */
+  onSkipped = (_queue: string | undefined, _range: UnreadRange): void => {};
 
   constructor(
     deps: {
@@ -155,7 +158,7 @@ export class CachedPageReader {
       const { logStart, end } = await this.#storage.describeShard(id);
       if (from > end) throw error; // the shard was truncated; cannot resume
       this.#limitReporter.report('retention', { consumer, shard: id, records: logStart - from });
-      return { messages: [], next: logStart };
+      return { messages: [], next: logStart, isDeleted: true };
     }
   }
 

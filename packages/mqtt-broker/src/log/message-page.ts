@@ -9,6 +9,8 @@ export interface MessagePage {
   readonly messages: readonly ReadMessage[];
   /** The next offset to read. */
   readonly next: number;
+  /** Set if retention has deleted the records before `next`. */
+  readonly isDeleted?: true;
 }
 
 export interface MessageRange {
@@ -20,7 +22,9 @@ export interface MessageRange {
 }
 
 /** Returns the part of a page from `offset` onward. */
-export function pageFrom({ messages, next }: MessagePage, offset: number): MessagePage {
+export function pageFrom(page: MessagePage, offset: number): MessagePage {
+  if (page.isDeleted) return page;
+  const { messages, next } = page;
   const first = messages.findIndex((message) => message.offset >= offset);
   return { messages: first < 0 ? [] : messages.slice(first), next };
 }

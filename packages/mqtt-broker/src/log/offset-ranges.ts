@@ -2,6 +2,8 @@
 // between them.
 
 import { assert } from '@robustmq/stdx/assert';
+import { at } from '@robustmq/stdx/at';
+import { spansGap } from './offset-gaps.js';
 
 /** `to` is exclusive. */
 export interface OffsetRange {
@@ -26,7 +28,12 @@ export class OffsetRanges {
   #bounds: number[] = [];
   /** Index of the first remaining range. */
   #head = 0;
-  #gap = GAP;
+  #gap: number;
+
+  /** With a `gap` of 0, the set is exact until it has too many ranges. */
+  constructor(gap = GAP) {
+    this.#gap = gap;
+  }
 
   get isEmpty(): boolean {
     return this.#head === this.#bounds.length;
@@ -61,7 +68,7 @@ export class OffsetRanges {
   /** Merges adjacent ranges, closest first, until at most `rangesMax` remain. */
   coalesce(rangesMax: number): void {
     while (this.size > Math.max(1, rangesMax)) {
-      this.#gap *= 2;
+      this.#gap = Math.max(1, 2 * this.#gap);
       assert(Number.isSafeInteger(this.#gap), 'the merge gap must stay a safe integer');
       this.#replace([...this.values()]);
     }
@@ -130,6 +137,27 @@ export class OffsetRanges {
     else if (end === undefined || from - end > this.#gap) bounds.push(from, to);
     else if (to > end) bounds[last] = to;
   }
+}
+
+/** `ranges` are in ascending order. */
+export function containsOffset(ranges: readonly OffsetRange[], offset: number): boolean {
+  for (let low = 0, high = ranges.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (offset < at(ranges, middle).from) high = middle;
+    else if (offset >= at(ranges, middle).to) low = middle + 1;
+    else return true;
+  }
+  return false;
+}
+
+/** Counts the offsets of the ranges within a window. The size of a range across a gap is unknown, and counts as 1. */
+export function countOffsets(ranges: readonly OffsetRange[], window: OffsetRange): number {
+  let count = 0;
+  for (const range of ranges) {
+    const [from, to] = [Math.max(range.from, window.from), Math.min(range.to, window.to)];
+    if (from < to) count += spansGap(from, to) ? 1 : to - from;
+  }
+  return count;
 }
 
 /** Groups ranges by message shard. They may overlap and be in any order. */

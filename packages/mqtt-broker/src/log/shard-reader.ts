@@ -11,6 +11,8 @@ import type { UnreadRange } from './unread-offset-tracker.js';
 export interface LogConsumer {
   /** The name to report if retention has deleted unread messages. */
   readonly consumer: string;
+  /** The name under which those messages are recorded as discarded. Undefined if it reads for all queues. */
+  readonly queue?: string | undefined;
   /** Performs one step of the work that must precede reading. Returns undefined when none is left. */
   readonly beforeReading?: () => Promise<void> | undefined;
   /** Returns the next range to read, or undefined if the consumer is caught up or has no capacity. */
@@ -96,6 +98,7 @@ export class ShardReader {
     const page = await this.#reader.read(shard, { from, maxRecords, consumer: this.#consumer.consumer });
     const end = this.#consumer.endOfRange(range);
     if (end === undefined) return 'taken';
+    if (page.isDeleted) this.#reader.onSkipped(this.#consumer.queue, { ...range, to: Math.min(page.next, end) });
     for (const { offset, message } of page.messages) {
       if (offset >= end) break;
       const at = { shard, offset };

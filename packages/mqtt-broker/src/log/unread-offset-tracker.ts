@@ -245,6 +245,20 @@ export class UnreadOffsetTracker {
     return this.#deps.ends().map((_, shard) => this.#lowestIn(shard));
   }
 
+  /** Like lowest(), but ignores the messages below the given offsets. */
+  lowestFrom(offsets: readonly number[]): number[] {
+    return this.lowest().map((lowest, shard) => {
+      const from = offsets[shard] ?? 0;
+      if (lowest >= from) return lowest;
+      const offset = Math.max(from, this.offlineSince(shard) ?? Number.POSITIVE_INFINITY);
+      return (
+        this.#unread?.get(shard)?.firstFrom(from) ??
+        this.#deps.places.firstFrom({ shard, offset }, this.#scan) ??
+        this.#deps.endOf(shard)
+      );
+    });
+  }
+
   #lowestIn(shard: number): number {
     const unread = this.#unread?.get(shard)?.first;
     if (unread !== undefined) return unread.from;

@@ -3,6 +3,7 @@
 // No discard waits for its record. Records are batched and written about once per second, so a crash loses the latest.
 // While the metadata is unavailable, the batches keep their totals and their largest queues.
 
+import { setMaxListeners } from 'node:events';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -65,6 +66,7 @@ export class DiscardRecorder {
   constructor(deps: DiscardRecorderDeps) {
     this.#deps = deps;
     this.#warnings = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', windowMs: 60_000 });
+    setMaxListeners(0, this.#closed.signal); // one for each batch
   }
 
   record(report: DiscardReport): void {

@@ -47,7 +47,7 @@ export const DISCARD_CAUSES: Readonly<
   rejected: { kind: 'routine', details: 'the subscriber rejected the delivery' },
   hook: { kind: 'routine', details: 'a hook or plug-in blocked the delivery' },
   notAuthorized: { kind: 'routine', details: 'the access rules do not let the client read the topic' },
-  takeover: { kind: 'limit', details: 'another user took over the client id' },
+  takeover: { kind: 'limit', details: 'another user took over the client id or the exclusive subscription' },
   sessionExpiryLimit: { kind: 'limit', details: "the session expired at the server's maximum expiry interval" },
   retention: { kind: 'limit', details: 'the retention limit was reached before delivery' },
   queueFull: { kind: 'limit', details: 'the queue was full' },

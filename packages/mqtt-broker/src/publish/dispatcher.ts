@@ -14,6 +14,7 @@ import type { MessageListener } from '../delivery/in-process-message-types.js';
 import type { LargeMessageBackpressure } from '../delivery/large-message-backpressure.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
 import { hasDeliveryChecks, sendOrDrop, sendPublish } from '../delivery/send-publish.js';
+import { shareName } from '../delivery/subscriber-queue.js';
 import type { CountedTopic } from '../diagnostics/live-topic-counters.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { MessageShards } from '../log/message-shards.js';
@@ -167,6 +168,17 @@ export class Dispatcher {
     else this.#deliverEach(message, match.receivers, at);
     if (match.groups.length > 0) this.#dispatchToGroups(message, match, at);
     if (this.#inProcessSubscribers.size > 0) this.#inProcessSubscribers.notify(message);
+  }
+
+  /** Records a stored message that has expired before it reached its queues. */
+  onExpired({ topicName, qos }: OutgoingMessage): void {
+    if (qos === 0) return;
+    const match = this.match(topicName);
+    const queues = new Set(this.groupsOf(match).map(shareName));
+    for (const subscribers of match.subscribers)
+      for (const one of subscribers.values())
+        if (one.qos > 0 && one.session.lifetime === 'durable') queues.add(one.session.clientId);
+    for (const queue of queues) this.#stats.discards.record({ queue, cause: 'expired' });
   }
 
   #dispatchToGroups(message: OutgoingMessage, match: SessionMatch, at: StoredAt | undefined): void {

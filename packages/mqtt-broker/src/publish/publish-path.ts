@@ -512,8 +512,10 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const { message, acks, at } = publication;
     const { dispatcher, queueBudget, clock, stats, dispatched } = this.#deps;
     if (to === 'direct' && at !== undefined) dispatched.recordEnd({ shard: at.shard, offset: at.offset + 1 });
-    // expired during the append
-    if (!checkExpiry(message, expiryNow(clock, message), stats)) return;
+    if (!checkExpiry(message, expiryNow(clock, message), stats)) {
+      if (to === 'all' && at !== undefined) dispatcher.onExpired(message); // during the append
+      return;
+    }
     this.#dispatch(publication, dispatcher.match(message.topicName), to);
     if (queueBudget.isTight && acks !== undefined) queueBudget.pauseIfTight(acks.publisher, message);
   }
@@ -604,6 +606,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     if (message.retain) retained.recordInTransit(message);
     if (message.qos > 0 && checkExpiry(message, nowMs, stats))
       dispatcher.dispatchBy('log', message, match, { at: place });
+    else dispatcher.onExpired(message);
     onDispatched(message, place);
     if (match.groups.length > 0 || dispatcher.audience(match).kind === 'stream') return true;
     return match.receivers.some(({ session }) => session.openPort !== undefined);

@@ -89,6 +89,8 @@ beforeEach(() => {
     },
     wills,
     takeover: new ClientIdTakeover({ clock, logger, events: { add: () => {} } }),
+    onDeleting: () => {},
+    onHandedOver: () => {},
     rewinder: { complete: step('rewind', 'rewind') },
     cursors: { resume: call('cursors resumed') },
     sessionLog: {

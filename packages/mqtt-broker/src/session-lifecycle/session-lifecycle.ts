@@ -33,6 +33,7 @@ import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { MigrationKnowledge } from '../cluster/filter-announcer.js';
 import type { ConnectTicket, HandoverOutcome } from '../cluster/session-takeover.js';
 import type { AttachRequest, DetachReason } from '../engine-api/engine-contract.js';
+import type { DiscardCause } from '../losses/discard.js';
 import type { PresenceReporter } from '../presence/presence-reporter.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
@@ -105,6 +106,9 @@ interface SessionLifecycleDeps {
   readonly sessionLog: Pick<Qos2SessionLog, 'appendState'>;
   readonly recordCleanup: StaleRecordCleanup;
   readonly pendingWrites: PendingWrites;
+  /** Called while the session still has its queue. */
+  readonly onDeleting: (session: Session, cause: DiscardCause) => void;
+  readonly onHandedOver: (session: Session) => void;
 }
 
 /** The peer's response: `taken` if it owns the session. `unsent` and `fenced` mean that nothing could be sent. */
@@ -240,7 +244,8 @@ export class SessionLifecycle {
     }
     if (session.phase === 'ended') return undefined;
     if (next === 'resume' && !isOver(session)) return session;
-    await this.discard(session); // [MQTT-3.1.2-4]
+    const isOwner = session.username === undefined || session.username === owner.username;
+    await this.discard(session, isOwner ? 'cleanStart' : 'takeover'); // [MQTT-3.1.2-4]
     return undefined;
   }
 
@@ -417,6 +422,7 @@ export class SessionLifecycle {
     const outcome = await transfer();
     switch (outcome.is) {
       case 'taken':
+        this.#deps.onHandedOver(session);
         return this.release(session, 'know');
       case 'fenced':
         return this.release(session);
@@ -554,7 +560,7 @@ export class SessionLifecycle {
     const will = session.will && (await this.#wills.publish(session, () => this.#onWillDone(session)));
     const awaits = will === 'waits' || session.lateWills !== undefined ? 'will' : await this.#deleteRecord(session);
     if (awaits === 'nothing') {
-      await this.#erase(session, link);
+      await this.#erase(session, link, 'sessionExpired');
       return;
     }
     if (session.lifetime === 'transient') session.delivery.end();
@@ -583,7 +589,7 @@ export class SessionLifecycle {
    * Ends a session that is replaced by a new one, whether or not its will can be published. Errors: MetaError. After an
    * error, the session remains, because a broker that finds its record would resume it. [MQTT-3.1.2-4]
    */
-  async discard(session: Session): Promise<void> {
+  async discard(session: Session, cause: DiscardCause = 'sessionEnded'): Promise<void> {
     await this.#wills.publish(session, () => this.#onWillDone(session));
     if (session.durable !== undefined && session.hasRecord)
       await session.writer.remove().catch((error: unknown) => {
@@ -592,11 +598,12 @@ export class SessionLifecycle {
         void this.#writeRecord(session); // its will, and perhaps its connection, is gone
         throw error;
       });
-    if (session.phase !== 'ended') await this.#erase(session, undefined);
+    if (session.phase !== 'ended') await this.#erase(session, undefined, cause);
   }
 
   /** Removes a session and deletes its remaining stored state. */
-  async #erase(session: Session, link: LinkToClient | undefined): Promise<void> {
+  async #erase(session: Session, link: LinkToClient | undefined, cause: DiscardCause): Promise<void> {
+    this.#deps.onDeleting(session, isOver(session) ? 'sessionEnded' : cause);
     this.#move(session, 'delete');
     session.delivery.end();
     try {

@@ -90,8 +90,18 @@ export interface GroupCoordinatorDeps {
   readonly catchUp: () => Promise<void>;
   /** Called after groups were taken over, because they may have queued messages. */
   readonly onTaken: () => void;
-  /** Called before a backlog is deleted because an operator's change has removed the last member. */
+  /** Called before a backlog is deleted with its last member. */
   readonly onDeleting: (backlog: ShareBacklog, cause: string) => void;
+  /** Called instead if members might have returned, once the backlog between these offsets is given up. */
+  readonly onAbandoned: (name: GroupName, backlog: AbandonedBacklog) => void;
+}
+
+/** Offsets are by shard. */
+export interface AbandonedBacklog {
+  readonly from: readonly number[];
+  readonly to: readonly number[];
+  /** Undefined if the last member vanished with its broker. */
+  readonly cause: string | undefined;
 }
 
 /** A member on this broker. */
@@ -121,6 +131,8 @@ export class GroupCoordinator {
   /** Groups that became empty since the last review and still have a stored cursor, by consumer name. */
   #emptied = new Map<string, GroupName>();
   #emptiedBefore: ReadonlyMap<string, GroupName> = new Map();
+  /** The empty groups whose backlog is neither resumed nor recorded as discarded, by consumer name. */
+  readonly #undecided = new Map<string, Omit<AbandonedBacklog, 'from'>>();
   #reviewedMs = Number.NEGATIVE_INFINITY;
   /** Number of members that are waiting for their group's cursor to be persisted. */
   #unconfirmed = 0;
@@ -173,7 +185,7 @@ export class GroupCoordinator {
     backlog?.wake();
   }
 
-  /** Notes that an operator's change is about to remove a local member. */
+  /** Notes why a local member is about to be removed. */
   explainRemoval(membership: GroupMembership, cause: string): void {
     const member = this.#own.get(keyOf(membership));
     if (member !== undefined) member.removalCause = cause;
@@ -189,14 +201,14 @@ export class GroupCoordinator {
     this.#deps.inboxes.onUnsubscribed(session);
     if (session.isConnected)
       this.#sendUpdate({ is: 'capacity', clientId: session.clientId, ...this.#windowOf(session) });
-    this.#forgetIfEmpty(membership, member?.removalCause);
+    this.#onMemberRemoved(membership, member?.removalCause);
     const rest = this.#deps.index.groupOf(membership);
     if (rest !== undefined && this.#deps.shares.isCoordinator === 'here')
       this.#dropCursor(this.#deps.shares.backlogOf(rest));
   }
 
   onQueueRemoved(name: GroupName): void {
-    this.#forgetIfEmpty(name, undefined);
+    this.#forgetIfEmpty(name);
   }
 
   /**
@@ -259,6 +271,7 @@ export class GroupCoordinator {
 
   #resumeAt(backlog: ShareBacklog, places: readonly number[]): void {
     const { queues, checkpoints, handoverRecord, ends } = this.#deps;
+    this.#undecided.delete(backlog.consumer);
     if (queues.isRewound(backlog.name, places)) {
       checkpoints.scanFrom(places);
       backlog.becomeDurable(places);
@@ -407,7 +420,11 @@ export class GroupCoordinator {
   async #readHandover(): Promise<void> {
     const { options, groupNames, handoverRecord } = this.#deps;
     await handoverRecord.take();
-    for (const name of await groupNames.read()) this.#emptied.set(consumerOfGroup(options.tenant, name), name);
+    for (const name of await groupNames.read()) {
+      const consumer = consumerOfGroup(options.tenant, name);
+      this.#emptied.set(consumer, name);
+      this.#undecided.set(consumer, { to: this.#deps.knownEnds(), cause: undefined });
+    }
   }
 
   /** Ensures that the group has a stored cursor, if it needs one. Never rejects. */
@@ -472,6 +489,7 @@ export class GroupCoordinator {
   async #commitCursor(backlog: ShareBacklog): Promise<void> {
     const { clock, logger, shares, cursors, groupNames } = this.#deps;
     const { signal } = this.#ended;
+    if (this.#undecided.has(backlog.consumer)) await this.#abandon(backlog.consumer, backlog.name);
     for (;;) {
       try {
         await groupNames.add(backlog.name);
@@ -488,12 +506,36 @@ export class GroupCoordinator {
     }
   }
 
-  #forgetIfEmpty(name: GroupName, cause: string | undefined): void {
-    const { index, shares, delegation, onDeleting } = this.#deps;
+  #onMemberRemoved(name: GroupName, cause: string | undefined): void {
+    const { index, shares, knownEnds, onDeleting } = this.#deps;
+    const backlog = index.groupOf(name) === undefined ? shares.find(name) : undefined;
+    if (backlog?.isDelegate === false) {
+      const mayResume = backlog.isDurable && (!this.isSettled || this.#ended.signal.aborted);
+      if (cause !== undefined && !mayResume) onDeleting(backlog, cause);
+      else if (backlog.isDurable) this.#undecided.set(backlog.consumer, { to: knownEnds(), cause });
+    }
+    this.#forgetIfEmpty(name);
+  }
+
+  /** Records an undecided backlog before its cursor is deleted or replaced. Never rejects. */
+  async #abandon(consumer: string, name: GroupName): Promise<void> {
+    const { clock, cursors, onAbandoned } = this.#deps;
+    const undecided = this.#undecided.get(consumer);
+    if (undecided === undefined) return;
+    this.#undecided.delete(consumer);
+    const from = await retryUntilAborted(() => cursors.find(consumer), {
+      clock,
+      delays: RETRY_MS,
+      signal: this.#ended.signal,
+    });
+    if (from !== undefined) onAbandoned(name, { ...undecided, from });
+  }
+
+  #forgetIfEmpty(name: GroupName): void {
+    const { index, shares, delegation } = this.#deps;
     const backlog = shares.find(name);
     backlog?.queue.onMembersChanged();
     if (backlog === undefined || index.groupOf(name) !== undefined) return;
-    if (cause !== undefined && !backlog.isDelegate) onDeleting(backlog, cause);
     const revoked = delegation.revoke(backlog);
     shares.forget(name);
     if (backlog.isDelegate || !backlog.isDurable) return;
@@ -534,8 +576,8 @@ export class GroupCoordinator {
   /** Deletes a group's cursor. Members that join meanwhile wait for the deletion. */
   #deleteCursor(consumer: string, name: GroupName): void {
     const { logger, cursors, groupNames } = this.#deps;
-    const deleting = cursors
-      .remove(consumer)
+    const deleting = this.#abandon(consumer, name)
+      .then(() => cursors.remove(consumer))
       .then(() => groupNames.remove(name))
       .catch((error: unknown) => {
         this.#emptied.set(consumer, name);
@@ -597,7 +639,7 @@ export class GroupCoordinator {
     assert(this.foreign >= 0, 'a member must leave a group only once');
     member.groups.delete(keyOf(membership));
     members.forget(member);
-    this.#forgetIfEmpty(membership, cause);
+    this.#onMemberRemoved(membership, cause);
   }
 
   #withdraw(members: RemoteMembers, whose: 'transient' | 'all'): void {

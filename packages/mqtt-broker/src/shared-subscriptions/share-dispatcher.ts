@@ -260,6 +260,7 @@ export class ShareDispatcher {
   #openReader(backlog: ShareBacklog): ShardReader {
     return new ShardReader(this.#deps.reader, {
       consumer: backlog.consumer,
+      queue: backlog.shareName,
       next: () => this.#next(backlog),
       endOfRange: (range) => backlog.endOfRange(range),
       offer: (message, at, nowMs) => {

@@ -144,6 +144,10 @@ export class ReplaySubscriptions {
     return ends;
   }
 
+  allOf(session: Session): ReplayCursor[] {
+    return [...(this.#bySession.get(session)?.values() ?? [])];
+  }
+
   of(session: Session, topicFilter: string): ReplayCursor | undefined {
     return this.#bySession.get(session)?.get(topicFilter);
   }
@@ -229,7 +233,7 @@ export class ReplaySubscriptions {
    */
   async oldestWaiting(session: Session): Promise<number | undefined> {
     const { endOf, reader } = this.#deps;
-    const replays = [...(this.#bySession.get(session)?.values() ?? [])];
+    const replays = this.allOf(session);
     const found = replays.map((replay) => {
       const { shard, consumer, position } = replay;
       const offset = at(replay.cursors(), shard);
@@ -255,7 +259,7 @@ export class ReplaySubscriptions {
 
   /** Releases the replays of a migrating session. The new broker reads their cursors from storage. */
   release(session: Session): void {
-    for (const replay of [...(this.#bySession.get(session)?.values() ?? [])]) {
+    for (const replay of this.allOf(session)) {
       this.#drop(replay);
       this.#deps.cursors.release(replay);
     }
@@ -291,6 +295,8 @@ export class ReplaySubscriptions {
         if (position !== undefined && position < offset && !reader?.isInFlight) this.#pump(replay);
         continue;
       }
+      if (isOver && message.qos > 0 && replay.wants(message, offset))
+        this.#deps.stats.discards.record({ queue: replay.session.clientId, cause: 'expired' });
       if (isOver || !replay.wants(message, offset) || this.#offer(replay, message, offset) === 'taken')
         replay.moveTo(offset + 1);
     }
@@ -391,7 +397,7 @@ export class ReplaySubscriptions {
   }
 
   #unreadRanges(session: Session): ReplayCursor[] {
-    return [...(this.#bySession.get(session)?.values() ?? [])].filter(({ isUnreadRange }) => isUnreadRange);
+    return this.allOf(session).filter(({ isUnreadRange }) => isUnreadRange);
   }
 
   /** Returns whether the bridge must receive older messages before this replay continues. */
@@ -456,12 +462,14 @@ export class ReplaySubscriptions {
   #openReader(replay: ReplayCursor): ShardReader {
     return new ShardReader(this.#deps.reader, {
       consumer: replay.consumer,
+      queue: replay.session.clientId,
       beforeReading: () => (replay.state === 'open' ? replay.findPosition?.() : undefined),
       next: () => this.#next(replay),
       endOfRange: ({ shard, offset }) =>
         replay.shard === shard && replay.position === offset ? this.#next(replay)?.to : undefined,
       offer: (message, { offset }, nowMs) => {
-        if (!replay.wants(message, offset) || !checkExpiry(message, nowMs, this.#deps.stats)) return 'taken';
+        if (!replay.wants(message, offset) || !checkExpiry(message, nowMs, this.#deps.stats, replay.session.clientId))
+          return 'taken';
         return this.#offer(replay, message, offset);
       },
       moveTo: ({ offset }) => replay.moveTo(offset),

@@ -22,6 +22,7 @@ import { NO_PACKET } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
+import type { DiscardCause } from '../losses/discard.js';
 import { encodeSuback, encodeUnsuback } from '../protocol/encode.js';
 import type { QoS, SubscribePacket, SubscriptionRequest, UnsubscribePacket } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
@@ -53,8 +54,8 @@ export interface SubscribeHandlerDeps {
   readonly retained: RetainedStore;
   readonly retainedReader: PagedRetainedDelivery;
   readonly retainedOnSubscribe: RetainedOnSubscribe;
-  /** Called before subscriptions end because their permission was revoked. */
-  readonly onRevoking: (session: Session, revoked: readonly ActiveSubscription[]) => void;
+  /** Called before subscriptions of a session that continues lose their backlog. */
+  readonly onEnding: (session: Session, ended: readonly ActiveSubscription[], cause: DiscardCause) => void;
   /** Returns the start offsets of a new subscription: the log ends of its streams and of lagging shards. */
   readonly sinceFor: (session: Session, requests: readonly SubscriptionRequest[]) => ReadonlyMap<number, number>;
   readonly groups: Pick<GroupCoordinator, 'register' | 'joined' | 'left'>;
@@ -195,6 +196,7 @@ export class SubscribeHandler {
     const { session } = link;
     assert(session.link === link, 'the unsubscriber must own the session');
     const topicFilters = this.#effectiveFilters(session, packet);
+    this.#beforeEnd(session, topicFilters, 'unsubscribed');
     const reasonCodes: ReasonCode[] = topicFilters.map((topicFilter) =>
       this.#withdraw(session, topicFilter) ? ReasonCode.success : ReasonCode.noSubscriptionExisted,
     );
@@ -209,6 +211,12 @@ export class SubscribeHandler {
     }
     if (packet.packetId !== NO_PACKET) sendUnsuback(link, packet, codes);
     link.port.observer?.onUnsubscribed(topicFilters);
+  }
+
+  #beforeEnd(session: Session, topicFilters: readonly string[], cause: DiscardCause): void {
+    const ended = [...new Set(topicFilters)].flatMap((topicFilter) => session.subscriptions.get(topicFilter) ?? []);
+    // A bridge unsubscribes only from a drained filter, or after it has subscribed to the backlog as a range.
+    if (ended.length > 0 && !isBridge(session.clientId)) this.#deps.onEnding(session, ended, cause);
   }
 
   /** Maps the filters that the client has sent to the replacements from a hook or plug-in. */
@@ -337,6 +345,7 @@ export class SubscribeHandler {
       return;
     }
     if (this.#exclusive.get(filter) !== session) return;
+    this.#beforeEnd(session, [topicFilter], 'takeover');
     this.#withdraw(session, topicFilter, 'elsewhere');
     logger.warn(fields, 'a subscription has ended: another client now holds it exclusively');
     await session.writeChanges(logger, 'subscriptions');
@@ -360,7 +369,7 @@ export class SubscribeHandler {
     matches: (held: ActiveSubscription) => boolean,
   ): readonly string[] {
     const revoked = topicFilters.flatMap((topicFilter) => session.subscriptions.get(topicFilter) ?? []).filter(matches);
-    if (revoked.length > 0) this.#deps.onRevoking(session, revoked);
+    if (revoked.length > 0) this.#deps.onEnding(session, revoked, 'revoked');
     for (const { record } of revoked) {
       const { topicFilter } = record;
       this.#withdraw(session, topicFilter);
@@ -387,6 +396,8 @@ export class SubscribeHandler {
     const hasRetained = this.#getsRetained(target, { retainHandling, isNew: before === undefined });
     const record = this.#recordOf(session, request, { target, asked: qos, known: before?.record, ends, hasRetained });
     const replay = retainHandling === 0 || before === undefined ? 'restart' : 'resume';
+    const skipsBacklog = target.kind === 'replay' && target.start.kind === 'latest' && replay === 'restart';
+    if (skipsBacklog) this.#beforeEnd(session, [topicFilter], 'unsubscribed');
     const kept = this.#activate(session, { target, record, replay });
     kept.catch(() => {}); // reported by #keep()
     return { kept, before, record, target, retained: hasRetained ? 'begin' : 'none' };

@@ -1,0 +1,100 @@
+// Remembers whose dead letters are at which offsets, because they cannot be read once retention has deleted them.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { nextTurn } from '@robustmq/stdx/pause';
+import { bridgeClientId } from '../access/bridge-client-id.js';
+import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
+import type { StreamShards } from '../log/stream-shards.js';
+import { readPrefix } from '../metadata/read-prefix.js';
+import { BRIDGE_QUEUES_PREFIX } from '../protocol/bridge-session-interface.js';
+import { isGroupDeadLetter, splitRejection } from '../protocol/dead-letter-format.js';
+import type { Message } from '../protocol/message.js';
+import type { StreamCheckpoint } from '../protocol/stream-checkpoint.js';
+import { inspectRecords, type LogInspectionDeps, READ_RECORDS_MAX } from './message-inspection.js';
+
+interface DeadLetterIndexDeps extends LogInspectionDeps {
+  readonly meta: MetaClient;
+  readonly shards: { readonly streams: StreamShards };
+  readonly endOf: (shard: number) => number;
+  /** Returns the resend checkpoints by `$share/GROUP/FILTER`. Errors: MetaError. */
+  readonly resentByGroup: () => Promise<Map<string, StreamCheckpoint>>;
+}
+
+interface IndexedShard {
+  next: number;
+  readonly byQueue: Map<string, OffsetRanges>;
+}
+
+/** Stands for the owners of dead letters that are not indexed. */
+const UNKNOWN = '$refused';
+const QUEUES_MAX = 2_000;
+/** Per update, which then covers a dead-letter stream of the default size. */
+const PAGES_MAX = 512;
+
+export class DeadLetterIndex {
+  readonly #deps: DeadLetterIndexDeps;
+  readonly #shards = new Map<number, IndexedShard>();
+
+  constructor(deps: DeadLetterIndexDeps) {
+    this.#deps = deps;
+  }
+
+  /** Indexes the new dead letters. Errors: StorageError. */
+  async update(signal: AbortSignal): Promise<void> {
+    const { shards, endOf, clock } = this.#deps;
+    for (const { shard, topicFilter } of [...shards.streams.active, ...shards.streams.former]) {
+      if (!topicFilter.startsWith('$refused/')) continue;
+      const indexed = this.#shards.get(shard) ?? { next: 0, byQueue: new Map() };
+      this.#shards.set(shard, indexed);
+      for (let pages = 0; pages < PAGES_MAX && indexed.next < endOf(shard); pages++) {
+        const page = await inspectRecords(this.#deps, { shard, offset: indexed.next }, READ_RECORDS_MAX);
+        if (page.isDeleted) rangesOf(indexed, UNKNOWN).add(indexed.next, page.next);
+        for (const { offset, message } of page.records) if (message) rangesOf(indexed, queueOf(message)).add(offset);
+        indexed.next = page.next;
+        if (signal.aborted) break;
+        await nextTurn(clock);
+      }
+    }
+  }
+
+  /** Returns the dead letters from these offsets on that were not resent, and forgets the others. Errors: MetaError. */
+  async pending(from: readonly number[]): Promise<{ queue: string; shard: number; ranges: OffsetRange[] }[]> {
+    const isEmpty = [...this.#shards.values()].every(({ byQueue }) => byQueue.size === 0);
+    const resent = isEmpty ? undefined : await this.#readResent();
+    const found = [];
+    for (const [shard, { next, byQueue }] of this.#shards) {
+      for (const [queue, ranges] of byQueue) {
+        const checkpoint = resent?.get(queue);
+        ranges.dropBelow(Math.max(from[shard] ?? 0, checkpoint?.last?.shard === shard ? checkpoint.next : 0));
+        if (ranges.isEmpty) byQueue.delete(queue);
+        else found.push({ queue, shard, ranges: [...ranges.values()] });
+      }
+      const to = this.#deps.endOf(shard);
+      if (next < to) found.push({ queue: UNKNOWN, shard, ranges: [{ from: next, to }] });
+    }
+    return found;
+  }
+
+  async #readResent(): Promise<ReadonlyMap<string, StreamCheckpoint | undefined>> {
+    const resent = await this.#deps.resentByGroup();
+    for (const [name, value] of (await readPrefix(this.#deps.meta, BRIDGE_QUEUES_PREFIX)).entries)
+      resent.set(bridgeClientId(name), JSON.parse(value.toString()).resent);
+    return resent;
+  }
+}
+
+function rangesOf({ byQueue }: IndexedShard, queue: string): OffsetRanges {
+  const name = byQueue.has(queue) || byQueue.size < QUEUES_MAX ? queue : UNKNOWN;
+  const ranges = byQueue.get(name) ?? new OffsetRanges(0);
+  byQueue.set(name, ranges);
+  return ranges;
+}
+
+function queueOf({ topicName, properties }: Message): string {
+  const [, bridge = '', group] = topicName.split('/', 3);
+  if (!isGroupDeadLetter(topicName)) return bridgeClientId(bridge);
+  const subscription = splitRejection(properties?.userProperties ?? []).before.findLast(
+    ([name]) => name === 'subscription',
+  );
+  return subscription?.[1] || `$share/${group}`;
+}

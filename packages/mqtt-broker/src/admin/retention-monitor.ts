@@ -1,0 +1,276 @@
+// Finds the queued messages and dead letters that retention has deleted. Storage deletes them without notice, so the
+// monitor polls the log start of each shard that holds a queued message. Deleted records cannot be read, so each count
+// is the size of a queue's offset ranges, which is an upper bound.
+//
+// Invariants:
+//   - What any queue of this broker has lost below `recordedTo` is recorded. Above it, a reader that skips deleted
+//     records reports them itself, because they then leave its ranges.
+//   - This broker's checkpoint (losses/retention-checkpoints.ts) is updated before the log is trimmed, and that of a
+//     stopped broker is evaluated. Otherwise a trim would pass for retention.
+
+import { at } from '@robustmq/stdx/at';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import { shortText } from '@robustmq/stdx/rate-limited-log';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
+import type { ClusterFacade } from '../cluster/cluster-facade.js';
+import type { OfflineIndex } from '../delivery/offline-index.js';
+import { TopK } from '../diagnostics/top-k.js';
+import type { StoredAt } from '../log/message-position.js';
+import type { MessageShards } from '../log/message-shards.js';
+import { countOffsets, type OffsetRange } from '../log/offset-ranges.js';
+import type { UnreadRange } from '../log/unread-offset-tracker.js';
+import type { DiscardRecorder } from '../losses/discard-recorder.js';
+import type { QueuedSpan, RetentionCheckpoints } from '../losses/retention-checkpoints.js';
+import type { Session } from '../session/session.js';
+import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
+import { type BacklogSnapshotDeps, groupBacklog, sessionBacklog } from './backlog-snapshots.js';
+import type { DeadLetterIndex } from './dead-letter-index.js';
+
+interface RetentionMonitorDeps {
+  readonly log: BacklogSnapshotDeps;
+  readonly logger: Logger;
+  readonly shards: Pick<MessageShards, 'starts' | 'trimmed'>;
+  readonly cluster: Pick<ClusterFacade, 'epoch' | 'firstListed' | 'listed' | 'isListed' | 'isSettled' | 'allSupport'>;
+  readonly sessions: () => Iterable<Session>;
+  /** The groups that have a cursor. */
+  readonly groups: () => Iterable<ShareBacklog>;
+  readonly offlineIndex: Pick<OfflineIndex, 'isScanning'>;
+  readonly deadLetters: DeadLetterIndex;
+  readonly checkpoints: RetentionCheckpoints;
+  readonly discards: DiscardRecorder;
+}
+
+type Parts = readonly { readonly shard: number; readonly ranges: readonly OffsetRange[] }[];
+
+interface WatchedQueue extends Pick<QueuedSpan, 'queue' | 'cause'> {
+  /** By shard, an offset below which the queue has no message. It is cheaper than parts(). */
+  readonly lowest: readonly number[];
+  parts(): Parts;
+}
+
+const POLL_MS = 5_000;
+/** A pass over the queues is followed by a pause this many times as long. */
+const PAUSE = { factor: 50, msMax: 60_000 } as const;
+/** The longest delay of a trim, and of the shutdown. */
+const WAIT_MS_MAX = { trim: 10_000, close: 1_000 } as const;
+/** The queues that a checkpoint names, in all shards together. */
+const NAMED_MAX = 256;
+const WHILE_DOWN = 'the retention limit was reached while a broker was down';
+
+export class RetentionMonitor {
+  readonly #deps: RetentionMonitorDeps;
+  readonly #tasks = new SerialQueue();
+  readonly #closed = new AbortController();
+  /** Replaced, never changed. */
+  #recordedTo: readonly number[] = [];
+  /** By shard, the lowest offset that a queue needed at the last pass, or else the log end. */
+  #needed: readonly number[] = [];
+  /** The queues that have moved to a peer, which may already have passed their deleted messages. */
+  readonly #departed: { readonly queue: string; readonly parts: Parts; readonly recordedTo: readonly number[] }[] = [];
+  /** The broker list when the checkpoints of stopped brokers were last evaluated. */
+  #evaluatedFor: string | undefined;
+  #hasCheckpoint = false;
+  #pending = 0;
+  #nextPollMs = 0;
+
+  constructor(deps: RetentionMonitorDeps) {
+    this.#deps = deps;
+  }
+
+  /** By shard. */
+  get recordedTo(): readonly number[] {
+    const { starts } = this.#deps.shards;
+    if (this.#recordedTo.length < starts.length)
+      this.#recordedTo = starts.map((start, shard) => this.#recordedTo[shard] ?? start);
+    return this.#recordedTo;
+  }
+
+  /** Notes that what the queues lose below this position is recorded. */
+  markRecorded({ shard, offset }: StoredAt): void {
+    if (offset > at(this.recordedTo, shard)) this.#recordedTo = this.recordedTo.with(shard, offset);
+  }
+
+  /** Without a queue, this broker lagged so far that it never matched the messages. */
+  onSkipped(queue: string | undefined, { shard, offset: from, to }: UnreadRange): void {
+    const { discards, log, shards } = this.#deps;
+    if (queue === undefined && !shards.trimmed.has(shard)) return; // most messages of a stream are in no queue
+    const messages = countOffsets([{ from, to }], { from: at(this.recordedTo, shard), to });
+    discards.record({ queue: queue ?? at(log.ids, shard), cause: 'retention', messages, isExact: false });
+  }
+
+  beforeHandover(session: Session): void {
+    const { stored: parts } = sessionBacklog(session, this.#deps.log);
+    if (parts.length > 0 && this.#departed.push({ queue: session.clientId, parts, recordedTo: this.recordedTo }) === 1)
+      void this.#run(() => this.#checkDeparted());
+  }
+
+  pollIfDue(): void {
+    const nowMs = this.#deps.log.clock.now();
+    if (this.#pending > 0 || nowMs < this.#nextPollMs || this.#closed.signal.aborted) return;
+    this.#nextPollMs = nowMs + POLL_MS;
+    void this.#run(() => this.#check('poll'));
+  }
+
+  /** Never rejects, because a full disk needs the trim. */
+  async beforeTrim(): Promise<void> {
+    if (this.#pending < 2)
+      await waitAtMost(
+        this.#deps.log.clock,
+        WAIT_MS_MAX.trim,
+        this.#run(() => this.#check('checkpoint')),
+      );
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort();
+    await waitAtMost(
+      this.#deps.log.clock,
+      WAIT_MS_MAX.close,
+      this.#run(() => this.#check('checkpoint')),
+    );
+  }
+
+  async #run(task: () => Promise<void>): Promise<void> {
+    this.#pending++;
+    await this.#tasks.run(task).catch((error: unknown) => {
+      this.#deps.logger.debug({ error: errorMessage(error) }, 'the retention of queues could not be checked; retrying');
+    });
+    this.#pending--;
+  }
+
+  async #checkDeparted(): Promise<void> {
+    const { log, discards } = this.#deps;
+    const departed = this.#departed.splice(0);
+    const starts = await this.#logStarts((shard) =>
+      departed.some(({ parts }) => parts.some((one) => one.shard === shard)),
+    );
+    await forEachTimeSliced(log.clock, departed, ({ queue, parts, recordedTo }) =>
+      discards.record({ queue, cause: 'retention', messages: countBetween(parts, recordedTo, starts), isExact: false }),
+    );
+  }
+
+  async #check(purpose: 'poll' | 'checkpoint'): Promise<void> {
+    const { log, cluster, offlineIndex, deadLetters, checkpoints } = this.#deps;
+    if (offlineIndex.isScanning) return; // until then, every restored queue seems to hold the whole log
+    const isFirst = cluster.firstListed === cluster.epoch;
+    if (isFirst && cluster.isSettled) await this.#evaluateStopped();
+    // A session that arrives or is rewound may need less than `#needed`, which the next checkpoint corrects.
+    const needed = purpose === 'poll' ? this.#needed : [];
+    const lowest = (shard: number) => Math.max(needed[shard] ?? 0, at(this.recordedTo, shard));
+    const isWatched = (shard: number) => lowest(shard) < log.endOf(shard);
+    if (!log.ids.some((_, shard) => isWatched(shard))) return;
+    if (isFirst) await deadLetters.update(this.#closed.signal);
+    const starts = (await this.#logStarts(isWatched)).map((start, shard) => Math.min(start, log.endOf(shard)));
+    if (purpose === 'poll' && this.#hasCheckpoint && starts.every((start, shard) => start <= lowest(shard))) return;
+    const letters = (await deadLetters.pending(this.recordedTo)).map(({ queue, ...part }): WatchedQueue => {
+      const lowest = Object.assign([], { [part.shard]: at(part.ranges, 0).from });
+      return { queue, cause: 'deadLetterDeleted', lowest, parts: () => [part] };
+    });
+    const spans = await this.#pass(this.#queues(letters), starts);
+    // A broker of release 0.4 would trim the log without evaluating the checkpoint.
+    await checkpoints.write(cluster.allSupport('retentionCheckpoints') ? spans : []);
+    this.#hasCheckpoint = true;
+  }
+
+  /** Records what the queues have lost below `starts`, and returns the next checkpoint. */
+  async #pass(queues: Iterable<WatchedQueue>, starts: readonly number[]): Promise<QueuedSpan[]> {
+    const { log, discards, shards } = this.#deps;
+    const beganMs = log.clock.now();
+    const ends = starts.map((_, shard) => log.endOf(shard));
+    const namedMax = Math.ceil(NAMED_MAX / starts.length);
+    const oldest = starts.map(() => new TopK<QueuedSpan>(namedMax + 1, (one, other) => one.from - other.from));
+    let hasQueues = false;
+    await forEachTimeSliced(log.clock, queues, ({ queue, cause, lowest, parts }) => {
+      hasQueues = true;
+      const { recordedTo } = this;
+      if (starts.some((start, shard) => Math.max(lowest[shard] ?? start, at(recordedTo, shard)) < start))
+        discards.record({ queue, cause, messages: countBetween(parts(), recordedTo, starts), isExact: false });
+      for (const [shard, to] of ends.entries()) {
+        const from = Math.max(lowest[shard] ?? to, at(starts, shard));
+        if (from < to) at(oldest, shard).offer({ shard: at(log.ids, shard), queue: shortText(queue), cause, from, to });
+      }
+    });
+    for (const [shard, offset] of starts.entries()) this.markRecorded({ shard, offset });
+    this.#needed = ends.map((end, shard) => at(oldest, shard).items[0]?.from ?? end);
+    this.#nextPollMs = Math.max(
+      this.#nextPollMs,
+      beganMs + Math.min(PAUSE.msMax, PAUSE.factor * (log.clock.now() - beganMs)),
+    );
+    return oldest.flatMap(({ items }, shard): QueuedSpan[] => {
+      const [id, from] = [at(log.ids, shard), items[namedMax]?.from ?? at(ends, shard)];
+      // Most messages of a stream are in no queue.
+      const hasOthers = items.length > namedMax || (hasQueues && shards.trimmed.has(shard));
+      return [
+        ...items.slice(0, namedMax),
+        ...(hasOthers ? [{ shard: id, queue: id, cause: 'retention', from } as const] : []),
+      ];
+    });
+  }
+
+  *#queues(letters: readonly WatchedQueue[]): Generator<WatchedQueue> {
+    const { sessions, groups, log, cluster } = this.#deps;
+    const cause = 'retention';
+    yield* letters;
+    for (const backlog of cluster.firstListed === cluster.epoch ? groups() : [])
+      yield { queue: backlog.shareName, cause, lowest: backlog.cursors(), parts: () => groupBacklog(backlog).stored };
+    for (const session of sessions()) {
+      const replays = log.replays.allOf(session);
+      if (session.durable === undefined && replays.length === 0) continue;
+      const lowest = session.durable?.lowestFrom(this.recordedTo) ?? [];
+      for (const replay of replays) {
+        const cursor = at(replay.cursors(), replay.shard);
+        if (replay.position !== undefined) lowest[replay.shard] = Math.min(lowest[replay.shard] ?? cursor, cursor);
+      }
+      yield { queue: session.clientId, cause, lowest, parts: () => sessionBacklog(session, log).stored };
+    }
+  }
+
+  /** Records what retention has deleted since the last checkpoints of the stopped brokers. */
+  async #evaluateStopped(): Promise<void> {
+    const { log, cluster, checkpoints, discards } = this.#deps;
+    const listed = String(cluster.listed.map(({ epoch }) => epoch));
+    if (listed === this.#evaluatedFor) return;
+    // A standalone broker keeps its epoch across restarts.
+    const isStopped = (epoch: number) => (epoch === cluster.epoch ? !this.#hasCheckpoint : !cluster.isListed(epoch));
+    await checkpoints.takeOver(isStopped, async (spans) => {
+      const starts = await this.#logStarts((shard) => spans.some((span) => span.shard === log.ids[shard]));
+      const startOf = new Map<string, number>(starts.map((start, shard) => [at(log.ids, shard), start]));
+      let lost = 0;
+      for (const { shard, queue, cause, from, to = Number.POSITIVE_INFINITY } of spans) {
+        const messages = countOffsets([{ from, to }], { from, to: startOf.get(shard) ?? 0 });
+        lost += messages;
+        discards.record({
+          queue,
+          cause,
+          messages,
+          isExact: false,
+          ...(cause === 'retention' && { details: WHILE_DOWN }),
+        });
+      }
+      await discards.flush();
+      if (lost > 0 && cluster.listed.length === 1 && !this.#hasCheckpoint)
+        for (const [shard, offset] of starts.entries()) this.markRecorded({ shard, offset });
+      return lost;
+    });
+    this.#evaluatedFor = listed;
+  }
+
+  /** Returns the log start of each wanted shard, and at least `recordedTo`. Errors: StorageError. */
+  #logStarts(isWanted: (shard: number) => boolean): Promise<number[]> {
+    const { storage, ids } = this.#deps.log;
+    return Promise.all(
+      this.recordedTo.map(async (known, shard) =>
+        isWanted(shard) ? Math.max(known, (await storage.describeShard(at(ids, shard))).logStart) : known,
+      ),
+    );
+  }
+}
+
+const countBetween = (parts: Parts, from: readonly number[], to: readonly number[]): number =>
+  parts.reduce(
+    (sum, { shard, ranges }) => sum + countOffsets(ranges, { from: from[shard] ?? 0, to: to[shard] ?? 0 }),
+    0,
+  );

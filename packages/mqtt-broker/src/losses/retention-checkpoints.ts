@@ -1,0 +1,55 @@
+// Where the oldest queues of each broker begin. If retention deletes messages while a broker is down, its successor
+// learns from this whose they were. Cursors cannot tell, because those of idle sessions also lie below the log start.
+//
+//   mqtt/<tenant>/retention/<broker epoch>    [{"shard":"<id>","queue":"billing","cause":"retention","from":12,"to":90}, …]
+//
+// An entry without `to` stands for all other queues of its shard, and for messages after the checkpoint.
+
+import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+
+export interface QueuedSpan {
+  readonly shard: string;
+  readonly queue: string;
+  readonly cause: 'retention' | 'deadLetterDeleted';
+  readonly from: number;
+  readonly to?: number;
+}
+
+/** All methods reject with MetaError. */
+export class RetentionCheckpoints {
+  readonly #meta: MetaClient;
+  readonly #prefix: string;
+  readonly #epoch: number;
+  #written: string | undefined = '[]';
+
+  constructor(meta: MetaClient, tenant: string, epoch: number) {
+    this.#epoch = epoch;
+    this.#meta = meta;
+    this.#prefix = `mqtt/${tenant}/retention/`;
+  }
+
+  /** Writes only a change. */
+  async write(spans: readonly QueuedSpan[]): Promise<void> {
+    const text = JSON.stringify(spans);
+    if (text === this.#written) return;
+    this.#written = undefined;
+    await this.#meta.put(this.#prefix + this.#epoch, Buffer.from(text));
+    this.#written = text;
+  }
+
+  /** Passes each checkpoint of a stopped broker to `evaluate`, which returns the loss, and then deletes it. */
+  async takeOver(
+    isStopped: (epoch: number) => boolean,
+    evaluate: (spans: readonly QueuedSpan[]) => Promise<number>,
+  ): Promise<void> {
+    const { kvs } = await this.#meta.range({ prefix: this.#prefix });
+    const stopped = kvs.filter(({ key }) => isStopped(Number(key.slice(this.#prefix.length))));
+    for (const entry of stopped) {
+      const text = entry.value.toString();
+      const lost = await evaluate(JSON.parse(text));
+      // A standalone broker keeps its own, so that a restart needs no write.
+      if (lost === 0 && entry.key === this.#prefix + this.#epoch) this.#written = text;
+      else await this.#meta.transact({ when: [unchanged(entry.key, entry)], then: [{ delete: { key: entry.key } }] });
+    }
+  }
+}

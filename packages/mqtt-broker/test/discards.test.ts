@@ -1,0 +1,229 @@
+// Every acknowledged message that leaves a queue undelivered is recorded, with its cause.
+
+import { afterEach, describe, expect, it } from '@jest/globals';
+import type { Discard } from '../src/index.js';
+import { DeletionStore } from '../src/losses/deletion-store.js';
+import { PacketType } from '../src/protocol/packets.js';
+import { ReasonCode } from '../src/protocol/reason-codes.js';
+import { TestBroker, type TestBrokerOptions } from '../src/testing/test-broker.js';
+import type { ConnectFields, TestClient } from '../src/testing/test-client.js';
+
+const GROUP = '$share/g/jobs/#';
+
+let test: TestBroker;
+let heard: Discard[];
+
+async function start(options: TestBrokerOptions = {}): Promise<void> {
+  heard = [];
+  test = await TestBroker.start({ ...options, hooks: { onDiscard: (one) => void heard.push(one), ...options.hooks } });
+}
+
+afterEach(() => test.close());
+
+const resume = (clientId: string, { properties, ...fields }: ConnectFields = {}) =>
+  test.connect({
+    clientId,
+    cleanStart: false,
+    keepAlive: 0,
+    properties: { sessionExpiryInterval: 3600, ...properties },
+    ...fields,
+  });
+
+async function online(clientId: string, filters: string | string[], fields?: ConnectFields): Promise<TestClient> {
+  const client = await resume(clientId, fields);
+  await client.subscribe(filters, { qos: 1 });
+  return client;
+}
+
+async function offline(...given: Parameters<typeof online>): Promise<void> {
+  (await online(...given)).disconnect();
+  await test.idle();
+}
+
+async function publish(count: number, topics: string[], properties = {}): Promise<void> {
+  const publisher = await test.connect();
+  for (let n = 0; n < count; n++)
+    for (const topicName of topics) {
+      publisher.publish({ topicName, payload: Buffer.alloc(200), qos: 1, properties });
+      await publisher.receive('puback');
+    }
+}
+
+async function pass(seconds: number): Promise<void> {
+  await test.idle();
+  for (let second = 0; second < seconds; second++) await test.advance('1s');
+}
+
+/** Returns the number of messages. */
+async function respond(client: TestClient, reason: ReasonCode = ReasonCode.success): Promise<number> {
+  await pass(1);
+  const messages = client.take().filter((packet) => packet.type === 'publish');
+  for (const { packetId } of messages) client.ack(PacketType.puback, packetId, reason);
+  await pass(1);
+  return messages.length;
+}
+
+/** `!` marks an entry that needs confirmation, and `~` an estimate. */
+async function recorded(): Promise<string[]> {
+  await pass(7);
+  const records = await new DeletionStore(test.meta).list('all');
+  return records
+    .flatMap(({ code, isRoutine, queues }) =>
+      queues.map(
+        (one) => `${one.name} ${one.isExact === false ? '~' : ''}${one.messages} ${code}${isRoutine ? '' : '!'}`,
+      ),
+    )
+    .sort();
+}
+
+async function restartAfter(downtime: `${number}s`, meanwhile = async () => {}): Promise<void> {
+  await test.close();
+  test.clock.advance(downtime);
+  await meanwhile();
+  await test.restart();
+}
+
+async function emptyLog(): Promise<void> {
+  for (const shard of await test.storage.listShards('mqtt/default/'))
+    if (/\/(messages|streams)\//.test(shard))
+      await test.storage.trim(shard, (await test.storage.describeShard(shard)).end);
+}
+
+const expiring = (sessionExpiryInterval: number) => ({ properties: { sessionExpiryInterval } });
+
+describe('The end of a session', () => {
+  it('is counted exactly among other queues, is reported to the application, and survives a crash', async () => {
+    await start({ engine: { sessionExpirySecondsMax: 4 } });
+    await offline('expires', 'a', expiring(3));
+    await offline('capped', ['a', '+']);
+    await online('restarts', 'b', { properties: { receiveMaximum: 2 } });
+    await publish(5, ['a', 'b']);
+    await test.connect({ clientId: 'restarts' });
+    const expected = ['capped 10 sessionExpiryLimit!', 'expires 5 sessionExpired', 'restarts 5 cleanStart'];
+    expect(await recorded()).toEqual(expected);
+    expect(test.broker.stats).toMatchObject({ lossesUnconfirmed: 0, messagesDiscarded: { cleanStart: 5 } });
+    expect(heard).toHaveLength(3);
+    expect(heard[0]).toMatchObject({ queue: 'restarts', cause: 'cleanStart', messages: 5, isRoutine: true });
+    await test.kill();
+    expect(await recorded()).toEqual(expected);
+  });
+
+  it('is a takeover if another user causes it', async () => {
+    await start({ hooks: { authenticators: [{ authenticate: ({ username }) => ({ kind: 'accepted', username }) }] } });
+    await offline('backend', 'a', { username: 'ann' });
+    await publish(3, ['a']);
+    await resume('backend', { username: 'bob' });
+    expect(await recorded()).toEqual(['backend 3 takeover!']);
+  });
+
+  it('during a downtime is recorded only for the queues that had messages', async () => {
+    await start();
+    for (const id of ['a', 'b', 'c']) await offline(id, id, expiring(5));
+    await publish(300, ['b']);
+    await restartAfter('10s');
+    expect(await recorded()).toEqual(['b 300 sessionExpired']);
+  });
+
+  it('is recorded by a shutdown that follows at once, even if the hook throws', async () => {
+    await start({ hooks: { onDiscard: () => JSON.parse('') } });
+    await offline('c', 'a');
+    await publish(3, ['a']);
+    await test.connect({ clientId: 'c' });
+    await test.restart();
+    expect(await recorded()).toEqual(['c 3 cleanStart']);
+  });
+
+  it('is only counted for a clean session, whose full queue is recorded', async () => {
+    await start({ engine: { queuedMessagesMax: 4 } });
+    const client = await online('c', 'a', { properties: { sessionExpiryInterval: 0, receiveMaximum: 1 } });
+    for (let n = 0; n < 7; n++) await test.broker.publish({ topicName: 'a', payload: Buffer.alloc(1), qos: 1 });
+    client.disconnect();
+    expect(await recorded()).toEqual(['c 2 queueFull!']);
+    expect(test.broker.stats.messagesDiscarded.sessionEnded).toBe(4);
+  });
+});
+
+describe.each([
+  ['a session', 'jobs/#', 'c', ''],
+  ['a replay', '$replay/latest/jobs/#', 'c', ''],
+  ['a share group', GROUP, GROUP, '!'],
+])('The queue of %s records', (_, filter, queue, mark) => {
+  const engine = { streams: filter.startsWith('$replay') ? ['jobs keep=20s jobs/#'] : [], messageRetentionMs: 20_000 };
+
+  it('the expiry of the session, and of its messages', async () => {
+    await start({ engine });
+    await offline('c', filter, expiring(3));
+    await publish(3, ['jobs/1']);
+    await publish(2, ['jobs/1'], { messageExpiryInterval: 1 });
+    expect(await recorded()).toEqual([`${queue} 2 expired${mark}`, `${queue} 3 sessionExpired${mark}`]);
+  });
+
+  it('expired, oversized, blocked and rejected messages', async () => {
+    await start({ engine, hooks: { onDeliver: ({ topicName }) => (topicName === 'jobs/blocked' ? 'drop' : 'send') } });
+    await offline('c', filter);
+    await publish(1, ['jobs/1'], { messageExpiryInterval: 1 });
+    await publish(2, ['jobs/1'], { contentType: 'x'.repeat(500) });
+    await publish(3, ['jobs/blocked']);
+    await publish(4, ['jobs/1']);
+    await pass(2);
+    await respond(await resume('c', { properties: { maximumPacketSize: 400 } }), ReasonCode.unspecifiedError);
+    const causes = [`1 expired${mark}`, '2 tooLarge!', `3 hook${mark}`, `4 rejected${mark}`];
+    expect(await recorded()).toEqual(causes.map((cause) => `${queue} ${cause}`));
+  });
+
+  it.each(['stays offline', 'returns at once', 'returns after a restart'])(
+    'retention once if the client %s',
+    async (how) => {
+      await start({ engine });
+      await offline('c', filter);
+      await offline('idle', 'other');
+      await publish(6, ['jobs/1']);
+      await pass(how === 'returns after a restart' ? 15 : 22);
+      if (how === 'returns after a restart') await restartAfter('10s', emptyLog);
+      await publish(1, ['jobs/1']); // memory storage applies retention on append
+      if (how === 'stays offline') expect(await recorded()).toEqual([`${queue} ~6 retention!`]);
+      expect(await respond(await resume('c'))).toBe(1);
+      await test.restart();
+      expect(await recorded()).toEqual([`${queue} ~6 retention!`]);
+    },
+  );
+
+  it('nothing for messages that were delivered and then deleted', async () => {
+    await start({ engine: { ...engine, trimIntervalMs: 2000 } });
+    await offline('c', filter);
+    await offline('idle', 'other');
+    await publish(6, ['jobs/1']);
+    await pass(7);
+    await respond(await resume('c'));
+    await pass(15);
+    await test.kill();
+    expect(await recorded()).toEqual([]);
+  });
+});
+
+it('UNSUBSCRIBE records the unsent messages that no other filter keeps', async () => {
+  await start();
+  const client = await online('c', ['a/#', 'a/kept'], { properties: { receiveMaximum: 1 } });
+  await publish(4, ['a/lost', 'a/kept']);
+  await client.receive('publish');
+  await client.unsubscribe('a/#');
+  expect(await recorded()).toEqual(['c 3 unsubscribed']);
+  await test.restart(); // the message in flight is not sent again
+  expect(await recorded()).toEqual(['c 1 unsubscribed', 'c 3 unsubscribed']);
+});
+
+it('dead letters are recorded when retention deletes them, unless they were resent', async () => {
+  await start({
+    engine: { shareGroups: ['g max_deliveries=1', 'h max_deliveries=1'], streams: ['refused keep=20s $refused/#'] },
+  });
+  const [first, second] = [await online('g', GROUP), await online('h', '$share/h/jobs/#')];
+  await publish(3, ['jobs/1']);
+  for (const worker of [first, second]) await respond(worker, ReasonCode.unspecifiedError);
+  await test.broker.admin.shareGroups.resend(GROUP);
+  expect(await respond(first)).toBe(3);
+  expect(await recorded()).toEqual([]);
+  await pass(15);
+  await publish(1, ['jobs/1']);
+  await respond(first, ReasonCode.unspecifiedError);
+  expect(await recorded()).toEqual(['$share/h/jobs/# ~3 deadLetterDeleted!']);
+});
