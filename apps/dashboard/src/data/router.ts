@@ -8,6 +8,7 @@ export const PAGES = [
   'groups',
   'streams',
   'events',
+  'losses',
   'watch',
   'why',
   'traces',

@@ -11,6 +11,7 @@ import { recentEvents } from '../data/recent-events-store.js';
 import { link, navigate, route } from '../data/router.js';
 import { clockTime, describeUnreachable } from '../format.js';
 import { EventTable } from './events.js';
+import { LossTable } from './losses.js';
 
 const ACTIONS = [
   ['receive', 'receive'],
@@ -127,6 +128,12 @@ function DiagnosisView({ question }: { question: Query }): JSX.Element | null {
         </span>
       </div>
       <div class="parts">
+        {result.discards?.[0] && (
+          <section class="part">
+            <h2>Discarded messages</h2>
+            <LossTable losses={result.discards} />
+          </section>
+        )}
         <section class="part">
           <h2>Recent events</h2>
           <div>
@@ -190,9 +197,10 @@ function Advice({ recommendation: { message, command } }: { recommendation: Reco
 }
 
 /** Formats the diagnosis as plain text, for pasting into a ticket. */
-function asText({ message, recentEvents, checks, recommendations }: Diagnosis): string {
+function asText({ message, recentEvents, discards = [], checks, recommendations }: Diagnosis): string {
   return [
     message,
+    ...discards.map((one) => one.message),
     ['Recent events', ...recentEvents.map((event) => `${clockTime(event.lastOccurredAt)} ${event.message}`)].join('\n'),
     ['Current checks', ...checks.map((step) => `${step.result}: ${step.name}. ${step.message}`)].join('\n'),
     [

@@ -11,6 +11,7 @@ import { Bridges } from '../pages/bridges.js';
 import { Clients } from '../pages/clients.js';
 import { Events } from '../pages/events.js';
 import { LoginPage } from '../pages/login.js';
+import { Losses } from '../pages/losses.js';
 import { Nodes } from '../pages/nodes.js';
 import { Overview } from '../pages/overview.js';
 import { ShareGroups } from '../pages/share-groups.js';
@@ -37,6 +38,7 @@ const VIEWS: Readonly<Record<Page, PageView>> = {
   clients: { title: 'Clients', View: Clients },
   groups: { title: 'Share groups', View: ShareGroups },
   streams: { title: 'Streams', View: Streams },
+  losses: { title: 'Losses', View: Losses },
   events: { title: 'Events', View: Events, subscribes: true },
   watch: { title: 'Silent topics', View: SilentTopics },
   why: { title: 'Troubleshoot', View: Troubleshoot, subscribes: true },

@@ -13,6 +13,7 @@ const NAMES: readonly (readonly [Page, string])[] = [
   ['streams', 'Streams'],
   ['bridges', 'Bridges'],
   ['watch', 'Watch'],
+  ['losses', 'Losses'],
   ['why', 'Troubleshoot'],
   ['access', 'Access'],
   ['nodes', 'Nodes'],

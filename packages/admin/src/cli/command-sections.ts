@@ -14,7 +14,7 @@ export const GROUPS = {
   brokers: 'manage the nodes that serve MQTT clients',
   clients: 'list, inspect, disconnect and rewind clients',
   groups: 'list share groups, declare queues, and resend dead letters',
-  losses: 'list and confirm data losses that the broker has detected',
+  losses: 'list and confirm damaged data and discarded messages',
   journal: 'manage the journal nodes of a running cluster',
   kafka: 'list, reset or delete Kafka consumer groups',
   members: 'manage the members of the metadata service',

@@ -8,14 +8,16 @@ export const lossCommands: readonly AdminCommand[] = [
   serverCommand({
     typed: 'losses list',
     about: 'list unconfirmed losses',
-    examples: [{ typed: 'losses list', does: 'show lost or deleted messages, and damaged sessions' }],
-    run: async (_, { client, result }) => {
+    flags: { all: { type: 'boolean', describe: 'include routine discards, such as session expiry and Clean Start' } },
+    examples: [
+      { typed: 'losses list', does: 'show lost or deleted messages, and damaged sessions' },
+      { typed: 'losses list --all', does: 'show every discard' },
+    ],
+    run: async (flags, { client, result }) => {
       const { listLosses } = await import('../operations/data-losses.js');
-      const { items } = await client.call(listLosses, { limit: 1_000_000 });
-      return result(
-        items.map(toJson),
-        items.length === 0 ? 'no unconfirmed losses' : items.map(({ message }) => message),
-      );
+      const { items } = await client.call(listLosses, { limit: 1_000_000, ...(flags.all && { all: true }) });
+      const none = flags.all ? 'no losses or discards' : 'no unconfirmed losses';
+      return result(items.map(toJson), items.length === 0 ? none : items.map(({ message }) => message));
     },
   }),
   serverCommand({

@@ -90,11 +90,21 @@ export const diagnosticCommands: readonly AdminCommand[] = [
 const MARKS = { passed: '+', pending: '~', failed: '-' } as const;
 const OUTCOMES = { delivered: 'delivered', queued: 'queued', dropped: 'not delivered' } as const;
 
-export function formatDiagnosis({ message, recentEvents, checks, recommendations }: Diagnosis): string[] {
+export function formatDiagnosis({
+  message,
+  recentEvents,
+  discards = [],
+  checks,
+  recommendations,
+}: Diagnosis): string[] {
   const part = (title: string, lines: readonly string[]) =>
     lines.length === 0 ? [] : ['', title, ...lines.map((line) => `  ${line}`)];
   return [
     message,
+    ...part(
+      'Discarded messages',
+      discards.toReversed().map((one) => one.message),
+    ),
     ...part('Recent events', recentEvents.toReversed().map(eventLine)),
     ...part(
       'Current checks',

@@ -167,6 +167,7 @@ export const deleteBridgeQueue = defineOperation({
     const deletion = {
       atMs: context.clock.wallTime(),
       cause: 'an operator discarded these dead letters',
+      code: 'operator' as const,
       messages,
       isExact: true,
       queues,

@@ -1,10 +1,12 @@
 // A loss is data that the broker found damaged, or data whose only replicas were on nodes declared lost. The health
-// check reports a loss until an operator confirms it. Messages that an operator's change deleted are listed too, but
-// are no health problem.
+// check reports a loss until an operator confirms it. Discarded messages are listed too, but are no health problem.
 
 import { forgetLostRanges, type LostRange, lostRanges } from '@robustmq/journal-engine/client';
 import { type Loss, LossStore } from '@robustmq/mqtt-broker/access';
+import { topicMatches } from '@robustmq/mqtt-broker/client';
 import { type Deletion, DeletionStore } from '@robustmq/mqtt-broker/internal';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import { shortText } from '@robustmq/stdx/rate-limited-log';
 import * as z from 'zod';
 import { toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
 import { ConfirmedLosses, type DataLoss, DataLossList } from '../api-schemas/v2/index.js';
@@ -12,15 +14,22 @@ import { plural } from '../peer-queries/status-descriptions.js';
 import { type Context, defineOperation } from './operation.js';
 import { pageOf } from './paging.js';
 
+const DIAGNOSIS = { entriesMax: 10, waitMs: 2_000 } as const;
+
 export const listLosses = defineOperation({
-  summary: 'Lists the data losses that no operator has confirmed',
+  summary: 'Lists damaged data and discarded messages',
   method: 'GET',
   path: '/losses',
   role: 'view',
   needs: 'metadata',
-  input: z.strictObject(WHOLE_PAGE),
+  input: z.strictObject({
+    ...WHOLE_PAGE,
+    all: z.boolean().default(false).describe('Includes routine discards, which need no confirmation.'),
+    order: z.enum(['asc', 'desc']).default('asc').describe('By time.'),
+  }),
   output: DataLossList,
-  run: async (page, context) => pageOf(await allLosses(context), page, (loss) => loss.detectedAt + loss.message),
+  run: async (page, context) =>
+    pageOf(await allLosses(context, page.all ? 'all' : 'unconfirmed'), page, (loss) => loss.detectedAt + loss.message),
 });
 
 export const confirmLosses = defineOperation({
@@ -31,7 +40,7 @@ export const confirmLosses = defineOperation({
   needs: 'metadata',
   output: ConfirmedLosses,
   preview: async (_input, context) => {
-    const losses = await allLosses(context);
+    const losses = await allLosses(context, 'unconfirmed');
     const damagedSessions = losses.filter(({ type }) => type === 'damagedSession').length;
     const copies =
       damagedSessions === 0 ? '' : `, and the saved records of ${plural(damagedSessions, 'damaged session')} deleted`;
@@ -44,15 +53,36 @@ export const confirmLosses = defineOperation({
     const confirmed = await damage(context);
     await new LossStore(await context.meta(), context.clock).confirm();
     await forgetLostRanges(await context.meta());
-    confirmed.push(...(await new DeletionStore(await context.meta()).confirm()).map(fromDeletion));
+    confirmed.push(...(await new DeletionStore(await context.meta()).confirm()).flatMap(entriesOf));
     return { message: `${plural(confirmed.length, 'loss is', 'losses are')} confirmed.`, confirmed };
   },
   audit: (_input, { confirmed: { length } }) =>
     length === 0 ? undefined : `confirmed ${plural(length, 'loss', 'losses')}`,
 });
 
-async function allLosses(context: Context<'metadata'>): Promise<DataLoss[]> {
-  return [...(await damage(context)), ...(await new DeletionStore(await context.meta()).list()).map(fromDeletion)];
+/** Returns undefined if the metadata does not respond, because a diagnosis must also work during an outage. */
+export async function findDiscards(
+  { client, topic }: { readonly client: string | undefined; readonly topic: string },
+  { meta, clock }: Context<'metadata'>,
+): Promise<DataLoss[] | undefined> {
+  const read = async () => new DeletionStore(await meta()).list('all');
+  const records = read().catch(() => undefined);
+  if ((await waitAtMost(clock, DIAGNOSIS.waitMs, records)) === 'late') return undefined;
+  const isWanted = (name: string): boolean => {
+    const [, filter] = /^\$share\/[^/]+\/(.+)$/s.exec(name) ?? [];
+    return name === shortText(client ?? '') || (filter !== undefined && topicMatches(filter, topic));
+  };
+  return (await records)
+    ?.flatMap((record) => record.queues.filter(({ name }) => isWanted(name)).map((queue) => fromQueue(record, queue)))
+    .sort((one, other) => other.detectedAt.localeCompare(one.detectedAt))
+    .slice(0, DIAGNOSIS.entriesMax);
+}
+
+async function allLosses(context: Context<'metadata'>, which: 'unconfirmed' | 'all'): Promise<DataLoss[]> {
+  return [
+    ...(await damage(context)),
+    ...(await new DeletionStore(await context.meta()).list(which)).flatMap(entriesOf),
+  ];
 }
 
 async function damage({ meta, clock }: Context<'metadata'>): Promise<DataLoss[]> {
@@ -75,18 +105,35 @@ function fromDamage(loss: Loss): DataLoss {
   return { ...common, shard, startOffset: from, endOffset: to, endOffsetExact: true, message };
 }
 
-function fromDeletion({ atMs, cause, messages, isExact, queues }: Deletion): DataLoss {
+/** An operator's change is one entry. Other records have one for each queue, and one for the unnamed queues. */
+function entriesOf(record: Deletion): DataLoss[] {
+  if (record.queues.every(({ atMs }) => atMs === undefined)) return [fromDeletion(record)];
+  const messages = record.queues.reduce((rest, queue) => rest - queue.messages, record.messages);
+  const unnamed = messages > 0 ? [fromDeletion({ ...record, messages, queues: [] })] : [];
+  return [...record.queues.map((queue) => fromQueue(record, queue)), ...unnamed];
+}
+
+const fromQueue = (record: Deletion, queue: Deletion['queues'][number]): DataLoss =>
+  fromDeletion({ ...record, ...queue, queues: [queue] });
+
+function fromDeletion({ atMs, cause, code, isRoutine, messages, isExact, queues }: Deletion): DataLoss {
   const detectedAt = toTimestamp(atMs);
-  const names = queues.map(({ name }) => JSON.stringify(name)).join(', ');
+  const lastOccurredAt = queues[0]?.lastAtMs === undefined ? undefined : toTimestamp(queues[0].lastAtMs);
+  const time = lastOccurredAt === undefined ? detectedAt : `${detectedAt} to ${lastOccurredAt}`;
   const others = queues.reduce((sum, queue) => sum + queue.messages, 0) < messages ? ' and others' : '';
+  const names =
+    queues.length === 0 ? 'other queues' : queues.map(({ name }) => JSON.stringify(name)).join(', ') + others;
   return {
     type: 'deletedMessages',
     detectedAt,
     details: cause,
+    cause: code,
+    routine: isRoutine === true,
+    lastOccurredAt,
     messageCount: messages,
     messageCountIsExact: isExact,
     queues: queues.map((queue) => ({ name: queue.name, messageCount: queue.messages })),
-    message: `${isExact ? '' : 'up to '}${plural(messages, 'message')} of ${names}${others}, deleted ${detectedAt}: ${cause}`,
+    message: `${isExact ? '' : 'up to '}${plural(messages, 'message')} of ${names}, deleted ${time}: ${cause}`,
   };
 }
 

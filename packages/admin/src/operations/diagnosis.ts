@@ -11,6 +11,7 @@ import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { DeliveryOutcome, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { DROP_ADVICE, int, OUTCOMES, plural, sentence, withProgramName } from '../peer-queries/status-descriptions.js';
 import { type FoundClient, findClient } from './clients.js';
+import { findDiscards } from './data-losses.js';
 import { findEvents } from './events.js';
 import { type Context, defineOperation } from './operation.js';
 import { invalidField, unavailable } from './operation-error.js';
@@ -85,6 +86,7 @@ async function diagnose(query: DiagnosisQuery, context: Context<'cluster'>): Pro
     checks,
     recommendations: recommendations.map((one) => withProgramName(program, one)),
     recentEvents: events.sort((a, b) => b.lastOccurredAt.localeCompare(a.lastOccurredAt)).slice(0, EVENTS_MAX),
+    discards: action === 'receive' ? await findDiscards(request, context) : undefined,
     eventHistoryCompleteSince: ofClient?.historyCompleteSince ?? ofTopic?.historyCompleteSince,
     unreachableNodes: [...new Map(unreachable.map((one) => [one.nodeId, one])).values()],
   };

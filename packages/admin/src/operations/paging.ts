@@ -21,15 +21,20 @@ export const invalidCursor = () => invalidField('cursor', 'must be the nextCurso
 /** Returns one page of a complete list, sorted by a unique key. */
 export function pageOf<Item>(
   all: readonly Item[],
-  { limit, cursor }: { readonly limit: number; readonly cursor?: string | undefined },
+  {
+    limit,
+    cursor,
+    order,
+  }: { readonly limit: number; readonly order?: 'asc' | 'desc'; readonly cursor?: string | undefined },
   keyOf: (item: Item) => string | number,
 ): { items: Item[]; nextCursor: string | undefined } {
   const textOf = (key: string | number) => (typeof key === 'number' ? String(key).padStart(16, '0') : key);
   const after = decodeCursor(cursor);
+  const precedes = (one: string, other: string) => (order === 'desc' ? one > other : one < other);
   const rest = all
     .map((item) => ({ item, key: textOf(keyOf(item)) }))
-    .filter(({ key }) => after === undefined || key > after)
-    .sort((one, other) => (one.key < other.key ? -1 : 1));
+    .filter(({ key }) => after === undefined || precedes(after, key))
+    .sort((one, other) => (precedes(one.key, other.key) ? -1 : 1));
   const { items, nextCursor } = firstPage(rest, limit, ({ key }) => key);
   return { items: items.map(({ item }) => item), nextCursor };
 }

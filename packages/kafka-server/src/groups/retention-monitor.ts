@@ -82,6 +82,7 @@ export class RetentionMonitor {
     const deletion = {
       atMs: clock.wallTime(),
       cause,
+      code: 'retention' as const,
       messages,
       isExact: false,
       queues: [{ name: topic.name, messages }],

@@ -19,11 +19,14 @@ export const DataLoss = z.object({
   type: z
     .enum(['damagedMessages', 'damagedSession', 'damagedMetadata', 'lostReplicas', 'deletedMessages'])
     .describe(
-      '`lostReplicas`: the messages were stored only on nodes that were declared lost. `deletedMessages`: a change by an operator deleted them.',
+      '`lostReplicas`: the messages were stored only on nodes that were declared lost. `deletedMessages`: they were discarded from a queue.',
     ),
   detectedAt: timestamp,
   message: z.string(),
   details: z.string().optional().describe('The cause.'),
+  cause: z.string().optional().describe('The code of a discard, such as `sessionExpired` or `retention`.'),
+  routine: z.boolean().optional().describe('True if the discard needs no confirmation.'),
+  lastOccurredAt: timestamp.optional().describe('Set if the entry sums up several discards.'),
   clientId: z.string().optional(),
   shard: z.string().optional(),
   startOffset: z.number().optional(),
@@ -34,11 +37,14 @@ export const DataLoss = z.object({
   queues: z
     .array(z.object({ name: z.string(), messageCount: z.number() }))
     .optional()
-    .describe('The ten queues that lost the most: a client id, `$share/GROUP/FILTER`, `$delayed` or a stream.'),
+    .describe(
+      'The ten queues that lost the most: a client id, `$share/GROUP/FILTER`, `$bridge/NAME`, `$delayed`, a stream or a shard.',
+    ),
 });
 export type DataLoss = z.infer<typeof DataLoss>;
 
-export const DataLossList = listOf(DataLoss).describe('Oldest first.');
+export const DataLossList = listOf(DataLoss).describe('Oldest first, unless `order` is `desc`.');
+export type DataLossList = z.infer<typeof DataLossList>;
 export const ConfirmedLosses = Result.extend({ confirmed: z.array(DataLoss) });
 
 export const ReloadResult = Result.extend({

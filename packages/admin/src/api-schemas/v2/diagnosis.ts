@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { DataLoss } from './administration.js';
 import { historyCompleteSince, unreachableNodes } from './common-fields.js';
 import { BrokerEvent } from './events.js';
 import { Recommendation } from './overview.js';
@@ -15,6 +16,10 @@ export const Diagnosis = z.object({
   checks: z.array(DiagnosisCheck).describe('The checks that would apply now, in order. The last one is decisive.'),
   recommendations: z.array(Recommendation),
   recentEvents: z.array(BrokerEvent).describe('From the last hour, newest first.'),
+  discards: z
+    .array(DataLoss)
+    .optional()
+    .describe('The latest discards of the client, and of the share groups of the topic, newest first.'),
   eventHistoryCompleteSince: historyCompleteSince,
   unreachableNodes,
 });
