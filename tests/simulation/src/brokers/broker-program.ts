@@ -2,7 +2,7 @@
 // clients, faults and checks.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import type { ClientTransport, RunningBroker } from '@robustmq/mqtt-broker';
+import type { ClientTransport, RunningBroker, StartBrokerDeps } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { onAbort } from '@robustmq/stdx/on-abort';
@@ -39,8 +39,12 @@ export interface BrokerLife {
   readonly streams?: (BrokerObserver & { of(node: number): readonly string[] }) | undefined;
   /** The configured number of message shards, if it is above 1 or is raised during the simulation. */
   readonly shards?: (BrokerObserver & { of(node: number): number }) | undefined;
-  /** The settings of share groups. Applies to active-active brokers. */
+  /** The settings of share groups. */
   readonly shareGroups?: readonly string[] | undefined;
+  /** Set if the records of discards are checked. */
+  readonly accounting?:
+    | { readonly engine: object; depsOf(life: BrokerLife): Pick<StartBrokerDeps, 'hooks' | 'memoryPressure'> }
+    | undefined;
   /** Set if a client is rewound during the simulation. */
   readonly rewinder?: (BrokerObserver & { readonly streams: readonly string[] }) | undefined;
 }

@@ -6,7 +6,14 @@ import { optionsOf } from './one-at-a-time.js';
 
 export async function embedded(life: BrokerLife): Promise<void> {
   const { clock, prng, logger, storage, meta, listen, stop } = life;
-  const broker = await startBroker(optionsOf(life), { storage, meta, clock, prng, logger });
+  const broker = await startBroker(optionsOf(life), {
+    storage,
+    meta,
+    clock,
+    prng,
+    logger,
+    ...life.accounting?.depsOf(life),
+  });
   life.shards?.onStarted(life, broker);
   life.rewinder?.onStarted(life, broker);
   listen(MQTT_PORT, (transport) => broker.accept(transport));

@@ -16,12 +16,14 @@ const OPTIONS = {
   },
 } as const;
 
-export function optionsOf({ checkpoints, rewinder, shards, node }: BrokerLife) {
+export function optionsOf({ checkpoints, rewinder, shards, node, accounting, shareGroups = [] }: BrokerLife) {
   const streams = rewinder?.streams ?? [];
   return {
     ...OPTIONS,
     engine: {
       ...OPTIONS.engine,
+      ...accounting?.engine,
+      shareGroups,
       streams,
       publisherShards: shards?.of(node) ?? 1,
       indexCheckpointBytes: checkpoints ? 1 : 0,
@@ -39,7 +41,7 @@ export async function oneAtATime(life: BrokerLife): Promise<void> {
     never,
   );
   const steps = { note: () => {} };
-  const deps = { claim, steps, storage, meta, sessions: meta, clock, prng, logger };
+  const deps = { claim, steps, storage, meta, sessions: meta, clock, prng, logger, ...life.accounting?.depsOf(life) };
   if (claim.lost.aborted) return;
   const broker = await startClaimedBroker(optionsOf(life), deps, claim.lost);
   life.shards?.onStarted(life, broker);

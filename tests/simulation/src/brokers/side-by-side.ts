@@ -39,12 +39,12 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
     const options = optionsOf(life);
     const engine = {
       ...options.engine,
-      shareGroups: life.shareGroups ?? [],
       streams: life.streams?.of(node) ?? options.engine.streams,
     };
     const started = await startBroker(
       { ...options, engine },
       {
+        ...life.accounting?.depsOf(life),
         cluster: place,
         batchSessionWrites: life.batchSessionWrites === true,
         servesDuringAdoption: true,

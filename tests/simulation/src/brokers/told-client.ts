@@ -37,6 +37,7 @@ export interface ToldConnect {
   readonly resumes?: boolean;
   /** Retained at QoS 1 when its connection is lost. */
   readonly will?: Pick<ToldMessage, 'topic' | 'payload'>;
+  readonly username?: string;
   readonly receiveMaximum?: number;
   /** Takes over the acknowledgement of QoS 1 messages. */
   readonly onMessage?: (payload: string, acknowledge: (reason: ReasonCode) => void) => void;
@@ -97,7 +98,7 @@ export class ToldClient {
           retain: true,
           properties: undefined,
         },
-        username: undefined,
+        username: connect.username,
         password: undefined,
         properties: { sessionExpiryInterval: expirySeconds, ...(receiveMaximum && { receiveMaximum }) },
       }),
