@@ -314,6 +314,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     stats,
     retained,
     storage,
+    commitDelayMs: options.commitDelayMs,
     newBacklog,
     queueBudget,
     ownership,

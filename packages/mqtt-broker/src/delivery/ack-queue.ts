@@ -25,6 +25,8 @@ export class AckQueue implements OrderedAcks {
   waitingQoS1 = 0;
   /** Number of QoS 0 messages queued after other messages. They get no ack, but must not be overtaken. */
   waitingQoS0 = 0;
+  /** The wall-clock time at which a message of this connection was last appended. */
+  lastAppendMs = 0;
   /**
    * The error with which storage rejected a queued packet. The client may resend that packet, so the packets after it
    * must not be stored before the resend.

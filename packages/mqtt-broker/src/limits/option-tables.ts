@@ -597,6 +597,15 @@ export const SESSION_OPTIONS = {
     low: 1,
     high: ANY,
   },
+  /** Default 0, because a test's clock may not advance. The server has its own default. */
+  commitDelayMs: {
+    description:
+      'While many clients each publish occasionally, their messages wait this long to share a disk sync, in ' +
+      'milliseconds.',
+    standard: 0,
+    low: 0,
+    high: 100,
+  },
   /** Default 65,536, which one core stores in about 0.2 s. */
   appendingMessagesMax: {
     description:

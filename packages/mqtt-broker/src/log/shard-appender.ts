@@ -22,7 +22,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { Clock } from '@robustmq/stdx/clock';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type {
   AppendOptions,
   AppendRecord,
@@ -130,6 +130,8 @@ export class ShardAppender<P> {
   readonly #shards: AppenderShard<P>[] = [];
   readonly #newBacklog: () => Backlog;
   #dirty: AppenderShard<P>[] = [];
+  /** When the dirty shards are submitted. */
+  #submission: 'immediate' | Timer | undefined;
   readonly #backlogs = new Map<string, Backlog>();
   #onIdle: (() => void)[] = [];
   #searches: 'until-found-out' | 'once' = 'until-found-out';
@@ -187,12 +189,14 @@ export class ShardAppender<P> {
     return accumulating !== undefined || inFlight.length > 0;
   }
 
-  enqueue(shard: number, record: AppendRecord, publication: P): void {
+  /** The record waits up to `delayMs` for others, or else for the end of the event-loop iteration. */
+  enqueue(shard: number, record: AppendRecord, publication: P, delayMs = 0): void {
     const target = this.#at(shard);
     const accumulated = target.accumulating?.bytes ?? 0;
     // Send a large record in its own batch.
     if (accumulated > 0 && accumulated + record.payload.length > BATCH_BYTES_MAX) this.#submit(target);
     const batch = target.accumulating ?? this.#open(target);
+    this.#submitWithin(delayMs);
     assert(batch.producer === undefined, 'an idempotent record must be alone in its batch');
     batch.records.push(record);
     batch.publications.push(publication);
@@ -210,6 +214,7 @@ export class ShardAppender<P> {
     const target = this.#at(shard);
     this.#submit(target);
     const batch = this.#open(target, producer);
+    this.#submitWithin(0);
     batch.records.push(record);
     batch.publications.push(publication);
     batch.bytes = record.payload.length;
@@ -246,6 +251,7 @@ export class ShardAppender<P> {
    */
   stopRetriesAndDrain(): Promise<void> {
     this.#searches = 'once';
+    if (this.#submission !== undefined) this.#submitWithin(0);
     if (!this.#shards.some((_, shard) => this.isBusy(shard))) return Promise.resolve();
     for (const target of this.#shards) this.#searchNow(target);
     return new Promise((resolve) => {
@@ -271,11 +277,22 @@ export class ShardAppender<P> {
     };
     target.accumulating = batch;
     this.#dirty.push(target);
-    if (this.#dirty.length === 1) this.#clock.setImmediate(() => this.#submitAll());
     return batch;
   }
 
+  #submitWithin(delayMs: number): void {
+    if (this.#submission === 'immediate') return;
+    if (delayMs > 0) {
+      this.#submission ??= this.#clock.setTimer(delayMs, () => this.#submitAll());
+      return;
+    }
+    this.#submission?.cancel();
+    this.#submission = 'immediate';
+    this.#clock.setImmediate(() => this.#submitAll());
+  }
+
   #submitAll(): void {
+    this.#submission = undefined;
     const dirty = this.#dirty;
     this.#dirty = [];
     for (const target of dirty) this.#submit(target);

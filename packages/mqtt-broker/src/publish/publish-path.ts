@@ -55,6 +55,7 @@ import type { LinkToClient } from '../session/session.js';
 import type { SessionMatch } from '../session/subscription-index-types.js';
 import { AckLatency } from './ack-latency.js';
 import { AppendGate } from './append-gate.js';
+import { CommitDelay } from './commit-delay.js';
 import { describeReceivers, reportReceivers } from './dispatch-dry-run.js';
 import type { Audience, Dispatcher } from './dispatcher.js';
 import { feedHintsFor } from './feed-hints.js';
@@ -69,6 +70,7 @@ export interface PublishPathDeps {
   readonly stats: DeliveryStats;
   readonly retained: RetainedStore;
   readonly storage: ShardStorage;
+  readonly commitDelayMs: number;
   readonly newBacklog: () => Backlog;
   readonly queueBudget: QueueMemoryBudget;
   readonly ownership: ReplacedBrokerCheck;
@@ -108,6 +110,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   readonly acks: AckLatency;
   readonly gate = new AppendGate();
   readonly #deps: PublishPathDeps;
+  readonly #commitDelay: CommitDelay;
   readonly #follower: OrderedLogDispatcher;
   /** Failed appends, counted by error code. */
   readonly #failures: RateLimitedEventLog<string>;
@@ -132,6 +135,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
 
   constructor(deps: PublishPathDeps) {
     this.#deps = deps;
+    this.#commitDelay = new CommitDelay(deps.commitDelayMs);
     this.acks = new AckLatency(deps.clock);
     this.settlement = new PublishAckTracker(this.#once, this.acks);
     const { clock, logger, storage, shards, newBacklog, reader, dispatched } = deps;
@@ -419,7 +423,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   #store(publication: PendingPublish, shard: number, producer: Producer | undefined): void {
-    const { message, session, packetId } = publication;
+    const { message, session, packetId, acks } = publication;
     if (!message.retain) message.stamp(this.#deps.clock.wallTime()); // already stamped if retained
     this.settlement.begin(publication);
     // Only a publisher with a persistent session resends the same packet id after a restart.
@@ -427,7 +431,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       message.qos === 2 && session?.lifetime === 'durable' ? { packetId, sessionEpoch: session.epoch } : undefined;
     const payload = encodeStoredMessage(message, origin);
     message.ownFrom(payload);
-    if (producer === undefined) this.log.enqueue(shard, { payload }, publication);
+    const delayMs = acks === undefined ? 0 : this.#commitDelay.next(acks, message.publishedAtMs);
+    if (producer === undefined) this.log.enqueue(shard, { payload }, publication, delayMs);
     else this.log.enqueueOnce(producer.shard ?? shard, { payload }, { publication, producer });
   }
 

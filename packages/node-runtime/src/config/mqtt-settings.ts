@@ -35,6 +35,11 @@ const processes = setting(
   'The number of server processes. All but one are listener processes that handle client connections, so that the server can use several CPU cores. auto: one per core, up to 8. Requires Linux and Node.js 22.12 or later.',
 );
 
+const commitDelay = setting(
+  z.int().min(0).max(100).prefault(4),
+  'While many clients each publish occasionally, their messages wait this long to share a disk sync, in milliseconds. A lone or frequent publisher never waits. 0 turns the delay off.',
+);
+
 const PLUGINS_MAX = 64;
 const plugins = setting(
   z.array(z.string().min(1)).max(PLUGINS_MAX).prefault([]),
@@ -42,5 +47,18 @@ const plugins = setting(
 );
 
 export const mqtt = z
-  .strictObject({ processes, plugins, listeners, auth, acl, topics, presence, limits, checks, flapping, cluster })
+  .strictObject({
+    processes,
+    commit_delay_ms: commitDelay,
+    plugins,
+    listeners,
+    auth,
+    acl,
+    topics,
+    presence,
+    limits,
+    checks,
+    flapping,
+    cluster,
+  })
   .prefault({});

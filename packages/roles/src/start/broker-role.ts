@@ -229,6 +229,7 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
     limits: { ...limits, connectionsMax: connectionLimit(node) },
     engine: {
       ...engine,
+      commitDelayMs: mqtt.commit_delay_ms,
       streams: effectiveStreams(node.config, hasQueues),
       storageRules: rulesOf(node.config),
       watch: topics.watch,

@@ -1,0 +1,28 @@
+import { expect, it } from '@jest/globals';
+import { durable, settle, useEngine } from './engine-fixture.js';
+
+const run = useEngine({ commitDelayMs: 4 });
+
+it('holds the messages of a fleet until the delay ends or a frequent publisher sends', async () => {
+  const backend = await run.connect(durable('backend'));
+  backend.subscribe('t');
+  await settle();
+  const publishOnce = async (name: string) => {
+    const device = await run.connect(durable(name));
+    device.publish({ topicName: 't', payload: name, qos: 1 });
+    await settle();
+    return device;
+  };
+  for (let i = 0; i < 18; i++) await publishOnce(`device-${i}`);
+  expect(backend.payloads).toHaveLength(16);
+  await run.clock.advanceAndSettle(3);
+  const frequent = await publishOnce('frequent');
+  await run.clock.advanceAndSettle(1);
+  await settle();
+  expect(backend.payloads).toHaveLength(19);
+  await publishOnce('held');
+  expect(backend.payloads).toHaveLength(19);
+  frequent.publish({ topicName: 't', payload: 'urgent', qos: 1 });
+  await settle();
+  expect(backend.payloads.slice(19)).toEqual(['held', 'urgent']);
+});
