@@ -7,6 +7,7 @@
 //   - Memory is bounded by one page.
 
 import { RuntimeError } from '@robustmq/node-runtime';
+import { reportTransfer } from '@robustmq/stdx/bulk-transfer';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
@@ -209,6 +210,7 @@ export class ShardCopier {
   #advance(shard: ShardId, bytes: number): void {
     this.#deps.signal?.throwIfAborted();
     this.#bytes += bytes;
+    reportTransfer(bytes);
     this.#deps.onProgress?.(shard, this.#bytes);
   }
 }

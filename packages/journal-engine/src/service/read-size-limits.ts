@@ -1,4 +1,5 @@
 import { assert } from '@robustmq/stdx/assert';
+import { reportTransfer } from '@robustmq/stdx/bulk-transfer';
 import type { Offset, ReadOptions, ReadResult, StoredRecord } from '@robustmq/storage-adapter';
 import { recordBytes } from '../batch/batch-encoder.js';
 import { encodePage } from '../transport/read-response-codec.js';
@@ -31,7 +32,9 @@ export function pageOf({ records, next, end }: ReadResult): Page {
   const fitting = fit(records);
   assert(fitting.length > 0 || records.length === 0, 'a page holds at least one available record');
   const cut = records[fitting.length];
-  return { page: encodePage(fitting), next: cut ? cut.offset : next, end };
+  const page = encodePage(fitting);
+  reportTransfer(page.length);
+  return { page, next: cut ? cut.offset : next, end };
 }
 
 function fit(records: readonly StoredRecord[]): readonly StoredRecord[] {

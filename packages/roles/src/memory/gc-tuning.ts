@@ -1,7 +1,9 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { bulkTransfers } from '@robustmq/stdx/bulk-transfer';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
+import { onAbort } from '@robustmq/stdx/on-abort';
 
 /** The poll intervals for the client count, while clients are connecting and otherwise. */
 const POLL_INTERVAL_MS = { busy: 100, idle: 500 };
@@ -10,6 +12,9 @@ const CLIENT_BATCH_SIZE = 100;
 
 /** Collecting a larger heap in one pause takes long enough to start an election. */
 const FULL_GC_BYTES_MAX = 256 * MiB;
+
+/** The copies of this many transferred bytes are less than the growth that starts a major GC in a small heap. */
+const TRANSFER_BYTES_PER_GC = 1.5 * MiB;
 
 export type Steps = 'large steps' | 'small steps';
 
@@ -57,6 +62,24 @@ export function promoteNewClients(clock: Clock, clients: () => number, signal: A
     clock.setTimer(POLL_INTERVAL_MS[pace], poll, 'aligned');
   };
   clock.setTimer(POLL_INTERVAL_MS.idle, poll);
+}
+
+/**
+ * Runs minor GCs during a bulk transfer, such as a backup. It allocates buffers but almost nothing in the heap, so V8
+ * would free them only with major collections, one for every 3 MB.
+ */
+export function collectDuringTransfers(clock: Clock, signal: AbortSignal, onTransfer: () => void): void {
+  const collect = collector();
+  let uncollectedBytes = 0;
+  const count = (bytes: unknown): void => {
+    uncollectedBytes += Number(bytes);
+    if (uncollectedBytes < TRANSFER_BYTES_PER_GC) return;
+    uncollectedBytes = 0;
+    onTransfer();
+    clock.setImmediate(() => collect({ type: 'minor' }));
+  };
+  bulkTransfers.subscribe(count);
+  onAbort(signal, () => bulkTransfers.unsubscribe(count));
 }
 
 /** Returns a function that runs a full or minor GC. */

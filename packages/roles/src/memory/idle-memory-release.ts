@@ -3,7 +3,7 @@ import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { onAbort } from '@robustmq/stdx/on-abort';
-import { collector, growHeapIn, type Steps } from './gc-tuning.js';
+import { collectDuringTransfers, collector, growHeapIn, type Steps } from './gc-tuning.js';
 
 const POLL_INTERVAL_MS = 2000;
 /**
@@ -63,6 +63,10 @@ export function releaseIdleMemory(clock: Clock, signal: AbortSignal, heap = proc
     clock.setTimer(POLL_INTERVAL_MS, poll, 'aligned');
   };
   clock.setTimer(POLL_INTERVAL_MS, poll);
+  collectDuringTransfers(clock, signal, () => {
+    before = Number.POSITIVE_INFINITY; // this interval is not quiet
+    growIn('large steps');
+  });
   heap.onCollected(() => {
     if (steps === 'small steps' && !isQuiet()) growIn('large steps');
   }, signal);
