@@ -13,9 +13,10 @@ import { basename, dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 import { apiReference } from './api-reference.mjs';
-import { BUNDLED, nativeIn } from './bundling.mjs';
+import { BUNDLED } from './bundling.mjs';
 import { commandsReference } from './commands-reference.mjs';
 import { metricsReference } from './metrics-reference.mjs';
+import { nativeIn } from './native-addons.mjs';
 import { placeholder } from './placeholder.mjs';
 import { processErrors } from './process-errors.mjs';
 
