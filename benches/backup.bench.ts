@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Broker, LAUNCHER, robustmq } from './brokers.js';
-import { elapsedMs } from './processes.js';
+import { cpuMicroseconds, elapsedMs } from './processes.js';
 import { Samples } from './samples.js';
 import { attempt, type BenchContext, type Report } from './section.js';
 import { LoadGenerator } from './workloads.js';
@@ -17,6 +17,7 @@ const TIMEOUT_MS = 1_200_000;
 const ROWS = {
   memory: { title: 'Peak memory, MiB' },
   cpu: { title: 'CPU time, s' },
+  server: { title: 'CPU time of the server, s' },
   wall: { title: 'Wall time, s' },
 };
 
@@ -38,8 +39,11 @@ export async function run(context: BenchContext): Promise<Report> {
       const count = (gigabytes * 1e9) / PAYLOAD_BYTES;
       const flags = `--persistent --no-drain --prefix backlog --pubs 4 --size ${PAYLOAD_BYTES} --count ${count}`;
       await generator.run(flags, { port: broker.port, pids: [broker.process.pid] }, TIMEOUT_MS);
-      for (const name of ['create', 'create again'])
-        await measure(name, ['backup', 'create', '--to', backup, '--data-path', broker.directory]);
+      for (const name of ['create', 'create again']) {
+        const create = () => measure(name, ['backup', 'create', '--to', backup, '--data-path', broker.directory]);
+        const serverUs = await cpuMicroseconds([broker.process], create);
+        samples.recorder(`${name}, ${gigabytes} GB`, 0)('server', serverUs / 1e6);
+      }
       await broker.remove();
       await measure('check', ['backup', 'check', '--from', backup]);
       await measure('restore', ['restore', '--from', backup, '--data-path', join(directory, 'restored')]);

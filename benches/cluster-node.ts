@@ -62,10 +62,11 @@ export class ClusterNode {
     return Number(await (await get(this.ports.probe, what)).text());
   }
 
-  async command(args: readonly string[], input = ''): Promise<void> {
+  /** Returns the standard output. */
+  async command(args: readonly string[], input = ''): Promise<string> {
     const running = promisify(execFile)(LAUNCHER, [...args, ...this.#flags]);
     running.child.stdin?.end(input);
-    await running;
+    return (await running).stdout;
   }
 }
 

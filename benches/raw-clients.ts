@@ -1,7 +1,8 @@
-// Minimal MQTT 3.1.1 clients. They use far less CPU than a client library, and support only packets up to 129 bytes.
+// Minimal MQTT 3.1.1 clients. They use far less CPU than a client library, and support only packets below 16 KiB.
 
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
+import { connect as connectTls, type SecureContext } from 'node:tls';
 
 const CONNACK = 0x20;
 const PUBLISH = 0x30;
@@ -13,9 +14,15 @@ const PUBLISH_BATCH = 1000;
 const IN_FLIGHT_MAX = 10_000;
 const PACKET_IDS = 60_000;
 
-export function connectPacket(clientId: string, session: 'clean' | 'persistent' = 'persistent'): Buffer {
-  const flags = session === 'clean' ? 2 : 0;
-  return packet(0x10, [text('MQTT'), Buffer.from([4, flags]), u16(KEEP_ALIVE_SECONDS), text(clientId)]);
+/** With a password, the user name is the client id. */
+export function connectPacket(
+  clientId: string,
+  session: 'clean' | 'persistent' = 'persistent',
+  password?: string,
+): Buffer {
+  const login = password === undefined ? [] : [text(clientId), text(password)];
+  const flags = (session === 'clean' ? 2 : 0) | (login.length > 0 ? 0xc0 : 0);
+  return packet(0x10, [text('MQTT'), Buffer.from([4, flags]), u16(KEEP_ALIVE_SECONDS), text(clientId), ...login]);
 }
 
 export const subscribePacket = (filter: string): Buffer =>
@@ -23,8 +30,10 @@ export const subscribePacket = (filter: string): Buffer =>
 
 function packet(firstByte: number, parts: readonly Buffer[]): Buffer {
   const body = Buffer.concat(parts);
-  if (body.length > 127) throw new RangeError('the packet is too long for a one-byte length');
-  return Buffer.concat([Buffer.from([firstByte, body.length]), body]);
+  const { length } = body;
+  if (length >= 128 * 128) throw new RangeError('the packet is too long for a two-byte length');
+  const header = length < 128 ? [firstByte, length] : [firstByte, (length & 127) | 128, length >> 7];
+  return Buffer.concat([Buffer.from(header), body]);
 }
 
 const u16 = (value: number): Buffer => Buffer.from([value >> 8, value & 0xff]);
@@ -82,7 +91,7 @@ export async function runClient(port: number, packets: readonly Buffer[]): Promi
 export const createSession = (port: number, clientId: string, filter: string): Promise<void> =>
   runClient(port, [connectPacket(clientId), subscribePacket(filter)]);
 
-/** Resumes a session and receives `count` messages. Returns the milliseconds from connecting to the last message. */
+/** Resumes a session and receives `count` short messages. Returns the milliseconds until the last one. */
 export async function receiveQueued(port: number, clientId: string, count: number): Promise<number> {
   const startedAt = performance.now();
   const connection = new Connection(port);
@@ -106,18 +115,32 @@ export async function receiveQueued(port: number, clientId: string, count: numbe
 
 export interface Device {
   readonly isResumed: boolean;
-  /** Publishes 64 bytes that start with `number`, at QoS 1. Resolves with the PUBACK. */
-  publish(topic: string, number: number): Promise<unknown>;
+  /** Publishes a payload that starts with `number`, at QoS 1. Resolves with the PUBACK. */
+  publish(topic: string, number: number, bytes?: number): Promise<unknown>;
+  close(): void;
+}
+
+interface TlsLogin {
+  readonly port: number;
+  readonly secureContext: SecureContext;
+  readonly password: string;
+  /** The device gives up if it has no CONNACK after this time. */
+  readonly timeoutMs: number;
 }
 
 /** Connects a persistent session that stays connected. It acknowledges each message, and reports its number. */
 export async function openDevice(
-  port: number,
+  to: number | TlsLogin,
   clientId: string,
   filters: readonly string[],
   onMessage: (number: number) => void,
 ): Promise<Device> {
-  const socket = connect({ port, host: '127.0.0.1', noDelay: true }).on('error', () => {});
+  const host = '127.0.0.1';
+  const login = typeof to === 'number' ? undefined : to;
+  const socket = typeof to === 'number' ? connect(to, host) : connectTls({ ...to, host, servername: 'localhost' });
+  socket.setNoDelay(true).on('error', () => {});
+  const close = () => void socket.destroy();
+  const timeout = login && setTimeout(close, login.timeoutMs);
   /** By packet id. CONNECT has the id 0. */
   const pending = new Map<number, { resolve(body: Buffer): void; reject(error: Error): void }>();
   const write = (bytes: Buffer) => {
@@ -147,23 +170,30 @@ export async function openDevice(
   let input: Buffer = Buffer.alloc(0);
   socket.on('data', (chunk: Buffer) => {
     input = input.length === 0 ? chunk : Buffer.concat([input, chunk]);
-    for (; input.length >= 2 + (input[1] ?? 0); input = input.subarray(2 + input.readUInt8(1)))
-      onPacket(input.readUInt8(0) & 0xf0, input.subarray(2, 2 + input.readUInt8(1)));
+    while (input.length >= 3) {
+      const low = input.readUInt8(1);
+      const start = low < 128 ? 2 : 3;
+      const end = start + (low < 128 ? low : (low & 127) | (input.readUInt8(2) << 7));
+      if (input.length < end) break;
+      onPacket(input.readUInt8(0) & 0xf0, input.subarray(start, end));
+      input = input.subarray(end);
+    }
   });
   socket.on('close', () => {
     for (const { reject } of pending.values()) reject(new Error('the broker closed the connection'));
   });
-  const [flags] = await request(0, connectPacket(clientId));
+  const [flags] = await request(0, connectPacket(clientId, 'persistent', login?.password));
+  clearTimeout(timeout);
   if (filters.length > 0)
     await request(1, packet(0x82, [u16(1), ...filters.flatMap((one) => [text(one), Buffer.of(1)])]));
   let id = 0;
-  const publish = (topic: string, number: number) => {
-    const payload = Buffer.allocUnsafe(64).fill(0);
+  const publish = (topic: string, number: number, bytes = 64) => {
+    const payload = Buffer.allocUnsafe(bytes).fill(0);
     payload.writeUInt32BE(number);
     id = (id % PACKET_IDS) + 1;
     return request(id, packet(PUBLISH | 2, [text(topic), u16(id), payload]));
   };
-  return { isResumed: flags === 1, publish };
+  return { isResumed: flags === 1, publish, close };
 }
 
 export interface Messages {

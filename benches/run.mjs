@@ -15,6 +15,7 @@ import { buildWorkspace, root } from '../scripts/artefact.mjs';
 
 /** The sections in running order, with their time limits in minutes for five rounds: about twice the usual time. */
 const SECTIONS = {
+  tls: 15,
   mqtt: 18,
   sessions: 12,
   startup: 7,
