@@ -11,13 +11,7 @@ import {
   progressReporter,
   runBackup,
 } from '@robustmq/backup';
-import {
-  collectDuringTransfers,
-  growHeapIn,
-  unlessInterrupted,
-  withMetadata,
-  withRunningAddresses,
-} from '@robustmq/roles';
+import { tuneGcForTransfer, unlessInterrupted, withMetadata, withRunningAddresses } from '@robustmq/roles';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import type { BackupRun } from '../api-schemas/v2/index.js';
@@ -63,7 +57,7 @@ export async function createBackup(flags: CreateFlags, context: CommandContext):
       new AuditLog(meta, clock)
         .add({ who: user.who, from: user.from, what })
         .catch((error: unknown) => void context.remark(`warning: ${auditWarning(error)}`));
-    collectDuringTransfers(clock, stop, () => growHeapIn('large steps'));
+    tuneGcForTransfer(clock, stop);
     const result = await runBackup(target, { loaded, config, version: app.version, meta, stop, audit, onProgress });
     return context.result(result, formatResult(result, clock.now() - startMs));
   });

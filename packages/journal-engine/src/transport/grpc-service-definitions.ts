@@ -1,8 +1,17 @@
-import { JournalServiceService } from '../gen/robustmq/journal/v1/journal.js';
+import { JournalServiceService, ReadResponse } from '../gen/robustmq/journal/v1/journal.js';
 import { ReplicaServiceService } from '../gen/robustmq/journal/v1/replica.js';
 import { openMessage } from './zero-copy-protobuf-codec.js';
 
+/** Field 1, length-delimited. */
+const PAGE_TAG = 10;
+
 const asIs = (message: Buffer): Buffer => message;
+
+/** Copies the page once instead of several times. Protobuf fields may come in any order. */
+function serializePage({ page, ...rest }: ReadResponse): Buffer {
+  const head = ReadResponse.encode({ ...rest, page: Buffer.alloc(0) });
+  return Buffer.concat([head.uint32(PAGE_TAG).uint32(page.length).finish(), page]);
+}
 
 /**
  * The journal service definition. It uses ts-proto codecs for all methods except Append. Append writes messages that
@@ -10,6 +19,7 @@ const asIs = (message: Buffer): Buffer => message;
  */
 export const JOURNAL_SERVICE = {
   ...JournalServiceService,
+  read: { ...JournalServiceService.read, responseSerialize: serializePage },
   append: {
     ...JournalServiceService.append,
     requestSerialize: asIs,

@@ -82,6 +82,11 @@ export function collectDuringTransfers(clock: Clock, signal: AbortSignal, onTran
   onAbort(signal, () => bulkTransfers.unsubscribe(count));
 }
 
+/** For a command that only moves data. Its heap is so small that a few promoted pages would double it. */
+export function tuneGcForTransfer(clock: Clock, signal: AbortSignal): void {
+  collectDuringTransfers(clock, signal, () => setFlagsFromString('--heap-growing-percent=400'));
+}
+
 /** Returns a function that runs a full or minor GC. */
 export function collector(): (options?: { readonly type: 'minor' }) => void {
   setFlagsFromString('--expose-gc'); // applies only to contexts created from now on
