@@ -1,15 +1,16 @@
 import { expect, it } from '@jest/globals';
 import { durable, settle, useEngine } from './engine-fixture.js';
 
-const run = useEngine({ commitDelayMs: 4 });
+const run = useEngine();
 
 it('holds the messages of a fleet until the delay ends or a frequent publisher sends', async () => {
+  await run.killAndRestart({ commitDelayMs: 4 });
   const backend = await run.connect(durable('backend'));
   backend.subscribe('t');
   await settle();
   const publishOnce = async (name: string) => {
     const device = await run.connect(durable(name));
-    device.publish({ topicName: 't', payload: name, qos: 1 });
+    device.publish('t', name);
     await settle();
     return device;
   };
@@ -22,7 +23,7 @@ it('holds the messages of a fleet until the delay ends or a frequent publisher s
   expect(backend.payloads).toHaveLength(19);
   await publishOnce('held');
   expect(backend.payloads).toHaveLength(19);
-  frequent.publish({ topicName: 't', payload: 'urgent', qos: 1 });
+  frequent.publish('t', 'urgent');
   await settle();
   expect(backend.payloads.slice(19)).toEqual(['held', 'urgent']);
 });

@@ -236,6 +236,11 @@ export interface OptionDocs {
    */
   appendingBytesMax: unknown;
   /**
+   * While many clients each publish occasionally, their messages wait this long to share a disk sync, in
+   * milliseconds. Default: 0. Range: 0 to 100.
+   */
+  commitDelayMs: unknown;
+  /**
    * Messages in this node's pending appends. Above this limit, publishers are paused until half of them are stored.
    * Default: 65,536.
    */
