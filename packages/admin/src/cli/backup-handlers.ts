@@ -11,6 +11,7 @@ import {
   progressReporter,
   runBackup,
 } from '@robustmq/backup';
+import { RuntimeError } from '@robustmq/node-runtime';
 import { tuneGcForTransfer, unlessInterrupted, withMetadata, withRunningAddresses } from '@robustmq/roles';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
