@@ -100,6 +100,7 @@ export type {
   /** @deprecated Use `ApplicationMessage`. */
   ApplicationMessage as ProgramMessage,
 } from './in-process-pubsub.js';
+export type { ConnectLimit, RefusalCause } from './limits/connect-refusal.js';
 export type { FlappingOptions } from './limits/flap-detector.js';
 export type { LimitName } from './limits/limit-violation-reporter.js';
 export type { MemoryPressure } from './limits/memory-admission.js';

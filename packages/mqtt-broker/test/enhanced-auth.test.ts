@@ -305,11 +305,11 @@ describe('A client that authenticates with AUTH', () => {
     await started.broker.idle();
     await started.broker.advance('16s');
     for (const client of [idle, waiting]) {
-      expect((await client.receive('connack')).reasonCode).toBe(ReasonCode.notAuthorized);
+      await expect(client.receive('connack')).rejects.toThrow('the connection was closed');
     }
   });
 
-  it('is refused by an authenticator that throws, at any point', async () => {
+  it('is closed without CONNACK if the authenticator throws, at any point', async () => {
     const steps: readonly (() => EnhancedStep)[] = [
       () => ({ kind: 'continue' }),
       () => {
@@ -332,7 +332,7 @@ describe('A client that authenticates with AUTH', () => {
         await client.receive('auth');
         client.auth({ reasonCode: CONTINUE, properties: scram(undefined, 'X') });
       }
-      expect((await client.receive('connack')).reasonCode).toBe(ReasonCode.notAuthorized);
+      await expect(client.receive('connack')).rejects.toThrow('the connection was closed');
     }
   });
 

@@ -84,6 +84,7 @@ const toBrokerEvent = (event: PeerEvent, nodeId: number): BrokerEvent => ({
   type: EVENT_TYPES.toV2[event.kind],
   message: describeEvent(event),
   [hasStableReason(event) ? 'reason' : 'details']: event.reason,
+  refusalCause: event.refusalCause,
   occurrences: event.count,
   firstOccurredAt: toTimestamp(event.atMs),
   lastOccurredAt: toTimestamp(event.lastMs),

@@ -55,6 +55,7 @@ const clientRow = ClientRow.omit({ node: true, say: true }).required({ waiting: 
 const brokerEvent = ApiEvent.omit({ id: true, node: true, say: true }).extend({
   number: z.number(),
   action: z.string().optional(),
+  refusalCause: z.string().optional(),
   reason: z.string(),
 });
 

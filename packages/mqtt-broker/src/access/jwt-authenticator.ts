@@ -138,7 +138,10 @@ export class JwtAuthenticator implements Authenticator {
     if (typeof name !== 'string' || name === '')
       return refused(`the ${usernameClaim} of its token must be a non-empty string, or an integer below 2^53`);
     if (username && username !== name) return refused('its token is for another user name');
-    const accepted = { kind: 'accepted', username: name, expiresAtMs: (payload.exp ?? 0) * 1000, keyId } as const;
+    const expiresAtMs = (payload.exp ?? 0) * 1000;
+    // The tolerance does not apply, because the connection would be closed at once.
+    if (expiresAtMs <= this.#clock.wallTime()) return refused('its token has expired');
+    const accepted = { kind: 'accepted', username: name, expiresAtMs, keyId } as const;
     const { aclClaim: acl, claims, listClaims } = this.#options;
     return withPermissions(accepted, payload, { source: 'jwt', acl, claims, listClaims });
   }

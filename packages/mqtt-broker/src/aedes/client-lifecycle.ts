@@ -40,7 +40,7 @@ export class ClientLifecycle implements TrackedClient {
     const packet = asConnect(asked);
     const answer =
       isExempt(owner, asked.clientId) ||
-      (await resultOf((done) => owner.preConnect(client, packet, done)).catch(asError));
+      (await resultOf((done) => owner.preConnect(client, packet, done)).catch(asUnavailable));
     const why = 'refused by the preConnect handler';
     // aedes emits no error for a plain `false`
     if (answer === undefined) return { result: refusal(this.#naming('preConnect', why)) };
@@ -72,7 +72,7 @@ export class ClientLifecycle implements TrackedClient {
 
   /** Both the handler and the broker's own authentication must accept the client. */
   async #handlerFirst(connect: ConnectPacket, proved: AuthenticatedIdentity | undefined): Promise<Authentication> {
-    const answer = await this.#callAuthenticate(connect).catch(asError);
+    const answer = await this.#callAuthenticate(connect).catch(asUnavailable);
     if (answer !== true) return this.#refuse(answer, 'not authorized');
     const result: Authentication = proved
       ? { kind: 'accepted', ...proved }
@@ -186,6 +186,13 @@ async function resultOf(
   call: (done: (error?: Error | null, success?: boolean | null) => void) => unknown,
 ): Promise<true | Error | undefined> {
   return await callHandler(call, (error, success) => (error ? error : success === true || undefined));
+}
+
+/** A handler that throws has not decided, so the client may retry, unless the error has a return code. */
+function asUnavailable(thrown: unknown): Error {
+  const error = asError(thrown);
+  if (!('returnCode' in error)) Reflect.set(error, 'returnCode', connectReturnCode(ReasonCode.serverUnavailable));
+  return error;
 }
 
 function codeOf(error: unknown): ReasonCode {

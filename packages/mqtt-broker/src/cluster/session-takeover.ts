@@ -2,7 +2,8 @@
 // queries all peers. The owner then closes the old connection and hands over the session. Each CONNECT has a ticket, a
 // logical timestamp that orders competing connections.
 //
-//   question  {"id","clientId","ticket","clean","user","sameUserOnly"}
+//   question  {"id","clientId","ticket","clean","user","sameUserOnly","closed"}
+//             closed: the client has closed its socket, so it takes no session from an open connection. 0.4 ignores it
 //   reply     {"id","is":"none"|"later"|"session","session","ticket","age","highest","ends","forbidden"}
 //             forbidden: the session belongs to another user. Sent with "later", so that version 0.4 also refuses
 //             ticket, age: the ticket of the session's connection, and the milliseconds since its CONNECT
@@ -26,6 +27,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { ConnectRefusal } from '../limits/connect-refusal.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
@@ -53,6 +55,12 @@ export interface ConnectTicket {
   readonly sinceMs: number;
 }
 
+/** The ticket of the CONNECT that obtained a session. */
+export interface SessionTicket extends ConnectTicket {
+  /** Whether its socket is still open. */
+  readonly isOpen?: boolean;
+}
+
 /**
  * Returns the error for an outdated CONNECT: its authentication took so long that the client has reconnected meanwhile.
  */
@@ -64,7 +72,7 @@ export function overtaken(clientId: string): MqttError {
 /** Returns the error for a CONNECT with the client id of another user's session. */
 export function takeoverForbidden(): MqttError {
   const why = 'its client id belongs to the session of another user (mqtt.auth.session_takeover)';
-  return new MqttError('NOT_AUTHORIZED', why, { reasonCode: ReasonCode.clientIdentifierNotValid });
+  return new ConnectRefusal('session_owner', why, ReasonCode.clientIdentifierNotValid);
 }
 
 export interface SessionRequest {
@@ -73,6 +81,8 @@ export interface SessionRequest {
   readonly username: string | undefined;
   /** Whether another user's session must be left alone. */
   readonly sameUserOnly?: boolean | undefined;
+  /** Returns whether the client has closed its socket. */
+  readonly hasClosed?: () => boolean;
 }
 
 /** `asker` is the epoch of the broker to which the client has connected. */
@@ -121,7 +131,7 @@ export interface SessionTakeoverDeps {
   readonly ends: () => readonly number[];
   readonly handOver: HandOverSession;
   /** Returns the ticket of the newest CONNECT that obtained the client's session on this broker. */
-  readonly ticketOf: (clientId: string) => ConnectTicket | undefined;
+  readonly ticketOf: (clientId: string) => SessionTicket | undefined;
 }
 
 type Reply =
@@ -270,9 +280,10 @@ export class SessionTakeover {
   #send(waiting: Waiting): void {
     const { question, ticket, peer } = waiting;
     const { clientId, cleanStart: clean, username: user, sameUserOnly } = question;
+    const closed = question.hasClosed?.() || undefined;
     const id = ++this.#lastId;
     this.#waiting.set(id, waiting);
-    sendJson(peer, FrameType.question, { id, clientId, ticket: ticket.number, clean, user, sameUserOnly });
+    sendJson(peer, FrameType.question, { id, clientId, ticket: ticket.number, clean, user, sameUserOnly, closed });
   }
 
   #choose(clientId: string, replies: readonly Reply[]): Pick<TakeoverResult, 'session' | 'settle'> {
@@ -312,11 +323,12 @@ export class SessionTakeover {
     const { clock, tickets, epoch, handOver, ticketOf } = this.#deps;
     tickets.highest = Math.max(tickets.highest, ticket);
     const own = this.#newest.get(clientId)?.number;
-    if (own !== undefined && (own > ticket || (own === ticket && epoch > from.epoch))) {
+    const given = ticketOf(clientId);
+    const isAbandoned = fields['closed'] === true && (own !== undefined || given?.isOpen === true);
+    if (isAbandoned || (own !== undefined && (own > ticket || (own === ticket && epoch > from.epoch)))) {
       sendJson(from, FrameType.reply, { id, is: 'later' });
       return;
     }
-    const given = ticketOf(clientId);
     if (given !== undefined && given.number > ticket) {
       const age = Math.floor(clock.now() - given.sinceMs);
       sendJson(from, FrameType.reply, { id, is: 'later', ticket: given.number, age });

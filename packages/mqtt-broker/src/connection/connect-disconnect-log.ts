@@ -6,6 +6,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ClientIdentity } from '../access/authorizer.js';
 import type { EventKind, EventLog } from '../diagnostics/event-log.js';
+import type { RefusalCause } from '../limits/connect-refusal.js';
 import type { MqttError } from '../protocol/errors.js';
 import { addressOf } from '../transport/transport.js';
 import type { End } from './close-cause.js';
@@ -73,13 +74,14 @@ export class ConnectDisconnectLog {
   }
 
   /** Records an event for a refused client. */
-  refused(client: ClientIdentity, why: string): void {
-    this.#record('refused', client, why, 'connect');
+  refused(client: ClientIdentity, why: string, cause: RefusalCause): void {
+    this.#record('refused', client, why, cause);
   }
 
-  #record(kind: EventKind, { clientId, username, peer }: Named, reason: string, action?: string): void {
+  #record(kind: EventKind, { clientId, username, peer }: Named, reason: string, refusalCause?: RefusalCause): void {
+    const action = refusalCause && 'connect';
     const client = clientId === '' ? undefined : clientId;
-    this.#events.add(kind, { client, user: username, address: addressOf(peer), reason, action });
+    this.#events.add(kind, { client, user: username, address: addressOf(peer), reason, action, refusalCause });
   }
 }
 

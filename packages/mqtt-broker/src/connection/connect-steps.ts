@@ -5,6 +5,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { nextTurn } from '@robustmq/stdx/pause';
 import { credentialsOf } from '../access/authenticator.js';
 import { type Ban, bannedBecause } from '../access/ban-record-codec.js';
 import { isBridge } from '../access/bridge-client-id.js';
@@ -13,12 +14,13 @@ import type { ConnectTicket } from '../cluster/session-takeover.js';
 import type { PacketTraces } from '../diagnostics/packet-traces.js';
 import { CLOSED_BEFORE_CONNACK, type LinkToSession } from '../engine-api/engine-contract.js';
 import type { LimitRefusal } from '../limits/connect-limiter.js';
+import { ConnectRefusal, type RefusalCause } from '../limits/connect-refusal.js';
 import { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-loop-detection.js';
 import { encodeConnack, type WireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ConnectPacket, Properties, Will } from '../protocol/packets.js';
 import { quoted } from '../protocol/quote-client-text.js';
-import { ReasonCode } from '../protocol/reason-codes.js';
+import { ReasonCode, reasonForConnack } from '../protocol/reason-codes.js';
 import { checkTopicName } from '../protocol/topic-filter.js';
 import { isTransient } from '../session/session-record-writer.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
@@ -67,7 +69,7 @@ export interface ConnectingOwner extends ExtendedConnection {
   /** Resumes reading the packets that follow CONNECT. */
   continueReading(): void;
   refuse(error: unknown): void;
-  onRefused(reasonCode: ReasonCode, why: string): void;
+  onRefused(reasonCode: ReasonCode, why: string, cause?: RefusalCause): void;
 }
 
 /** The processing of one CONNECT. The connection calls run(). */
@@ -136,7 +138,7 @@ export class ConnectSteps {
   /** Checks the connection limits, reserved client ids and bans. The user name is not yet verified at this point. */
   #isAdmissible(limitRefusal: LimitRefusal | undefined): boolean {
     if (limitRefusal !== undefined) {
-      this.#owner.onRefused(limitRefusal.reasonCode, limitRefusal.why);
+      this.#owner.onRefused(limitRefusal.reasonCode, limitRefusal.why, limitRefusal.limit);
       return false;
     }
     if (isBridge(this.#connect.clientId) && this.#deps.serves === 'clients') {
@@ -208,7 +210,9 @@ export class ConnectSteps {
     if (ban !== undefined) throw notAuthorized(bannedBecause(ban), ReasonCode.banned);
     const required = username === undefined ? undefined : this.#deps.clientIds.get(username);
     if (required !== undefined && required !== owner.clientId)
-      throw notAuthorized(`this user must connect with the client id ${quoted(required)}`);
+      throw new ConnectRefusal('client_id', `this user must connect with the client id ${quoted(required)}`);
+    if (expiresAtMs !== undefined && expiresAtMs <= this.#deps.clock.wallTime())
+      throw notAuthorized('its credentials have expired');
     if (expiresAtMs !== undefined) owner.expireAt(expiresAtMs, keyId);
     if (owner.revocation !== undefined) throw notAuthorized(owner.revocation);
   }
@@ -227,8 +231,9 @@ export class ConnectSteps {
   async #callConnectHook(): Promise<void> {
     const { cleanStart, keepAlive, will, properties } = this.#connect;
     const request = { cleanStart, keepAlive, will, userProperties: properties?.userProperties ?? [] };
-    if ((await this.#deps.hooks.connect(this.#owner, request)) === 'deny')
-      throw notAuthorized('the onConnect hook refused the client');
+    const decision = await this.#deps.hooks.connect(this.#owner, request);
+    if (decision === 'deny') throw new ConnectRefusal('other', 'the onConnect hook refused the client');
+    if (decision === 'undecided') throw notAuthorized('the onConnect hook failed', ReasonCode.serverUnavailable);
   }
 
   /** Resolves and authorizes the will's topic in the same way as for a PUBLISH. */
@@ -259,7 +264,7 @@ export class ConnectSteps {
     const topic = quoted(will.topicName);
     const why = this.#deps.denialCause.takeExplanation(this.#owner, { action: 'publish', topic: will.topicName });
     if (decision === 'deny')
-      throw notAuthorized(`the client may not publish its will to ${topic}${why ? `: ${why}` : ''}`);
+      throw new ConnectRefusal('will', `the client may not publish its will to ${topic}${why ? `: ${why}` : ''}`);
     throw notAuthorized(
       `the authorization of the will for ${topic} could not be decided`,
       ReasonCode.serverUnavailable,
@@ -275,7 +280,9 @@ export class ConnectSteps {
     const connect = will === undefined ? this.#connect : { ...this.#connect, will };
     const { sessionExpirySeconds } = this.#negotiated;
     const isWaiting = () => this.#owner.isAt(this);
-    const request = { port: this.#owner, connect, sessionExpirySeconds, ticket: this.#ticket, isWaiting };
+    const { clock } = this.#deps;
+    const pollSocket = () => nextTurn(clock).then(() => nextTurn(clock)); // the first turn ends before the next poll
+    const request = { port: this.#owner, connect, sessionExpirySeconds, ticket: this.#ticket, isWaiting, pollSocket };
     const claimed = await this.#deps.engine.attach(request);
     if (this.#owner.isAt(this)) this.link = claimed.link;
     else await claimed.link.detach(CLOSED_BEFORE_CONNACK);
@@ -314,8 +321,16 @@ export class ConnectSteps {
       // The client was already admitted. disconnect() does nothing if the connection has closed.
       if (!isKnown) owner.disconnect(ReasonCode.unspecifiedError, 'broker');
     } else if (this.phase === 'authenticating' && isKnown && error.code === 'PROTOCOL_ERROR') owner.refuse(error);
-    else owner.onRefused(isKnown ? error.reasonCode : ReasonCode.serverUnavailable, errorMessage(error));
+    else if (error instanceof ConnectRefusal) owner.onRefused(error.reasonCode, error.message, error.refusalCause);
+    else owner.onRefused(reasonOfError(error), errorMessage(error));
   }
+}
+
+/** An error that a retry may avoid is transient, unless it has a specific reason code, such as that of a quota. */
+function reasonOfError(error: unknown): ReasonCode {
+  if (!(error instanceof MqttError)) return ReasonCode.serverUnavailable;
+  const isUnspecific = reasonForConnack(error.reasonCode) === ReasonCode.unspecifiedError;
+  return isUnspecific && error.next !== 'never' ? ReasonCode.serverUnavailable : error.reasonCode;
 }
 
 function notAuthorized(why: string, reasonCode?: ReasonCode): MqttError {

@@ -18,6 +18,7 @@ import { OutboundAliases } from '../delivery/outbound-aliases.js';
 import type { CloseCause, SessionPort } from '../delivery/session-connection-interface.js';
 import type { DetachReason, LinkToSession } from '../engine-api/engine-contract.js';
 import type { LimitRefusal } from '../limits/connect-limiter.js';
+import { causeOfRefusal, type RefusalCause } from '../limits/connect-refusal.js';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import type { ProtocolCheck } from '../limits/protocol-checks.js';
 import { connectTimedOut } from '../limits/refused-connection-log.js';
@@ -49,7 +50,7 @@ import { type Redirect, reasonOfRedirect } from './server-redirect.js';
 
 const TIMEOUTS = {
   'awaiting-connect': { reason: ReasonCode.keepAliveTimeout, cause: 'CONNECT did not arrive in time' },
-  authenticating: { reason: ReasonCode.notAuthorized, cause: 'the authentication timed out' },
+  authenticating: { reason: ReasonCode.serverUnavailable, cause: 'the authentication timed out' },
   connecting: { reason: ReasonCode.serverUnavailable, cause: 'the admission of the client timed out' },
 } as const;
 
@@ -297,7 +298,7 @@ export class Connection
   }
 
   onEnd(cause = 'closed by the client without DISCONNECT'): void {
-    this.#deps.closeQueue.add(() =>
+    this.#onInputEnded(() =>
       this.#finish(() => {
         this.#end({ kind: 'client-lost', by: 'client', detach: { kind: 'lost', cause } });
         this.#transport.end();
@@ -306,7 +307,7 @@ export class Connection
   }
 
   onClose(cause: string, by: CloseCause = 'client'): void {
-    this.#deps.closeQueue.add(() => {
+    this.#onInputEnded(() => {
       this.#isTransportClosed = true;
       this.writeBuffer.gone();
       this.writeBuffer.close();
@@ -314,6 +315,12 @@ export class Connection
       if (this.#state.phase === 'closing') this.#closed();
       else this.#finish(() => this.#end({ kind: 'client-lost', by, detach: { kind: 'lost', cause } }));
     });
+  }
+
+  /** A CONNECT in progress must learn of the end at once, or it could take the session from an open connection. */
+  #onInputEnded(handle: () => void): void {
+    if (this.#state instanceof ConnectSteps) handle();
+    else this.#deps.closeQueue.add(handle);
   }
 
   /** Handles the end of the client's input. Calls `end` once all received packets are processed. */
@@ -384,6 +391,7 @@ export class Connection
 
   #timeOutConnect(phase: ConnectPhase): number {
     const { reason, cause } = reportConnectTimeout(phase, this, this.#deps);
+    if (phase !== 'awaiting-connect') this.#deps.connectionLog.refused(this, cause, 'unavailable');
     return this.#timeOut(reason, cause);
   }
 
@@ -556,13 +564,13 @@ export class Connection
     this.#deps.refusals.log({ clientId, username, kind, serverReference }, 'a client is redirected to another server');
   }
 
-  onRefused(reason: ReasonCode, why: string): void {
+  onRefused(reason: ReasonCode, why: string, cause: RefusalCause = causeOfRefusal(reason)): void {
     const { clientId, peer, username } = this;
     this.#deps.refusals.log(
       { clientId, username, address: peer.address, reasonCode: reason },
       `a client was refused: ${why}`,
     );
-    this.#deps.connectionLog.refused(this, why);
+    this.#deps.connectionLog.refused(this, why, cause);
     this.#endWithPacket(reason, { kind: 'refused', by: 'broker', detach: { kind: 'lost', cause: why } });
   }
 

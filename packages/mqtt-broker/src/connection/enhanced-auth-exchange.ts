@@ -103,12 +103,12 @@ export class EnhancedAuthExchange {
     assert(this.#exchange === undefined, 'only one exchange can run at a time');
     assert(this.#deadline === undefined, 'the deadline must end with its exchange');
     this.#rounds = 0;
-    this.#deadline = this.#clock.setTimer(this.#timeoutMs, () => this.#refuse('it timed out'));
+    this.#deadline = this.#clock.setTimer(this.#timeoutMs, () => this.#take(this.#failure('it timed out')));
     try {
       const exchange: EnhancedExchange | undefined = this.#authenticator.begin(this.#client);
       this.#exchange = exchange ?? { next: () => UNKNOWN_FORM };
     } catch (error) {
-      this.#exchange = { next: () => ({ kind: 'refused', why: errorMessage(error) }) };
+      this.#exchange = { next: () => this.#failure(error) };
     }
   }
 
@@ -121,9 +121,11 @@ export class EnhancedAuthExchange {
     }
     this.#owner.pauseForAuth();
     // Copy the data, because it may be a view of the read buffer and the authenticator may be asynchronous.
-    void stepOf(exchange, data === undefined ? undefined : ownCopy(data)).then((step) => {
-      if (this.#exchange === exchange && this.#state !== 'closed') this.#take(step);
-    });
+    void stepOf(exchange, data === undefined ? undefined : ownCopy(data), (error) => this.#failure(error)).then(
+      (step) => {
+        if (this.#exchange === exchange && this.#state !== 'closed') this.#take(step);
+      },
+    );
   }
 
   #take(step: EnhancedStep): void {
@@ -152,6 +154,12 @@ export class EnhancedAuthExchange {
     return data === undefined ? { authenticationMethod } : { authenticationMethod, authenticationData: data };
   }
 
+  /** A timeout or an exception says nothing about the credentials, so a client that is connecting may retry. */
+  #failure(error: unknown): EnhancedStep {
+    const reasonCode = this.#state === 'proving' ? ReasonCode.serverUnavailable : ReasonCode.notAuthorized;
+    return { kind: 'refused', why: errorMessage(error), reasonCode };
+  }
+
   #refuse(why: string, reasonCode: ReasonCode = ReasonCode.notAuthorized): void {
     this.#settle();
     this.#owner.onAuthRefused(reasonCode, `enhanced authentication failed: ${why}`);
@@ -176,15 +184,19 @@ export function enhancedStepper(authenticator: EnhancedAuthenticator, client: En
     exchange ??= authenticator.begin(client);
     return exchange.next(data);
   };
-  return (data) => stepOf({ next }, data);
+  return (data) => stepOf({ next }, data, (error) => ({ kind: 'refused', why: errorMessage(error) }));
 }
 
-async function stepOf(exchange: EnhancedExchange, data: Buffer | undefined): Promise<EnhancedStep> {
+async function stepOf(
+  exchange: EnhancedExchange,
+  data: Buffer | undefined,
+  onError: (error: unknown) => EnhancedStep,
+): Promise<EnhancedStep> {
   try {
     const step: unknown = await exchange.next(data);
     return isStep(step) ? step : UNKNOWN_FORM;
   } catch (error) {
-    return { kind: 'refused', why: errorMessage(error) };
+    return onError(error);
   }
 }
 

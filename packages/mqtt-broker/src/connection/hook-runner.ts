@@ -95,9 +95,15 @@ export class HookRunner {
     return await this.#invoke<Redirect | 'stay'>({ hook: 'redirect', fallback: 'deny', client, invoke, read });
   }
 
-  async connect(client: ClientIdentity, request: ConnectRequest): Promise<Verdict> {
+  async connect(client: ClientIdentity, request: ConnectRequest): Promise<Verdict | 'undecided'> {
     const invoke = () => this.#deps.hooks.onConnect?.(client, request);
-    return await this.#invoke<'allow'>({ hook: 'onConnect', fallback: 'deny', client, invoke, read: verdictOf });
+    return await this.#invoke<'allow' | 'undecided'>({
+      hook: 'onConnect',
+      fallback: 'undecided',
+      client,
+      invoke,
+      read: verdictOf,
+    });
   }
 
   connected(client: ClientIdentity): void {
@@ -193,7 +199,9 @@ export class HookRunner {
       if (fallback === 'deny') return refused(error);
       this.#failures.log(
         { clientId: client.clientId, hook, error: errorMessage(error), at: originOf(error) },
-        DENIED_ON_FAILURE,
+        hook === 'onConnect'
+          ? 'a hook failed or timed out: the client is disconnected, and can retry'
+          : DENIED_ON_FAILURE,
       );
       return fallback;
     };

@@ -33,6 +33,8 @@ export interface EventFields {
   readonly topic?: string | undefined;
   /** The client's request (`publish`, `subscribe`), if the reason does not name it. */
   readonly action?: string | undefined;
+  /** Why a CONNECT was refused, as a RefusalCause. */
+  readonly refusalCause?: string | undefined;
   /** If this is a function, it is called only for the first of several merged events. */
   readonly reason: string | (() => string);
 }
@@ -117,6 +119,7 @@ export class EventLog {
       address: fields.address,
       topic: truncate(fields.topic),
       action: fields.action,
+      refusalCause: fields.refusalCause,
       reason: truncate(textOf(fields.reason)) ?? '',
       number: ++this.#number,
       atMs: nowMs,
@@ -227,15 +230,15 @@ const isMatch = (filter: string, topic: string): boolean => /[+#]/.test(filter) 
 function isAlike(one: EventFields, other: EventFields): boolean {
   if (one.client !== other.client || one.topic !== other.topic || one.action !== other.action) return false;
   if (one.client === undefined && one.address !== other.address) return false;
-  return one.action !== undefined || one.reason === other.reason;
+  return one.action === undefined ? one.reason === other.reason : one.refusalCause === other.refusalCause;
 }
 
 /**
  * Returns the merge key. If the event has an action, the key uses it instead of the reason, because the other fields
  * then determine the reason.
  */
-function keyOf({ client, address = '', topic = '', action = '', reason }: EventFields): string {
-  return `${truncate(client) ?? address}\0${truncate(topic)}\0${action || truncate(textOf(reason))}`;
+function keyOf({ client, address = '', topic = '', action = '', refusalCause, reason }: EventFields): string {
+  return `${truncate(client) ?? address}\0${truncate(topic)}\0${refusalCause || action || truncate(textOf(reason))}`;
 }
 
 function truncate(text: string | undefined): string | undefined {

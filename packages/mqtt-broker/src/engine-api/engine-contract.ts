@@ -46,6 +46,8 @@ export interface AttachRequest {
    * its CONNECT remain unprocessed.
    */
   readonly isWaiting: () => boolean;
+  /** Resolves when the socket has been read again, which shows whether the client closed it behind its CONNECT. */
+  readonly pollSocket?: () => Promise<void>;
 }
 
 export interface AttachOutcome {

@@ -3,7 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import type { LimitName } from './limit-violation-reporter.js';
+import type { ConnectLimit } from './connect-refusal.js';
 import { TokenBucket } from './token-bucket.js';
 
 export interface ConnectLimits {
@@ -16,7 +16,7 @@ export interface ConnectLimits {
 
 /** Why a client is refused, and the reason code for its CONNACK. */
 export interface LimitRefusal {
-  readonly limit: LimitName;
+  readonly limit: ConnectLimit;
   readonly reasonCode: ReasonCode;
   readonly why: string;
 }
@@ -102,4 +102,8 @@ export class ConnectLimiter {
   }
 }
 
-const refusal = (limit: LimitName, reasonCode: ReasonCode, why: string): LimitRefusal => ({ limit, reasonCode, why });
+const refusal = (limit: ConnectLimit, reasonCode: ReasonCode, why: string): LimitRefusal => ({
+  limit,
+  reasonCode,
+  why,
+});

@@ -221,8 +221,15 @@ export const ALLOWED_REASON_CODES = {
  */
 export function reasonForConnack(reason: ReasonCode): ReasonCode {
   if (isFailure(reason) && ALLOWED_REASON_CODES.connack.has(reason)) return reason;
-  return reason === R.serverShuttingDown ? R.serverUnavailable : R.unspecifiedError;
+  return CONNACK_EQUIVALENTS[reason] ?? R.unspecifiedError;
 }
+
+const CONNACK_EQUIVALENTS: Readonly<Partial<Record<ReasonCode, ReasonCode>>> = {
+  [R.serverShuttingDown]: R.serverUnavailable,
+  [R.sessionTakenOver]: R.serverUnavailable,
+  [R.keepAliveTimeout]: R.serverUnavailable,
+  [R.maximumConnectTime]: R.notAuthorized,
+};
 
 /**
  * Maps a reason to a code that is valid in DISCONNECT. A session or an application hook may close a connection with any

@@ -5,10 +5,12 @@ import { originOf } from '../access/bridge-client-id.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { type ConnectTicket, overtaken, takeoverForbidden } from '../cluster/session-takeover.js';
 import { type AttachOutcome, type AttachRequest, CLOSED_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
+import { ConnectRefusal } from '../limits/connect-refusal.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { MemoryRequest } from '../limits/memory-admission.js';
 import { wireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Session } from '../session/session.js';
 import { isFenced } from '../session/session-record-writer.js';
 import type { SessionStore } from '../session/session-store.js';
@@ -29,7 +31,7 @@ interface ConnectCoordinatorDeps {
   /** Whether a user's session reserves its client id for that user. */
   readonly sameUserOnly: boolean;
   readonly adoption: { readonly pending: number };
-  readonly cluster: Pick<ClusterFacade, 'takeover' | 'remoteSessions' | 'allSupport' | 'epoch'>;
+  readonly cluster: Pick<ClusterFacade, 'takeover' | 'remoteSessions' | 'admitsPeers' | 'allSupport' | 'epoch'>;
   readonly limitReporter: LimitViolationReporter;
   readonly store: Pick<SessionStore, 'read' | 'readWithSubscriptions'>;
   readonly registry: SessionRegistry;
@@ -57,6 +59,9 @@ export class ConnectCoordinator {
   async attach(request: AttachRequest): Promise<AttachOutcome> {
     const { cluster, registry } = this.#deps;
     const { clientId } = request.connect;
+    // After a stall, the sockets hold the CONNECTs of clients that have given up and connected again.
+    if (request.pollSocket && (cluster.admitsPeers || registry.get(clientId)?.link)) await request.pollSocket();
+    if (!request.isWaiting()) throw closedBecause(CLOSED_BEFORE_CONNACK.cause);
     this.#checkOwner(request); // a registered CONNECT would displace a pending one of the owner
     cluster.takeover.begin(clientId, request.ticket);
     try {
@@ -119,7 +124,8 @@ export class ConnectCoordinator {
     const storedSubscriptions = stored?.record.expirySeconds ? stored.subscriptions.length : undefined;
     const { sameUserOnly, cluster, fetcher } = this.#deps;
     if (sameUserOnly && !cluster.allSupport('sessionOwners')) await this.#checkStoredOwner(request);
-    const fetched = await fetcher.fetch({ clientId, cleanStart, username, sameUserOnly }, request.ticket);
+    const hasClosed = () => request.port.isLeaving;
+    const fetched = await fetcher.fetch({ clientId, cleanStart, username, sameUserOnly, hasClosed }, request.ticket);
     let outcome: 'taken' | 'returned' = 'returned';
     try {
       const attached = await this.#attachLocal(request, storedSubscriptions);
@@ -143,6 +149,8 @@ export class ConnectCoordinator {
     const known = registry.get(clientId);
     // An older CONNECT must not take over the client's newer connection.
     if (known !== undefined && known.ticket > ticket.number) throw overtaken(clientId);
+    // Nor must one whose socket has closed. It is still processed if packets follow it.
+    if (port.isLeaving && known?.link?.port.isLeaving === false) throw overtaken(clientId);
     const isWanted = known?.link === undefined ? request.isWaiting : undefined; // a takeover must always be written
     const subscriptionsBefore = known?.lifetime === 'durable' ? known.subscriptionCount : storedSubscriptions;
     const resumed =
@@ -163,7 +171,11 @@ export class ConnectCoordinator {
 
   #checkMemory(request: MemoryRequest, clientId: string): void {
     if (this.#deps.limitReporter.lacksMemory(request, originOf(clientId), { clientId }))
-      throw new MqttError('QUOTA_EXCEEDED', 'the server is low on memory and accepts no new sessions');
+      throw new ConnectRefusal(
+        'memory',
+        'the server is low on memory and accepts no new sessions',
+        ReasonCode.quotaExceeded,
+      );
   }
 
   /** Errors: NOT_AUTHORIZED. */
@@ -187,6 +199,6 @@ export class ConnectCoordinator {
     const sessions = registry.durable + cluster.remoteSessions + this.#deps.adoption.pending;
     if (sessions < sessionsMax) return factory.create(clientId, 'durable');
     limitReporter.report('sessions', { clientId, sessions, bound: sessionsMax });
-    throw new MqttError('QUOTA_EXCEEDED', 'the session limit is reached');
+    throw new ConnectRefusal('sessions', 'the session limit is reached', ReasonCode.quotaExceeded);
   }
 }

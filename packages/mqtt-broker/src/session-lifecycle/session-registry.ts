@@ -4,7 +4,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
 import { isBridge } from '../access/bridge-client-id.js';
-import type { ConnectTicket } from '../cluster/session-takeover.js';
+import type { SessionTicket } from '../cluster/session-takeover.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
 import { ClientLock } from '../session/client-lock.js';
 import type { Session } from '../session/session.js';
@@ -39,9 +39,11 @@ export class SessionRegistry {
   }
 
   /** Returns the ticket of the latest CONNECT that was attached to this client's local session. */
-  ticketOf(clientId: string): ConnectTicket | undefined {
+  ticketOf(clientId: string): SessionTicket | undefined {
     const session = this.#sessions.get(clientId);
-    return session && { number: session.ticket, sinceMs: session.connectMs };
+    return (
+      session && { number: session.ticket, sinceMs: session.connectMs, isOpen: session.link?.port.isLeaving === false }
+    );
   }
 
   /** Returns when the client connected, or undefined if it is offline. */

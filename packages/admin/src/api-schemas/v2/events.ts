@@ -33,6 +33,10 @@ export const BrokerEvent = z.object({
     .string()
     .optional()
     .describe('The cause alone, as text, if the event has no `reason`. `message` includes it.'),
+  refusalCause: z
+    .string()
+    .optional()
+    .describe('A stable value for a refused CONNECT, such as `credentials`, `unavailable`, or the name of a limit.'),
   occurrences: z.number().describe('Events with the same client, topic and reason within ten seconds are merged.'),
   firstOccurredAt: timestamp,
   lastOccurredAt: timestamp,

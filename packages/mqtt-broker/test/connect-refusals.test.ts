@@ -1,0 +1,60 @@
+// Stock clients never retry after an error in CONNACK, so only a final refusal may have one.
+
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { describe, expect, it } from '@jest/globals';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { connectAsync } from 'mqtt';
+import { encodeConnect } from '../src/client/index.js';
+import { type Authenticator, createBroker } from '../src/index.js';
+import { MqttError } from '../src/protocol/errors.js';
+import { TestBroker } from '../src/testing/test-broker.js';
+import { Cluster } from './cluster-fixture.js';
+import { ScriptedClient } from './scripted-client.js';
+
+describe.each([3, 4, 5] as const)('With protocol version %d', (version) => {
+  async function connackAfter(authenticate: Authenticator['authenticate']) {
+    await using test = await TestBroker.start({ hooks: { authenticators: [{ authenticate }] } });
+    return await test.open({ version }).connect({ clientId: 'pump' });
+  }
+
+  it.each(['SESSION_FENCED', 'SESSION_ELSEWHERE', 'CONNECTION_CLOSED', 'ENGINE_CLOSED'] as const)(
+    '%s closes the connection without CONNACK',
+    (code) => expect(connackAfter(() => Promise.reject(new MqttError(code, 'test')))).rejects.toThrow('was closed'),
+  );
+
+  it('expired credentials are not authorized', async () => {
+    const { reasonCode } = await connackAfter(() => ({ kind: 'accepted', username: 'ann', expiresAtMs: 1 }));
+    expect(reasonCode).toBe(0x87);
+  });
+});
+
+describe('A CONNECT whose socket has closed leaves an open connection alone', () => {
+  const unset = { will: undefined, username: undefined, password: undefined, properties: undefined, bridge: false };
+  const CONNECT = encodeConnect({ ...unset, protocolVersion: 4, clientId: 'pump', cleanStart: true, keepAlive: 0 });
+
+  it.each([
+    ['if nothing follows it', []],
+    ['if a packet follows it', [0xc0, 0]],
+  ])('%s', async (_, following) => {
+    await using broker = await createBroker({ port: 0, logger: nullLogger });
+    const port = broker.addresses[0]?.port ?? 0;
+    const open = await connectAsync({ host: '127.0.0.1', port, clientId: 'pump', reconnectPeriod: 0 });
+    const abandoned = connect(port, '127.0.0.1').end(Buffer.concat([CONNECT, Buffer.from(following)]));
+    await once(abandoned.resume(), 'close');
+    expect(abandoned.bytesRead).toBe(0);
+    await open.publishAsync('still/here', '1', { qos: 1 });
+    await open.endAsync();
+  });
+
+  it('on another node', async () => {
+    const cluster = new Cluster();
+    const [a, b] = [await cluster.start(1), await cluster.start(2)];
+    const open = await cluster.connect(a, { clientId: 'pump' });
+    const abandoned = new ScriptedClient(cluster.clock, { clientId: 'pump' });
+    abandoned.state = 'closed';
+    await expect(cluster.during(abandoned.connect(b.engine))).rejects.toMatchObject({ code: 'SESSION_ELSEWHERE' });
+    expect(open.state).toBe('open');
+    await cluster.close();
+  });
+});
