@@ -26,6 +26,8 @@ it.each([
   ['user,site\na;x', 'list:2: the line has another delimiter'],
   ['user\na\nuser\nb', 'list:3: the header is repeated'],
   ['a\n"b\nc', 'list:2: a quoted cell does not end'],
+  ['user\nliving room\nTotal: 1', 'list:3: "Total: 1" is a result'],
+  ['user\n-----\na', 'list:2: the name has no letter'],
   ['3.56938E+14', 'list:1: a spreadsheet has rounded'],
   ['a\n#N/A', 'list:2: "#N/A" is a result'],
   ['pump\u20131', 'list:1: the name contains a typographic dash'],

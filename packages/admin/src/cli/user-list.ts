@@ -45,10 +45,10 @@ export function parseUserList(text: string, file: string, column?: string): User
     const name = row.cells[table.column] ?? '';
     const mistake = mistakeInRow(row, table) ?? mistakeInName(name);
     if (mistake !== undefined) refuse(row.line, mistake);
-    if (name.includes(' ') && column === undefined)
+    if (name.includes(' ') && table.header === undefined)
       refuse(
         row.line,
-        `"${name}" contains a space: if it is a name, give the list a header and name that with --column`,
+        `"${name}" contains a space: if it is a name, add the header username; if it is a header, name it with --column`,
       );
     if (lines.has(name)) refuse(row.line, `"${name}" is also on line ${lines.get(name)}: remove one of them`);
     lines.set(name, row.line);
@@ -102,9 +102,10 @@ function mistakeInName(name: string): string | undefined {
   if (Buffer.byteLength(name) > NAME_BYTES_MAX) return `the name is longer than ${NAME_BYTES_MAX} bytes`;
   if (/^\d[.,]?\d*E\+\d+$/i.test(name))
     return `a spreadsheet has rounded the name to ${name}: format its column as text, and enter the names again`;
-  if (/^(#[A-Z/0]+[!?]|#N\/A|[Tt]otal:?|TOTAL:?)$/.test(name))
+  if (/^(#[A-Z/0]+[!?]|#N\/A|total:?( \d.*)?|\(\d+ rows?\))$/i.test(name))
     return `"${name}" is a result of a spreadsheet, not a name`;
   if (name.startsWith('#')) return `"${name}" starts with #: a comment needs a space after it`;
+  if (!/[\p{L}\p{N}]/u.test(name)) return 'the name has no letter or digit';
   const odd = oddCharacterIn(name);
   return odd && `the name contains ${odd}`;
 }
