@@ -58,6 +58,7 @@ describe('an outbound message', () => {
     two.isLineUp = true;
     await two.advance(5_000);
     expect(texts(reader)).toEqual(['young']);
+    expect(two.edge.broker.stats.messagesDiscarded.expired).toBe(1);
   });
 
   it('is queued even before the first connection', async () => {

@@ -212,6 +212,16 @@ it('UNSUBSCRIBE records the unsent messages that no other filter keeps', async (
   expect(await recorded()).toEqual(['c 1 unsubscribed', 'c 3 unsubscribed']);
 });
 
+it('a lower limit that invalidates a stored subscription records its backlog', async () => {
+  await start();
+  await offline('c', 'a/b/c/d/e/f/g/h/i/#');
+  await publish(3, ['a/b/c/d/e/f/g/h/i']);
+  await test.close();
+  const { meta, storage, clock } = test;
+  await start({ meta, storage, clock, engine: { topicLevelsMax: 8 } });
+  expect(await recorded()).toEqual(['c 3 operator!']);
+});
+
 it('dead letters are recorded when retention deletes them, unless they were resent', async () => {
   await start({
     engine: { shareGroups: ['g max_deliveries=1', 'h max_deliveries=1'], streams: ['refused keep=20s $refused/#'] },

@@ -3,11 +3,12 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { bridgeClientId } from '../access/bridge-client-id.js';
+import { subscriptionOf } from '../dead-letters/group-dead-letter.js';
 import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import { readPrefix } from '../metadata/read-prefix.js';
 import { BRIDGE_QUEUES_PREFIX } from '../protocol/bridge-session-interface.js';
-import { isGroupDeadLetter, splitRejection } from '../protocol/dead-letter-format.js';
+import { isGroupDeadLetter } from '../protocol/dead-letter-format.js';
 import type { Message } from '../protocol/message.js';
 import type { StreamCheckpoint } from '../protocol/stream-checkpoint.js';
 import { inspectRecords, type LogInspectionDeps, READ_RECORDS_MAX } from './message-inspection.js';
@@ -90,11 +91,7 @@ function rangesOf({ byQueue }: IndexedShard, queue: string): OffsetRanges {
   return ranges;
 }
 
-function queueOf({ topicName, properties }: Message): string {
-  const [, bridge = '', group] = topicName.split('/', 3);
-  if (!isGroupDeadLetter(topicName)) return bridgeClientId(bridge);
-  const subscription = splitRejection(properties?.userProperties ?? []).before.findLast(
-    ([name]) => name === 'subscription',
-  );
-  return subscription?.[1] || `$share/${group}`;
+function queueOf(letter: Message): string {
+  const [, bridge = '', group] = letter.topicName.split('/', 3);
+  return isGroupDeadLetter(letter.topicName) ? subscriptionOf(letter) || `$share/${group}` : bridgeClientId(bridge);
 }

@@ -15,6 +15,7 @@ import { DISCARD_CAUSES, type DiscardCause, isDiscardCause } from '../losses/dis
 import type { DiscardRecorder } from '../losses/discard-recorder.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
+import type { SubscriptionRecord } from '../session/subscription-record.js';
 import type { AbandonedBacklog, GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
 import {
@@ -129,7 +130,7 @@ export class DeletionRecorder {
 
   beforeGroupEnds(backlog: ShareBacklog, reason: Reason): void {
     const { filter } = backlog.name;
-    const undispatched = this.#undispatched(queuedForGroup(filter));
+    const undispatched = this.#undispatched(matching(filter));
     this.#add(reason, backlog.shareName, { ...groupBacklog(backlog), filters: [filter], undispatched });
   }
 
@@ -140,12 +141,14 @@ export class DeletionRecorder {
 
   /** Members may have received some messages after the cursor, and the log may have been trimmed past it. */
   onGroupAbandoned(name: ShareBacklog['name'], { from, to, cause = 'sessionEnded' }: AbandonedBacklog): void {
-    const includes = queuedForGroup(name.filter);
-    const stored = to.flatMap((end, shard) => {
-      const range = { from: from[shard] ?? end, to: end };
-      return range.from < end ? { shard, ranges: [range], includes } : [];
-    });
-    this.#add(cause, shareName(name), { inMemory: 0, stored }, { isExact: false, recordedTo: [] });
+    this.#add(cause, shareName(name), between(name.filter, from, to), { isExact: false, recordedTo: [] });
+  }
+
+  onInvalidSubscription({ clientId, durable }: Session, { topicFilter, qos }: SubscriptionRecord): void {
+    if (durable === undefined || qos === 0) return;
+    const from = durable.cursors().map((cursor, shard) => Math.min(cursor, durable.offlineSince(shard) ?? cursor));
+    const backlog = between(topicFilter.replace(/^\$exclusive\//, ''), from, this.#deps.ends());
+    this.#add('the subscription exceeds the topic limits', clientId, backlog, { isExact: false });
   }
 
   /** Covers the messages in the log. Those in memory or in flight are delivered, or recorded when they are dropped. */
@@ -326,10 +329,19 @@ export class DeletionRecorder {
   }
 }
 
-const queuedForGroup =
+const matching =
   (filter: string): StoredBacklog['includes'] =>
   ({ qos, topicName }) =>
     qos > 0 && topicMatches(filter, topicName);
+
+/** The messages of a filter between two offsets of each shard. */
+function between(filter: string, from: readonly number[], to: readonly number[]): DeletedBacklog {
+  const stored = to.flatMap((end, shard) => {
+    const range = { from: from[shard] ?? end, to: end };
+    return range.from < end ? { shard, ranges: [range], includes: matching(filter) } : [];
+  });
+  return { inMemory: 0, stored, filters: [filter] };
+}
 
 const causeOf = (reason: Reason): DiscardCause => (isDiscardCause(reason) ? reason : 'operator');
 

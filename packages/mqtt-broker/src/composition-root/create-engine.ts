@@ -596,6 +596,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     announcer: cluster.announcer,
     changedSubscriptions,
     exclusive,
+    onInvalid: (session, subscription) => deletions.onInvalidSubscription(session, subscription),
     onEnding: (session, ended, cause) => deletions.beforeSubscriptionsEnd(session, ended, cause),
     onGranting: (port) => recheck.granting(port), // created below
   });

@@ -56,6 +56,8 @@ export interface SubscribeHandlerDeps {
   readonly retainedOnSubscribe: RetainedOnSubscribe;
   /** Called before subscriptions of a session that continues lose their backlog. */
   readonly onEnding: (session: Session, ended: readonly ActiveSubscription[], cause: DiscardCause) => void;
+  /** Called for a stored subscription that the current limits do not allow. */
+  readonly onInvalid: (session: Session, subscription: SubscriptionRecord) => void;
   /** Returns the start offsets of a new subscription: the log ends of its streams and of lagging shards. */
   readonly sinceFor: (session: Session, requests: readonly SubscriptionRequest[]) => ReadonlyMap<number, number>;
   readonly groups: Pick<GroupCoordinator, 'register' | 'joined' | 'left'>;
@@ -244,6 +246,7 @@ export class SubscribeHandler {
           { clientId: session.clientId, why: target.why },
           'a stored subscription is no longer valid; dropped',
         );
+        this.#deps.onInvalid(session, subscription);
         dropped.push(subscription.number);
         continue;
       }
