@@ -8,6 +8,7 @@ import type { AedesOptions as LibraryOptions } from 'aedes';
 import { BrokerAedes } from './aedes/broker-aedes.js';
 import { type AedesCluster, openClusterPort } from './aedes/cluster-option.js';
 import { asError, type Done } from './aedes/default-handlers.js';
+import type { HandlerOptions } from './aedes/handler-types.js';
 import { ignoredOptions, limitsOf, splitOptions } from './aedes/option-conversion.js';
 import type { Broker } from './broker.js';
 import { createBroker } from './create-broker.js';
@@ -17,9 +18,11 @@ import { defaultLogger, loggerOf } from './logger-adapter.js';
 export type {
   AedesPublishPacket,
   AuthenticateError,
+  Brokers,
   ConnackPacket,
   Connection,
   ConnectPacket,
+  DecodeProtocolHandler,
   PingreqPacket,
   PublishPacket,
   PubrelPacket,
@@ -33,13 +36,28 @@ export type { Client, ClientOwner, SubscribeInput, TopicFilterInput, Unsubscribe
 export type { AedesCluster } from './aedes/cluster-option.js';
 export type { Done, Handlers } from './aedes/default-handlers.js';
 export { type AedesEvents, AuthErrorCode } from './aedes/events.js';
+export type {
+  AuthenticateHandler,
+  AuthorizeForwardHandler,
+  AuthorizePublishHandler,
+  AuthorizeSubscribeHandler,
+  HandlerOf,
+  HandlerOptions,
+  HandlerProperties,
+  PreConnectHandler,
+  PublishedHandler,
+  WithClient,
+} from './aedes/handler-types.js';
 export type { PublishInput } from './aedes/packet-conversion.js';
 
 /**
  * The options of aedes 1.x and those of createBroker(). If both apply, those of createBroker() take precedence. Set
  * `directory` to store messages on disk.
  */
-export interface AedesOptions extends LibraryOptions, Omit<CreateBrokerOptions, 'hooks' | 'aedesInstance' | 'cluster'> {
+export interface AedesOptions
+  extends Omit<LibraryOptions, keyof HandlerOptions>,
+    HandlerOptions,
+    Omit<CreateBrokerOptions, 'hooks' | 'aedesInstance' | 'cluster'> {
   /** Makes several processes with the same `storage` and `meta` act as one broker. */
   readonly cluster?: AedesCluster | undefined;
 }
@@ -67,13 +85,14 @@ export class Aedes extends BrokerAedes<Broker> {
   /** Starts the broker. Errors: the same as createBroker(). */
   override async listen(): Promise<void> {
     const { cluster, ...options } = this.#options;
-    const ignored = ignoredOptions(options);
+    const { library, brokerOptions } = splitOptions(options);
+    const ignored = ignoredOptions(library);
     if (ignored !== undefined) this.#logger.warn(ignored);
-    const { limits, engine } = limitsOf(options);
+    const { limits, engine } = limitsOf(library);
     this.#cluster = cluster && (await openClusterPort(cluster, (error) => this.#onRemoved(error)));
     try {
       await createBroker({
-        ...splitOptions(options).brokerOptions,
+        ...brokerOptions,
         auth: { anonymous: 'everywhere', ...options.auth },
         limits: { ...limits, ...options.limits },
         engine: { ...engine, ...options.engine },
@@ -104,7 +123,7 @@ export class Aedes extends BrokerAedes<Broker> {
   }
 
   /** Disconnects all clients and calls `callback` when all state is stored. */
-  override close(callback: Done = () => {}): void {
+  override close(callback: Done | (() => void) = () => {}): void {
     if (!this.#isRunning) {
       callback();
       return;

@@ -39,6 +39,7 @@ import {
   handlersOfHooks,
 } from './default-handlers.js';
 import type { AedesEvents } from './events.js';
+import type { HandlerProperties } from './handler-types.js';
 import { asMessage, fromAedesPublish, type PublishInput } from './packet-conversion.js';
 import { peerOfRequest } from './placeholder-socket.js';
 import { boundBroker, boundHandler, served } from './plugin-bindings.js';
@@ -82,7 +83,7 @@ export interface BrokerAedesDeps {
  * The members that the constructor in the `aedes` package sets up. They are declared here because the package's types
  * omit some of them, and accept only the package's own Client class.
  */
-interface LibraryMembers extends EventEmitter<AedesEvents>, Handlers {
+interface LibraryMembers extends EventEmitter<AedesEvents>, HandlerProperties {
   readonly id: string;
   /** The version of the aedes library. */
   readonly version: string;
@@ -275,7 +276,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   }
 
   /** Calls `deliver` with every matching message, and `callback` when the subscription is active. */
-  subscribe(topic: string, deliver: PacketListener, callback?: Done): void {
+  subscribe(topic: string, deliver: PacketListener, callback?: Done | (() => void)): void {
     const filters = this.#subscriptions.get(deliver) ?? new Map<string, () => void>();
     const listener = this.#subscriber((message) => deliver(this.numbered(message), () => {}));
     try {
@@ -290,7 +291,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   }
 
   /** Removes a listener of subscribe(). */
-  unsubscribe(topic: string, deliver: PacketListener, callback?: Done): void {
+  unsubscribe(topic: string, deliver: PacketListener, callback?: Done | (() => void)): void {
     const filters = this.#subscriptions.get(deliver);
     runAsBroker(() => filters?.get(topic)?.());
     filters?.delete(topic);
@@ -299,7 +300,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   }
 
   /** Disconnects all clients. The host broker keeps running, and the handlers stay in force. */
-  close(callback?: Done): void {
+  close(callback?: Done | (() => void)): void {
     for (const client of Object.values(this.clients)) client.close();
     void runAsBroker(() => this.onBrokerClosed());
     if (typeof callback === 'function') callback();

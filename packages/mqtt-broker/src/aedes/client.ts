@@ -7,7 +7,7 @@ import type { Duplex } from 'node:stream';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { systemClock } from '@robustmq/stdx/clock';
-import type { AedesPublishPacket, Subscription } from 'aedes';
+import type { AedesPublishPacket, Client as LibraryClient, Subscription } from 'aedes';
 import type { Decision } from '../access/authorizer.js';
 import type { DeniedRequest } from '../access/denial-cause.js';
 import type { ExtendedConnection } from '../connection/aedes-extension-point.js';
@@ -102,6 +102,10 @@ export type UnsubscribeInput =
   | readonly TopicFilterInput[]
   | { readonly subscriptions: readonly TopicFilterInput[] }
   | { readonly unsubscriptions: readonly TopicFilterInput[]; readonly messageId?: number };
+
+/** Includes the fields that a program declares for the library's Client. */
+export interface Client
+  extends Omit<LibraryClient, keyof EventEmitter | 'broker' | 'connDetails' | 'subscriptions' | 'username'> {}
 
 export class Client extends EventEmitter implements ClientObserver {
   /** Own properties, so that they are enumerable like those of aedes. */
