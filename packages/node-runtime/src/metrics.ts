@@ -32,10 +32,14 @@ export interface NodeMetrics extends PrometheusMetrics {
 }
 
 /** Creates a registry with the process metrics: memory, CPU, event-loop delay and garbage collection. */
-export function createMetrics(labels: Readonly<Record<string, string>> = {}, clock: Clock = systemClock): NodeMetrics {
-  const registry = new ProcessRegistry();
+export function createMetrics(
+  labels: Readonly<Record<string, string>> = {},
+  clock: Clock = systemClock,
+  closed?: AbortSignal,
+): NodeMetrics {
+  const registry = new ProcessRegistry(closed);
   registry.setDefaultLabels(labels);
-  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: SAMPLING_DISABLED_MS });
+  for (const metric of defaultMetrics()) registry.registerMetric(metric);
   const metrics = wrapRegistry(registry, () => {});
   for (const [name, { help, read }] of openHandles(clock)) {
     registry.removeSingleMetric(name);
@@ -48,6 +52,17 @@ export function createMetrics(labels: Readonly<Record<string, string>> = {}, clo
     metrics.gauge({ name, help }, () => (registry.delay.count === 0 ? 0 : read(registry.delay) / 1e9));
   }
   return metrics;
+}
+
+let defaults: Registry | undefined;
+
+/** All registries share these, because prom-client cannot stop their monitors, which keep their registry in memory. */
+function defaultMetrics(): Metric[] {
+  if (defaults === undefined) {
+    defaults = new Registry();
+    collectDefaultMetrics({ register: defaults, eventLoopMonitoringPrecision: SAMPLING_DISABLED_MS });
+  }
+  return defaults.getMetricsAsArray().flatMap(({ name }) => defaults?.getSingleMetric(name) ?? []);
 }
 
 /** The default resolution of prom-client. Measured delays include it, so changing it would shift all values. */
@@ -73,9 +88,16 @@ const EVENT_LOOP_DELAY: Readonly<Record<string, readonly [help: string, read: (d
 class ProcessRegistry extends Registry {
   /** Event-loop delays since the last scrape. */
   readonly delay = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
+  readonly #closed: AbortSignal | undefined;
+
+  constructor(closed: AbortSignal | undefined) {
+    super();
+    this.#closed = closed;
+    closed?.addEventListener('abort', () => this.delay.disable(), { once: true });
+  }
 
   override async metrics(): Promise<string> {
-    this.delay.enable();
+    if (!this.#closed?.aborted) this.delay.enable();
     const text = await super.metrics();
     this.delay.reset();
     // prom-client gives three gauges names that end in `_total`, which `promtool check metrics` rejects. The names must

@@ -251,7 +251,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
     context,
     recoveryRequested,
     tls,
-    metrics: createMetrics({ node: String(config.node_id) }),
+    metrics: createMetrics({ node: String(config.node_id) }, systemClock, closed.signal),
     health: new Health({ checks: checksOf(config), starting: () => steps.inWords }),
     clock: systemClock,
     prng: createPrng(randomSeed()),
