@@ -1,5 +1,6 @@
 // Exposes the local journal through the ShardStorage interface, which the broker uses.
 
+import type { Logger } from '@robustmq/stdx/logger';
 import {
   type AppendOptions,
   type AppendRecord,
@@ -34,8 +35,8 @@ export class JournalShardStorage extends ShardStorage {
   #own: Claim | undefined;
 
   /** @internal */
-  constructor(engine: JournalEngine, own?: Claim, onClosed?: () => Promise<void>) {
-    super();
+  constructor(engine: JournalEngine, own?: Claim, onClosed?: () => Promise<void>, logger?: Logger) {
+    super(logger);
     this.#onClosed = onClosed;
     this.#engine = engine;
     this.#own = own;

@@ -65,7 +65,7 @@ export async function startJournalNode(
   options: JournalNodeOptions,
   overrides: Omit<JournalOverrides, 'transport'> & Partial<Pick<JournalNodeDeps, 'rpc'>> = {},
 ): Promise<RunningJournal> {
-  const deps = resolveJournalDeps(options, overrides);
+  const deps = resolveJournalDeps(options, overrides, ['peers', 'bind', 'secret', 'credentials']);
   const { disk, clock, logger, metrics } = deps;
   const { nodeId, peers, secret, credentials, signal } = options;
   const resolved = resolveJournalOptions(options);

@@ -7,6 +7,7 @@ import { type Logger, type LoggerOption, nullLogger, toLogger } from '@robustmq/
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
+import { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import { withoutUndefined } from '@robustmq/stdx/without-undefined';
 import type { ShardId } from '@robustmq/storage-adapter';
 import { type Disk, nodeDisk } from '@robustmq/wal';
@@ -24,7 +25,12 @@ import { registerJournalMetrics } from './metrics.js';
 import type { DiskStatus } from './model/disk-state.js';
 import { check, JournalError } from './model/errors.js';
 import { checkOptions } from './model/option-checks.js';
-import { type JournalOptions, type ResolvedJournalOptions, resolveJournalOptions } from './model/options.js';
+import {
+  JOURNAL_OPTIONS,
+  type JournalOptions,
+  type ResolvedJournalOptions,
+  resolveJournalOptions,
+} from './model/options.js';
 import { noPeers, type ReplicaTransport } from './model/replica-transport.js';
 import { startOwnMetadata } from './own-metadata.js';
 import { enableReplication } from './recovery/enable-replication.js';
@@ -163,6 +169,7 @@ export async function startJournal(
 export function resolveJournalDeps(
   options: StartJournalOptions,
   overrides: JournalOverrides,
+  otherOptions: readonly string[] = [],
 ): Partial<JournalDeps> & Required<Pick<JournalDeps, 'disk' | 'clock' | 'logger'>> {
   checkOptions(check, 'options', options);
   const {
@@ -178,6 +185,8 @@ export function resolveJournalDeps(
       'pass a metadata service in the second argument, as { meta: service.client }',
     );
   checkOptions(check, 'overrides', overrides);
+  const known = [...JOURNAL_OPTIONS, 'logger', 'clock', 'signal', ...otherOptions];
+  new UnknownOptions(toLogger(logger)).check('the journal', options, known);
   options.signal?.throwIfAborted();
   return { ...withoutUndefined(overrides), disk, clock, logger: toLogger(logger) };
 }
@@ -195,10 +204,11 @@ export async function openJournal(
   });
   const close = () =>
     void journal.close().catch((err: unknown) => deps.logger?.error({ err }, 'closing the journal failed'));
-  const storage = new JournalShardStorage(engine, undefined, async () => {
+  const onClosed = async () => {
     signal?.removeEventListener('abort', close);
     await release?.();
-  });
+  };
+  const storage = new JournalShardStorage(engine, undefined, onClosed, deps.logger);
   const journal = running(engine, storage, deps.meta);
   if (signal?.aborted) await journal.close();
   signal?.throwIfAborted();

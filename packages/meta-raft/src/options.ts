@@ -178,7 +178,7 @@ export interface ResolvedMetaOptions {
   readonly proposalWindow: ProposalWindow;
 }
 
-const OPTION_NAMES = [
+export const OPTION_NAMES = [
   'nodeId',
   'clusterName',
   'peers',

@@ -6,6 +6,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { loggerForMistakes } from '@robustmq/stdx/unknown-options';
 import { trackAcceptedSockets } from './client/accepted-sockets.js';
 import { requireSecret } from './client/rpc-secret.js';
 import { ServiceRouter } from './client/service-router.js';
@@ -40,11 +41,27 @@ interface MemberServerDeps {
 /** Returns undefined for a node that need not listen. Errors: INVALID_ARGUMENT, ADDRESS_IN_USE. */
 export async function startMemberServer(
   bind: string | undefined,
-  { node, addresses, secret, credentials }: ResolvedMetaOptions,
-  { services, clock, logger }: MemberServerDeps,
+  options: ResolvedMetaOptions,
+  deps: MemberServerDeps,
 ): Promise<MemberServer | undefined> {
+  const { node, addresses, secret } = options;
   const address = bind ?? (addresses.size > 1 || secret !== undefined ? addresses.get(node) : undefined);
   if (address === undefined) return undefined;
+  try {
+    return await listen(address, options, deps);
+  } catch (error) {
+    const needsPort = bind !== undefined || addresses.size > 1 || deps.services.length > 0;
+    if (needsPort || !(error instanceof MetaError)) throw error;
+    loggerForMistakes(deps.logger).warn(`this single metadata node serves only its own process: ${error.message}`);
+    return undefined;
+  }
+}
+
+async function listen(
+  address: string,
+  { node, addresses, secret, credentials }: ResolvedMetaOptions,
+  { services, clock, logger }: MemberServerDeps,
+): Promise<MemberServer> {
   for (const [id, peer] of addresses) checkAddress(`peers[${id}]`, peer);
   checkAddress('bind', address);
   if (credentials !== undefined)

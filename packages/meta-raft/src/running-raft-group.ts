@@ -85,6 +85,7 @@ export class RunningRaftGroup {
       access: this.access,
       limits: options.requests,
       prng: prng.fork('client'),
+      logger,
       requests: new RequestSequence(undefined, clock),
     });
     const { secret, credentials } = options;

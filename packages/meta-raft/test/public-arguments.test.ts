@@ -1,5 +1,6 @@
 // Calls the public API with its short forms, its deprecated names, and wrong arguments.
 
+import { EventEmitter, once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -257,6 +258,45 @@ describe('a member with its own gRPC server', () => {
     expect(members.map((one) => one.isReady())).toEqual([false, false, false]);
     await Promise.all(members.map((one) => one.close()));
   }, 60_000);
+
+  it('continues alone if its address is taken, and warns about that and about unknown options', async () => {
+    const warn = jest.fn();
+    const options = {
+      nodeId: 1,
+      peers: { 1: address },
+      secret,
+      directory: join(root, 'alone'),
+      logger: { warn },
+      sekret: '',
+    };
+    await using alone = await startMeta(options);
+    await using remote = api.connectMeta({ endpoints: [address], secret, logger: { warn } });
+    for (const client of [alone.client, remote, remote]) {
+      await client.put('k', 'v', Object({ ttlMs: 5 }));
+      await client.transact(Object({ when: [], then: [], else: [] }));
+    }
+    const perClient = ['put() has no option ttlMs', 'a transaction has no option else'];
+    const expected = ['did you mean secret?', 'serves only its own process', ...perClient, ...perClient];
+    expect(warn.mock.calls).toEqual(expected.map((text) => [expect.stringContaining(text)]));
+  });
+
+  it('tells a client that only watches about the members to which it can fail over', async () => {
+    const peers = { 1: await freeAddress() };
+    await using _member = await startMeta({ nodeId: 1, peers, secret, directory: join(root, 'watched') });
+    const events = new EventEmitter();
+    await using client = api.connectMeta(
+      { endpoints: [peers[1]], secret },
+      { onMembers: (members) => events.emit('members', members) },
+    );
+    client.watch('k');
+    expect(await once(events, 'members')).toMatchObject([{ addresses: [peers[1]] }]);
+  });
+
+  it('refuses a repair of the directory of a running node', async () => {
+    const directory = join(root, 'running');
+    await using _node = await startMeta({ directory });
+    await expect(repairMetadata({ directory, nodeId: 1 })).rejects.toMatchObject({ code: 'DIRECTORY_IN_USE' });
+  });
 
   it('rejects a client without the secret', async () => {
     await using client = api.connectMeta({ endpoints: [address] });

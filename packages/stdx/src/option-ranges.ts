@@ -47,3 +47,8 @@ export function resolveRanges<Name extends string>(
   }
   return resolved as Record<Name, number>; // the loop has set every option
 }
+
+/** Returns the names of the options, including the deprecated ones. */
+export function optionNames(ranges: Readonly<Record<string, OptionRange>>): string[] {
+  return Object.entries(ranges).flatMap(([name, { alias }]) => (alias === undefined ? name : [name, alias]));
+}

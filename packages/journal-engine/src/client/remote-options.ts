@@ -3,7 +3,7 @@ import { ArgumentChecks } from '@robustmq/stdx/argument-checks';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { LoggerOption } from '@robustmq/stdx/logger';
-import { resolveRanges } from '@robustmq/stdx/option-ranges';
+import { optionNames, resolveRanges } from '@robustmq/stdx/option-ranges';
 import { StorageError } from '@robustmq/storage-adapter';
 import { checkOptions } from '../model/option-checks.js';
 
@@ -79,6 +79,16 @@ const RANGES = {
   /** The default of HTTP/2. */
   receiveWindowBytes: { standard: 65_535, low: 65_535, high: 64 * MiB },
 } as const;
+
+export const REMOTE_OPTIONS: readonly string[] = [
+  'clusterName',
+  'peers',
+  'logger',
+  'clock',
+  'secret',
+  'credentials',
+  ...optionNames(RANGES),
+];
 
 /** Applies the defaults. Throws INVALID_ARGUMENT for a value that is out of range. */
 export function resolveRemoteStorageOptions(given: RemoteStorageOptions): ResolvedRemoteStorageOptions {

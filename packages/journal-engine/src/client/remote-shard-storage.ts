@@ -18,6 +18,7 @@ import { hash32 } from '@robustmq/stdx/hash32';
 import { type Logger, toLogger } from '@robustmq/stdx/logger';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
+import { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import {
   type AppendListener,
   type AppendOptions,
@@ -58,6 +59,7 @@ import { NodeConnectionPool } from './node-connection-pool.js';
 import { rejectIfMoved } from './reject-if-shard-moved.js';
 import {
   check,
+  REMOTE_OPTIONS,
   type RemoteStorageOptions,
   type ResolvedRemoteStorageOptions,
   resolveRemoteStorageOptions,
@@ -138,7 +140,7 @@ export class RemoteShardStorage extends ShardStorage {
     readonly calls: RetryingCaller;
     readonly nodeId: number | undefined;
   }) {
-    super();
+    super(parts.logger);
     const { options, clock, prng, meta, offsets, nodes, capabilities, logger, nodeId } = parts;
     this.capabilities = capabilities;
     this.#options = options;
@@ -187,6 +189,7 @@ export class RemoteShardStorage extends ShardStorage {
     checkOptions(check, 'deps', deps);
     const { clock = given.clock ?? systemClock, prng = createPrng(randomUUID()), metrics = nullMetrics, nodeId } = deps;
     const logger = toLogger(deps.logger ?? given.logger);
+    new UnknownOptions(logger).check('RemoteShardStorage.open()', given, REMOTE_OPTIONS);
     const { secret, credentials } = options;
     const peers = deps.meta && deps.findNodes ? {} : check.object('peers', given.peers);
     const listed = Object.entries(peers).map(([node, address]) => ({ node: Number(node), address }));

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { assert } from '@robustmq/stdx/assert';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
-import { type OptionRange, resolveRanges } from '@robustmq/stdx/option-ranges';
+import { type OptionRange, optionNames, resolveRanges } from '@robustmq/stdx/option-ranges';
 import { check, JournalError } from './errors.js';
 
 export interface JournalOptions {
@@ -280,6 +280,18 @@ const RANGES: Readonly<Record<NumericOption, OptionRange>> = {
   producersMax: { standard: 10_000, low: 1, high: 10_000_000 },
   firstOffset: { standard: 0, low: 0, high: Number.MAX_SAFE_INTEGER },
 };
+
+export const JOURNAL_OPTIONS: readonly string[] = [
+  'directory',
+  'lostDisks',
+  'clusterName',
+  'nodeId',
+  'zone',
+  'twoNodePolicy',
+  'leftAlone',
+  'isFactorDerived',
+  ...optionNames(RANGES),
+];
 
 // The defaults must be consistent with each other.
 const R = RANGES;

@@ -13,7 +13,7 @@ import { GrpcMetaClient } from './grpc-meta-client.js';
 import { REQUIRE_LEADER_KEY } from './grpc-metadata-keys.js';
 import type { DisposableMetaClient } from './meta-client-interface.js';
 import { NamespacedMetaClient } from './namespaced-meta-client.js';
-import { checkOptions } from './option-types.js';
+import { checkAllOptions } from './option-types.js';
 import { tlsCredentials } from './tls-credentials.js';
 
 /**
@@ -30,10 +30,15 @@ const CHANNEL_OPTIONS: ChannelOptions = {
  * Returns a client for an external etcd 3.4 or later. It connects on first use. Errors: INVALID_ARGUMENT, INVALID.
  */
 export function connectEtcd(given: ConnectEtcdOptions, deps: ConnectMetaDeps = {}): DisposableMetaClient {
-  const options = checkOptions('options', given, {
-    required: ['endpoints'],
-    optional: ['namespace', 'user', 'tls', 'requestTimeoutMs', 'attemptTimeoutMs'],
-  });
+  const options = checkAllOptions(
+    'connectEtcd()',
+    given,
+    {
+      required: ['endpoints'],
+      optional: ['namespace', 'user', 'tls', 'requestTimeoutMs', 'attemptTimeoutMs', 'clock', 'logger'],
+    },
+    deps?.logger,
+  );
   const { addresses, namespace, user, tls, limits, requestTimeoutMs, attemptTimeoutMs } = resolveEtcdOptions(options);
   const { clock, prng, logger } = resolveClientDeps(options, deps);
   const client = new GrpcMetaClient({

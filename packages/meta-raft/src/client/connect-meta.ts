@@ -9,7 +9,7 @@ import { GrpcMetaClient } from './grpc-meta-client.js';
 import { GROUP_KEY } from './grpc-metadata-keys.js';
 import { type KnownMembers, MemberDiscovery, type MemberIds } from './member-discovery.js';
 import type { DisposableMetaClient } from './meta-client-interface.js';
-import { checkOptions } from './option-types.js';
+import { checkAllOptions, checkOptions } from './option-types.js';
 
 export interface ConnectMetaDeps {
   /** Default: the `clock` option. */
@@ -31,10 +31,25 @@ export interface ConnectMetaDeps {
  * Returns a client for a metadata cluster. It connects on first use. Errors: INVALID_ARGUMENT, INVALID.
  */
 export function connectMeta(given: ConnectMetaOptions, deps: ConnectMetaDeps = {}): DisposableMetaClient {
-  const options = checkOptions('options', given, {
-    required: ['endpoints'],
-    optional: ['group', 'members', 'secret', 'credentials', 'requestTimeoutMs', 'attemptTimeoutMs', 'writeRetries'],
-  });
+  const options = checkAllOptions(
+    'connectMeta()',
+    given,
+    {
+      required: ['endpoints'],
+      optional: [
+        'group',
+        'members',
+        'secret',
+        'credentials',
+        'requestTimeoutMs',
+        'attemptTimeoutMs',
+        'writeRetries',
+        'clock',
+        'logger',
+      ],
+    },
+    deps?.logger,
+  );
   const { requestTimeoutMs, attemptTimeoutMs, writeRetries, limits } = resolveConnectOptions(options);
   const { group } = options;
   const { clock, prng, logger } = resolveClientDeps(options, deps);

@@ -44,6 +44,7 @@ import { ProposalStreamPool } from './proposal-stream-pool.js';
 import { RequestSequence } from './request-sequence.js';
 import type { Attempt } from './retry.js';
 import { ambiguousRetry, isAppliedAtMostOnce } from './retry-safety-rules.js';
+import { UnknownCallOptions } from './unknown-call-options.js';
 
 export interface GrpcMetaClientInit extends GrpcCallsInit {
   readonly group: GroupName;
@@ -84,10 +85,12 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
   readonly #proposals: ProposalStreamPool;
   readonly #keepAlives: KeepAliveStream;
   readonly #watches = new Set<GrpcWatch>();
+  readonly #unknownOptions: UnknownCallOptions;
   #phase: 'open' | 'closed' = 'open';
 
   constructor(init: GrpcMetaClientInit) {
     this.#init = init;
+    this.#unknownOptions = new UnknownCallOptions(init.logger);
     this.#requests = new RequestSequence(undefined, init.clock);
     this.#calls = new GrpcRetryFailover(init);
     this.#proposals = new ProposalStreamPool(init);
@@ -100,6 +103,8 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
   }
 
   async range(selector: KeySelector, options: RangeOptions = {}): Promise<RangeResult> {
+    this.#unknownOptions.check('get() or range()', options);
+    this.#unknownOptions.check('a selector', selector);
     const query = toQuery(selector, options, this.#init.limits);
     const request = { ...queryToWire(query), serializable: options.consistency === 'serializable' };
     return this.#calls.attempts(
@@ -116,6 +121,7 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
   }
 
   async put(key: string, value: BytesLike, options: PutOptions = {}): Promise<{ readonly revision: number }> {
+    this.#unknownOptions.check('put()', options);
     const { lease } = check.object('options', options);
     const transaction = toPut({ key, value, ...(lease === undefined ? {} : { lease }) }, this.#init.limits);
     const { revision } = await this.#transact(transaction, options);
@@ -126,6 +132,7 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
     selector: KeySelector | string,
     options: CallOptions = {},
   ): Promise<{ readonly revision: number; readonly deleted: number }> {
+    this.#unknownOptions.check('delete()', options);
     const transaction = toTransaction({ when: [], then: [{ delete: toSelector(selector) }] }, this.#init.limits);
     const { revision, answers } = await this.#transact(transaction, options);
     const [answer] = answers;
@@ -133,10 +140,14 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
   }
 
   async transact(transaction: TransactionInput, options: CallOptions = {}): Promise<TransactionResult> {
-    return toTransactionResult(await this.#transact(toTransaction(transaction, this.#init.limits), options));
+    this.#unknownOptions.check('transact()', options);
+    const wanted = toTransaction(transaction, this.#init.limits);
+    this.#unknownOptions.checkTransaction(transaction);
+    return toTransactionResult(await this.#transact(wanted, options));
   }
 
   async grantLease(ttlMs: number, options: CallOptions = {}): Promise<Lease> {
+    this.#unknownOptions.check('grantLease()', options);
     const request = { TTL: toTtlMs(ttlMs) / 1000, ID: '0' };
     // A retry may grant a second lease, but the orphaned one simply expires.
     const granted = await this.#write({ options, twice: 'harmless' }, (attempt, identity) =>
@@ -146,6 +157,7 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
   }
 
   async keepLeaseAlive(id: LeaseId, options: CallOptions = {}): Promise<{ readonly ttlMs: number }> {
+    this.#unknownOptions.check('keepLeaseAlive()', options);
     checkCallOptions(options);
     toLeaseId(id);
     const ttlMs = await this.#calls.attempts(
@@ -161,6 +173,7 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
   }
 
   async revokeLease(id: LeaseId, options: CallOptions = {}): Promise<void> {
+    this.#unknownOptions.check('revokeLease()', options);
     const tally = { ambiguous: 0 };
     const request = { ID: toLeaseId(id) };
     try {
@@ -174,6 +187,8 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
   }
 
   watch(selector: KeySelector | string, options: WatchOptions = {}): AsyncIterable<WatchBatch> {
+    this.#unknownOptions.check('watch()', options);
+    this.#unknownOptions.check('a selector', selector);
     checkCallOptions(options);
     this.#checkOpen();
     const { endpoints, limits, clock, prng, logger } = this.#init;
@@ -186,6 +201,7 @@ export class GrpcMetaClient implements MetaClient, AsyncDisposable {
       prng,
       logger,
       newestRevision: async () => (await this.range(toSelector(selector), { limit: 1 })).revision,
+      onAnswer: this.#init.onAnswer,
       onClose: (closed) => this.#watches.delete(closed),
     });
     this.#watches.add(watch);

@@ -17,6 +17,8 @@ import type { WatchBatch } from './meta-client-interface.js';
 import { fromRpcFailure } from './rpc-status.js';
 
 export interface GrpcWatchInit {
+  /** Called when a member has accepted the watch. */
+  readonly onAnswer?: (() => void) | undefined;
   readonly endpoints: EndpointConnections;
   readonly range: KeyRange;
   readonly fromRevision: number | undefined;
@@ -170,6 +172,7 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
       return;
     }
     if (response.created) {
+      this.#init.onAnswer?.();
       this.#backoff.reset();
       this.#denials = 0;
       // A watch without a start revision starts after this revision.

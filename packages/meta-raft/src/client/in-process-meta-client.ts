@@ -1,4 +1,5 @@
 import type { BytesLike } from '@robustmq/stdx/argument-checks';
+import type { Logger } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
 import { check, MetaError } from '../errors.js';
 import type { CommandBody, CommandResult, RequestIdentity } from '../state/command.js';
@@ -35,12 +36,14 @@ import type {
 } from './meta-client-interface.js';
 import { RequestSequence } from './request-sequence.js';
 import type { StateAccess } from './state-access-interface.js';
+import { UnknownCallOptions } from './unknown-call-options.js';
 
 export interface LocalMetaClientDeps {
   readonly access: StateAccess;
   readonly limits: RequestLimits;
   /** The source of lease ids. */
   readonly prng: Prng;
+  readonly logger?: Logger;
   /** Numbers the writes. Defaults to a new sequence. */
   readonly requests?: RequestSequence;
 }
@@ -50,10 +53,12 @@ export class LocalMetaClient implements MetaClient, AsyncDisposable {
   readonly #deps: LocalMetaClientDeps;
   readonly #requests: RequestSequence;
   readonly #watches = new Set<LocalWatch>();
+  readonly #unknownOptions: UnknownCallOptions;
   #phase: 'open' | 'closed' = 'open';
 
   constructor(deps: LocalMetaClientDeps) {
     this.#deps = deps;
+    this.#unknownOptions = new UnknownCallOptions(deps.logger);
     this.#requests = deps.requests ?? new RequestSequence();
   }
 
@@ -63,6 +68,8 @@ export class LocalMetaClient implements MetaClient, AsyncDisposable {
   }
 
   async range(selector: KeySelector, options: RangeOptions = {}): Promise<RangeResult> {
+    this.#unknownOptions.check('get() or range()', options);
+    this.#unknownOptions.check('a selector', selector);
     this.#checkOpen();
     const query = toQuery(selector, options, this.#deps.limits);
     const { access } = this.#deps;
@@ -73,6 +80,7 @@ export class LocalMetaClient implements MetaClient, AsyncDisposable {
   }
 
   async put(key: string, value: BytesLike, options: PutOptions = {}): Promise<{ readonly revision: number }> {
+    this.#unknownOptions.check('put()', options);
     const { lease } = check.object('options', options);
     const transaction = toPut({ key, value, ...(lease === undefined ? {} : { lease }) }, this.#deps.limits);
     const result = await this.#propose({ kind: 'transact', ...transaction }, options);
@@ -83,6 +91,7 @@ export class LocalMetaClient implements MetaClient, AsyncDisposable {
     selector: KeySelector | string,
     options: CallOptions = {},
   ): Promise<{ readonly revision: number; readonly deleted: number }> {
+    this.#unknownOptions.check('delete()', options);
     const transaction = toTransaction({ when: [], then: [{ delete: toSelector(selector) }] }, this.#deps.limits);
     const result = accepted(await this.#propose({ kind: 'transact', ...transaction }, options), 'transacted');
     const answer = result.answers[0];
@@ -90,11 +99,14 @@ export class LocalMetaClient implements MetaClient, AsyncDisposable {
   }
 
   async transact(transaction: TransactionInput, options: CallOptions = {}): Promise<TransactionResult> {
+    this.#unknownOptions.check('transact()', options);
     const wanted = toTransaction(transaction, this.#deps.limits);
+    this.#unknownOptions.checkTransaction(transaction);
     return toTransactionResult(accepted(await this.#propose({ kind: 'transact', ...wanted }, options), 'transacted'));
   }
 
   async grantLease(ttlMs: number, options: CallOptions = {}): Promise<Lease> {
+    this.#unknownOptions.check('grantLease()', options);
     // There are 2^48 ids, so the chance of a collision among a million leases is below 0.2 %. A grant with a colliding
     // id fails with an error.
     const id = String(this.#deps.prng.between(1, 2 ** 48));
@@ -104,16 +116,20 @@ export class LocalMetaClient implements MetaClient, AsyncDisposable {
   }
 
   async keepLeaseAlive(id: LeaseId, options: CallOptions = {}): Promise<{ readonly ttlMs: number }> {
+    this.#unknownOptions.check('keepLeaseAlive()', options);
     checkCallOptions(options);
     this.#checkOpen();
     return abortable(this.#deps.access.keepLeaseAlive(toLeaseId(id), options), options.signal);
   }
 
   async revokeLease(id: LeaseId, options: CallOptions = {}): Promise<void> {
+    this.#unknownOptions.check('revokeLease()', options);
     accepted(await this.#propose({ kind: 'revoke-lease', id: toLeaseId(id) }, options), 'lease-revoked');
   }
 
   watch(selector: KeySelector | string, options: WatchOptions = {}): AsyncIterable<WatchBatch> {
+    this.#unknownOptions.check('watch()', options);
+    this.#unknownOptions.check('a selector', selector);
     checkCallOptions(options);
     this.#checkOpen();
     const watch = new LocalWatch({

@@ -13,7 +13,7 @@ import { check, MetaError } from '../errors.js';
 import { toTtlMs } from './call-to-command-mapping.js';
 import { LeaseRenewer } from './lease-renewer.js';
 import { type CallOptions, type MetaClient, unchanged } from './meta-client-interface.js';
-import { type ClockDeps, checkOptions, clockOf } from './option-types.js';
+import { type ClockDeps, checkAllOptions, clockOf } from './option-types.js';
 
 const DEFAULT_TTL_MS = 10_000;
 const RETRY_MS = 250;
@@ -44,7 +44,7 @@ export interface Leadership extends AsyncDisposable {
  */
 export async function campaign(meta: MetaClient, given: CampaignOptions, deps: ClockDeps = {}): Promise<Leadership> {
   check.object('meta', meta, ['range', 'transact']);
-  const options = checkOptions('options', given, { required: ['key', 'value'], optional: ['ttlMs', 'signal'] });
+  const options = checkAllOptions('campaign()', given, { required: ['key', 'value'], optional: ['ttlMs', 'signal'] });
   toTtlMs(options.ttlMs ?? DEFAULT_TTL_MS); // fail now, not when the current leader resigns
   const clock = clockOf(deps);
   const { key, signal = new AbortController().signal } = options;

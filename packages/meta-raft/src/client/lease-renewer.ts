@@ -14,7 +14,7 @@ import { LONG_AGO, later, type Moment, momentOf } from '@robustmq/stdx/dual-cloc
 import { check, MetaError } from '../errors.js';
 import { checkCallOptions } from './call-arguments.js';
 import type { CallOptions, LeaseId, MetaClient } from './meta-client-interface.js';
-import { checkOptions, clockOf } from './option-types.js';
+import { checkAllOptions, checkOptions, clockOf } from './option-types.js';
 
 export interface LeaseRenewerOptions {
   /** The TTL of each lease, in milliseconds. */
@@ -51,7 +51,7 @@ export class LeaseRenewer implements AsyncDisposable {
 
   /** Errors: INVALID_ARGUMENT. */
   constructor(options: LeaseRenewerOptions, deps: LeaseRenewerDeps) {
-    const given = checkOptions('options', options, {
+    const given = checkAllOptions('LeaseRenewer', options, {
       required: ['ttlMs'],
       optional: ['renewEveryMs', 'renewalTimeoutMs'],
     });

@@ -58,6 +58,7 @@ export class NamespacedMetaClient implements MetaClient, AsyncDisposable {
   async transact(transaction: TransactionInput, options?: CallOptions): Promise<TransactionResult> {
     const { when, then, otherwise } = checkTransaction(transaction);
     const wanted: TransactionInput = {
+      ...transaction, // the inner client warns about unknown fields
       when: when.map((compare): Compare => ({ ...compare, key: this.#longKey(compare.key) })),
       then: then.map((operation) => this.#longOperation(operation)),
       otherwise: otherwise.map((operation) => this.#longOperation(operation)),

@@ -1,6 +1,8 @@
 // Checks the types of options objects. An option has the same name and type in every function of this package.
 
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
+import { type LoggerOption, toLogger } from '@robustmq/stdx/logger';
+import { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import { check } from '../errors.js';
 import { checkNumber } from './call-arguments.js';
 
@@ -95,6 +97,11 @@ const TYPES = {
 
 type OptionName<Options> = keyof Options & keyof typeof TYPES;
 
+interface OptionNames<Options> {
+  readonly required?: readonly OptionName<Options>[];
+  readonly optional?: readonly OptionName<Options>[];
+}
+
 /**
  * Checks the listed options of the argument `name`. Returns a copy in which null, as from JSON, means absent. Errors:
  * INVALID_ARGUMENT.
@@ -102,7 +109,7 @@ type OptionName<Options> = keyof Options & keyof typeof TYPES;
 export function checkOptions<Options extends object>(
   name: string,
   given: Options,
-  names: { readonly required?: readonly OptionName<Options>[]; readonly optional?: readonly OptionName<Options>[] },
+  names: OptionNames<Options>,
 ): Options {
   const options: Options = { ...check.object(name, given) };
   const { required = [], optional: others = [] } = names;
@@ -113,6 +120,20 @@ export function checkOptions<Options extends object>(
       Reflect.set(options, option, value);
     } else Reflect.deleteProperty(options, option);
   }
+  return options;
+}
+
+/** Like checkOptions() for a complete list of options: warns about any others. */
+export function checkAllOptions<Options extends object>(
+  call: string,
+  given: Options,
+  names: OptionNames<Options>,
+  logger?: LoggerOption,
+): Options {
+  const options = checkOptions('options', given, names);
+  const target = logger ?? Object(options).logger;
+  const known = [...(names.required ?? []), ...(names.optional ?? [])];
+  new UnknownOptions(toLogger(target ? check.object('logger', target) : undefined)).check(call, given, known);
   return options;
 }
 

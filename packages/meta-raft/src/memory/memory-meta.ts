@@ -3,7 +3,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { DEFAULT_REQUEST_LIMITS } from '../client/connect-options.js';
 import { LocalMetaClient } from '../client/in-process-meta-client.js';
 import type { DisposableMetaClient, MetaClient } from '../client/meta-client-interface.js';
-import { checkOptions } from '../client/option-types.js';
+import { checkAllOptions } from '../client/option-types.js';
 import { RequestSequence } from '../client/request-sequence.js';
 import { check } from '../errors.js';
 import type { Digest } from '../state/record-change-sink.js';
@@ -40,7 +40,7 @@ export interface MemoryMeta extends DisposableMetaClient {
  * the clients that they get from connect(). Errors: INVALID_ARGUMENT.
  */
 export function createMemoryMeta(options: MemoryMetaOptions = {}): MemoryMeta {
-  checkOptions('options', options, { optional: ['clock', 'seed'] });
+  checkAllOptions('createMemoryMeta()', options, { optional: ['clock', 'seed'] });
   const access = new MemoryStateAccess(options.clock ?? systemClock);
   const prng = createPrng(options.seed ?? 'memory-meta');
   let clients = 0;

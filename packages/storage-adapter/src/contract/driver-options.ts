@@ -7,7 +7,7 @@ import type { Offset } from './record.js';
 export interface DriverOptions {
   /** The source of timestamps and timers. Default: the system clock. */
   readonly clock?: Clock | undefined;
-  /** `console` or a pino logger. Default: nothing is logged. */
+  /** `console` or a pino logger. Default: only mistakes of the caller are logged, to stderr. */
   readonly logger?: LoggerOption | undefined;
   /** The offset at which new shards start. Raise it if readers keep offsets of data that was lost. Default: 0. */
   readonly firstOffset?: number | undefined;
@@ -30,3 +30,5 @@ export function resolveDriverOptions(
     firstOffset: parseOffsetArgument('firstOffset', firstOffset ?? 0),
   };
 }
+
+export const DRIVER_OPTIONS: readonly string[] = ['clock', 'logger', 'firstOffset'];

@@ -21,7 +21,7 @@ export interface ReadResult {
   readonly end: Offset;
 }
 
-/** Called with the new log end when records become readable. Must not throw or block. */
+/** Called with the new log end when records become readable. Must not block. An exception is logged. */
 export type EndListener = (end: Offset) => void;
 
 /** Identifies what a listener wanted at some time. The application chooses both numbers. */
@@ -49,7 +49,7 @@ export interface AppendedPage {
  */
 export type PageDemand = 'immediate' | 'batched' | 'none';
 
-/** The listener of watch(). Its methods must not throw or block. */
+/** The listener of watch(). Its methods must not block. An exception is logged. */
 export interface AppendListener {
   readonly onEnd: EndListener;
   /** Receives committed records. Pages may leave gaps or overlap. */

@@ -19,6 +19,10 @@
 
 import { isDate } from 'node:util/types';
 import type { BytesLike } from '@robustmq/stdx/argument-checks';
+import { AssertionFailure } from '@robustmq/stdx/assert';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import {
   check,
   parseExistingShard,
@@ -33,9 +37,10 @@ import {
 import type { Capabilities } from './capabilities.js';
 import { StorageError } from './errors.js';
 import { type FeedHint, parseFeedHints } from './feed-hint.js';
+import { guarded, guardedAppendListener } from './listener-guard.js';
 import type { AppendListener, EndListener, ReadOptions, ReadResult } from './read-types.js';
 import type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './record.js';
-import { parseConfig, type ShardConfig } from './shard-config.js';
+import { parseConfig, SHARD_LIMIT_FIELDS, type ShardConfig } from './shard-config.js';
 import { type FollowHandler, type FollowListener, ShardTailer, toFollowHandler } from './shard-tailer.js';
 import { type Source, Subscriptions } from './subscriptions.js';
 import type { WriterClaim } from './writer-fencing-rules.js';
@@ -99,6 +104,11 @@ export interface WatchOptions {
 export interface FollowOptions extends WatchOptions {
   /** The first offset. Default: the log start. */
   readonly from?: number | undefined;
+  /**
+   * Called if the records from `from` up to `logStart` were deleted before they were read. The iteration then continues
+   * at `logStart`. Default: it fails with OFFSET_OUT_OF_RANGE.
+   */
+  readonly onTrimmed?: ((from: Offset, logStart: Offset) => void) | undefined;
 }
 
 /** A consumer group's position in a shard. By convention, it is the next offset to process. */
@@ -123,6 +133,18 @@ export const TOMBSTONE_MS = 24 * 60 * 60 * 1000;
 /** The concurrency for drivers that read each group's offsets separately. */
 const GROUPS_READ_TOGETHER = 256;
 
+const OPTIONS = {
+  'createShard()': ['cleanup', 'durability', ...SHARD_LIMIT_FIELDS],
+  'deleteShard()': ['keepOffsets'],
+  'append()': ['producer', 'ifEnd', 'priority', 'feedHints'],
+  'read()': ['from', 'maxRecords', 'maxBytes'],
+  'readByKey()': ['key'],
+  'readByTag()': ['tag', 'from', 'maxRecords', 'maxBytes'],
+  'watch()': ['signal'],
+  'follow()': ['from', 'signal', 'onTrimmed'],
+  'commitOffsets()': ['generation'],
+};
+
 interface OwnClaim {
   readonly onFenced: (error: StorageError) => void;
   /** The error with which this claim was fenced. It is permanent, because epochs only increase. */
@@ -143,6 +165,14 @@ export abstract class ShardStorage implements AsyncDisposable {
   #claim: OwnClaim | undefined;
   #appendObserver: ((shard: ShardId, appended: Promise<unknown>) => void) | undefined;
   readonly #subscriptions = new Subscriptions((shard, listener) => this._onShardGone(shard, listener));
+  readonly #logger: Logger | undefined;
+  readonly #unknownOptions: UnknownOptions;
+
+  /** The logger receives unknown options and failures of listeners. Default: stderr. */
+  constructor(logger?: Logger) {
+    this.#logger = typeof logger?.warn === 'function' ? logger : undefined; // a subclass may pass on its own arguments
+    this.#unknownOptions = new UnknownOptions(this.#logger);
+  }
 
   /** Only an `open` storage accepts calls. */
   get state(): StorageState {
@@ -152,7 +182,7 @@ export abstract class ShardStorage implements AsyncDisposable {
   /**
    * Claims the storage with an epoch that is unique to this process. Rejects with CLAIM_FENCED if a higher epoch was
    * already claimed. If a higher epoch is claimed later, `onFenced` is called once, before the first fenced write
-   * rejects; it must not throw. A storage without a claim neither fences nor is fenced.
+   * rejects. A storage without a claim neither fences nor is fenced.
    *
    * - An epoch makes this process the exclusive writer, and fences all lower epochs, including named ones.
    * - A WriterClaim makes it one of several concurrent writers, and fences lower epochs of the same name.
@@ -164,7 +194,7 @@ export abstract class ShardStorage implements AsyncDisposable {
     check.function('onFenced', onFenced);
     if (typeof claim === 'object') await this._claimAs(this.#parseWriterClaim(claim));
     else await this._claim(check.integer('the epoch of the claim', claim, { low: 1 }));
-    this.#claim = { onFenced, fence: undefined };
+    this.#claim = { onFenced: guarded('onFenced', onFenced, this.#logger), fence: undefined };
   }
 
   /**
@@ -190,6 +220,7 @@ export abstract class ShardStorage implements AsyncDisposable {
   async createShard(name: string, config: Partial<ShardConfig> = {}): Promise<ShardId> {
     this.#assertOpen();
     const shard = parseShardId(name);
+    this.#checkOptions('createShard()', config);
     await this.#write(() => this._createShard(shard, this.#supportedConfig(parseConfig(config))));
     return shard;
   }
@@ -207,11 +238,13 @@ export abstract class ShardStorage implements AsyncDisposable {
 
   /**
    * Deletes a shard and ends its followers. With `capabilities.offsetDeletion`, it then deletes the offsets that groups
-   * have committed for the shard. Errors: SHARD_NOT_FOUND.
+   * have committed for the shard. A number as `options`, which map() passes, is ignored. Errors: SHARD_NOT_FOUND.
    */
-  async deleteShard(shard: string, options: DeleteShardOptions = {}): Promise<void> {
+  async deleteShard(shard: string, options: DeleteShardOptions | number = {}): Promise<void> {
+    this.#checkOptions('deleteShard()', options);
+    const given = Number.isFinite(options) ? {} : Object(check.object('options', options));
     const id = this.#target(shard);
-    const keepOffsets = check.boolean('keepOffsets', check.object('options', options).keepOffsets ?? false);
+    const keepOffsets = check.boolean('keepOffsets', given.keepOffsets ?? false);
     await this.#write(() => this._deleteShard(id, { keepOffsets }));
     this.#subscriptions.onDeleted(id);
   }
@@ -259,6 +292,7 @@ export abstract class ShardStorage implements AsyncDisposable {
 
   #parseAppendOptions(options: AppendOptions<number>, records: number): AppendOptions {
     const { producer, ifEnd, priority, feedHints } = check.object('options', options);
+    this.#checkOptions('append()', options);
     const parsed: { -readonly [Name in keyof AppendOptions]: AppendOptions[Name] } = {};
     if (producer !== undefined) parsed.producer = parseProducer(producer, records);
     if (priority !== undefined) parsed.priority = check.oneOf('priority', priority, ['reclaim'] as const);
@@ -270,9 +304,9 @@ export abstract class ShardStorage implements AsyncDisposable {
     return parsed;
   }
 
-  /** Passes each valid append to the observer, for monitoring. Replaces the previous observer. It must not throw. */
+  /** Passes each valid append to the observer, for monitoring. Replaces the previous observer. */
   observeAppends(observer: (shard: ShardId, appended: Promise<unknown>) => void): void {
-    this.#appendObserver = check.function('observer', observer);
+    this.#appendObserver = guarded('observeAppends', check.function('observer', observer), this.#logger);
   }
 
   /**
@@ -283,6 +317,7 @@ export abstract class ShardStorage implements AsyncDisposable {
   read(shard: ShardId, options: ReadOptions): Promise<ReadResult>;
   async read(shard: string, options: Partial<ReadOptions<number>> = {}): Promise<ReadResult> {
     const id = this.#target(shard);
+    this.#checkOptions('read()', options);
     const limits = parseReadLimits(check.object('options', options));
     const from = parseFrom(options) ?? (await this._describeShard(id)).logStart;
     return await this._read(id, { from, ...limits });
@@ -300,6 +335,7 @@ export abstract class ShardStorage implements AsyncDisposable {
   /** Returns the latest record with a key, if there is one. Errors: SHARD_NOT_FOUND, NOT_SUPPORTED. */
   async readByKey(shard: string, query: string | KeyQuery): Promise<StoredRecord | undefined> {
     const id = this.#target(shard);
+    this.#checkOptions('readByKey()', query);
     const key = check.string('key', typeof query === 'object' ? query?.key : query);
     if (!this.capabilities.readByKey) throw unsupported('readByKey');
     return await this._readByKey(id, { key });
@@ -308,6 +344,7 @@ export abstract class ShardStorage implements AsyncDisposable {
   /** Reads one page of the records with a tag. Errors: SHARD_NOT_FOUND, OFFSET_OUT_OF_RANGE, NOT_SUPPORTED. */
   async readByTag(shard: string, query: Pick<TagQuery, 'tag'> & Partial<ReadOptions<number>>): Promise<ReadResult> {
     const id = this.#target(shard);
+    this.#checkOptions('readByTag()', query);
     const tag = check.string('tag', check.object('query', query).tag);
     const limits = parseReadLimits(query);
     const from = parseFrom(query) ?? (await this._describeShard(id)).logStart;
@@ -320,7 +357,7 @@ export abstract class ShardStorage implements AsyncDisposable {
    * shard is deleted; iterate over watch() for that. Errors: SHARD_NOT_FOUND from a local driver.
    */
   onEnd(shard: string, listener: EndListener): () => void {
-    return this._onEnd(this.#target(shard), check.function('listener', listener));
+    return this._onEnd(this.#target(shard), guarded('onEnd', check.function('listener', listener), this.#logger));
   }
 
   /**
@@ -343,7 +380,12 @@ export abstract class ShardStorage implements AsyncDisposable {
   watch(shard: string, given: WatchOptions | AppendListener = {}): AsyncIterableIterator<Offset> | (() => void) {
     const id = this.#target(shard);
     check.object('options or listener', given);
-    if (isAppendListener(given)) return this._watch(id, check.object('listener', given, APPEND_LISTENER_METHODS));
+    if (isAppendListener(given))
+      return this._watch(
+        id,
+        guardedAppendListener(check.object('listener', given, APPEND_LISTENER_METHODS), this.#logger),
+      );
+    this.#checkOptions('watch()', given);
     return this.#ends(id, check.signal('signal', given.signal));
   }
 
@@ -364,7 +406,7 @@ export abstract class ShardStorage implements AsyncDisposable {
   /**
    * Yields existing and future records in order, from all writers. Ends when the signal aborts or the storage is
    * closed. Errors: SHARD_NOT_FOUND, also if the shard is deleted later; OFFSET_OUT_OF_RANGE, also if retention
-   * overtakes the consumer.
+   * overtakes a consumer without `onTrimmed`.
    */
   follow<Compat extends never = never>(
     shard: string,
@@ -382,31 +424,48 @@ export abstract class ShardStorage implements AsyncDisposable {
     if (handler === undefined) {
       if (typeof given === 'number')
         throw check.error('handler', handler, 'callbacks after an offset, or the options { from } instead of it');
-      return this.#records(id, parseFrom(check.object('options', given)), check.signal('signal', given.signal));
+      const { signal, onTrimmed } = check.object('options', given);
+      this.#checkOptions('follow()', given);
+      if (onTrimmed !== undefined) check.function('onTrimmed', onTrimmed);
+      return this.#records(id, parseFrom(given), { signal: check.signal('signal', signal), onTrimmed });
     }
     const from = parseOffsetArgument('from', given);
     const { onRecords, onError } = toFollowHandler(handler);
     return this.#subscriptions.add(
       id,
-      (fail) => this._follow(id, from, toFollowHandler({ onRecords, onError: fail })),
-      (error) => error && onError(error),
+      (fail) => this._follow(id, from, toFollowHandler({ onRecords: failingOnThrow(onRecords, fail), onError: fail })),
+      guarded('onError', (error) => error && onError(error), this.#logger),
     );
   }
 
   async *#records(
     shard: ShardId,
     from: Offset | undefined,
-    signal: AbortSignal | undefined,
+    { signal, onTrimmed }: FollowOptions,
   ): AsyncGenerator<StoredRecord> {
-    const start = from ?? (await this.describeShard(shard)).logStart;
-    if (this.#state !== 'open') return;
+    let next = from ?? (await this.describeShard(shard)).logStart;
     const source: Source<StoredRecord> = (emit, onError) => {
       const onRecords = async ({ records }: ReadResult): Promise<void> => {
         for (const record of records) await emit(record);
       };
-      return this._follow(shard, start, toFollowHandler({ onRecords, onError }));
+      return this._follow(shard, next, toFollowHandler({ onRecords, onError }));
     };
-    yield* this.#subscriptions.iterate(shard, source, signal);
+    while (this.state === 'open') {
+      try {
+        for await (const record of this.#subscriptions.iterate(shard, source, signal)) {
+          next = (record.offset + 1) as Offset; // at most the log end
+          yield record;
+        }
+        return;
+      } catch (error) {
+        if (!onTrimmed || !(error instanceof StorageError) || error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
+        if (this.#state !== 'open') return;
+        const { logStart } = await this._describeShard(shard);
+        if (next >= logStart) throw error;
+        onTrimmed(next, logStart);
+        next = logStart;
+      }
+    }
   }
 
   /**
@@ -433,6 +492,7 @@ export abstract class ShardStorage implements AsyncDisposable {
       offset: parseOffsetArgument('offset', entry.offset),
     }));
     const { generation = 0 } = check.object('options', options);
+    this.#checkOptions('commitOffsets()', options);
     check.integer('generation', generation);
     if (generation > 0 && !this.capabilities.groupGenerations) throw unsupported('generations of groups');
     await this.#write(async () => {
@@ -472,6 +532,10 @@ export abstract class ShardStorage implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  #checkOptions(call: keyof typeof OPTIONS, options: unknown): void {
+    this.#unknownOptions.check(call, options, OPTIONS[call]);
   }
 
   #assertOpen(): void {
@@ -606,6 +670,21 @@ const APPEND_LISTENER_METHODS = ['onEnd', 'onPage', 'demand'];
 
 function isAppendListener(given: object): given is AppendListener {
   return APPEND_LISTENER_METHODS.some((method) => method in given);
+}
+
+/** A follower must not continue after a page that it could not handle. */
+function failingOnThrow(
+  onRecords: FollowHandler['onRecords'],
+  fail: FollowHandler['onError'],
+): FollowHandler['onRecords'] {
+  return async (page) => {
+    try {
+      await onRecords(page);
+    } catch (cause) {
+      if (cause instanceof AssertionFailure) throw cause;
+      fail(new StorageError('FAILED', `onRecords() failed: ${errorMessage(cause)}`, { cause }));
+    }
+  };
 }
 
 function parseFrom({ from }: Pick<FollowOptions, 'from'>): Offset | undefined {

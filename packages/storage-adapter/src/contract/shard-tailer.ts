@@ -11,7 +11,7 @@ const PAGE = { maxRecords: 4_096, maxBytes: 256 * KiB };
 export interface FollowHandler {
   /**
    * Receives every record from the start offset in order, from all writers. The next page is read once the returned
-   * promise resolves. Must not throw or reject. A page may be empty after compaction.
+   * promise resolves. If it throws or rejects, following fails with FAILED. A page may be empty after compaction.
    */
   onRecords(page: ReadResult): void | Promise<void>;
   /**

@@ -1,6 +1,7 @@
 import { MiB } from '@robustmq/stdx/byte-size';
-import { type OptionRange, resolveRanges } from '@robustmq/stdx/option-ranges';
+import { type OptionRange, optionNames, resolveRanges } from '@robustmq/stdx/option-ranges';
 import type { DriverOptions } from '../contract/driver-options.js';
+import { DRIVER_OPTIONS } from '../contract/driver-options.js';
 import { invalidArgument } from '../contract/errors.js';
 
 /** The options shared by all external drivers. */
@@ -44,6 +45,8 @@ const RANGES = {
   /** Startup should fail while the operator is still watching. */
   connectTimeoutMs: { standard: 10_000, low: 1, high: DAY_MS },
 } satisfies Record<string, OptionRange>;
+
+export const EXTERNAL_OPTIONS: readonly string[] = [...optionNames(RANGES), ...DRIVER_OPTIONS];
 
 export function resolveExternalStorageOptions(options: ExternalStorageOptions): ResolvedExternalStorageOptions {
   return resolveRanges(RANGES, options, invalidArgument);

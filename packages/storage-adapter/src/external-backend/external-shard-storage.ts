@@ -87,7 +87,7 @@ export class ExternalShardStorage extends ShardStorage {
 
   /** @internal */
   constructor(engine: ExternalEngine, options: ResolvedExternalStorageOptions, deps: ExternalStorageDeps) {
-    super();
+    super(deps.logger);
     const { clock, logger = nullLogger } = deps;
     this.capabilities = {
       durability: engine.durability,

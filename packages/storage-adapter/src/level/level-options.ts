@@ -1,7 +1,8 @@
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
-import { type OptionRange, resolveRanges } from '@robustmq/stdx/option-ranges';
+import { type OptionRange, optionNames, resolveRanges } from '@robustmq/stdx/option-ranges';
 import { check } from '../contract/argument-validation.js';
 import type { DriverOptions } from '../contract/driver-options.js';
+import { DRIVER_OPTIONS } from '../contract/driver-options.js';
 import { invalidArgument } from '../contract/errors.js';
 
 export interface LevelStorageOptions extends DriverOptions {
@@ -35,6 +36,8 @@ const RANGES = {
   /** Four times LevelDB's default, which yields fewer table files and still replays quickly. */
   writeBufferBytes: { standard: 16 * MiB, low: 64 * KiB, high: 1024 * MiB },
 } satisfies Record<string, OptionRange>;
+
+export const LEVEL_OPTIONS: readonly string[] = ['directory', ...optionNames(RANGES), ...DRIVER_OPTIONS];
 
 export function resolveLevelStorageOptions(options: LevelStorageOptions): ResolvedLevelStorageOptions {
   check.nonEmptyString('directory', options.directory);

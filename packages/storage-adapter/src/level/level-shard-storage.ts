@@ -7,6 +7,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { PeriodicTask } from '@robustmq/stdx/periodic-task';
+import { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import type { Level } from 'level';
 import { check } from '../contract/argument-validation.js';
 import type { Capabilities } from '../contract/capabilities.js';
@@ -33,6 +34,7 @@ import { LevelConsumerGroups } from './level-consumer-groups.js';
 import { LevelDatabase } from './level-database.js';
 import { newestKey } from './level-keys.js';
 import {
+  LEVEL_OPTIONS,
   type LevelStorageOptions,
   type ResolvedLevelStorageOptions,
   resolveLevelStorageOptions,
@@ -85,6 +87,7 @@ export class LevelShardStorage extends ShardStorage {
   ): Promise<LevelShardStorage> {
     const deps = { ...overrides, ...resolveDriverOptions(given, overrides) };
     if (deps.level !== undefined) check.function('level', deps.level);
+    new UnknownOptions(deps.logger).check('LevelShardStorage.open()', given, LEVEL_OPTIONS);
     const options = resolveLevelStorageOptions(given);
     const database = await LevelDatabase.open(options, deps.clock, deps.level);
     try {
@@ -105,7 +108,7 @@ export class LevelShardStorage extends ShardStorage {
     catalogue: LevelCatalogue;
     generations: Map<string, number>;
   }) {
-    super();
+    super(parts.deps.logger);
     const { options, deps, database, catalogue, generations } = parts;
     this.#clock = deps.clock;
     this.#logger = deps.logger ?? nullLogger;

@@ -4,11 +4,12 @@ import { at } from '@robustmq/stdx/at';
 import { firstWhere } from '@robustmq/stdx/binary-search';
 import { BufferSlabAllocator, ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
 import { type Clock, timeAgo } from '@robustmq/stdx/clock';
+import { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import { appendResult } from '../contract/append-result.js';
 import { check } from '../contract/argument-validation.js';
 import type { Capabilities } from '../contract/capabilities.js';
 import { assertEnd, assertGeneration } from '../contract/conflict-errors.js';
-import { type DriverOptions, resolveDriverOptions } from '../contract/driver-options.js';
+import { DRIVER_OPTIONS, type DriverOptions, resolveDriverOptions } from '../contract/driver-options.js';
 import { StorageError, shardDeleted, shardNotFound } from '../contract/errors.js';
 import { ProducerTable } from '../contract/idempotent-producer-table.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
@@ -50,8 +51,9 @@ export class MemoryShardStorage extends ShardStorage {
 
   /** Errors: INVALID_ARGUMENT. */
   constructor(deps: MemoryShardStorageDeps = {}) {
-    super();
-    const { clock, firstOffset } = resolveDriverOptions(deps);
+    const { clock, firstOffset, logger } = resolveDriverOptions(deps);
+    super(logger);
+    new UnknownOptions(logger).check('MemoryShardStorage', deps, ['shards', ...DRIVER_OPTIONS]);
     if (deps.shards !== undefined && !(deps.shards instanceof MemoryShards))
       throw check.error('shards', deps.shards, 'a MemoryShards');
     this.#clock = clock;

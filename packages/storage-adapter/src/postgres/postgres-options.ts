@@ -2,6 +2,7 @@ import { inRange } from '@robustmq/stdx/option-ranges';
 import { check } from '../contract/argument-validation.js';
 import { invalidArgument } from '../contract/errors.js';
 import {
+  EXTERNAL_OPTIONS,
   type ExternalStorageOptions,
   type ResolvedExternalStorageOptions,
   resolveExternalStorageOptions,
@@ -47,3 +48,5 @@ function withPlainSslMode(url: string): string {
     ? url
     : url.replace(/(?<=[?&]sslmode=)(prefer|require|verify-ca)(?=&|$)/, 'verify-full');
 }
+
+export const POSTGRES_OPTIONS: readonly string[] = ['url', 'schema', 'connectionsMax', ...EXTERNAL_OPTIONS];

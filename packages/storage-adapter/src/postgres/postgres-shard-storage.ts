@@ -3,6 +3,7 @@
 
 import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import type { Durability } from '../contract/capabilities.js';
 import { assertGeneration } from '../contract/conflict-errors.js';
 import { StorageError } from '../contract/errors.js';
@@ -41,7 +42,7 @@ import {
   type Row,
   type TimeLimit,
 } from './postgres-connection-pool.js';
-import { type PostgresStorageOptions, resolvePostgresStorageOptions } from './postgres-options.js';
+import { POSTGRES_OPTIONS, type PostgresStorageOptions, resolvePostgresStorageOptions } from './postgres-options.js';
 import { diagnosePostgres } from './postgres-stall-diagnosis.js';
 import { checkServer, createTables, createWriterClaim } from './postgres-tables.js';
 import { claimAll, claimAs, fenceWriter, holdClaim, type OwnClaim } from './postgres-writer-fencing.js';
@@ -57,6 +58,7 @@ export async function openPostgresStorage(
   overrides: ExternalStorageOverrides = {},
 ): Promise<ExternalShardStorage> {
   const deps = resolveExternalDeps(given, overrides);
+  new UnknownOptions(deps.logger).check('openPostgresStorage()', given, POSTGRES_OPTIONS);
   const options = resolvePostgresStorageOptions(given);
   const connections = await PostgresConnectionPool.open(options, deps.logger ?? nullLogger);
   try {

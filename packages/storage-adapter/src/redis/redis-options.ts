@@ -1,6 +1,7 @@
 import { check } from '../contract/argument-validation.js';
 import { invalidArgument } from '../contract/errors.js';
 import {
+  EXTERNAL_OPTIONS,
   type ExternalStorageOptions,
   type ResolvedExternalStorageOptions,
   resolveExternalStorageOptions,
@@ -52,3 +53,5 @@ export function resolveRedisStorageOptions(given: RedisStorageOptions): Resolved
   if (sentinel?.addresses.length === 0) throw invalidArgument('the list of Sentinels is empty');
   return { ...resolveExternalStorageOptions(given), sentinel, url, prefix, settingsCheck };
 }
+
+export const REDIS_OPTIONS: readonly string[] = ['url', 'sentinel', 'prefix', 'settingsCheck', ...EXTERNAL_OPTIONS];

@@ -5,6 +5,7 @@ import { randomUUID } from 'node:crypto';
 import { at } from '@robustmq/stdx/at';
 import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import { assertGeneration, endMoved } from '../contract/conflict-errors.js';
 import { StorageError, shardNotFound } from '../contract/errors.js';
 import type { Offset, ShardId, StoredRecord } from '../contract/record.js';
@@ -40,6 +41,7 @@ import {
 import { RedisConnection, type RedisReply } from './redis-connection.js';
 import { diagnoseRedis } from './redis-diagnosis.js';
 import {
+  REDIS_OPTIONS,
   type RedisStorageOptions,
   type ResolvedRedisStorageOptions,
   resolveRedisStorageOptions,
@@ -59,6 +61,7 @@ export async function openRedisStorage(
   overrides: ExternalStorageOverrides = {},
 ): Promise<ExternalShardStorage> {
   const deps = resolveExternalDeps(given, overrides);
+  new UnknownOptions(deps.logger).check('openRedisStorage()', given, REDIS_OPTIONS);
   const options = resolveRedisStorageOptions(given);
   const { logger = nullLogger, clock } = deps;
   const connection = await RedisConnection.open(options, { clock, logger });

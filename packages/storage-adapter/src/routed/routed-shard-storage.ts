@@ -2,6 +2,7 @@
 // matches a route's prefix goes to that route's storage. All other shards go to `fallback`. A name exists in only one
 // storage. Committed offsets are stored with their shard.
 
+import { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import { check } from '../contract/argument-validation.js';
 import type { Capabilities } from '../contract/capabilities.js';
 import { StorageError } from '../contract/errors.js';
@@ -55,6 +56,7 @@ export class RoutedShardStorage extends ShardStorage {
   constructor(parts: RoutedStorageParts) {
     super();
     const { fallback, memory, routes = [] } = check.object('parts', parts);
+    new UnknownOptions().check('RoutedShardStorage', parts, ['fallback', 'memory', 'routes']);
     check.object('fallback', fallback, ['append']);
     if (memory !== undefined) check.object('memory', memory, ['append']);
     for (const [i, route] of check.array('routes', routes).entries()) {

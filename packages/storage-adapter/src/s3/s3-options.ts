@@ -2,6 +2,7 @@ import { inRange } from '@robustmq/stdx/option-ranges';
 import { check } from '../contract/argument-validation.js';
 import { invalidArgument } from '../contract/errors.js';
 import {
+  EXTERNAL_OPTIONS,
   type ExternalStorageOptions,
   type ResolvedExternalStorageOptions,
   resolveExternalStorageOptions,
@@ -72,3 +73,14 @@ export function resolveS3StorageOptions(given: S3StorageOptions): ResolvedS3Stor
   };
   return { ...resolveExternalStorageOptions(common), bucket, endpoint, region, prefix, credentials, socketTimeoutMs };
 }
+
+export const S3_OPTIONS: readonly string[] = [
+  'bucket',
+  'endpoint',
+  'region',
+  'prefix',
+  'credentials',
+  'socketTimeoutMs',
+  'silenceMs',
+  ...EXTERNAL_OPTIONS,
+];

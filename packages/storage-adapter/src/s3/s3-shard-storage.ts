@@ -2,6 +2,7 @@
 // takes tens of milliseconds, regardless of size. It suits a few busy shards or many idle ones.
 
 import type { Clock } from '@robustmq/stdx/clock';
+import { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import { StorageError, shardNotFound } from '../contract/errors.js';
 import type { Offset, ShardId, StoredRecord } from '../contract/record.js';
 import { configChange } from '../contract/shard-config.js';
@@ -28,7 +29,7 @@ import { type CompactionMark, housekeepShard } from './s3-housekeeping.js';
 import { groupOffsetOf, keysBelow, nameOf, type S3Keys } from './s3-keys.js';
 import { endOf } from './s3-log-object.js';
 import { S3ObjectCache } from './s3-object-cache.js';
-import { resolveS3StorageOptions, type S3StorageOptions } from './s3-options.js';
+import { resolveS3StorageOptions, S3_OPTIONS, type S3StorageOptions } from './s3-options.js';
 import { S3ShardLog } from './s3-shard-log.js';
 import { ShardMetaChain } from './s3-shard-meta.js';
 import { S3WriterFencing } from './s3-writer-fencing.js';
@@ -42,6 +43,7 @@ export async function openS3Storage(
   overrides: ExternalStorageOverrides = {},
 ): Promise<ExternalShardStorage> {
   const deps = resolveExternalDeps(given, overrides);
+  new UnknownOptions(deps.logger).check('openS3Storage()', given, S3_OPTIONS);
   const options = resolveS3StorageOptions(given);
   const bucket = await S3Bucket.load(options);
   try {
