@@ -151,3 +151,19 @@ describe('systemClock', () => {
     expect(fired).toBe(false);
   });
 });
+
+it('fires deferrable timers less often in a long advance, and the others on time', async () => {
+  const clock = new ManualClock();
+  const rounds: number[] = [];
+  const arm = (): unknown => clock.setTimer(1000, () => rounds.push(clock.now()) && arm(), 'deferrable');
+  arm();
+  let firedMs = 0;
+  clock.setTimer(123_456_789, () => {
+    firedMs = clock.now();
+  });
+  await clock.advanceAndSettle('8d');
+  expect(rounds.length).toBeLessThan(500);
+  expect(rounds.slice(-2)).toEqual([clock.now() - 1000, clock.now()]);
+  expect(firedMs).toBe(123_456_789);
+  expect(clock.nextDueMs).toBe(clock.now() + 1000);
+});

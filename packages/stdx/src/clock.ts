@@ -18,6 +18,8 @@ const { setImmediate: inLaterTurn } = timers;
 export interface Timer {
   /** Cancels the timer. Does nothing if it has already fired or been cancelled. */
   cancel(): void;
+  /** By how much a ManualClock has postponed a deferrable timer. Default 0. */
+  readonly deferredMs?: number;
 }
 
 export interface Clock {
@@ -36,9 +38,9 @@ export interface Clock {
   /**
    * Calls `fire` once after at least `delayMs`. Supports delays above 2^31-1 ms. Periodic work passes `aligned` or
    * `coarse`, which let the timer fire up to 500 or 750 ms early, together with the others. Each wake-up of an idle
-   * process is expensive.
+   * process is expensive. `deferrable` is `aligned`, for housekeeping that ManualClock.advanceAndSettle() may postpone.
    */
-  setTimer(delayMs: number, fire: () => void, timing?: 'aligned' | 'coarse'): Timer;
+  setTimer(delayMs: number, fire: () => void, timing?: 'aligned' | 'coarse' | 'deferrable'): Timer;
   /** Calls `fire` once in a later event-loop phase, after the callbacks that are already queued. */
   setImmediate(fire: () => void): void;
 }
@@ -86,7 +88,7 @@ class NodeTimer implements Timer {
   }
 }
 
-const ALIGNMENT_MS = { aligned: 500, coarse: 750 };
+const ALIGNMENT_MS = { aligned: 500, coarse: 750, deferrable: 500 };
 /** Reads the clock of Node's timers, which counts whole milliseconds. */
 const timerMs = (): number => Number(process.hrtime.bigint() / 1_000_000n);
 /** Differs between processes, so that the nodes of one machine are not in step. */
@@ -144,6 +146,9 @@ export const systemClock: Clock = {
   },
 };
 
+/** In an advance of at least `msMin`, a deferrable timer fires about `rounds` times, and as usual within the margins. */
+const LONG_ADVANCE = { msMin: 3_600_000, marginMs: 120_000, rounds: 200 };
+
 interface PendingTimer {
   readonly dueMs: number;
   readonly order: number;
@@ -162,6 +167,7 @@ export class ManualClock implements Clock {
   #suspendedMs = 0;
   #order = 0;
   #timers: PendingTimer[] = [];
+  #longAdvance: { readonly fromMs: number; readonly untilMs: number } | undefined;
 
   constructor(options: { readonly startMs?: number; readonly wallTimeMs?: number } = {}) {
     this.#nowMs = options.startMs ?? 0;
@@ -191,20 +197,30 @@ export class ManualClock implements Clock {
     this.steps.check();
   }
 
-  setTimer(delayMs: number, fire: () => void, _timing?: 'aligned' | 'coarse'): Timer {
+  setTimer(delayMs: number, fire: () => void, timing?: 'aligned' | 'coarse' | 'deferrable'): Timer {
+    const deferredMs = timing === 'deferrable' ? Math.max(0, this.#deferralMs() - delayMs) : 0;
     const timer: PendingTimer = {
-      dueMs: this.#nowMs + Math.max(0, delayMs),
+      dueMs: this.#nowMs + Math.max(0, delayMs) + deferredMs,
       order: this.#order++,
       fire,
       cancelled: false,
     };
     this.#timers.push(timer);
     return {
+      deferredMs,
       cancel: () => {
         timer.cancelled = true;
         this.#timers = this.#timers.filter((other) => other !== timer);
       },
     };
+  }
+
+  #deferralMs(): number {
+    if (this.#longAdvance === undefined) return 0;
+    const { fromMs, untilMs } = this.#longAdvance;
+    const { marginMs, rounds } = LONG_ADVANCE;
+    if (this.#nowMs < fromMs + marginMs) return 0;
+    return Math.min(Math.floor((untilMs - fromMs) / rounds), untilMs - marginMs - this.#nowMs);
   }
 
   /** Uses the real event loop. Only the passage of time is simulated. */
@@ -253,11 +269,15 @@ export class ManualClock implements Clock {
     this.steps.check();
   }
 
-  /** Like advance(), but lets promises and one event-loop iteration run after every timer. */
+  /**
+   * Like advance(), but lets promises and one event-loop iteration run after every timer. Over an hour or more,
+   * deferrable timers fire less often.
+   */
   async advanceAndSettle(by: Duration): Promise<void> {
     const byMs = milliseconds(by);
     assert(byMs >= 0, 'time only moves forward');
     const untilMs = this.#nowMs + byMs;
+    if (byMs >= LONG_ADVANCE.msMin) this.#longAdvance = { fromMs: this.#nowMs, untilMs };
     await settleTurn();
     for (let next = this.#earliest(); next && next.dueMs <= untilMs; next = this.#earliest()) {
       this.advance(Math.max(0, next.dueMs - this.#nowMs));

@@ -6,7 +6,12 @@ export function nextTurn(clock: Pick<Clock, 'setImmediate'>): Promise<void> {
 }
 
 /** Resolves after `delayMs`, or as soon as the signal aborts. Does not reject on abort. */
-export function pause(clock: Clock, delayMs: number, signal?: AbortSignal, timing?: 'aligned'): Promise<void> {
+export function pause(
+  clock: Clock,
+  delayMs: number,
+  signal?: AbortSignal,
+  timing?: 'aligned' | 'deferrable',
+): Promise<void> {
   if (signal?.aborted) return Promise.resolve();
   return new Promise((resolve) => {
     const end = (): void => {

@@ -182,7 +182,7 @@ export class Presence {
     void this.#retry(async () => {
       while (!signal.aborted) {
         due = new AbortController();
-        await pause(this.#deps.clock, await task(), due.signal);
+        await pause(this.#deps.clock, await task(), due.signal, 'deferrable');
       }
     });
     return skipDelay;

@@ -52,7 +52,7 @@ export class ExpirySweep {
 
   #pause(): void {
     this.#state = 'resting';
-    this.#timer = this.#deps.clock.setTimer(PAUSE_MS, () => this.#begin());
+    this.#timer = this.#deps.clock.setTimer(PAUSE_MS, () => this.#begin(), 'deferrable');
   }
 
   #begin(): void {

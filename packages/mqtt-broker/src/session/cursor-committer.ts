@@ -417,16 +417,19 @@ export class CursorCommitter {
     const fire = (): void => {
       this.#onInterval = this.#owners.onInterval().then(() => this.#armInterval());
     };
-    this.#intervalTimer = this.#deps.clock.setTimer(this.#deps.options.cursorCommitIntervalMs, fire, 'aligned');
+    this.#intervalTimer = this.#deps.clock.setTimer(this.#deps.options.cursorCommitIntervalMs, fire, 'deferrable');
   }
 
   #armTrim(): void {
     if (this.#state !== 'open') return;
-    this.#trimTimer = this.#deps.clock.setTimer(this.#deps.options.trimIntervalMs, () =>
-      this.#run(async () => {
-        await this.#trim();
-        this.#armTrim();
-      }),
+    this.#trimTimer = this.#deps.clock.setTimer(
+      this.#deps.options.trimIntervalMs,
+      () =>
+        this.#run(async () => {
+          await this.#trim();
+          this.#armTrim();
+        }),
+      'deferrable',
     );
   }
 
