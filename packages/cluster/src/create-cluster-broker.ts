@@ -1,6 +1,10 @@
 import { BROKER_VERSION, resolveCreateOptions } from '@robustmq/mqtt-broker/internal';
-import type { HealthReport } from '@robustmq/node-runtime';
-import { type EmbeddedBrokerHost, type EmbeddedNode, runEmbeddedNode } from '@robustmq/roles/embedded';
+import {
+  currentClusterStatus,
+  type EmbeddedBrokerHost,
+  type EmbeddedNode,
+  runEmbeddedNode,
+} from '@robustmq/roles/embedded';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import type { ClusterBroker, ClusterHealth } from './cluster-broker.js';
 import { ClusterError, check } from './errors.js';
@@ -8,6 +12,8 @@ import { nodeSettings, SETTINGS } from './node-settings.js';
 import { supervise } from './node-supervisor.js';
 import type { ClusterBrokerOptions } from './options.js';
 import { closedError, RejoiningBroker } from './rejoining-broker.js';
+import { closeWhenSafe, type Lifecycle } from './safe-close.js';
+import { sharedMetaClient } from './shared-meta-client.js';
 
 /** Options of createBroker() that a node provides itself. */
 const UNSUPPORTED = ['storage', 'storages', 'meta', 'sessions', 'metrics', 'clock', 'prng', 'newClientId'];
@@ -44,7 +50,8 @@ export async function createClusterBroker(options: ClusterBrokerOptions): Promis
     let node: EmbeddedNode | undefined;
     const onReady = (ready: EmbeddedNode): void => {
       node = ready;
-      resolve(handleOf(broker, { node: () => (closing.signal.aborted ? undefined : node), close }));
+      const running = () => (closing.signal.aborted ? undefined : node);
+      resolve(handleOf(broker, { clock, logger, closing: closing.signal, node: running, close }));
     };
     const run = () =>
       runEmbeddedNode({ loaded, version: BROKER_VERSION, logger, host, signal: closing.signal, onReady });
@@ -73,14 +80,10 @@ function brokerOptionsIn(options: ClusterBrokerOptions): object {
   return Object.fromEntries(entries);
 }
 
-interface Lifecycle {
-  /** Returns undefined once the broker is closing. */
-  readonly node: () => EmbeddedNode | undefined;
-  readonly close: () => Promise<void>;
-}
-
-function handleOf(broker: RejoiningBroker, { node, close }: Lifecycle): ClusterBroker {
+function handleOf(broker: RejoiningBroker, lifecycle: Lifecycle): ClusterBroker {
+  const { node, close } = lifecycle;
   return {
+    meta: sharedMetaClient(() => node()?.facts.meta),
     get addresses() {
       return broker.latest.addresses;
     },
@@ -106,26 +109,31 @@ function handleOf(broker: RejoiningBroker, { node, close }: Lifecycle): ClusterB
     recheckPermissions: async () => {
       if (broker.isServing) await broker.latest.recheckPermissions(); // otherwise no client is connected
     },
-    health: async () => healthOf(await node()?.health.report(), broker),
+    health: () => healthOf(node(), broker),
     metrics: async () => {
       const { metrics } = node() ?? {};
       if (metrics === undefined) throw closedError();
       return await metrics.expose();
     },
     close,
+    closeWhenSafe: (options = {}) => closeWhenSafe(options, lifecycle),
     [Symbol.asyncDispose]: close,
   };
 }
 
-function healthOf(report: HealthReport | undefined, { isServing }: RejoiningBroker): ClusterHealth {
-  if (report === undefined) return { ready: false, problems: ['the broker is closed'] };
+async function healthOf(node: EmbeddedNode | undefined, broker: RejoiningBroker): Promise<ClusterHealth> {
+  if (node === undefined) return { ready: false, problems: ['the broker is closed'] };
+  const [report, cluster] = await Promise.all([node.health.report(), currentClusterStatus(node)]);
+  const { isServing } = broker;
   const { status, checks, waitsFor = isServing ? undefined : 'this node is rejoining its cluster' } = report;
   const problems = Object.entries(checks).flatMap(([name, result]) => {
     if (!result.ok) return `${name}: ${result.reason}`;
-    return result.degraded ? `${name}: ${result.detail}` : [];
+    return result.degraded && name !== 'cluster' ? `${name}: ${result.detail}` : [];
   });
+  problems.push(...cluster.problems.map((problem) => `cluster: ${problem}`));
   return {
     ready: status === 'ready' && isServing,
     problems: waitsFor === undefined ? problems : [waitsFor, ...problems],
+    ...(cluster.faultTolerance && { faultTolerance: cluster.faultTolerance }),
   };
 }

@@ -9,6 +9,7 @@ export const CLUSTER_ERRORS = {
   UNAVAILABLE: { next: 'later', when: 'the node did not join or rejoin its peers in time; nothing was done' },
   OVERLOADED: { next: 'later', when: 'too many messages are waiting for the node to rejoin; nothing was done' },
   OUTCOME_UNKNOWN: { next: 'unknown', when: 'the node left the cluster during a publish; the message may be stored' },
+  UNSAFE_TO_CLOSE: { next: 'later', when: 'the cluster cannot do without this node, which keeps running' },
   FAILED: { next: 'never', when: 'the node cannot run, for example because of its disk or its removal; see `cause`' },
   CLOSED: { next: 'never', when: 'the broker was closed' },
 } as const satisfies ErrorCatalogue;

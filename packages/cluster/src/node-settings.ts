@@ -12,6 +12,7 @@ export const SETTINGS = {
   secret: 'grpc.secret',
   directory: 'data_path',
   clusterName: 'cluster_name',
+  zone: 'zone',
   bind: 'grpc.bind',
   brokerBind: 'mqtt.cluster.bind',
   join: 'meta.join',
@@ -50,7 +51,8 @@ export function nodeSettings(options: ClusterBrokerOptions): LoadedConfig {
     [SETTINGS.join]: check.boolean('join', options.join ?? false),
     [SETTINGS.startTimeoutMs]: check.integer('startTimeoutMs', options.startTimeoutMs ?? 60_000),
   };
-  const { brokerBind = null, peerTls = null } = options;
+  const { brokerBind = null, peerTls = null, zone = null } = options;
+  if (zone !== null) program[SETTINGS.zone] = check.string('zone', zone);
   if (brokerBind !== null) program[SETTINGS.brokerBind] = check.string('brokerBind', brokerBind);
   if (peerTls !== null)
     for (const file of ['ca', 'cert', 'key'] as const)

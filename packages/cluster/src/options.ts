@@ -15,6 +15,8 @@ export interface ClusterBrokerOptions
   readonly directory: string;
   /** The cluster name, identical on all nodes. Default `robustmq`. */
   readonly clusterName?: string | undefined;
+  /** This node's availability zone or rack. Replicas are spread across zones. Default: a zone of its own. */
+  readonly zone?: string | undefined;
   /** The host:port to listen on for metadata and replication. Default: this node's address in `peers`. */
   readonly bind?: string | undefined;
   /**

@@ -5,7 +5,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { PerformanceObserver } from 'node:perf_hooks';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { campaign } from '@robustmq/meta-raft/client';
 import fc from 'fast-check';
 import { type ClusterBrokerOptions, createClusterBroker } from '../src/index.js';
 
@@ -45,6 +47,7 @@ it('names an option that is missing or invalid', async () => {
   const valid = {
     ...options,
     clusterName: 'c',
+    zone: 'a',
     brokerBind: '',
     join: false,
     peerTls: {},
@@ -107,4 +110,26 @@ it('stops waiting for its peers on its signal or after startTimeoutMs', async ()
   const peers = { ...options.peers, 2: `localhost:${silentPort}` };
   await expect(start({ peers, signal: AbortSignal.timeout(200) })).rejects.toMatchObject({ name: 'TimeoutError' });
   await expect(start({ peers, startTimeoutMs: 1000 })).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+});
+
+it('shares its metadata client, and reports its zone', async () => {
+  await using broker = await start({ zone: 'a' });
+  await broker.meta.close();
+  const leadership = await campaign(broker.meta, { key: 'app/leader', value: 'one' });
+  expect(String((await broker.meta.get('app/leader'))?.value)).toBe('one');
+  await leadership.resign();
+  expect((await broker.health()).faultTolerance).toMatchObject({ toleratedNodeFailures: 0, zones: [{ zone: 'a' }] });
+  await broker.close();
+  await expect(broker.meta.get('app/leader')).rejects.toMatchObject({ code: 'CLOSED' });
+});
+
+it('leaves no monitor of the process behind', async () => {
+  const cycle = async () => {
+    await using broker = await start();
+    await broker.metrics();
+  };
+  await cycle();
+  const observe = jest.spyOn(PerformanceObserver.prototype, 'observe');
+  await cycle();
+  expect(observe).not.toHaveBeenCalled();
 });

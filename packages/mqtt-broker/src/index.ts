@@ -12,6 +12,7 @@ export type { Authorizer, ClientIdentity, Decision, Verdict } from './access/aut
 export type { CertificateName } from './access/certificate-authenticator.js';
 export { hashPassword } from './access/password-hash.js';
 export type { PermissionChange, PermissionChanges, PermissionLevel } from './admin/acl-change-preview.js';
+export type { ClientReport, ClientState, ClientsQuery } from './admin/client-status-queries.js';
 export type { EngineQueries } from './admin/engine-queries.js';
 /** @internal */
 export type { InspectedMessage } from './admin/message-inspection.js';

@@ -39,6 +39,7 @@ import type { OrphanSessionAdoption } from '../session-lifecycle/migration/orpha
 import type { SilenceWatch } from '../silence/silence-watch.js';
 import { comparePermissions, type PermissionChanges, type PermissionComparison } from './acl-change-preview.js';
 import { BridgeSessionQueries, type BridgeSessionQueriesDeps } from './bridge-session-queries.js';
+import type { ClientReport } from './client-status-queries.js';
 import {
   type ClientDetails,
   ClientStatusQueries,
@@ -199,9 +200,11 @@ export class EngineQueries {
     return session && identityOf(session);
   }
 
-  /** @internal */
-  clients(query: ClientsQuery): ReturnType<ClientStatusQueries['list']> {
-    return this.#clients.list(query);
+  /** Lists the connected clients and offline sessions of this broker. Default: the first 100 by client id. */
+  clients(
+    query: Partial<ClientsQuery> = {},
+  ): Promise<{ readonly total: number; readonly clients: readonly ClientReport[] }> {
+    return this.#clients.list({ matching: '', limit: 100, ...query });
   }
 
   /** @internal */

@@ -117,11 +117,7 @@ export class SilenceMonitor {
     const { table } = this;
     const deferredMs = this.#timer?.deferredMs ?? 0; // time in which the process ran
     this.#ticks += Math.floor(deferredMs / 1000);
-    this.#timer = clock.setTimer(
-      1000,
-      () => this.#tick(),
-      this.#polls.size === 0 ? 'deferrable' : 'aligned',
-    );
+    this.#timer = clock.setTimer(1000, () => this.#tick(), this.#polls.size === 0 ? 'deferrable' : 'aligned');
     const [before, nowMs, wallMs] = [this.#tickedAt, clock.now(), clock.wallTime()];
     this.#tickedAt = { nowMs, wallMs };
     const isUnknown = [...this.#polls.values()].some(({ knownUntil }) => this.#now - knownUntil > TIMES.unknown);

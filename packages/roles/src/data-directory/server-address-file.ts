@@ -6,6 +6,7 @@
 //   addresses  host:port or [host]:port by service: http, grpc, mqtt, tls, ws, wss, quic
 //   stopMsMax  the server's shutdown.deadline_ms; absent in earlier versions
 //   isStopping true once shutdown was requested; absent in earlier versions
+//   isEmbedded true for a node inside an application; otherwise absent
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,6 +18,9 @@ import { writeJsonFile } from './atomic-json-write.js';
 
 const FILE = 'server.json';
 
+export const EMBEDDED_ADVICE =
+  'it is embedded in an application, and serves only commands for the metadata and the journal, such as `members list` and `backup create`. In the application, use broker.health() for the status, broker.admin.clients() for the clients, and broker.admin.shareGroups for the queues';
+
 export interface RunningServer {
   readonly pid: number;
   readonly addresses: Readonly<Record<string, string>>;
@@ -24,9 +28,11 @@ export interface RunningServer {
   readonly stopMsMax?: number;
   /** True once shutdown was requested. A second signal would terminate the server immediately. */
   readonly isStopping?: boolean;
+  readonly isEmbedded?: boolean;
 }
 
 interface ListeningNode {
+  readonly isEmbedded?: boolean;
   readonly disk: Disk;
   readonly config: Config;
   readonly log: Logger;
@@ -44,7 +50,7 @@ export async function removeStaleServerFile(disk: Disk, dataPath: string): Promi
 
 /** Writes server.json. If the disk is full, the server runs without the file, and commands need explicit addresses. */
 export async function writeServerFile(
-  { disk, config, log, context }: ListeningNode,
+  { disk, config, log, context, isEmbedded }: ListeningNode,
   addresses: ReadonlyMap<string, string>,
 ): Promise<void> {
   const server: RunningServer = {
@@ -52,6 +58,7 @@ export async function writeServerFile(
     addresses: Object.fromEntries(addresses),
     stopMsMax: config.shutdown.deadline_ms,
     isStopping: context.stopSignal.aborted,
+    ...(isEmbedded && { isEmbedded }),
   };
   await writeJsonFile(disk, config.data_path, FILE, server).catch((error: unknown) =>
     log.debug(`${FILE} was not written: ${errorMessage(error)}`),
@@ -67,11 +74,12 @@ export async function readRunningServer(dataPath: string): Promise<RunningServer
     .catch(() => undefined); // not written yet
   const isIts = recorded?.pid === pid && typeof recorded.addresses === 'object' && recorded.addresses !== null;
   if (!isIts) return { pid, addresses: {} };
-  const { addresses, stopMsMax, isStopping } = recorded;
+  const { addresses, stopMsMax, isStopping, isEmbedded } = recorded;
   return {
     pid,
     addresses,
     isStopping: isStopping === true,
+    ...(isEmbedded === true && { isEmbedded }),
     ...(Number.isSafeInteger(stopMsMax) ? { stopMsMax } : {}),
   };
 }

@@ -6,6 +6,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { pause } from '@robustmq/stdx/pause';
+import { EMBEDDED_ADVICE } from '../data-directory/server-address-file.js';
 import { type Node, runNode } from '../node/node.js';
 import { STEPS } from '../node/startup-step-names.js';
 import { runBrokers } from '../start/broker-restart-loop.js';
@@ -94,5 +95,5 @@ function limitStandby({ clock, config, context, health }: Node) {
 
 /** After USAGE, a command that needs only the metadata runs its operation itself. */
 async function refuseQuery(): Promise<never> {
-  throw new RuntimeError('USAGE', 'it is embedded in an application, and serves only commands for the metadata');
+  throw new RuntimeError('USAGE', EMBEDDED_ADVICE);
 }

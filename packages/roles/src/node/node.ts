@@ -72,6 +72,8 @@ export interface AppIdentity {
 
 export interface Node {
   readonly app: AppIdentity;
+  /** Whether the node runs inside an application. */
+  readonly isEmbedded?: boolean;
   readonly loaded: LoadedConfig;
   readonly config: Config;
   /**
@@ -241,6 +243,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
   context.adopt({ log, shutdownDeadlineMs: config.shutdown.deadline_ms, activity: () => steps.activity });
   const node: Node = {
     roles: new Set(config.roles),
+    isEmbedded: embedded !== undefined,
     app,
     loaded,
     config,

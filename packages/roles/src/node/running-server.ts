@@ -22,6 +22,7 @@ import { isHeldElsewhere } from '@robustmq/wal';
 import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
 import { readAdminToken } from '../data-directory/admin-token.js';
 import {
+  EMBEDDED_ADVICE,
   isNamedByDirectory,
   isOnlyFromDirectory,
   type RunningServer,
@@ -168,6 +169,8 @@ async function grpcBind(loaded: LoadedConfig): Promise<Address> {
   const { config, given } = loaded;
   const isNamed = isNamedByDirectory(loaded, 'grpc.bind') && isNamedByDirectory(loaded, 'http.bind');
   const server = isNamed ? await readRunningServer(config.data_path) : undefined;
+  if (server?.isEmbedded)
+    throw new RuntimeError('NO_ANSWER', `the node on ${config.data_path} is running, but ${EMBEDDED_ADVICE}`);
   const noted = parseAddress(server?.addresses['grpc'] ?? '');
   if (noted) return noted;
   const isOnlyNamed = isOnlyFromDirectory(loaded, 'grpc.bind');
