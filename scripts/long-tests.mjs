@@ -76,7 +76,6 @@ const MOSTLY_LONG = {
       'engine-clauses',
       'engine-guarantees',
       'hooks',
-      'declared-queues',
       'offline-delivery',
       'protocol-checks',
       'retained-reader',

@@ -13,6 +13,8 @@ const NODES = [1, 2, 3];
 const GROUP = '$share/workers/jobs/#';
 const DEAD_LETTERS = '$replay/earliest/$refused/$share/workers/#';
 
+let startedClients = 0;
+
 afterEach(cleanUp);
 
 /** Repeats the assertions until they hold. */
@@ -54,7 +56,7 @@ function keepRunning(cluster: ServingTogether, options: IClientOptions, onStart:
     state.isOn = false;
     state.client?.stream.destroy();
   });
-  start(Number(options.clientId?.at(-1)));
+  start(startedClients++);
   return state;
 }
 
@@ -74,9 +76,10 @@ class Workload {
   readonly #delivered = new Set<string>();
   readonly #latest = new Map<string, number>();
 
-  startWorker(cluster: ServingTogether, index: number) {
+  startWorker(cluster: ServingTogether, index: number, session: 'clean' | 'persistent' = 'persistent') {
     const properties = { sessionExpiryInterval: 3600, receiveMaximum: 10 };
-    const options = { clientId: `worker-${index}`, clean: false, properties };
+    // By default, MQTT.js has a clean session and a random client id.
+    const options = session === 'clean' ? {} : { clientId: `worker-${index}`, clean: false, properties };
     return keepRunning(cluster, { ...options, protocolVersion: index % 2 === 0 ? 5 : 4 }, (client) => {
       client.on('connect', ({ sessionPresent }) => {
         if (!sessionPresent) client.subscribe(GROUP, { qos: 1 }, () => this.subscribed++);
@@ -173,6 +176,54 @@ it.each([
   },
   400_000,
 );
+
+it('a declared queue keeps every job in order while stock workers scale from zero to four and back', async () => {
+  await using cluster = await ServingTogether.start(NODES);
+  const options = '--filter jobs/# --strategy hash_topic --ack-timeout 30s --max-deliveries 5';
+  expect(await command(cluster, 2, `groups declare workers ${options}`)).toContain('was declared');
+  const load = new Workload();
+  for (let device = 0; device < 9; device++) load.startDevice(cluster, device);
+  const progress = (before = load.handled.size) =>
+    eventually(() => expect(load.handled.size).toBeGreaterThan(before + 60));
+  const accumulate = async () => {
+    load.window += 100;
+    await eventually(() => expect(load.acknowledged.length - load.handled.size).toBeGreaterThanOrEqual(load.window));
+  };
+  const workers: ReturnType<Workload['startWorker']>[] = [];
+  const stopWorkers = (count: number): void => {
+    for (const worker of workers.splice(0, count)) {
+      worker.isOn = false;
+      worker.client?.end();
+    }
+  };
+
+  await accumulate();
+  // The last four replace the first four in a rolling deploy.
+  for (let index = 0; index < 8; index++) {
+    const { subscribed } = load;
+    workers.push(load.startWorker(cluster, index, 'clean'));
+    await eventually(() => expect(load.subscribed).toBeGreaterThan(subscribed));
+    stopWorkers(workers.length - 4);
+    await progress();
+  }
+  await cluster.end(1, 'SIGKILL');
+  await progress();
+  stopWorkers(4);
+  await cluster.run(1);
+  // Whichever node is the coordinator, it fails while the queue has no worker.
+  for (const node of [2, 3]) {
+    await cluster.end(node, 'SIGKILL');
+    await accumulate();
+    await cluster.run(node);
+  }
+  load.window = Number.NEGATIVE_INFINITY;
+  await eventually(async () => expect(await command(cluster, 3, 'groups list')).toMatch(/ 0 of 0 +~?\d{3} .* yes /));
+  expect(await command(cluster, 3, 'groups delete workers --dry-run')).toMatch(/would be deleted, with .*\d{3} queued/);
+
+  for (let index = 0; index < 4; index++) load.startWorker(cluster, index, 'clean');
+  await eventually(() => expect(load.acknowledged.filter((job) => !load.handled.has(job))).toEqual([]));
+  expect(load.outOfOrder).toEqual([]);
+}, 400_000);
 
 it('with split roles, every node shows the backlog, and a reload adds a delivery limit', async () => {
   await using cluster = await ServingTogether.prepare(NODES);

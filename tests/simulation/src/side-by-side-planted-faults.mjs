@@ -318,6 +318,15 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     changes: [['< (this.#generations[later] ?? 0);', '< 0;']],
   },
   {
+    name: 'queue-waits-for-worker',
+    what: 'a new coordinator resumes a declared queue only when a worker joins it',
+    from: 150_001,
+    file: `${BROKER}/queues/queue-reconciler.ts`,
+    changes: [
+      ["this.#coordinate(record, 'known');", "if (record.state !== 'active') this.#coordinate(record, 'known');"],
+    ],
+  },
+  {
     name: 'log-of-the-dead-stays',
     what: 'the session log of a stopped broker is never removed',
     seconds: 5,

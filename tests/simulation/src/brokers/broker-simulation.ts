@@ -87,6 +87,7 @@ const isInRange = (seed: number, { from, to }: typeof PAGE_SEEDS): boolean => se
 const REWINDS_FROM_SEED = 10_000;
 /** From this seed on, the clients of active-active brokers form a work queue. Odd seeds have several message shards. */
 const WORK_QUEUE_FROM_SEED = 100_000;
+const DECLARED_QUEUE_FROM_SEED = 150_000;
 /** From this seed on, the records of discards are checked instead, likewise with several shards in odd seeds. */
 const DISCARDS_FROM_SEED = 200_000;
 /** All clients must be served within this time after the last fault. */
@@ -209,6 +210,7 @@ class BrokerSimulation {
 
   #newWorkQueue(): WorkQueue {
     return new WorkQueue({
+      kind: this.#options.seed >= DECLARED_QUEUE_FROM_SEED ? 'declared queue' : 'group',
       world: this.#world,
       network: this.#network,
       nodes: this.#nodes.map(({ host }) => host.id),

@@ -1,5 +1,6 @@
 // Devices publish to a share group with a hash strategy, an acknowledgement timeout and a delivery limit. Its workers
-// are killed at random, and some messages make every worker crash, hang or reject them.
+// are killed at random, and some messages make every worker crash, hang or reject them. The workers of a declared queue
+// have clean sessions and new client ids, and are all absent for a part of the time.
 //
 // Invariants:
 //   - Each acknowledged message is handled or becomes a dead letter. Only poison messages become dead letters.
@@ -10,6 +11,7 @@ import type { Prng } from '@robustmq/stdx/prng';
 import { ToldClient, type ToldClientDeps, type ToldConnect } from './told-client.js';
 
 export interface WorkQueueDeps extends ToldClientDeps {
+  readonly kind: 'group' | 'declared queue';
   readonly nodes: readonly number[];
   readonly prng: Prng;
   readonly violate: (what: string) => void;
@@ -21,6 +23,8 @@ const WORKERS = 4;
 const POISON = { kinds: ['crash', 'hang', 'reject'], chance: 0.01 };
 /** A client gives up on a connection that does not respond for this long. */
 const RESPONSE_MS = 3_000;
+/** Each cycle begins without workers, for longer than an empty group keeps its cursor. */
+const SCALING = { cycleMs: 12_000, absentMs: 7_000 };
 
 export class WorkQueue {
   readonly shareGroups: readonly string[];
@@ -37,7 +41,8 @@ export class WorkQueue {
   constructor(deps: WorkQueueDeps) {
     this.#deps = deps;
     const strategy = deps.prng.pick(['hash_client', 'hash_client', 'hash_topic']);
-    this.shareGroups = [`workers strategy=${strategy} ack_timeout=400ms max_deliveries=4`];
+    const filter = deps.kind === 'group' ? '' : 'filter=devices/#';
+    this.shareGroups = [`workers ${filter} strategy=${strategy} ack_timeout=400ms max_deliveries=4`];
   }
 
   get acknowledged(): number {
@@ -46,7 +51,8 @@ export class WorkQueue {
 
   async start(): Promise<void> {
     // An offline member keeps the group while all workers are down.
-    (await this.#connect({ clientId: 'standby', expirySeconds: 3600 }, FILTER)).leave();
+    if (this.#deps.kind === 'group')
+      (await this.#connect({ clientId: 'standby', expirySeconds: 3600 }, FILTER)).leave();
     (await this.#connect({ clientId: 'operator', expirySeconds: 3600 }, '$refused/#')).leave();
     for (let n = 0; n < WORKERS; n++) void this.#work(n);
     for (let n = 0; n < DEVICES; n++) void this.#publish(`device${n}`);
@@ -101,8 +107,12 @@ export class WorkQueue {
   async #work(n: number): Promise<void> {
     const clientId = `worker${n}`;
     const prng = this.#deps.prng.fork(clientId);
-    const session = { clientId, resumes: true, expirySeconds: n % 2 === 0 ? 3600 : 0 };
-    while (!this.#isEnded) {
+    for (let run = 0; !this.#isEnded; run++) {
+      while (this.#isScaledToZero()) await this.#pause(100);
+      const session =
+        this.#deps.kind === 'group'
+          ? { clientId, resumes: true, expirySeconds: n % 2 === 0 ? 3600 : 0 }
+          : { clientId: `${clientId}-${run}` };
       let state = 'working';
       let work = Promise.resolve();
       const onMessage: ToldConnect['onMessage'] = (payload, acknowledge) => {
@@ -118,11 +128,17 @@ export class WorkQueue {
       };
       const client = await this.#tryConnect({ ...session, receiveMaximum: prng.pick([1, 3, 20]), onMessage }, FILTER);
       const untilMs = this.#deps.world.nowMs + prng.between(200, 8_000);
-      while (client?.isOpen && state !== 'crash' && this.#deps.world.nowMs < untilMs) await this.#pause(50);
+      while (client?.isOpen && state !== 'crash' && this.#deps.world.nowMs < untilMs && !this.#isScaledToZero())
+        await this.#pause(50);
       state = 'crash';
       client?.leave();
       await this.#pause(prng.pick([0, 20, 500]));
     }
+  }
+
+  #isScaledToZero(): boolean {
+    const { kind, world } = this.#deps;
+    return kind === 'declared queue' && !this.#isHealed && world.nowMs % SCALING.cycleMs < SCALING.absentMs;
   }
 
   /** Tries random machines until one accepts the connection and the subscription. */
