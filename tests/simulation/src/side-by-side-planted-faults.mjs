@@ -119,14 +119,14 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a key moves to another member while its messages are in flight',
     from: 100_001,
     file: `${BROKER}/shared-subscriptions/key-order.ts`,
-    changes: [['return inflight > 0 && member', 'return false && member']],
+    changes: [['if (inflight === 0) return false;', 'if (inflight >= 0) return false;']],
   },
   {
     name: 'suspects-counted',
     what: 'messages in flight beside a poison message become dead letters',
     from: 100_004,
-    file: `${BROKER}/shared-subscriptions/group-queue.ts`,
-    changes: [['item.isSuspect = true;', "failure = 'disconnected';"]],
+    file: `${BROKER}/shared-subscriptions/delivery-failures.ts`,
+    changes: [['...(suspects === 1 ? attempted : failed), batchMax', '...attempted']],
   },
   {
     name: 'report-omits-inflight',

@@ -28,6 +28,7 @@ export const FEATURE_LEVEL = 2;
 /** A feature starts once all brokers report its level. Release 0.4 reports 1, and earlier releases report none. */
 const REQUIRED_LEVELS = {
   declaredQueues: 2,
+  deliveryDetails: 2,
   loginPermissions: 1,
   messageShards: 1,
   retentionCheckpoints: 2,

@@ -7,21 +7,30 @@
 //   23 assignment          u32 number, u8 flags, u32 subscription identifier, u16 shard, u64 offset, u16 length of the
 //                          client id, client id, stored-message.ts
 //   6  volatileAssignment  like 23, for QoS 0; it has no number and no outcome is reported
-//   24 assignmentOutcome   u32 number, u8 outcome; `withheld` is `done` followed by a byte 1, which older brokers ignore
+//   24 assignmentOutcome   u32 number, u8 outcome; optionally u8 1 if the member is excluded, and JSON: OutcomeDetails
 //
 // Flags: 0x03 the member's QoS, 0x04 Retain As Published, 0x08 has a subscription identifier, 0x10 the message is
-// stored in a message shard, 0x20 monitored, 0x40 a suspect. A monitored message has u32 connection and u32 timeout in
-// ms before the client id. It is sent only to a member that was reported with a `connection`, and only it can have an
-// outcome above 2. An outcome from 0x80 is the member's reason code.
+// stored in a message shard, 0x20 monitored, 0x40 must be sent alone, 0x80 has details. A monitored message has u32
+// connection and u32 timeout in ms before the client id. It is sent only to a member that was reported with a
+// `connection`. Details follow the timeout, as u32 length and JSON: Monitoring. They need the feature `deliveryDetails`.
+//
+// An outcome from 0x80 is the member's reason code. Brokers up to 0.4 ignore the details, and act on the bytes alone.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { DeliveryFailure, Monitoring, Rejection, SubscriptionGrant } from '../delivery/delivery-interfaces.js';
+import {
+  type ConnectionLoss,
+  type Exclusion,
+  type Monitoring,
+  rejectionOf,
+  type SubscriptionGrant,
+  type Undelivered,
+} from '../delivery/delivery-interfaces.js';
 import type { StoredAt } from '../log/message-position.js';
 import { encodeStoredMessage } from '../log/stored-message.js';
 import { MqttError } from '../protocol/errors.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
-import { FIRST_FAILURE, type ReasonCode } from '../protocol/reason-codes.js';
+import type { ReasonCode } from '../protocol/reason-codes.js';
 import { object, text, wholeNumber } from '../session/json-field-validators.js';
 
 export interface GroupName {
@@ -34,33 +43,34 @@ export interface GroupMembership extends GroupName {
   readonly clientId: string;
 }
 
+export interface MemberLimits {
+  /** The client's send window for QoS 1 and 2 messages; 0 while it is offline. */
+  readonly capacity: number;
+  /** Changes when the client reconnects or unsubscribes. */
+  readonly connection?: number | undefined;
+  /** Its Maximum Packet Size, unless a hook may change the messages. */
+  readonly packetBytesMax?: number | undefined;
+}
+
 /**
  * A membership update for the coordinator.
  *   - `new`: no message has been stored for the group on behalf of this member yet.
- *   - `capacity`: the client's send window for QoS 1 and 2 messages; 0 while it is offline.
- *   - `connection`: changes when the client reconnects or unsubscribes.
  *   - `copy`: the update is for a broker other than the coordinator, and is not confirmed.
  *   - `all`: marks the end of the broker's initial member snapshot.
  */
 export type GroupUpdate =
-  | (GroupMembership & {
-      readonly is: 'joined';
-      readonly age: 'new' | 'known' | 'copy';
-      readonly lifetime: 'transient' | 'durable';
-      readonly qos: QoS;
-      readonly retainAsPublished: boolean;
-      readonly subscriptionIdentifier: number | undefined;
-      readonly capacity: number;
-      readonly connection?: number | undefined;
-    })
+  | (GroupMembership &
+      MemberLimits & {
+        readonly is: 'joined';
+        readonly age: 'new' | 'known' | 'copy';
+        readonly lifetime: 'transient' | 'durable';
+        readonly qos: QoS;
+        readonly retainAsPublished: boolean;
+        readonly subscriptionIdentifier: number | undefined;
+      })
   /** `cause` is set if an operator's change removed the member. Earlier versions ignore it. */
   | (GroupMembership & { readonly is: 'left'; readonly cause?: string | undefined })
-  | {
-      readonly is: 'capacity';
-      readonly clientId: string;
-      readonly capacity: number;
-      readonly connection?: number | undefined;
-    }
+  | (MemberLimits & { readonly is: 'capacity'; readonly clientId: string })
   | { readonly is: 'all' };
 
 export interface ForwardedMessage {
@@ -75,13 +85,20 @@ export interface ForwardedMessage {
   readonly stored: Buffer;
 }
 
-/**
- * `done`: the message was delivered, or must not be delivered to any client. `declined`: this client is not authorized
- * to read the topic, but other members may be. `withheld`: a hook keeps this message from this client.
- */
-export type ForwardOutcome = 'done' | 'returned' | 'withheld' | 'transferred' | DeliveryFailure | Rejection;
+/** `declined`: this client is not authorized to read the topic, but other members may be. */
+export type ForwardOutcome =
+  | 'done'
+  | 'returned'
+  | 'declined'
+  | 'transferred'
+  | Exclusion
+  | ConnectionLoss
+  | Undelivered;
 
-const OUTCOMES: readonly ForwardOutcome[] = [
+type OutcomeDetails = ConnectionLoss | Undelivered | { readonly cause: Exclusion };
+
+/** By code. `suspected`: the connection was lost with several messages in flight. */
+const OUTCOMES = [
   'done',
   'returned',
   'declined',
@@ -90,18 +107,20 @@ const OUTCOMES: readonly ForwardOutcome[] = [
   'timeout',
   'abandoned',
   'transferred',
-];
+] as const;
 const Flag = {
   qos: 0x03,
   retainAsPublished: 0x04,
   identifier: 0x08,
   stored: 0x10,
   monitored: 0x20,
-  suspect: 0x40,
+  alone: 0x40,
+  details: 0x80,
 } as const;
-assert(Object.values(Flag).reduce((sum, bits) => sum + bits, 0) === 0x7f, 'flags must not share bits');
+assert(Object.values(Flag).reduce((sum, bits) => sum + bits, 0) === 0xff, 'flags must not share bits');
 const HEAD_BYTES = 21;
 const MONITORED_HEAD_BYTES = HEAD_BYTES + 8;
+const DETAILS_AT = MONITORED_HEAD_BYTES + 4;
 
 const WIRE_KINDS = { joined: 'come', left: 'gone', capacity: 'room', all: 'all' } as const;
 
@@ -119,9 +138,7 @@ export function decodeGroupUpdate(content: Buffer): GroupUpdate {
   const is = fields['is'];
   if (is === 'all') return { is };
   const clientId = text(fields['clientId'], 'clientId');
-  const connection = fields['connection'] === undefined ? undefined : wholeNumber(fields['connection'], 'connection');
-  if (is === WIRE_KINDS.capacity)
-    return { is: 'capacity', clientId, connection, capacity: wholeNumber(fields['room'], 'room') };
+  if (is === WIRE_KINDS.capacity) return { is: 'capacity', clientId, ...limitsOf(fields) };
   const member = membershipOf(fields);
   if (is === WIRE_KINDS.left)
     return { is: 'left', ...member, ...('cause' in fields && { cause: text(fields['cause'], 'cause') }) };
@@ -129,19 +146,26 @@ export function decodeGroupUpdate(content: Buffer): GroupUpdate {
   return {
     is: 'joined',
     ...member,
-    connection,
     age: fields['age'] === 'new' || fields['age'] === 'copy' ? fields['age'] : 'known',
     lifetime: fields['lifetime'] === 'durable' ? 'durable' : 'transient',
     qos: Math.min(wholeNumber(fields['qos'], 'qos'), 2) as QoS, // 0 to 2
     retainAsPublished: fields['retainAsPublished'] === true,
     subscriptionIdentifier: identifier === undefined ? undefined : wholeNumber(identifier, 'identifier'),
-    capacity: wholeNumber(fields['room'], 'room'),
+    ...limitsOf(fields),
   };
 }
 
 /** Errors: TypeError, SyntaxError. */
 export const decodeMembership = (content: Buffer): GroupMembership =>
   membershipOf(object(JSON.parse(content.toString('utf8')), 'member'));
+
+function limitsOf({ room, connection, packetBytesMax }: Readonly<Record<string, unknown>>): MemberLimits {
+  return {
+    capacity: wholeNumber(room, 'room'),
+    connection: optionalNumber(connection, 'connection'),
+    packetBytesMax: optionalNumber(packetBytesMax, 'packetBytesMax'),
+  };
+}
 
 function membershipOf(fields: Readonly<Record<string, unknown>>): GroupMembership {
   const [clientId, group, filter] = ['clientId', 'group', 'filter'].map((name) => text(fields[name], name));
@@ -151,11 +175,15 @@ function membershipOf(fields: Readonly<Record<string, unknown>>): GroupMembershi
 export function encodeForwarded(
   message: OutgoingMessage,
   { number, clientId, terms, at, connection, monitoring }: Omit<ForwardedMessage, 'stored'>,
+  supportsDetails: () => boolean,
 ): Buffer {
   const [identifier] = terms.subscriptionIdentifiers ?? [];
   assert((terms.subscriptionIdentifiers?.length ?? 0) <= 1, 'a shared subscription must have at most one identifier');
   const isMonitored = monitoring !== undefined && connection !== undefined;
-  const nameAt = isMonitored ? MONITORED_HEAD_BYTES : HEAD_BYTES;
+  const hasDetails =
+    isMonitored && (monitoring.failures || monitoring.batchMax || monitoring.group) && supportsDetails();
+  const details = hasDetails ? Buffer.from(JSON.stringify(monitoring)) : undefined;
+  const nameAt = clientIdAt(isMonitored, details?.length);
   const nameBytes = Buffer.byteLength(clientId);
   const stored = encodeStoredMessage(message);
   const bytes = Buffer.allocUnsafe(nameAt + nameBytes + stored.length);
@@ -171,20 +199,30 @@ export function encodeForwarded(
   bytes.writeUInt32BE((at?.offset ?? 0) >>> 0, 15);
   bytes.writeUInt16BE(nameBytes, 19);
   if (isMonitored) {
-    bytes[4] |= Flag.monitored | (monitoring.isSuspect ? Flag.suspect : 0);
+    bytes[4] |= Flag.monitored | (monitoring.batchMax === 1 ? Flag.alone : 0);
     bytes.writeUInt32BE(connection, HEAD_BYTES);
     bytes.writeUInt32BE(monitoring.timeoutMs, HEAD_BYTES + 4);
+  }
+  if (details !== undefined) {
+    bytes[4] |= Flag.details;
+    bytes.writeUInt32BE(details.length, MONITORED_HEAD_BYTES);
+    bytes.set(details, DETAILS_AT);
   }
   bytes.write(clientId, nameAt);
   bytes.set(stored, nameAt + nameBytes);
   return bytes;
 }
 
-/** Errors: RangeError. */
+function clientIdAt(isMonitored: boolean, detailsBytes: number | undefined): number {
+  if (detailsBytes !== undefined) return DETAILS_AT + detailsBytes;
+  return isMonitored ? MONITORED_HEAD_BYTES : HEAD_BYTES;
+}
+
+/** Errors: RangeError, TypeError, SyntaxError. */
 export function decodeForwarded(content: Buffer): ForwardedMessage {
   const flags = content.readUInt8(4);
   const isMonitored = (flags & Flag.monitored) !== 0;
-  const nameAt = isMonitored ? MONITORED_HEAD_BYTES : HEAD_BYTES;
+  const nameAt = clientIdAt(isMonitored, flags & Flag.details ? content.readUInt32BE(MONITORED_HEAD_BYTES) : undefined);
   const to = nameAt + content.readUInt16BE(19);
   const shard = content.readUInt16BE(9);
   const offset = content.readUInt32BE(11) * 2 ** 32 + content.readUInt32BE(15);
@@ -198,27 +236,76 @@ export function decodeForwarded(content: Buffer): ForwardedMessage {
     },
     at: (flags & Flag.stored) === 0 ? undefined : { shard, offset },
     connection: isMonitored ? content.readUInt32BE(HEAD_BYTES) : undefined,
-    monitoring: isMonitored
-      ? { timeoutMs: content.readUInt32BE(HEAD_BYTES + 4), isSuspect: (flags & Flag.suspect) !== 0 }
-      : undefined,
+    monitoring: isMonitored ? decodeMonitoring(content, flags, nameAt) : undefined,
     stored: content.subarray(to),
   };
 }
 
-export function encodeOutcome(number: number, outcome: ForwardOutcome): Buffer {
-  if (outcome === 'withheld') return Buffer.concat([encodeOutcome(number, 'done'), Buffer.of(1)]);
-  const bytes = Buffer.allocUnsafe(5);
-  bytes.writeUInt32BE(number, 0);
-  bytes[4] = typeof outcome === 'number' ? outcome : OUTCOMES.indexOf(outcome);
-  return bytes;
+function decodeMonitoring(content: Buffer, flags: number, end: number): Monitoring {
+  const timeoutMs = content.readUInt32BE(HEAD_BYTES + 4);
+  if ((flags & Flag.details) === 0) return { timeoutMs, batchMax: flags & Flag.alone ? 1 : undefined };
+  const { batchMax, failures, group } = object(JSON.parse(content.toString('utf8', DETAILS_AT, end)), 'monitoring');
+  const name = group === undefined ? undefined : object(group, 'group');
+  return {
+    timeoutMs,
+    batchMax: optionalNumber(batchMax, 'batchMax'),
+    failures: optionalNumber(failures, 'failures'),
+    group: name && { group: text(name['group'], 'group'), filter: text(name['filter'], 'filter') },
+  };
 }
 
-/** Errors: PROTOCOL_ERROR, RangeError. */
+function optionalNumber(given: unknown, name: string): number | undefined {
+  return given === undefined ? undefined : wholeNumber(given, name);
+}
+
+export function encodeOutcome(number: number, outcome: ForwardOutcome): Buffer {
+  const isExcluded = outcome === 'withheld' || outcome === 'tooLarge';
+  const details = isExcluded ? { cause: outcome } : outcome;
+  const head = Buffer.allocUnsafe(5);
+  head.writeUInt32BE(number, 0);
+  head[4] = typeof details === 'string' ? OUTCOMES.indexOf(details) : codeOf(details);
+  if (typeof details === 'string') return head;
+  return Buffer.concat([head, Buffer.of(isExcluded ? 1 : 0), Buffer.from(JSON.stringify(details))]);
+}
+
+function codeOf(details: OutcomeDetails): number {
+  switch (details.cause) {
+    case 'rejected':
+      return details.code;
+    case 'disconnected':
+    case 'timeout':
+      return OUTCOMES.indexOf(details.suspects > 1 ? 'suspected' : details.cause);
+    case 'orderly':
+      return OUTCOMES.indexOf('returned');
+    case 'abandoned':
+      return OUTCOMES.indexOf('abandoned');
+    default:
+      return OUTCOMES.indexOf('done');
+  }
+}
+
+/** Errors: PROTOCOL_ERROR, RangeError, TypeError, SyntaxError. */
 export function decodeOutcome(content: Buffer): { readonly number: number; readonly outcome: ForwardOutcome } {
-  const code = content.readUInt8(4);
-  const named = content[5] === 1 ? 'withheld' : OUTCOMES[code];
-  const outcome = code >= FIRST_FAILURE ? (code as ReasonCode) : named; // the peer's decoder has checked it
+  const details = content.length > 6 ? object(JSON.parse(content.toString('utf8', 6)), 'outcome') : undefined;
+  const code = content.readUInt8(4) as ReasonCode; // the peer's decoder has checked a reason code
+  const outcome = (details && detailedOutcome(code, details)) ?? (content[5] === 1 ? 'withheld' : plainOutcome(code));
   if (outcome === undefined)
     throw new MqttError('PROTOCOL_ERROR', 'a peer sent an unknown outcome for a forwarded message');
   return { number: content.readUInt32BE(0), outcome };
+}
+
+function detailedOutcome(code: ReasonCode, details: Readonly<Record<string, unknown>>): ForwardOutcome | undefined {
+  const { cause, suspects, isOldest } = details;
+  if (cause === 'tooLarge') return cause;
+  if (cause === 'expired') return { cause };
+  if (cause === 'disconnected' || cause === 'timeout' || cause === 'orderly')
+    return { cause, suspects: wholeNumber(suspects, 'suspects'), isOldest: isOldest === true };
+  return 'text' in details ? rejectionOf(code, text(details['text'], 'text')) : undefined;
+}
+
+function plainOutcome(code: ReasonCode): ForwardOutcome | undefined {
+  const name = OUTCOMES.at(code);
+  if (name === 'suspected') return { cause: 'disconnected', suspects: 2, isOldest: false };
+  if (name === 'disconnected' || name === 'timeout') return { cause: name, suspects: 1, isOldest: true };
+  return name === 'abandoned' ? { cause: name } : (name ?? rejectionOf(code));
 }

@@ -464,6 +464,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
   });
   // Delivers what a remote group coordinator sends for a local member.
   const forwarded = new ForwardedMessageDelivery({
+    cluster,
     inboxes,
     clock,
     stats,

@@ -318,15 +318,15 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     else this.#publishRewritten(link, publish);
   }
 
-  onPuback(packetId: number, reason: ReasonCode): void {
+  onPuback(packetId: number, reason: ReasonCode, properties?: { readonly reasonString?: string }): void {
     this.#owner.writeBuffer.acknowledged(packetId);
-    this.#count('PUBACK', packetId)?.onPuback(packetId, reason);
+    this.#count('PUBACK', packetId)?.onPuback(packetId, reason, properties?.reasonString);
     this.#owner.observer?.onAcknowledged(packetId, 1);
   }
 
-  onPubrec(packetId: number, reason: ReasonCode): void {
+  onPubrec(packetId: number, reason: ReasonCode, properties?: { readonly reasonString?: string }): void {
     this.#owner.writeBuffer.acknowledged(packetId);
-    this.#count('PUBREC', packetId)?.onPubrec(packetId, reason);
+    this.#count('PUBREC', packetId)?.onPubrec(packetId, reason, properties?.reasonString);
   }
 
   onPubrel(packetId: number, reason: ReasonCode): void {

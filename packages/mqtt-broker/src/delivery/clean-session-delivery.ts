@@ -9,13 +9,14 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { StoredAt } from '../log/message-position.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
-import type {
-  Assignment,
-  DeliveryLink,
-  OfferOutcome,
-  QueueContents,
-  SessionDelivery,
-  SubscriptionGrant,
+import {
+  type Assignment,
+  type DeliveryLink,
+  type OfferOutcome,
+  type QueueContents,
+  rejectionOf,
+  type SessionDelivery,
+  type SubscriptionGrant,
 } from './delivery-interfaces.js';
 import { lowerQoS } from './effective-qos.js';
 import { checkExpiry } from './message-expiry.js';
@@ -122,7 +123,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
       const isReceived = this.#window.ids.stateOf(packetId) === PacketIdState.released;
       // A message that may have been received at QoS 2 must not be reassigned. [MQTT-4.8.2-5]
       if (lowerQoS(assignment.message.qos, assignment.terms.qos) === 2)
-        assignment.owner.settled(assignment.at, isReceived ? undefined : 'abandoned');
+        assignment.owner.settled(assignment.at, isReceived ? undefined : { cause: 'abandoned' });
       else assignment.owner.returned(assignment);
     }
   }
@@ -164,17 +165,17 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     if (dropped > 0) this.#deps.stats.onRevoked(this.#session.clientId, { client: this.#session.clientId }, dropped);
   }
 
-  onPuback(packetId: number, reason: ReasonCode): void {
+  onPuback(packetId: number, reason: ReasonCode, text?: string): void {
     const effect = this.#link && this.#window.puback(packetId, this.#link);
-    if (effect === 'settled' || effect === 'cut-short') this.#settled(packetId, reason);
+    if (effect === 'settled' || effect === 'cut-short') this.#settled(packetId, reason, text);
   }
 
-  onPubrec(packetId: number, reason: ReasonCode): void {
+  onPubrec(packetId: number, reason: ReasonCode, text?: string): void {
     const link = this.#link;
     if (link === undefined) return;
     const effect = this.#window.pubrec(packetId, reason, link);
     if (effect === 'unknown' || effect === 'cut-short') sendPubrelForUnknown(link, packetId);
-    if (effect === 'settled' || effect === 'cut-short') this.#settled(packetId, reason);
+    if (effect === 'settled' || effect === 'cut-short') this.#settled(packetId, reason, text);
     else if (effect === 'released' || effect === 'repeated') sendPubrel(link, packetId);
   }
 
@@ -188,7 +189,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     if (this.capacity > 0) this.#deps.onCapacity(this.#session);
   }
 
-  #settled(packetId: number, reason: ReasonCode = ReasonCode.success): void {
+  #settled(packetId: number, reason: ReasonCode = ReasonCode.success, text?: string): void {
     if (isFailure(reason) && this.#assignments?.get(packetId)?.isShared !== true)
       this.#deps.stats.discards.record({ queue: this.#session.clientId, cause: 'rejected' });
     if (this.#assignments !== undefined) {
@@ -197,7 +198,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
         this.#assignments.delete(packetId);
         this.#assignedBytes -= assignment.message.heldBytes;
         assert(this.#assignedBytes >= 0, 'assigned bytes must not be negative');
-        assignment.owner.settled(assignment.at, isFailure(reason) ? reason : undefined);
+        assignment.owner.settled(assignment.at, rejectionOf(reason, text));
       }
     }
     if (this.#waiting > 0) this.#drain();

@@ -3,7 +3,7 @@ import type { RangesByShard } from '../log/offset-ranges.js';
 import type { WireProfile } from '../protocol/encode.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
-import type { ReasonCode } from '../protocol/reason-codes.js';
+import { isFailure, type ReasonCode } from '../protocol/reason-codes.js';
 import type { SessionPort } from './session-connection-interface.js';
 
 /**
@@ -25,33 +25,62 @@ export interface DeliveryLink {
   readonly profile: WireProfile;
 }
 
-/** The reason code of a negative acknowledgement, or `abandoned` for a QoS 2 message that ended with its session. */
-export type Rejection = ReasonCode | 'abandoned';
+/** A negative acknowledgement, with its Reason String. */
+export interface Rejection {
+  readonly cause: 'rejected';
+  readonly code: ReasonCode;
+  readonly text: string | undefined;
+}
 
-/**
- * Why a message was returned. `declined`: the member may not read it. `suspected`: the member failed with several
- * messages in flight. Otherwise it failed with only this one.
- */
-export type DeliveryFailure = 'declined' | 'suspected' | 'disconnected' | 'timeout';
+const REJECTION_TEXT_MAX = 1024;
+
+/** Returns undefined for a success. The text becomes part of an MQTT string, so it loses the characters that those exclude. */
+export function rejectionOf(code: ReasonCode, text?: string): Rejection | undefined {
+  if (!isFailure(code)) return undefined;
+  return {
+    cause: 'rejected',
+    code,
+    text: text?.slice(0, REJECTION_TEXT_MAX).replace(/[\p{Cc}\p{Cs}\p{NChar}]+/gu, ' '),
+  };
+}
+
+/** Why a message is settled without being handled. `abandoned`: it has QoS 2, and ended with its session. */
+export type Undelivered = Rejection | { readonly cause: 'abandoned' } | { readonly cause: 'expired' };
+
+/** The member's connection ended with the message in flight. `orderly`: it ended with DISCONNECT. */
+export interface ConnectionLoss {
+  readonly cause: 'disconnected' | 'timeout' | 'orderly';
+  /** The number of messages that may have caused it. */
+  readonly suspects: number;
+  /** Whether this was the member's oldest message. */
+  readonly isOldest: boolean;
+}
+
+/** Why one member cannot get a message: a hook or rule withholds it, or it exceeds the Maximum Packet Size. */
+export type Exclusion = 'withheld' | 'tooLarge';
 
 /** Asks the member's broker to follow a message until it is acknowledged (shared-subscriptions/member-inbox.ts). */
 export interface Monitoring {
   /** 0 for no timeout. */
   readonly timeoutMs: number;
-  /** Whether the message must be sent alone. */
-  readonly isSuspect: boolean;
+  /** Set for a suspect: how many messages the member may have in flight, including this one. */
+  readonly batchMax?: number | undefined;
+  /** The number of earlier deliveries that failed. Default: 0. */
+  readonly failures?: number | undefined;
+  /** Set at QoS 2 if the group has dead letters, which a persistent session stores itself. */
+  readonly group?: { readonly group: string; readonly filter: string } | undefined;
 }
 
 /** Receives the outcome of messages that a share group has assigned to a member. */
 export interface AssignmentOwner {
   /** Called when the member has received the message, or the message can never be delivered. */
-  settled(at: StoredAt | undefined, rejection?: Rejection): void;
+  settled(at: StoredAt | undefined, undelivered?: Undelivered): void;
   /** Called when a monitored QoS 2 message has become the session's own. It must not be reassigned if it is returned. */
   transferred?(): void;
-  /** Called when the member disconnected without acknowledging the message, which must be reassigned. */
-  returned(assignment: Assignment, failure?: DeliveryFailure): void;
-  /** Called when a hook on another broker has withheld the message from the member with this client id. */
-  withheld?(assignment: Assignment, clientId: string): void;
+  /** Called when the member disconnected without acknowledging the message, or may not read it (`declined`). */
+  returned(assignment: Assignment, why?: ConnectionLoss | 'declined'): void;
+  /** Called when the member with this client id turns out to be unable to get a message that was taken for it. */
+  excluded?(clientId: string, why: Exclusion): void;
   /** Whether even `keep` assignments are returned, because another subscription delivers their messages now. */
   isSuperseded?: boolean;
 }
@@ -75,13 +104,13 @@ export interface Assignment {
    * message is dropped.
    */
   readonly isBurst?: boolean;
-  /** Whether another client can get the message if a hook withholds it from this one. If not, it is settled. */
+  /** Whether another client can get the message if this one is excluded. If not, it is settled. */
   readonly isShared?: boolean;
   readonly monitoring?: Monitoring | undefined;
 }
 
-/** `refused`: the client cannot take the message now. `withheld`: a hook keeps a shared message from this client. */
-export type OfferOutcome = 'taken' | 'refused' | 'withheld';
+/** `refused`: the client cannot take the message now. Only a shared message has an exclusion. */
+export type OfferOutcome = 'taken' | 'refused' | Exclusion;
 
 /**
  * Delivers QoS 1 and 2 messages to one client, including packet ids, flow control and resends. Clean sessions queue in
@@ -111,8 +140,8 @@ export interface SessionDelivery {
   deliverAssigned(assignment: Assignment): OfferOutcome;
   /** Drops messages queued in memory that the client may no longer read. Called after an ACL change. */
   revoke(mayRead: (topicName: string) => boolean): void;
-  onPuback(packetId: number, reason: ReasonCode): void;
-  onPubrec(packetId: number, reason: ReasonCode): void;
+  onPuback(packetId: number, reason: ReasonCode, text?: string): void;
+  onPubrec(packetId: number, reason: ReasonCode, text?: string): void;
   onPubcomp(packetId: number): void;
   onWritable(): void;
   /** Number of further QoS 1 and 2 messages that may be sent now. */

@@ -19,8 +19,7 @@ import { OffsetSets } from '../log/offset-sets.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
-import type { ReasonCode } from '../protocol/reason-codes.js';
-import type { Assignment, SubscriptionGrant } from './delivery-interfaces.js';
+import type { Assignment, Monitoring, Rejection, SubscriptionGrant } from './delivery-interfaces.js';
 import { PacketIdState, type PacketIdTable } from './packet-id-table.js';
 import {
   type DeliverySource,
@@ -57,8 +56,10 @@ export interface Inflight {
   assignment: Assignment | undefined;
   /** A monitored assignment that the session owns, until the handshake or the connection ends. */
   monitored?: Assignment | undefined;
+  /** Outlives `monitored`, so that a resend knows its group. */
+  monitoring?: Monitoring;
   /** A negative PUBREC that arrived before the message was read for its resend. */
-  earlyRejection?: ReasonCode;
+  earlyRejection?: Rejection;
   /** Resolves when the dead letter of a rejected message is stored. */
   deadLetter?: Promise<void>;
   /** unsent → sent → releasing → released; `unsent` and `releasing` wait for the session log. */
@@ -385,6 +386,7 @@ export class DurableInflight {
     entry.message = undefined; // reread from the log when needed
     if (assignment.monitoring === undefined) assignment.owner.settled(at);
     else {
+      entry.monitoring = assignment.monitoring;
       this.monitor(entry, assignment);
       assignment.owner.transferred?.();
     }

@@ -31,6 +31,8 @@ import {
   NO_OWNER,
   type OfferOutcome,
   type QueueContents,
+  type Rejection,
+  rejectionOf,
   type SessionDelivery,
   type SubscriptionGrant,
 } from './delivery-interfaces.js';
@@ -72,7 +74,7 @@ export interface PersistentSessionDeliveryDeps {
   /** Returns the delivery options for a message that a replay sent before a restart. */
   readonly replayGrantFor: (message: OutgoingMessage) => SubscriptionGrant | undefined;
   /** Returns undefined unless the session must store a dead letter if the client rejects this group message. */
-  readonly deadLetterWriter: (message: OutgoingMessage, isResend: boolean) => DeadLetterWriter | undefined;
+  readonly deadLetterWriter: (assignment: Assignment) => DeadLetterWriter | undefined;
   /** Checks read permission before a resend, because the permission may have been revoked. */
   readonly mayRead: (client: ClientIdentity, topicName: string) => boolean;
   /** Returns true if the broker crashed while the client was connected, and may have sent this message. */
@@ -420,13 +422,13 @@ export class PersistentSessionDelivery
     // Nothing to do: reads use the current subscriptions, and resends check permissions.
   }
 
-  onPuback(packetId: number, reason: ReasonCode): void {
+  onPuback(packetId: number, reason: ReasonCode, text?: string): void {
     const effect = this.#link && this.#window.puback(packetId, this.#link);
-    if (effect === 'settled') this.#settled(packetId, reason);
+    if (effect === 'settled') this.#settled(packetId, reason, text);
     else if (effect === 'cut-short') this.#completed(packetId);
   }
 
-  onPubrec(packetId: number, reason: ReasonCode): void {
+  onPubrec(packetId: number, reason: ReasonCode, text?: string): void {
     const link = this.#link;
     if (link === undefined) return;
     const entry = this.#inflight.get(packetId);
@@ -438,11 +440,11 @@ export class PersistentSessionDelivery
       );
       return;
     }
-    if (entry?.source === 'group' && this.#deferRejection(link, entry, reason)) return;
+    if (entry?.source === 'group' && this.#deferRejection(link, entry, rejectionOf(reason, text))) return;
     const effect = this.#window.pubrec(packetId, reason, link);
     if (effect === 'unknown' || effect === 'cut-short') sendPubrelForUnknown(link, packetId);
     if (entry === undefined) return;
-    if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId, reason);
+    if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId, reason, text);
     else if (effect === 'released') {
       this.#inflight.release(entry);
       this.#endIfOverdue(link, entry);
@@ -450,19 +452,19 @@ export class PersistentSessionDelivery
   }
 
   /** Returns whether a PUBREC leaves a group's message in flight, because it may need a dead letter first. */
-  #deferRejection(link: DeliveryLink, entry: Inflight, reason: ReasonCode): boolean {
+  #deferRejection(link: DeliveryLink, entry: Inflight, rejection: Rejection | undefined): boolean {
     const { qos, stage, monitored, deadLetter } = entry;
     if (deadLetter !== undefined) return true;
-    if (!isFailure(reason) || qos !== 2 || stage !== 'sent') return false;
+    if (rejection === undefined || qos !== 2 || stage !== 'sent') return false;
     if (this.#resend.includes(entry)) {
-      entry.earlyRejection = reason;
+      entry.earlyRejection = rejection;
       return true;
     }
     if (monitored === undefined) return false;
-    const store = this.#deps.deadLetterWriter(monitored.message, monitored.owner === NO_OWNER);
+    const store = this.#deps.deadLetterWriter(monitored);
     if (store === undefined) return false;
     // Without a limit, the message is discarded. A broker that closes has detached the session, which keeps it.
-    entry.deadLetter = store(reason).catch(() => {});
+    entry.deadLetter = store(rejection).catch(() => {});
     this.#inflight.monitor(entry, { ...monitored, owner: NO_OWNER });
     monitored.owner.settled(monitored.at);
     void this.#completeRejected(link, entry);
@@ -492,10 +494,10 @@ export class PersistentSessionDelivery
     if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId);
   }
 
-  #completed(packetId: number, reason?: ReasonCode): void {
+  #completed(packetId: number, reason?: ReasonCode, text?: string): void {
     const entry = this.#inflight.get(packetId);
     if (entry !== undefined) this.#inflight.complete(entry);
-    this.#settled(packetId, reason);
+    this.#settled(packetId, reason, text);
   }
 
   onWritable(): void {
@@ -517,12 +519,12 @@ export class PersistentSessionDelivery
     if (this.#link !== undefined) sendPubrel(this.#link, packetId);
   }
 
-  #settled(packetId: number, reason: ReasonCode = ReasonCode.success): void {
+  #settled(packetId: number, reason: ReasonCode = ReasonCode.success, text?: string): void {
     const entry = this.#inflight.remove(packetId);
     const assignment = entry?.assignment ?? entry?.monitored;
     if (isFailure(reason) && entry !== undefined && assignment?.isShared !== true)
       this.#deps.stats.discards.record({ queue: this.queue, cause: 'rejected' });
-    if (assignment) assignment.owner.settled(assignment.at, isFailure(reason) ? reason : undefined);
+    if (assignment) assignment.owner.settled(assignment.at, rejectionOf(reason, text));
     else if (entry?.at !== undefined) this.#deps.onProgress(entry.at.shard);
     else if (entry !== undefined) this.#deps.onRetainedTaken();
     if (this.#positions.hasUnread || this.#resend.length > 0) this.#maybeRead();
@@ -636,9 +638,17 @@ export class PersistentSessionDelivery
       return;
     }
     const { message: asPublished, terms } = this.#asSent(found, entry, link);
-    if (entry.source === 'group' && entry.monitored === undefined && this.#deps.deadLetterWriter(found, true)) {
+    const resent: Assignment = {
+      owner: NO_OWNER,
+      message: found,
+      terms,
+      at,
+      onDetach: 'keep',
+      monitoring: entry.monitoring,
+    };
+    if (entry.source === 'group' && entry.monitored === undefined && this.#deps.deadLetterWriter(resent)) {
       found.own();
-      this.#inflight.monitor(entry, { owner: NO_OWNER, message: found, terms, at, onDetach: 'keep' });
+      this.#inflight.monitor(entry, resent);
     }
     const message = applyDeliveryHook(link.port, { message: asPublished, terms, at: entry.at }, this.#deps.stats);
     if (message === undefined) this.#deps.stats.discards.record({ queue: this.queue, cause: 'hook' });
@@ -690,7 +700,7 @@ export class PersistentSessionDelivery
     assert(entry.stage === 'sent', 'only a sent message can be abandoned');
     if (entry.qos === 2) {
       this.#window.spend(); // restored by PUBCOMP [MQTT-3.3.4-9]
-      this.onPubrec(entry.packetId, entry.earlyRejection ?? ReasonCode.success);
+      this.onPubrec(entry.packetId, entry.earlyRejection?.code ?? ReasonCode.success, entry.earlyRejection?.text);
     } else {
       this.#window.ids.release(entry.packetId);
       this.#settled(entry.packetId);

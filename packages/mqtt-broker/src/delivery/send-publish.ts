@@ -5,7 +5,7 @@ import type { StoredAt } from '../log/message-position.js';
 import type { FrameShape, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
-import type { Assignment, OfferOutcome, SubscriptionGrant } from './delivery-interfaces.js';
+import type { Assignment, Exclusion, OfferOutcome, SubscriptionGrant } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import { lowerQoS } from './effective-qos.js';
 import type { SessionPort } from './session-connection-interface.js';
@@ -28,8 +28,8 @@ export interface Handshakes<Sent extends Sending> {
   beginHandshake(sending: Sent, qos: 1 | 2, frame: PublishFrame): number;
 }
 
-/** `withheld`: a hook or an access rule keeps the message from this client. `dropped`: it is too large. */
-export type SendOutcome = 'sent' | 'withheld' | 'dropped';
+/** `withheld`: a hook or an access rule keeps the message from this client. */
+export type SendOutcome = 'sent' | Exclusion;
 
 /**
  * Sends a message if the client may read it. The message is counted as dropped if the application's hook blocks it, or
@@ -50,9 +50,10 @@ export function sendPublish<Sent extends Sending>(
   const shape = shapeFor(port, { message, terms }, qos);
   const frame = message.frame(shape);
   if (frame.bytes > port.maximumPacketSize) {
+    if (sending.assignment?.isShared) return 'tooLarge'; // another member may take it
     stats.drop('tooLarge', { client: port.clientId, topic: message.topicName }); // [MQTT-3.1.2-25]
     recordDiscard(port, sending, 'tooLarge', stats);
-    return 'dropped';
+    return 'tooLarge';
   }
   stats.onDelivered(message.payload.length);
   if (stats.traces.isOn) traceSent(port, message, shape, stats);
@@ -74,7 +75,7 @@ export function sendPublish<Sent extends Sending>(
 
 /** Settles an assignment whose message was not sent, unless another member of its group can get it. */
 export function outcomeOf({ owner, at, isShared }: Assignment, outcome: SendOutcome): OfferOutcome {
-  if (outcome === 'withheld' && isShared === true) return 'withheld';
+  if (outcome !== 'sent' && isShared === true) return outcome;
   if (outcome !== 'sent') owner.settled(at);
   return 'taken';
 }
@@ -117,10 +118,11 @@ function recordDiscard(
 /** Applies the application's delivery hook. Returns undefined if the hook blocks the message. */
 export function applyDeliveryHook(
   { maySend, clientId }: SessionPort,
-  { message, terms, at }: Sending,
+  { message, terms, at, assignment }: Sending,
   stats: DeliveryStats,
 ): OutgoingMessage | undefined {
-  const answer = maySend?.(message, { at, retain: message.retain && terms.retainAsPublished }) ?? true;
+  const attempt = assignment?.monitoring && 1 + (assignment.monitoring.failures ?? 0);
+  const answer = maySend?.(message, { at, attempt, retain: message.retain && terms.retainAsPublished }) ?? true;
   if (answer === true) return message;
   if (answer !== false) return message.changed(answer);
   stats.drop('hook', { client: clientId, topic: message.topicName });

@@ -89,8 +89,8 @@ export interface LinkToSession {
    * final and never empty.
    */
   onPublish(packet: PublishPacket, terms?: PublishDecisions): void;
-  onPuback(packetId: number, reason: ReasonCode): void;
-  onPubrec(packetId: number, reason: ReasonCode): void;
+  onPuback(packetId: number, reason: ReasonCode, text?: string): void;
+  onPubrec(packetId: number, reason: ReasonCode, text?: string): void;
   onPubrel(packetId: number, reason: ReasonCode): void;
   onPubcomp(packetId: number, reason: ReasonCode): void;
   /** `refusals[i]`, if defined, rejects the i-th filter. No SUBACK is sent for NO_PACKET. */

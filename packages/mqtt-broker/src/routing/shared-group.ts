@@ -17,6 +17,7 @@ export class SharedGroup<Session extends ShareMember> {
   readonly filter: string;
   strategy: ShareStrategy;
   readonly #members: SharedSubscription<Session>[] = [];
+  #atQoS0: Set<Session> | undefined;
 
   constructor(name: { readonly group: string; readonly filter: string }, strategy: ShareStrategy) {
     this.group = name.group;
@@ -28,8 +29,14 @@ export class SharedGroup<Session extends ShareMember> {
     return this.#members;
   }
 
+  isAtQoS0(session: Session): boolean {
+    return this.#atQoS0?.has(session) === true;
+  }
+
   /** Adds a member, or replaces its subscription [MQTT-3.8.4-3]. */
   set(subscription: SharedSubscription<Session>): 'added' | 'replaced' {
+    if (subscription.qos === 0) this.#atQoS0 = (this.#atQoS0 ?? new Set<Session>()).add(subscription.session);
+    else this.#atQoS0?.delete(subscription.session);
     const at = this.#indexOf(subscription.session);
     if (at >= 0) {
       this.#members[at] = subscription;
@@ -42,6 +49,7 @@ export class SharedGroup<Session extends ShareMember> {
   remove(session: Session): boolean {
     const at = this.#indexOf(session);
     if (at < 0) return false;
+    this.#atQoS0?.delete(session);
     this.#members.splice(at, 1);
     return true;
   }

@@ -8,7 +8,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientIdentity } from '../access/authorizer.js';
 import { isBridge } from '../access/bridge-client-id.js';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
-import type { DeadLetterWriter } from '../delivery/delivery-interfaces.js';
+import type { Assignment, DeadLetterWriter } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { DurableInflightDeps } from '../delivery/durable-inflight.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
@@ -116,8 +116,8 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
     return this.session.replayGrantFor(message);
   }
 
-  deadLetterWriter(message: OutgoingMessage, isResend: boolean): DeadLetterWriter | undefined {
-    return this.#broker.shares.deadLetterWriter(this.session, message, isResend);
+  deadLetterWriter(assignment: Assignment): DeadLetterWriter | undefined {
+    return this.#broker.shares.deadLetterWriter(this.session, assignment);
   }
 
   mayRead(client: ClientIdentity, topicName: string): boolean {

@@ -195,12 +195,12 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     });
   }
 
-  onPuback(packetId: number, reason: ReasonCode): void {
-    if (this.#state === 'started') this.session.delivery.onPuback(packetId, reason);
+  onPuback(packetId: number, reason: ReasonCode, text?: string): void {
+    if (this.#state === 'started') this.session.delivery.onPuback(packetId, reason, text);
   }
 
-  onPubrec(packetId: number, reason: ReasonCode): void {
-    if (this.#state === 'started') this.session.delivery.onPubrec(packetId, reason);
+  onPubrec(packetId: number, reason: ReasonCode, text?: string): void {
+    if (this.#state === 'started') this.session.delivery.onPubrec(packetId, reason, text);
   }
 
   onPubcomp(packetId: number, _reason: ReasonCode): void {

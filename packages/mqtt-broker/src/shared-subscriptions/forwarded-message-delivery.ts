@@ -2,6 +2,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { retryUntilAborted } from '@robustmq/stdx/retry';
+import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { FrameType } from '../cluster/inter-broker-wire-format.js';
 import type { LowWatermarks } from '../cluster/low-watermarks.js';
 import type { PeerConnection } from '../cluster/peer-connection.js';
@@ -19,6 +20,7 @@ import type { MemberInboxes } from './member-inboxes.js';
 export interface ForwardedMessageDeliveryDeps {
   readonly clock: Clock;
   readonly stats: DeliveryStats;
+  readonly cluster: Pick<ClusterFacade, 'allSupport'>;
   readonly inboxes: MemberInboxes;
   readonly lowWatermarks: Pick<LowWatermarks, 'lowerTo'>;
   readonly sessionOf: (clientId: string) => Session | undefined;
@@ -69,7 +71,6 @@ export class ForwardedMessageDelivery {
     this.#ended.abort();
   }
 
-  /** Only a peer that asks for monitoring understands its outcomes. */
   #ownerFor({ durable }: Session, qos: QoS, send: Answer, isMonitored: boolean): AssignmentOwner {
     let pinned: Promise<void> | undefined;
     const answer: Answer = (outcome) => {
@@ -80,8 +81,10 @@ export class ForwardedMessageDelivery {
     };
     return {
       returned: (_, failure) => answer(failure ?? 'returned'),
-      settled: (_, rejection) => answer((isMonitored && rejection) || 'done'),
-      withheld: () => answer('withheld'),
+      // An older peer may not understand a rejection, unless it has asked for monitoring.
+      settled: (_, undelivered) =>
+        answer(undelivered && (isMonitored || this.#deps.cluster.allSupport('deliveryDetails')) ? undelivered : 'done'),
+      excluded: (_, why) => answer(why),
       transferred: () => answer('transferred'),
     };
   }

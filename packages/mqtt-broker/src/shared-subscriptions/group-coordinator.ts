@@ -36,6 +36,7 @@ import {
   encodeMembership,
   type GroupMembership,
   type GroupUpdate,
+  type MemberLimits,
 } from '../cluster/share-group-frames.js';
 import { QUEUE_MEMBER } from '../delivery/share-group-member.js';
 import type { SharedSubscription } from '../routing/shared-group.js';
@@ -200,7 +201,7 @@ export class GroupCoordinator {
     this.#sendUpdate({ is: 'left', ...membership, cause: member?.removalCause });
     this.#deps.inboxes.onUnsubscribed(session);
     if (session.isConnected)
-      this.#sendUpdate({ is: 'capacity', clientId: session.clientId, ...this.#windowOf(session) });
+      this.#sendUpdate({ is: 'capacity', clientId: session.clientId, ...this.#limitsOf(session) });
     this.#onMemberRemoved(membership, member?.removalCause);
     const rest = this.#deps.index.groupOf(membership);
     if (rest !== undefined && this.#deps.shares.isCoordinator === 'here')
@@ -239,7 +240,7 @@ export class GroupCoordinator {
     const { clientId, subscriptions } = session;
     for (const { target } of subscriptions.values()) {
       if (target.kind !== 'shared') continue;
-      this.#sendUpdate({ is: 'capacity', clientId, ...this.#windowOf(session) });
+      this.#sendUpdate({ is: 'capacity', clientId, ...this.#limitsOf(session) });
       this.#deps.shares.onMemberChanged(session);
       return; // the window is the same for all groups
     }
@@ -589,22 +590,24 @@ export class GroupCoordinator {
   }
 
   #onUpdate(update: GroupUpdate, from: PeerConnection): void {
-    const { options, index, shares } = this.#deps;
-    const members = this.#remote.get(from.epoch) ?? new RemoteMembers(from, options.queuedBytesMax);
+    const { options, cluster, index, shares } = this.#deps;
+    const members =
+      this.#remote.get(from.epoch) ??
+      new RemoteMembers(from, options.queuedBytesMax, () => cluster.allSupport('deliveryDetails'));
     this.#remote.set(from.epoch, members);
     if (update.is === 'all') members.state = 'known';
     else if (update.is === 'capacity') {
       const member = members.get(update.clientId);
       if (member === undefined) return;
-      member.connected(update.capacity, update.connection);
+      member.connected(update);
       shares.onMemberChanged(member);
       if (update.capacity > 0) shares.onCapacity(member);
     } else if (update.is === 'left') this.#remove(members, update, update.cause);
     else {
-      const { clientId, group, filter, lifetime, capacity, age } = update;
+      const { clientId, group, filter, lifetime, age } = update;
       const { qos, retainAsPublished, subscriptionIdentifier } = update;
       const member = members.open(clientId, lifetime);
-      member.connected(capacity, update.connection);
+      member.connected(update);
       member.groups.set(keyOf(update), { group, filter });
       const subscription = { session: member, qos, retainAsPublished, subscriptionIdentifier };
       if (index.addShared({ group, filter }, subscription) === 'added') this.foreign++;
@@ -672,7 +675,7 @@ export class GroupCoordinator {
     const { session, qos, retainAsPublished, subscriptionIdentifier } = subscription;
     const { lifetime } = session;
     const terms = { qos, retainAsPublished, subscriptionIdentifier };
-    this.#sendUpdate({ is: 'joined', ...membership, age, lifetime, ...terms, ...this.#windowOf(session) }, to);
+    this.#sendUpdate({ is: 'joined', ...membership, age, lifetime, ...terms, ...this.#limitsOf(session) }, to);
   }
 
   /** Sends a membership update to those of the brokers that are peers. */
@@ -687,9 +690,11 @@ export class GroupCoordinator {
     }
   }
 
-  #windowOf(session: Session): { readonly capacity: number; readonly connection: number | undefined } {
+  #limitsOf(session: Session): MemberLimits {
     const inbox = this.#deps.cluster.admitsPeers ? this.#deps.inboxes.open(session) : undefined;
-    return { capacity: inbox?.window ?? 0, connection: inbox?.connection };
+    const port = session.link?.port;
+    const packetBytesMax = port?.maySend === undefined ? port?.maximumPacketSize : undefined;
+    return { capacity: inbox?.window ?? 0, connection: inbox?.connection, packetBytesMax };
   }
 }
 

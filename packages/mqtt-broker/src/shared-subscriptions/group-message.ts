@@ -1,27 +1,37 @@
 import { assert } from '@robustmq/stdx/assert';
-import type { Assignment, AssignmentOwner, DeliveryFailure, Rejection } from '../delivery/delivery-interfaces.js';
+import type {
+  Assignment,
+  AssignmentOwner,
+  ConnectionLoss,
+  Exclusion,
+  Undelivered,
+} from '../delivery/delivery-interfaces.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import type { GroupMember } from '../delivery/share-group-member.js';
+import { type DeliveryHistory, NO_FAILURES } from './delivery-failures.js';
 
 /** Receives the outcomes of one group's messages. */
 export interface GroupOutcomes {
-  settled(item: GroupMessage, rejection: Rejection | undefined): void;
-  returned(item: GroupMessage, failure: DeliveryFailure | undefined): void;
-  withheld(item: GroupMessage, clientId: string): void;
+  settled(item: GroupMessage, undelivered: Undelivered | undefined): void;
+  returned(item: GroupMessage, loss: ConnectionLoss | undefined): void;
+  excluded(item: GroupMessage, clientId: string, why: Exclusion): void;
   transferred(item: GroupMessage): void;
 }
 
 /**
  *   - `available`: waits for a member.
  *   - `acquired`: a member has it, or it is on its way there.
+ *   - `delayed`: waits for its retry.
  *   - `archiving`: its dead letter is being stored.
  *   - `settled`: acknowledged, discarded or stored as a dead letter.
  */
-type MessageState = 'available' | 'acquired' | 'archiving' | 'settled';
+export type MessageState = 'available' | 'acquired' | 'delayed' | 'archiving' | 'settled';
 
 const TRANSITIONS: Readonly<Record<MessageState, readonly MessageState[]>> = {
-  available: ['acquired', 'settled'],
-  acquired: ['available', 'archiving', 'settled'],
+  available: ['acquired', 'delayed', 'archiving', 'settled'],
+  acquired: ['available', 'delayed', 'archiving', 'settled'],
+  delayed: ['available'],
   archiving: ['available', 'settled'],
   settled: [],
 };
@@ -35,10 +45,9 @@ export class GroupMessage implements AssignmentOwner {
   readonly sequence: number;
   readonly #outcomes: GroupOutcomes;
   #state: MessageState = 'available';
-  /** The deliveries that failed while no other message was in flight. */
-  attempts = 0;
-  /** Whether the message was in flight when a member failed. */
-  isSuspect = false;
+  history: DeliveryHistory = NO_FAILURES;
+  /** Set while the message is acquired. */
+  member: GroupMember | undefined;
   /** Whether a persistent session owns the message, so that it does not hold back the group's cursor. */
   isTransferred = false;
 
@@ -54,17 +63,16 @@ export class GroupMessage implements AssignmentOwner {
     this.#state = state;
   }
 
-  settled(_at: StoredAt | undefined, rejection?: Rejection): void {
-    this.#outcomes.settled(this, rejection);
+  settled(_at: StoredAt | undefined, undelivered?: Undelivered): void {
+    this.#outcomes.settled(this, undelivered);
   }
 
-  returned(_assignment: Assignment, failure?: DeliveryFailure): void {
-    if (this.isTransferred) this.#outcomes.settled(this, undefined);
-    else this.#outcomes.returned(this, failure);
+  returned(_assignment: Assignment, why?: ConnectionLoss | 'declined'): void {
+    this.#outcomes.returned(this, why === 'declined' ? undefined : why);
   }
 
-  withheld(_assignment: Assignment, clientId: string): void {
-    this.#outcomes.withheld(this, clientId);
+  excluded(clientId: string, why: Exclusion): void {
+    this.#outcomes.excluded(this, clientId, why);
   }
 
   transferred(): void {

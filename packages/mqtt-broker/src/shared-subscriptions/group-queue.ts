@@ -1,21 +1,19 @@
 // Assigns the messages of one share group to its members, and handles the outcomes. (MQTT5 §4.8.2)
 //
-//   - Members that are offline or have a full send window are skipped. With a hash strategy, a message waits for its
-//     member instead (key-order.ts).
+//   - Members that are offline, have a full send window or are at `max_inflight` are skipped. With a hash strategy, a
+//     message waits for its member instead (key-order.ts).
 //   - If a member disconnects, its QoS 1 messages go to another member. Its QoS 2 messages stay with it [MQTT-4.8.2-4]
-//     and are discarded with its session [MQTT-4.8.2-5]. A message that a member rejects is not redelivered.
-//     [MQTT-4.8.2-6]
-//   - With a delivery limit, a message that is rejected or fails too often becomes a dead letter. It holds back the
-//     cursor until the dead letter is stored.
-//   - A message that a hook withholds from a member goes to another. It is dropped if it is withheld from every
-//     connected member, because waiting for an offline member would block the group. The same applies to a dead letter
-//     that the access rules deny, which remains in its stream.
+//     and are discarded with its session [MQTT-4.8.2-5].
+//   - A failed message is retried or given up (delivery-failures.ts). With a delivery limit, it then becomes a dead
+//     letter. It holds back the cursor while it waits for either.
+//   - A message that is withheld from a member, or too large for it, goes to another. Only connected members are
+//     considered, because waiting for an offline member would block the group.
 
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
-import type { Clock } from '@robustmq/stdx/clock';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { isRefusedMessage } from '../access/reserved-topics.js';
-import type { DeliveryFailure, Monitoring, OfferOutcome, Rejection } from '../delivery/delivery-interfaces.js';
+import type { ConnectionLoss, Exclusion, Monitoring, Undelivered } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
@@ -25,7 +23,10 @@ import type { StoredAt } from '../log/message-position.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { ShareGroupPolicy } from '../routing/share-group-policy.js';
 import type { SharedGroup, SharedSubscription } from '../routing/shared-group.js';
-import { GroupMessage, type GroupOutcomes } from './group-message.js';
+import type { DiscardCause } from '../losses/discard.js';
+import type { QoS } from '../protocol/packets.js';
+import { describeFailure, type Failure, judgeFailure, NO_FAILURES } from './delivery-failures.js';
+import { GroupMessage, type GroupOutcomes, type MessageState } from './group-message.js';
 import { KeyOrder } from './key-order.js';
 import type { MemberInboxes } from './member-inboxes.js';
 import type { GroupName } from './share-groups.js';
@@ -47,7 +48,7 @@ export interface GroupQueueDeps {
 /** State that all groups of a broker share. */
 export interface NodeQueueState {
   isPaused: boolean;
-  /** Bytes of the messages that wait for their member or for their dead letter. */
+  /** Bytes of the messages that wait for their member, their retry or their dead letter. */
   heldBytes: number;
 }
 
@@ -63,8 +64,16 @@ interface QueueSource {
   wake(): void;
 }
 
-/** Bounds the messages that wait for their member or their dead letter. Further messages stay in the backlog. */
+/** Bounds the messages that wait for their member, their retry or their dead letter. Further messages stay in the backlog. */
 const HELD_MAX = { messages: 10_000, bytes: 16 * MiB, nodeBytes: 128 * MiB };
+
+const DISCARDED_AS: Partial<Record<Failure['cause'], DiscardCause>> = {
+  rejected: 'rejected',
+  abandoned: 'sessionEnded',
+  tooLarge: 'tooLarge',
+};
+
+type SendOutcome = 'taken' | 'refused' | 'excluded';
 
 export class GroupQueue implements GroupOutcomes {
   /** The number of messages that members have acknowledged. */
@@ -79,15 +88,18 @@ export class GroupQueue implements GroupOutcomes {
   #keyOf: ((message: OutgoingMessage) => string) | undefined;
   /** Otherwise, the returned messages. Bounded by the members' send windows. */
   readonly #returned = new BoundedQueue<GroupMessage>(Number.MAX_SAFE_INTEGER);
-  /** The client ids of the members from which a hook has withheld a message. */
-  #withheld: WeakMap<OutgoingMessage, Set<string>> | undefined;
+  readonly #delayed = new Map<GroupMessage, Timer>();
+  /** The number of acquired messages of each member. */
+  readonly #acquired = new WeakMap<GroupMember, number>();
+  /** The client ids of the members that cannot get a message. */
+  #excluded: WeakMap<OutgoingMessage, Map<string, Exclusion>> | undefined;
   #resends: Map<GroupMessage, (isSettled: boolean) => void> | undefined;
   readonly #held = { messages: 0, bytes: 0, deadLetters: 0 };
   #sequence = 0;
   #mustReroute = false;
   #isWaking = false;
   #isClosed = false;
-  readonly #canTake = (member: GroupMember): boolean => this.#deps.inboxes.canTake(member);
+  readonly #canTake = (member: GroupMember): boolean => !this.#isFull(member) && this.#deps.inboxes.canTake(member);
 
   constructor(source: QueueSource, deps: GroupQueueDeps, node: NodeQueueState) {
     this.#source = source;
@@ -99,7 +111,22 @@ export class GroupQueue implements GroupOutcomes {
     return this.#returned.length > 0 || (this.#keys?.size ?? 0) > 0;
   }
 
+  get hasCapacity(): boolean {
+    return this.#source.group.members.some(({ session }) => this.#canTake(session));
+  }
+
+  /** Whether the group has a promise or state that spans its shards, so that they cannot be delegated. */
+  get needsOneDispatcher(): boolean {
+    const { inflightMax, retryDelayMs } = this.#policy ?? {};
+    return this.#source.group.strategy.needsOneDispatcher === true || (inflightMax ?? retryDelayMs) !== undefined;
+  }
+
+  get #isDeclared(): boolean {
+    return this.#policy?.filter === this.#source.name.filter;
+  }
+
   *waiting(): Generator<GroupMessage> {
+    yield* this.#delayed.keys();
     yield* this.#keys?.waiting() ?? [];
     for (let i = 0, item = this.#returned.at(0); item !== undefined; item = this.#returned.at(++i)) yield item;
   }
@@ -107,10 +134,17 @@ export class GroupQueue implements GroupOutcomes {
   /** Applies the policy and the group's current strategy. */
   configure(policy: ShareGroupPolicy | undefined): void {
     const { keyOf } = this.#source.group.strategy;
-    const isMonitored = keyOf !== undefined || (policy?.ackTimeoutMs ?? policy?.deliveriesMax) !== undefined;
+    const { ackTimeoutMs, deliveriesMax, inflightMax, retryDelayMs } = policy ?? {};
+    const isMonitored = (keyOf ?? ackTimeoutMs ?? deliveriesMax ?? inflightMax ?? retryDelayMs) !== undefined;
+    if (retryDelayMs !== this.#policy?.retryDelayMs || keyOf !== this.#keyOf) this.#endDelays();
     this.#policy = policy;
-    this.#monitoring = isMonitored ? { timeoutMs: policy?.ackTimeoutMs ?? 0, isSuspect: false } : undefined;
-    if (keyOf === this.#keyOf) return;
+    this.#monitoring = isMonitored ? { timeoutMs: ackTimeoutMs ?? 0 } : undefined;
+    if (keyOf !== this.#keyOf) this.#orderBy(keyOf);
+    if (this.#keys !== undefined) this.#keys.isSerial = retryDelayMs !== undefined;
+    this.#mustReroute = true;
+  }
+
+  #orderBy(keyOf: ((message: OutgoingMessage) => string) | undefined): void {
     const waiting = this.#takeWaiting();
     this.#keyOf = keyOf;
     this.#keys =
@@ -118,6 +152,7 @@ export class GroupQueue implements GroupOutcomes {
       new KeyOrder({
         keyOf: ({ message }) => keyOf(message),
         memberFor: ({ message }) => this.#memberFor(message),
+        isUndeliverable: ({ message }) => this.#isUndeliverable(message),
         send: (item, member) => this.#sendKeyed(item, member),
         onWaiting: (item, change) => this.#hold(item, change),
       });
@@ -127,16 +162,11 @@ export class GroupQueue implements GroupOutcomes {
   /** Offers the next QoS 1 or 2 message. A message that is dropped counts as taken. */
   offer(message: OutgoingMessage, at: StoredAt | undefined): 'taken' | 'refused' {
     if (this.#node.isPaused || this.#isClosed || this.#returned.length > 0) return 'refused';
-    if (this.#held.deadLetters > 0 && !this.#canHold(at)) return 'refused';
+    if (this.#held.deadLetters + this.#delayed.size > 0 && !this.#canHold(at)) return 'refused';
     const item = new GroupMessage(message, at, this.#sequence++, this);
     this.#source.assign(at);
     const outcome =
-      this.#keys === undefined
-        ? this.#sendToAny(item)
-        : this.#keys.offer(
-            item,
-            this.#canHold(at) && this.#source.group.members.some(({ session }) => this.#canTake(session)),
-          );
+      this.#keys === undefined ? this.#sendToAny(item) : this.#keys.offer(item, this.#canHold(at) && this.hasCapacity);
     if (outcome === 'refused') this.#source.settle(at);
     return outcome;
   }
@@ -151,8 +181,8 @@ export class GroupQueue implements GroupOutcomes {
       const member =
         this.#subscriptionOf(holder && this.#isEligible(holder, message) ? holder : undefined) ??
         this.#subscriptionOf(this.#memberFor(message));
-      const outcome = member === undefined ? this.#dropIfWithheld(item) : this.#send(item, member, true);
-      if (outcome !== 'withheld') return outcome;
+      const outcome = member === undefined ? this.#failIfUndeliverable(item) : this.#send(item, member, true);
+      if (outcome !== 'excluded') return outcome;
     }
   }
 
@@ -189,34 +219,28 @@ export class GroupQueue implements GroupOutcomes {
 
   close(): void {
     this.#isClosed = true;
+    this.#endDelays();
     this.#takeWaiting();
     for (const resolve of this.#resends?.values() ?? []) resolve(false);
   }
 
-  settled(item: GroupMessage, rejection: Rejection | undefined): void {
-    if (rejection === undefined) this.acknowledged++;
-    if (rejection === undefined || this.#policy?.deliveriesMax === undefined) this.#finish(item);
-    else {
-      item.attempts++;
-      void this.#deadLetter(item, rejection);
-    }
+  settled(item: GroupMessage, undelivered: Undelivered | undefined): void {
+    if (undelivered === undefined) {
+      this.acknowledged++;
+      this.#finish(item);
+    } else if (undelivered.cause === 'expired') this.#discard(item, 'expired');
+    else this.#fail(item, undelivered);
   }
 
-  returned(item: GroupMessage, failure: DeliveryFailure | undefined): void {
-    const limit = this.#policy?.deliveriesMax;
-    if (limit !== undefined && failure !== undefined && failure !== 'declined') {
-      item.isSuspect = true;
-      if (failure !== 'suspected' && ++item.attempts >= limit) {
-        void this.#deadLetter(item, failure);
-        return;
-      }
-    }
-    this.#release(item);
+  returned(item: GroupMessage, loss: ConnectionLoss | undefined): void {
+    if (item.isTransferred) this.#finish(item);
+    else if (loss === undefined) this.#release(item);
+    else this.#fail(item, loss);
   }
 
-  withheld(item: GroupMessage, clientId: string): void {
-    this.#withhold(item.message, clientId);
-    if (this.#dropIfWithheld(item) === 'refused') this.#release(item);
+  excluded(item: GroupMessage, clientId: string, why: Exclusion): void {
+    this.#exclude(item.message, clientId, why);
+    if (this.#failIfUndeliverable(item) === 'refused') this.#release(item);
   }
 
   transferred({ at }: GroupMessage): void {
@@ -224,27 +248,95 @@ export class GroupQueue implements GroupOutcomes {
     if (at !== undefined) this.#source.moved(at.shard);
   }
 
+  /** `member` is the one that acquires the message. */
+  #move(item: GroupMessage, state: MessageState, member?: GroupMember): void {
+    item.transitionTo(state);
+    const holder = member ?? item.member;
+    if (holder !== undefined) this.#acquired.set(holder, (this.#acquired.get(holder) ?? 0) + (member ? 1 : -1));
+    item.member = member;
+  }
+
+  #isFull(member: GroupMember): boolean {
+    const limit = this.#policy?.inflightMax;
+    return limit !== undefined && (this.#acquired.get(member) ?? 0) >= limit;
+  }
+
+  #fail(item: GroupMessage, failure: Failure): void {
+    const verdict = judgeFailure(item.history, failure, { ...this.#policy, isDeclared: this.#isDeclared });
+    item.history = verdict.history;
+    // The cursor has passed a transferred message, so a crash would lose its retry.
+    if (verdict.next === 'retry' && !item.isTransferred) this.#retry(item, verdict.delayMs);
+    else if (this.#policy?.deliveriesMax !== undefined) void this.#deadLetter(item, failure);
+    else this.#discardOrRelease(item, failure);
+  }
+
+  #retry(item: GroupMessage, delayMs: number): void {
+    if (delayMs === 0 || this.#isClosed) {
+      this.#release(item);
+      return;
+    }
+    this.#move(item, 'delayed');
+    this.#keys?.delayed(item);
+    this.#hold(item, 1);
+    this.#delayed.set(
+      item,
+      this.#deps.clock.setTimer(delayMs, () => this.#endDelay(item)),
+    );
+  }
+
+  #endDelay(item: GroupMessage): void {
+    this.#delayed.get(item)?.cancel();
+    this.#delayed.delete(item);
+    this.#excluded?.delete(item.message); // the members may have reconnected with other limits
+    this.#hold(item, -1);
+    this.#release(item);
+  }
+
+  #endDelays(): void {
+    for (const item of this.#delayed.keys()) this.#endDelay(item);
+  }
+
+  /** Handles a message that is given up by a group without dead letters. */
+  #discardOrRelease(item: GroupMessage, { cause }: Failure): void {
+    const discardedAs = DISCARDED_AS[cause];
+    if (discardedAs === undefined) this.#release(item);
+    else this.#discard(item, discardedAs);
+  }
+
+  #discard(item: GroupMessage, cause: DiscardCause): void {
+    const { stats } = this.#deps;
+    const queue = shareName(this.#source.name);
+    if (cause === 'tooLarge') stats.drop(cause, { client: queue, topic: item.message.topicName }); // [MQTT-3.1.2-25]
+    if (item.message.qos > 0) stats.discards.record({ queue, cause });
+    this.#finish(item);
+  }
+
   #finish(item: GroupMessage): void {
-    item.transitionTo('settled');
+    this.#move(item, 'settled');
     if (item.message.qos > 0 && !item.isTransferred) this.transferred(item);
     if (this.#keys?.settled(item)) this.#wakeSoon();
     this.#resends?.get(item)?.(true);
     this.#resends?.delete(item);
   }
 
-  async #deadLetter(item: GroupMessage, cause: Rejection | 'timeout' | 'disconnected'): Promise<void> {
+  async #deadLetter(item: GroupMessage, failure: Failure): Promise<void> {
     if (this.#isClosed && !item.isTransferred) return; // the cursor has not passed the message
-    const { message, attempts } = item;
-    item.transitionTo('archiving');
+    const { message, history } = item;
+    this.#move(item, 'archiving');
     if (this.#keys?.settled(item)) this.#wakeSoon();
     this.#held.deadLetters++;
     this.#hold(item, 1);
     try {
-      await this.#deps.deadLetter({ name: this.#source.name, message, reason: describeCause(cause), attempts });
+      await this.#deps.deadLetter({
+        name: this.#source.name,
+        message,
+        reason: describeFailure(failure),
+        attempts: history.attempts,
+      });
       this.#finish(item);
     } catch {
-      if (this.#node.isPaused || cause === 'timeout' || cause === 'disconnected') this.#release(item);
-      else this.#finish(item); // the limit was removed, and without one the message is discarded
+      if (this.#node.isPaused) this.#release(item);
+      else this.#discardOrRelease(item, failure); // the limit was removed
     }
     this.#held.deadLetters--;
     this.#hold(item, -1);
@@ -252,7 +344,7 @@ export class GroupQueue implements GroupOutcomes {
   }
 
   #release(item: GroupMessage): void {
-    item.transitionTo('available');
+    this.#move(item, 'available');
     this.#requeue(item);
   }
 
@@ -304,23 +396,26 @@ export class GroupQueue implements GroupOutcomes {
     for (let left = group.members.length; left > 0; left--) {
       const member = group.pick(message, tried, this.#canTake);
       if (member === undefined) break;
-      if (!this.#isWithheld(member.session, message) && this.#send(item, member, isBurst) === 'taken') return 'taken';
+      if (this.#isEligible(member.session, message) && this.#send(item, member, isBurst) === 'taken') return 'taken';
       tried = (tried ?? new Set<GroupMember>()).add(member.session);
     }
-    return this.#dropIfWithheld(item);
+    return this.#failIfUndeliverable(item);
   }
 
-  #sendKeyed(item: GroupMessage, session: GroupMember | undefined): OfferOutcome {
+  #sendKeyed(item: GroupMessage, session: GroupMember | undefined): SendOutcome {
     if (this.#dropIfExpired(item)) return 'taken';
     const member = this.#subscriptionOf(session);
-    return member === undefined ? this.#dropIfWithheld(item) : this.#send(item, member, false);
+    return member === undefined ? this.#failIfUndeliverable(item) : this.#send(item, member, false);
   }
 
-  #send(item: GroupMessage, member: SharedSubscription<GroupMember>, isBurst: boolean): OfferOutcome {
-    const { session, qos, retainAsPublished, subscriptionIdentifier } = member;
-    const { message, at, isSuspect } = item;
+  #send(item: GroupMessage, member: SharedSubscription<GroupMember>, isBurst: boolean): SendOutcome {
+    const { session, retainAsPublished, subscriptionIdentifier } = member;
+    const { message, at } = item;
+    const qos = this.#isDeclared ? lowerQoS(member.qos, 1) : member.qos; // it may have subscribed before the declaration
+    const sentQoS = lowerQoS(message.qos, qos);
+    if (sentQoS > 0 && this.#isFull(session)) return 'refused';
     const subscriptionIdentifiers = subscriptionIdentifier === undefined ? undefined : [subscriptionIdentifier];
-    item.transitionTo('acquired'); // first, because the offer may settle it
+    this.#move(item, 'acquired', session); // first, because the offer may settle it
     const outcome = this.#deps.inboxes.offer(session, {
       owner: item,
       message,
@@ -329,12 +424,20 @@ export class GroupQueue implements GroupOutcomes {
       onDetach: 'return',
       isBurst,
       isShared: true,
-      monitoring: isSuspect && this.#monitoring ? { ...this.#monitoring, isSuspect } : this.#monitoring,
+      monitoring: this.#monitoringOf(item, sentQoS),
     });
-    if (outcome !== 'taken') item.transitionTo('available');
-    if (outcome === 'withheld') this.#withhold(message, session.clientId);
-    else if (outcome === 'taken' && lowerQoS(message.qos, qos) === 0) this.#finish(item);
-    return outcome;
+    if (outcome !== 'taken') this.#move(item, 'available');
+    else if (sentQoS === 0) this.#finish(item);
+    if (outcome === 'taken' || outcome === 'refused') return outcome;
+    this.#exclude(message, session.clientId, outcome);
+    return 'excluded';
+  }
+
+  #monitoringOf({ history }: GroupMessage, qos: QoS): Monitoring | undefined {
+    if (this.#monitoring === undefined || (history === NO_FAILURES && qos < 2)) return this.#monitoring;
+    const { failures, batchMax } = history;
+    if (this.#policy?.deliveriesMax === undefined) return { ...this.#monitoring, failures };
+    return { ...this.#monitoring, failures, batchMax, group: qos === 2 ? this.#source.name : undefined };
   }
 
   #memberFor(message: OutgoingMessage): GroupMember | undefined {
@@ -345,26 +448,43 @@ export class GroupQueue implements GroupOutcomes {
     return member && this.#source.group.members.find(({ session }) => session === member);
   }
 
+  /** A declared queue entrusts no job to a member that subscribed at QoS 0 before the declaration. */
+  #isConsumer(member: GroupMember, { qos }: OutgoingMessage): boolean {
+    return member.isConnected && !(qos > 0 && this.#isDeclared && this.#source.group.isAtQoS0(member));
+  }
+
   #isEligible(member: GroupMember, message: OutgoingMessage): boolean {
-    return member.isConnected && !this.#isWithheld(member, message) && member.mayRead?.(message.topicName) !== false;
+    return (
+      this.#isConsumer(member, message) &&
+      !this.#isExcluded(member, message) &&
+      member.mayRead?.(message.topicName) !== false
+    );
   }
 
-  #isWithheld(member: GroupMember, message: OutgoingMessage): boolean {
+  #isExcluded(member: GroupMember, message: OutgoingMessage): boolean {
     if (member.mayRead?.(message.topicName) === false && isRefusedMessage(message.topicName)) return true;
-    return this.#withheld?.get(message)?.has(member.clientId) === true;
+    return this.#excluded?.get(message)?.has(member.clientId) === true;
   }
 
-  #withhold(message: OutgoingMessage, clientId: string): void {
-    this.#withheld ??= new WeakMap();
-    this.#withheld.set(message, (this.#withheld.get(message) ?? new Set<string>()).add(clientId));
+  #exclude(message: OutgoingMessage, clientId: string, why: Exclusion): void {
+    this.#excluded ??= new WeakMap();
+    this.#excluded.set(message, (this.#excluded.get(message) ?? new Map<string, Exclusion>()).set(clientId, why));
   }
 
-  #dropIfWithheld(item: GroupMessage): 'taken' | 'refused' {
-    if (this.#withheld?.has(item.message) !== true && !isRefusedMessage(item.message.topicName)) return 'refused';
-    const connected = this.#source.group.members.filter(({ session }) => session.isConnected);
-    if (connected.length === 0 || connected.some(({ session }) => !this.#isWithheld(session, item.message)))
-      return 'refused';
-    this.#finish(item);
+  #isUndeliverable(message: OutgoingMessage): boolean {
+    if (this.#excluded?.has(message) !== true && !isRefusedMessage(message.topicName)) return false;
+    const consumers = this.#source.group.members.filter(({ session }) => this.#isConsumer(session, message));
+    return consumers.length > 0 && consumers.every(({ session }) => this.#isExcluded(session, message));
+  }
+
+  #failIfUndeliverable(item: GroupMessage): 'taken' | 'refused' {
+    const { message } = item;
+    if (this.#isClosed || !this.#isUndeliverable(message)) return 'refused';
+    if ([...(this.#excluded?.get(message)?.values() ?? [])].includes('tooLarge'))
+      this.#fail(item, { cause: 'tooLarge' });
+    else if (isRefusedMessage(message.topicName))
+      this.#finish(item); // it remains a dead letter
+    else this.#discard(item, 'hook');
     return 'taken';
   }
 
@@ -379,11 +499,4 @@ export class GroupQueue implements GroupOutcomes {
     this.#finish(item);
     return true;
   }
-}
-
-export function describeCause(cause: Rejection | 'timeout' | 'disconnected'): string {
-  if (cause === 'timeout') return 'the member did not acknowledge the message within ack_timeout';
-  if (cause === 'disconnected') return 'the member disconnected without acknowledging the message';
-  if (cause === 'abandoned') return "the member's session ended, and a QoS 2 message cannot be reassigned";
-  return `the member rejected the message with reason code 0x${cause.toString(16).toUpperCase()}`;
 }

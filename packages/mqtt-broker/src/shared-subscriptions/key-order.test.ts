@@ -26,6 +26,7 @@ it.each([1, 2, 3, 4, 5])('keeps each key in order on one member while members fa
       member.inflight.push(item);
       return 'taken';
     },
+    isUndeliverable: () => false,
     onWaiting: () => {},
   });
   for (let sequence = 0; sequence < 3_000; sequence++) {

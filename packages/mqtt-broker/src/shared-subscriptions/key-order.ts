@@ -3,6 +3,7 @@
 // Invariants:
 //   - A key's messages are sent in order, and those in flight are all on one connection of one member.
 //   - After a message is returned, its key waits until its other messages are acknowledged or returned too.
+//   - If members can reject messages for a retry, a key has one message in flight, so that no later one passes it.
 //   - A message that waits for its member delays only the later messages of that member.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -19,8 +20,10 @@ export interface KeyOrderDeps<Item, Member> {
   readonly keyOf: (item: Item) => string;
   /** Returns the member that must get the item, if any can. */
   readonly memberFor: (item: Item) => Member | undefined;
-  /** A taken item is in flight until settled() or returned(). `withheld`: memberFor() now has another answer. */
-  readonly send: (item: Item, member: Member | undefined) => 'taken' | 'refused' | 'withheld';
+  /** Returns whether an item without a member is given up when it is sent. */
+  readonly isUndeliverable: (item: Item) => boolean;
+  /** A taken item is in flight until settled() or returned(). `excluded`: memberFor() now has another answer. */
+  readonly send: (item: Item, member: Member | undefined) => 'taken' | 'refused' | 'excluded';
   /** Called when an item starts (1) or stops (-1) waiting. */
   readonly onWaiting: (item: Item, change: 1 | -1) => void;
 }
@@ -43,10 +46,12 @@ export class KeyOrder<Item extends Ordered, Member extends Connected> {
   readonly #deps: KeyOrderDeps<Item, Member>;
   readonly #keys = new Map<string, KeyState<Item, Member>>();
   readonly #inflight = new Map<Item, KeyState<Item, Member>>();
-  /** The keys that wait for each member's capacity, oldest item first. */
-  readonly #queues = new Map<Member, KeyState<Item, Member>[]>();
+  /** The keys that wait for each member's capacity, oldest item first. `undefined`: no member will ever take it. */
+  readonly #queues = new Map<Member | undefined, KeyState<Item, Member>[]>();
   /** The number of waiting items. */
   size = 0;
+  /** Whether a key has at most one item in flight. Call reroute() after a change. */
+  isSerial = false;
 
   constructor(deps: KeyOrderDeps<Item, Member>) {
     this.#deps = deps;
@@ -55,9 +60,9 @@ export class KeyOrder<Item extends Ordered, Member extends Connected> {
   /** Sends a new item. If it cannot be sent now, it waits, or is refused unless `mayWait`. */
   offer(item: Item, mayWait: boolean): 'taken' | 'refused' {
     const state = this.#open(item);
-    for (let outcome = 'withheld'; outcome === 'withheld' && state.waiting.length === 0; ) {
+    for (let outcome = 'excluded'; outcome === 'excluded' && state.waiting.length === 0; ) {
       const member = this.#deps.memberFor(item);
-      if (isHeldElsewhere(state, member) || (member !== undefined && this.#queues.has(member))) break;
+      if (this.#isBlocked(state, member) || (member !== undefined && this.#queues.has(member))) break;
       outcome = this.#send(state, item, member);
       if (outcome === 'taken') return 'taken';
     }
@@ -81,6 +86,12 @@ export class KeyOrder<Item extends Ordered, Member extends Connected> {
     if (--state.inflight > 0) return false;
     this.#schedule(state);
     return state.waiting.length > 0;
+  }
+
+  /** Holds back the later items of a key until this item, which no member has, is returned. */
+  delayed(item: Item): void {
+    const state = this.#inflight.get(item);
+    if (state !== undefined) state.holder = undefined;
   }
 
   /** Puts an item back before the later items of its key. Call reroute() before the next drain(). */
@@ -126,15 +137,13 @@ export class KeyOrder<Item extends Ordered, Member extends Connected> {
   }
 
   /** Offers a key's oldest item, if it is still the member's. Returns false if the member is full. */
-  #advance(state: KeyState<Item, Member>, member: Member): boolean {
+  #advance(state: KeyState<Item, Member>, member: Member | undefined): boolean {
     const [item] = state.waiting;
     assert(item !== undefined, 'a queued key must have a waiting item');
     const chosen = this.#deps.memberFor(item);
-    if (chosen !== member || isHeldElsewhere(state, member)) return true;
-    let outcome = this.#send(state, item, member);
+    if (chosen !== member || this.#isBlocked(state, member)) return true;
+    const outcome = this.#send(state, item, member);
     if (outcome === 'refused') return false;
-    if (outcome === 'withheld' && this.#deps.memberFor(item) === undefined)
-      outcome = this.#send(state, item, undefined);
     if (outcome === 'taken') {
       state.waiting.splice(state.waiting.indexOf(item), 1);
       this.#count(item, -1);
@@ -142,7 +151,7 @@ export class KeyOrder<Item extends Ordered, Member extends Connected> {
     return true;
   }
 
-  #send(state: KeyState<Item, Member>, item: Item, member: Member | undefined): 'taken' | 'refused' | 'withheld' {
+  #send(state: KeyState<Item, Member>, item: Item, member: Member | undefined): 'taken' | 'refused' | 'excluded' {
     if (member !== undefined) {
       state.holder = member;
       state.connection = member.connection;
@@ -154,13 +163,18 @@ export class KeyOrder<Item extends Ordered, Member extends Connected> {
     return outcome;
   }
 
+  #isBlocked({ inflight, holder, connection }: KeyState<Item, Member>, member: Member | undefined): boolean {
+    if (inflight === 0) return false;
+    return this.isSerial || (member !== undefined && (holder !== member || connection !== member.connection));
+  }
+
   /** Queues a key for its member, or forgets an idle key. */
   #schedule(state: KeyState<Item, Member>): void {
     const [item] = state.waiting;
     if (item === undefined && state.inflight === 0) this.#keys.delete(state.key);
     if (item === undefined || state.isQueued) return;
     const member = this.#deps.memberFor(item);
-    if (member === undefined || isHeldElsewhere(state, member)) return;
+    if ((member === undefined && !this.#deps.isUndeliverable(item)) || this.#isBlocked(state, member)) return;
     const queue = this.#queues.get(member) ?? [];
     this.#queues.set(member, queue);
     state.isQueued = true;
@@ -187,13 +201,6 @@ export class KeyOrder<Item extends Ordered, Member extends Connected> {
     }
     return state;
   }
-}
-
-function isHeldElsewhere(
-  { inflight, holder, connection }: KeyState<unknown, Connected>,
-  member: Connected | undefined,
-): boolean {
-  return inflight > 0 && member !== undefined && (holder !== member || connection !== member.connection);
 }
 
 function insert<T extends Ordered>(sorted: T[], added: T): void {

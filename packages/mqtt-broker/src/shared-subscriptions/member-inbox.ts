@@ -4,14 +4,15 @@
 // Invariants:
 //   - Messages are sent in the order of their arrival, so no broker starves another. Each broker queues at most one
 //     send window.
-//   - A suspect is sent alone. A failure is attributed to a message only if it was alone, and the broker did not cause it.
+//   - No more messages are in flight than the smallest `batchMax` among them allows.
+//   - A connection that the broker or an operator closes is no failure.
 //   - A message's timeout starts when it becomes the oldest unacknowledged one, so a large window does not time out a
 //     member that works steadily. It also runs while the message is queued behind messages that have no timeout.
 
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { isRefusedMessage } from '../access/reserved-topics.js';
-import type { Assignment, AssignmentOwner, DeliveryFailure, OfferOutcome } from '../delivery/delivery-interfaces.js';
+import type { Assignment, AssignmentOwner, ConnectionLoss, OfferOutcome } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
@@ -31,6 +32,8 @@ const ISOLATION_MS_MAX = 5_000;
 /** How long a timeout is extended while the broker has not read the member's packets. */
 const UNREAD_MS_MAX = 60_000;
 
+type LossSnapshot = Omit<ConnectionLoss, 'isOldest'> & { readonly oldest: Assignment | undefined };
+
 const hasTimeout = ({ monitoring }: Assignment): boolean => (monitoring?.timeoutMs ?? 0) > 0;
 
 export class MemberInbox {
@@ -49,13 +52,14 @@ export class MemberInbox {
   readonly #timed = new Set<Assignment>();
   /** The queued messages with a timeout, oldest first. */
   readonly #timedWaiting = new Set<Assignment>();
-  #suspect: Assignment | undefined;
+  /** The number of suspects in flight, and the smallest `batchMax` since there were none. */
+  readonly #suspects = { count: 0, batchMax: Number.POSITIVE_INFINITY };
   /** Set while a suspect waits for unmonitored messages. */
   #isolation: Timer | 'timed out' | undefined;
   #oldest: { readonly assignment: Assignment; readonly dueMs: number } | undefined;
   #timer: { readonly timer: Timer; readonly dueMs: number } | undefined;
-  /** The outcome of the messages in flight, once the connection is ending. */
-  #failure: DeliveryFailure | undefined;
+  /** What was in flight when the connection began to end. */
+  #loss: LossSnapshot | undefined;
 
   constructor(session: Session, connection: number, deps: MemberInboxDeps) {
     this.#session = session;
@@ -70,7 +74,7 @@ export class MemberInbox {
   }
 
   get #isOpen(): boolean {
-    return this.#waiting.length === 0 && this.#suspect === undefined && this.#session.canTakeMessage;
+    return this.#waiting.length === 0 && this.#inflight.size < this.#suspects.batchMax && this.#session.canTakeMessage;
   }
 
   get #hasTurn(): boolean {
@@ -154,9 +158,9 @@ export class MemberInbox {
   }
 
   #mayJoin({ monitoring }: Assignment): boolean {
-    if (this.#suspect !== undefined) return false;
-    if (monitoring?.isSuspect !== true) return true;
-    if (this.#inflight.size > 0) return false;
+    const { batchMax = Number.POSITIVE_INFINITY } = monitoring ?? {};
+    if (this.#inflight.size >= Math.min(batchMax, this.#suspects.batchMax)) return false;
+    if (batchMax > 1) return true;
     if (this.#session.inflightCount === 0 || this.#isolation === 'timed out') return true;
     this.#isolation ??= this.#deps.clock.setTimer(ISOLATION_MS_MAX, () => {
       this.#isolation = 'timed out';
@@ -174,17 +178,17 @@ export class MemberInbox {
     const { clock, stats } = this.#deps;
     const { message, owner, at } = assignment;
     const session = this.#session;
-    if (!checkExpiry(message, expiryNow(clock, message), stats, session.clientId)) owner.settled(at);
+    if (!checkExpiry(message, expiryNow(clock, message), stats)) owner.settled(at, { cause: 'expired' });
     else if (session.groupGrantFor(message) === undefined)
       owner.returned(assignment); // the client has left the group
     else if (!session.mayRead(message.topicName)) {
       // A peer caches a declined topic, and would skip its dead letters even after a rule allows them.
-      if (isRefusedMessage(message.topicName)) owner.withheld?.(assignment, session.clientId);
+      if (isRefusedMessage(message.topicName)) owner.excluded?.(session.clientId, 'withheld');
       else owner.returned(assignment, 'declined');
     } else {
       const outcome = this.#mayJoin(assignment) ? this.#send(assignment) : 'refused';
-      if (outcome !== 'withheld') return outcome;
-      owner.withheld?.(assignment, session.clientId);
+      if (outcome === 'taken' || outcome === 'refused') return outcome;
+      owner.excluded?.(session.clientId, outcome);
     }
     return 'taken';
   }
@@ -194,10 +198,13 @@ export class MemberInbox {
     const { stats } = this.#deps;
     if (monitoring === undefined) return this.#session.take(assignment, stats);
     if (!this.#session.canTakeMessage) return 'refused'; // without restarting the timeout
-    if (!monitoring.isSuspect || this.#session.inflightCount === 0) this.#endIsolation();
+    if (monitoring.batchMax !== 1 || this.#session.inflightCount === 0) this.#endIsolation();
     const mayBeAlone = this.#session.inflightCount === this.#inflight.size;
     this.#inflight.add(assignment);
-    if (monitoring.isSuspect) this.#suspect = assignment;
+    if (monitoring.batchMax !== undefined) {
+      this.#suspects.count++;
+      this.#suspects.batchMax = Math.min(this.#suspects.batchMax, monitoring.batchMax);
+    }
     if (monitoring.timeoutMs > 0 && this.#timed.add(assignment).size === 1) this.#timeOldest();
     const outcome = this.#session.take({ ...assignment, owner: this.#monitor(assignment, mayBeAlone) }, stats);
     if (outcome !== 'taken') this.#forget(assignment);
@@ -206,17 +213,18 @@ export class MemberInbox {
 
   #monitor(assignment: Assignment, mayBeAlone: boolean): AssignmentOwner {
     const { owner } = assignment;
-    const fail = (): DeliveryFailure | undefined => {
-      if ((this.#port?.closeCause ?? 'client') !== 'client') return undefined;
-      this.#failure ??= this.#inflight.size === 1 ? 'disconnected' : 'suspected';
-      return mayBeAlone ? this.#failure : 'suspected';
+    const fail = (): ConnectionLoss | undefined => {
+      const by = this.#port?.closeCause;
+      if (by === 'broker' || by === 'operator') return undefined;
+      const { cause, suspects, oldest } = this.#recordLoss(by === 'orderly' ? by : 'disconnected');
+      return { cause, suspects: suspects + (mayBeAlone ? 0 : 1), isOldest: assignment === oldest };
     };
     return {
       transferred: () => owner.transferred?.(),
-      settled: (at, rejection) => {
-        if (rejection === 'abandoned') fail();
+      settled: (at, undelivered) => {
+        if (undelivered?.cause === 'abandoned') fail();
         this.#forget(assignment);
-        owner.settled(at, rejection);
+        owner.settled(at, undelivered);
       },
       returned: () => {
         const failure = fail();
@@ -226,9 +234,17 @@ export class MemberInbox {
     };
   }
 
+  #recordLoss(cause: ConnectionLoss['cause']): LossSnapshot {
+    const [oldest] = this.#inflight;
+    const unsent = cause === 'timeout' && this.#isTimingWaiting ? 1 : 0;
+    this.#loss ??= { cause, suspects: this.#inflight.size + unsent, oldest };
+    return this.#loss;
+  }
+
   #forget(assignment: Assignment): void {
     this.#inflight.delete(assignment);
-    if (this.#suspect === assignment) this.#suspect = undefined;
+    if (assignment.monitoring?.batchMax !== undefined && --this.#suspects.count === 0)
+      this.#suspects.batchMax = Number.POSITIVE_INFINITY;
     this.#timed.delete(assignment);
     if (this.#oldest?.assignment === assignment || this.#isTimingWaiting) this.#timeOldest();
   }
@@ -266,7 +282,7 @@ export class MemberInbox {
       this.#arm(nowMs < dueMs ? dueMs : nowMs + Math.min(timeoutMs, 1_000));
       return;
     }
-    this.#failure ??= this.#inflight.size === 1 && !this.#isTimingWaiting ? 'timeout' : 'suspected';
+    this.#recordLoss('timeout');
     const text = `a message was not acknowledged within its share group's ack_timeout of ${timeoutMs} ms`;
     this.#port?.disconnect(ReasonCode.quotaExceeded, 'client', text);
   }

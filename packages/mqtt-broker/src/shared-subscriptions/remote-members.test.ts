@@ -75,10 +75,10 @@ it('assigns a client no more than its capacity, and reclaims messages that its b
     onDetach: 'return',
   });
 
-  const broker = new RemoteMembers(peer, 1000);
+  const broker = new RemoteMembers(peer, 1000, () => true);
   const member = broker.open('c', 'durable');
   expect(member.take(offer('early'))).toBe('refused'); // offline
-  member.connected(2);
+  member.connected({ capacity: 2 });
   expect(['1', '2', '3'].map((payload) => member.take(offer(payload)))).toEqual(['taken', 'taken', 'refused']);
   expect(member.take(offer('0', 0))).toBe('taken'); // QoS 0 needs no window
   expect(volatile).toHaveLength(1);

@@ -9,8 +9,13 @@
 import { assert } from '@robustmq/stdx/assert';
 import { encodeFrame, FrameType } from '../cluster/inter-broker-wire-format.js';
 import type { PeerConnection } from '../cluster/peer-connection.js';
-import { encodeForwarded, type ForwardOutcome, type GroupMembership } from '../cluster/share-group-frames.js';
-import type { Assignment } from '../delivery/delivery-interfaces.js';
+import {
+  encodeForwarded,
+  type ForwardOutcome,
+  type GroupMembership,
+  type MemberLimits,
+} from '../cluster/share-group-frames.js';
+import type { Assignment, OfferOutcome } from '../delivery/delivery-interfaces.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
 
@@ -29,11 +34,13 @@ export class RemoteMembers {
   readonly bytesMax: number;
   readonly #members = new Map<string, RemoteMember>();
   readonly #forwardings = new Map<number, Forwarding>();
+  readonly #supportsDetails: () => boolean;
   #lastNumber = 0;
   /** `known`: the peer has sent its complete initial member snapshot. */
   state: 'announcing' | 'known' | 'ended' = 'announcing';
 
-  constructor(peer: PeerConnection, bytesMax: number) {
+  constructor(peer: PeerConnection, bytesMax: number, supportsDetails: () => boolean) {
+    this.#supportsDetails = supportsDetails;
     this.#peer = peer;
     this.bytesMax = bytesMax;
   }
@@ -74,7 +81,7 @@ export class RemoteMembers {
     const { message, terms, at, monitoring } = assignment;
     const { clientId, connection } = member;
     if (lowerQoS(message.qos, terms.qos) === 0) {
-      const content = encodeForwarded(message, { number: 0, clientId, terms, at: undefined });
+      const content = encodeForwarded(message, { number: 0, clientId, terms, at: undefined }, this.#supportsDetails);
       this.#peer.sendVolatile(encodeFrame(FrameType.volatileAssignment, content));
       return;
     }
@@ -89,7 +96,7 @@ export class RemoteMembers {
     assert(member.inflightCount <= member.capacity, 'forwarding must stay within the client’s window');
     this.#peer.send(
       FrameType.assignment,
-      encodeForwarded(message, { number, clientId, terms, at, connection, monitoring }),
+      encodeForwarded(message, { number, clientId, terms, at, connection, monitoring }, this.#supportsDetails),
     );
   }
 
@@ -123,10 +130,12 @@ export class RemoteMembers {
     assert(member.heldBytes >= 0, 'forwarded bytes must not be negative');
     member.inflightCount--;
     assert(member.inflightCount >= 0, 'a forwarded message must end only once');
-    if (outcome === 'done') assignment.owner.settled(assignment.at);
-    else if (outcome === 'withheld') assignment.owner.withheld?.(assignment, member.clientId);
-    else if (typeof outcome === 'number' || outcome === 'abandoned') assignment.owner.settled(assignment.at, outcome);
-    else assignment.owner.returned(assignment, outcome === 'returned' ? undefined : outcome);
+    const { owner, at } = assignment;
+    if (outcome === 'done') owner.settled(at);
+    else if (outcome === 'returned') owner.returned(assignment);
+    else if (outcome === 'withheld' || outcome === 'tooLarge') owner.excluded?.(member.clientId, outcome);
+    else if (outcome === 'declined' || 'suspects' in outcome) owner.returned(assignment, outcome);
+    else owner.settled(at, outcome);
   }
 }
 
@@ -143,6 +152,7 @@ export class RemoteMember implements GroupMember {
   connection: number | undefined;
   inflightCount = 0;
   heldBytes = 0;
+  #packetBytesMax = Number.POSITIVE_INFINITY;
   #declined: Set<string> | undefined;
 
   constructor(broker: RemoteMembers, clientId: string, lifetime: GroupMember['lifetime']) {
@@ -159,11 +169,13 @@ export class RemoteMember implements GroupMember {
     return this.inflightCount < this.capacity && this.heldBytes <= this.#broker.bytesMax && this.#broker.isReachable;
   }
 
-  take(assignment: Assignment): 'taken' | 'refused' {
+  take(assignment: Assignment): OfferOutcome {
     const { message, terms } = assignment;
     const isAcknowledged = lowerQoS(message.qos, terms.qos) > 0;
     if (this.#declined?.has(message.topicName) || !(isAcknowledged ? this.canTakeMessage : this.isConnected))
       return 'refused';
+    // The peer checks the exact size, but by then, later messages of the key may be on their way.
+    if (isAcknowledged && message.payload.length + message.topicName.length > this.#packetBytesMax) return 'tooLarge';
     this.#broker.forward(this, assignment);
     return 'taken';
   }
@@ -179,7 +191,8 @@ export class RemoteMember implements GroupMember {
   }
 
   /** Called when the client connects or disconnects. Clears the cached authorization failures. */
-  connected(capacity: number, connection?: number): void {
+  connected({ capacity, connection, packetBytesMax }: MemberLimits): void {
+    this.#packetBytesMax = packetBytesMax ?? Number.POSITIVE_INFINITY;
     this.connection = connection;
     this.capacity = capacity;
     this.#declined = undefined;

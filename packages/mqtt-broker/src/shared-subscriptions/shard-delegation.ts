@@ -156,7 +156,7 @@ export class ShardDelegation {
         if ((shards.generationOf(shard) ?? 1) === 1) continue;
         placements[shard] ??= { backlog, shard, nextMoveMs: 0 };
         const placement = placements[shard];
-        const peer = backlog.group.strategy.needsOneDispatcher ? undefined : peers.get(shard);
+        const peer = backlog.queue.needsOneDispatcher ? undefined : peers.get(shard);
         const delegation = delegationOf(placement);
         if (delegation === undefined) this.#checkLocal(placement, peer);
         else if (delegation.epoch !== peer?.epoch) this.#recall(placement);

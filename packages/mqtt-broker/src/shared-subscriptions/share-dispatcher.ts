@@ -1,7 +1,7 @@
 // Dispatches the messages of shared subscriptions. A message goes to its group's queue (group-queue.ts), which assigns
 // it to a member. If the queue refuses it, it waits in the group's backlog until a member has capacity.
 
-import type { DeadLetterWriter } from '../delivery/delivery-interfaces.js';
+import { type Assignment, type DeadLetterWriter, NO_OWNER } from '../delivery/delivery-interfaces.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
@@ -13,7 +13,7 @@ import { topicMatches } from '../protocol/topic-filter.js';
 import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
 import type { ShareStrategy } from '../routing/share-strategy.js';
 import type { SharedGroup } from '../routing/shared-group.js';
-import { describeCause } from './group-queue.js';
+import { describeFailure } from './delivery-failures.js';
 import { ShareBacklog, type ShareBacklogDeps, type WaitingMessage } from './share-backlog.js';
 import type { GroupName } from './share-groups.js';
 
@@ -122,15 +122,17 @@ export class ShareDispatcher {
   }
 
   /**
-   * Returns the writer for a QoS 2 message that a local session owns, if its group has a delivery limit. A session does
-   * not record the group. If several match, the dispatching broker writes the dead letter, unless it is a resend.
+   * Returns the writer for a QoS 2 message that a local session owns, if its group has a delivery limit. The session log
+   * does not record the group, so after a restart or migration, the first matching group with a limit is assumed.
    */
-  deadLetterWriter(member: GroupMember, message: OutgoingMessage, isResend: boolean): DeadLetterWriter | undefined {
+  deadLetterWriter(member: GroupMember, { message, owner, monitoring }: Assignment): DeadLetterWriter | undefined {
     const { groupsOf, policies, deadLetter } = this.#deps;
-    const groups = [...(groupsOf(member) ?? [])].filter(({ filter }) => topicMatches(filter, message.topicName));
+    const groups = monitoring?.group
+      ? [monitoring.group]
+      : [...(groupsOf(member) ?? [])].filter(({ filter }) => topicMatches(filter, message.topicName));
     const name = groups.find(({ group }) => policies.get(group)?.deliveriesMax !== undefined);
-    if (name === undefined || (groups.length > 1 && !isResend)) return undefined;
-    return (rejection) => deadLetter({ name, message, reason: describeCause(rejection), attempts: 1 });
+    if (name === undefined || (groups.length > 1 && owner !== NO_OWNER)) return undefined; // the dispatching broker knows
+    return (rejection) => deadLetter({ name, message, reason: describeFailure(rejection), attempts: 1 });
   }
 
   /** Dispatches a stored message to the groups whose coordinator has delegated its shard to this broker. */
@@ -246,7 +248,7 @@ export class ShareDispatcher {
 
   #pump(backlog: ShareBacklog): void {
     if (!this.#working.has(backlog.group) || this.#node.isPaused) return;
-    if (!backlog.group.members.some(({ session }) => this.#deps.inboxes.canTake(session))) return;
+    if (!backlog.queue.hasCapacity) return;
     backlog.arrive();
     if (backlog.reader?.isReading) backlog.queue.dispatchWaiting();
     else this.#read(backlog);

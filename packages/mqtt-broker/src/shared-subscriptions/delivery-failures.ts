@@ -1,0 +1,95 @@
+// Decides what becomes of a share group's message after a delivery that was not acknowledged.
+//
+//   - A rejection counts towards the delivery limit. So does a lost connection, if the message was alone in flight.
+//   - If several were in flight, they are suspects. The oldest is sent alone next, because most workers handle messages
+//     in order. The others are sent in smaller batches, until the poison message is alone.
+//   - An orderly return is free at first. A worker may also exit cleanly on a poison message, so beyond a limit, it is a
+//     failure of the member's oldest message.
+
+import type { ConnectionLoss, Rejection } from '../delivery/delivery-interfaces.js';
+import type { ShareGroupPolicy } from '../routing/share-group-policy.js';
+
+/** `tooLarge`: no connected member accepts a packet of this size. */
+export type Failure = ConnectionLoss | Rejection | { readonly cause: 'abandoned' } | { readonly cause: 'tooLarge' };
+
+export interface DeliveryHistory {
+  /** All failed deliveries, and those that count towards the limit. */
+  readonly failures: number;
+  readonly attempts: number;
+  /** All orderly returns, and those in which the message was the member's oldest. */
+  readonly returns: number;
+  readonly returnsAsOldest: number;
+  /** Set for a suspect: the size of the largest batch in which it may be sent. */
+  readonly batchMax: number | undefined;
+}
+
+export const NO_FAILURES: DeliveryHistory = {
+  failures: 0,
+  attempts: 0,
+  returns: 0,
+  returnsAsOldest: 0,
+  batchMax: undefined,
+};
+
+type Verdict = { readonly history: DeliveryHistory } & (
+  | { readonly next: 'retry'; readonly delayMs: number }
+  | { readonly next: 'giveUp' }
+);
+
+export type RetryPolicy = Pick<ShareGroupPolicy, 'deliveriesMax' | 'retryDelayMs'> & { readonly isDeclared: boolean };
+
+const FREE_RETURNS_MAX = 20;
+/** Each round costs a crash, so suspects are divided by more than two. */
+const BATCHES_PER_ROUND = 4;
+const BACKOFF = { factorMax: 32, msMax: 3_600_000 };
+/** The delay with which a declared queue without dead letters keeps a message that is too large. */
+const TOO_LARGE_DELAY_MS = 1_000;
+
+export function judgeFailure(before: DeliveryHistory, failure: Failure, policy: RetryPolicy): Verdict {
+  const { deliveriesMax, retryDelayMs, isDeclared } = policy;
+  const history = withFailure(before, failure);
+  if (history.failures === before.failures) return { history, next: 'retry', delayMs: 0 };
+  const isExhausted = history.attempts > before.attempts && history.attempts >= (deliveriesMax ?? Infinity);
+  if (isExhausted || failure.cause === 'abandoned') return { history, next: 'giveUp' };
+  const mustKeep = failure.cause === 'tooLarge' && isDeclared && deliveriesMax === undefined;
+  const firstMs = retryDelayMs ?? (mustKeep ? TOO_LARGE_DELAY_MS : 0);
+  if (firstMs === 0 && !('suspects' in failure)) return { history, next: 'giveUp' }; // [MQTT-4.8.2-6]
+  const factor = Math.min(2 ** (history.failures - 1), BACKOFF.factorMax);
+  return { history, next: 'retry', delayMs: Math.min(firstMs * factor, BACKOFF.msMax) };
+}
+
+function withFailure(before: DeliveryHistory, failure: Failure): DeliveryHistory {
+  const failed = { ...before, failures: before.failures + 1 };
+  const attempted = { ...failed, attempts: before.attempts + 1 };
+  if (!('suspects' in failure)) return { ...attempted, batchMax: undefined };
+  const { cause, suspects, isOldest } = failure;
+  const batchMax = isOldest ? 1 : Math.ceil((suspects - 1) / BATCHES_PER_ROUND);
+  if (cause !== 'orderly') return { ...(suspects === 1 ? attempted : failed), batchMax };
+  const returns = before.returns + 1;
+  const returnsAsOldest = before.returnsAsOldest + (isOldest ? 1 : 0);
+  return {
+    ...(isOldest && returnsAsOldest > FREE_RETURNS_MAX ? attempted : before),
+    returns,
+    returnsAsOldest,
+    batchMax: returns >= FREE_RETURNS_MAX ? batchMax : before.batchMax,
+  };
+}
+
+export function describeFailure(failure: Failure): string {
+  switch (failure.cause) {
+    case 'timeout':
+      return 'the member did not acknowledge the message within ack_timeout';
+    case 'disconnected':
+      return 'the member disconnected without acknowledging the message';
+    case 'orderly':
+      return `members sent DISCONNECT more than ${FREE_RETURNS_MAX} times without acknowledging the message`;
+    case 'abandoned':
+      return "the member's session ended, and a QoS 2 message cannot be reassigned";
+    case 'tooLarge':
+      return 'the message exceeds the Maximum Packet Size of the connected members';
+    case 'rejected': {
+      const { code, text } = failure;
+      return `the member rejected the message with reason code 0x${code.toString(16).toUpperCase()}${text ? `: ${text}` : ''}`;
+    }
+  }
+}
