@@ -131,6 +131,19 @@ describe('A dead letter', () => {
     expect([topicsOf(await respond(await subscriber('worker'))), await deadLetters()]).toEqual([['jobs/1'], []]);
   });
 
+  it.each([
+    [ReasonCode.normalDisconnection, 0],
+    [ReasonCode.unspecifiedError, 1],
+  ])('after DISCONNECT with reason code %i is stored %i times', async (reasonCode, letters) => {
+    await start({ engine: { shareGroups: ['g max_deliveries=1'] } });
+    const worker = await subscriber('worker');
+    await publish('jobs/1');
+    await worker.receive('publish');
+    worker.disconnect({ reasonCode, properties: undefined });
+    await test.advance('1s');
+    expect(await deadLetters()).toHaveLength(letters);
+  });
+
   it('does not cause another when a group rejects it', async () => {
     await start();
     const [worker, inspector] = [await subscriber('worker'), await subscriber('inspector', '$share/g/$refused/#')];

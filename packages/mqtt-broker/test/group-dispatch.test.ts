@@ -180,6 +180,104 @@ describe.each([
     expect(deadLetters()).toEqual(expirySeconds > 0 ? [] : [expect.stringMatching(/^a0 .*session ended/)]);
   });
 
+  it.each(['round_robin', 'hash_topic'])('max_inflight leaves work for an added member, with %s', async (strategy) => {
+    await limited(`max_inflight=2 strategy=${strategy}`);
+    await (await devices('abcdefgh')).publish(2);
+    const [first, added] = [await worker('first'), await worker('added')];
+    ack(first, 1);
+    await cluster.pass(50);
+    expect([first.payloads.length, added.payloads.length]).toEqual([3, 2]);
+  });
+
+  it.each(['orderly', 'broker', 'operator'] as const)('a close with the cause %s is no failure', async (cause) => {
+    const deadLetters = await limited('max_deliveries=1 retry_delay=1m');
+    const { sent, publish } = await devices('a');
+    for (const added of [1, 5, 0]) {
+      await publish(added);
+      const member = await worker('w');
+      expect([member.payloads, deadLetters()]).toEqual([sent, []]);
+      member.closeCause = cause;
+      await cluster.during(member.drop());
+    }
+  });
+
+  it.each([
+    ['drop', 'a37', 5],
+    ['disconnect', 'a0', 22],
+    ['disconnect', 'a37', 44],
+  ] as const)('a batching member that does %s() on %s loses only that, in %i rounds', async (end, poison, expected) => {
+    const deadLetters = await limited('max_deliveries=2');
+    const { sent, publish } = await devices('a');
+    await publish(64);
+    const handled: string[] = [];
+    let [member, rounds, flushes] = [await worker('w'), 0, 0];
+    while (member.received.length > 0 && rounds < 50) {
+      if (member.payloads.includes(poison)) {
+        await cluster.during(member[end]());
+        member = await worker('w');
+        rounds++;
+        continue;
+      }
+      flushes++;
+      handled.push(...member.payloads);
+      for (const { packetId } of member.received.splice(0)) member.link.onPuback(packetId, 0);
+      await cluster.pass(10);
+    }
+    expect(handled.toSorted()).toEqual(sent.filter((one) => one !== poison).sort());
+    expect([rounds, deadLetters()]).toEqual([expected, [expect.stringMatching(`^${poison} `)]]);
+    expect(flushes).toBeLessThan(20);
+  });
+
+  it('a rejected message is retried with backoff, and only its own key waits', async () => {
+    const deadLetters = await limited('max_deliveries=3 retry_delay=1s strategy=hash_topic');
+    const attempts: unknown[] = [];
+    const member = await worker('w', { maySend: (_, { attempt }) => attempts.push(attempt) > 0 });
+    await (await devices('ab')).publish(2);
+    ack(member, 1);
+    for (const [n, delayMs] of [
+      [0, 1_000],
+      [3, 2_000],
+    ] as const) {
+      ack(member, n, ReasonCode.unspecifiedError);
+      await cluster.pass(delayMs - 100);
+      expect(member.received).toHaveLength(2 + delayMs / 1_000);
+      await cluster.pass(200);
+    }
+    member.link.onPuback(member.received[4]?.packetId ?? 0, ReasonCode.unspecifiedError, 'no\0database');
+    await cluster.pass(50);
+    expect([member.payloads.join(), attempts]).toEqual(['a0,b1,b3,a0,a0,a2', [1, 1, 1, 2, 3, 1]]);
+    expect(deadLetters()).toEqual([expect.stringMatching(/^a0 .*attempts,3.*0x80: no database$/)]);
+  });
+
+  it('a message waits for its retry after a crash, while later ones pass it', async () => {
+    await limited('retry_delay=1s');
+    const { publish } = await devices('a');
+    await publish(1);
+    await cluster.during((await worker('crashing')).drop());
+    const next = await worker('next');
+    await publish(1);
+    await cluster.pass(1_000);
+    expect(next.payloads).toEqual(['a1', 'a0']);
+  });
+
+  it.each([
+    ['round_robin', 98],
+    ['hash_topic', 96],
+    ['hash_topic', 500],
+  ])('with %s, %i bytes go to a member that accepts them, or become a dead letter', async (strategy, bytes) => {
+    const deadLetters = await limited(`max_deliveries=5 strategy=${strategy}`);
+    const small = await worker('small', { maximumPacketSize: 100 });
+    const large = await worker('large', { receiveMaximum: 6 });
+    const publisher = await cluster.connect(on(0), { clientId: 'p' });
+    for (let n = 0; n < 8; n++) publisher.publish(`t/${n}`, 'x'.repeat(bytes));
+    await cluster.pass(50);
+    expect([large.payloads.length, deadLetters()]).toEqual([6, []]);
+    await cluster.during(large.disconnect());
+    publisher.publish('t/0', 'short');
+    await cluster.pass(50);
+    expect([small.payloads, deadLetters()]).toEqual([['short'], Array(8).fill(expect.stringMatching('Packet Size'))]);
+  });
+
   it('a negative acknowledgement and a timeout are the reasons of their dead letters', async () => {
     const deadLetters = await limited('max_deliveries=1 ack_timeout=1s');
     const member = await worker('w');
@@ -235,6 +333,42 @@ describe('with one persistent member', () => {
     await cluster.pass(50);
     expect([operator.payloads, second.payloads]).toEqual([['a0', 'b0'], ['a0']]);
   });
+
+  it('a QoS 2 dead letter of overlapping groups does not depend on the dispatching broker', async () => {
+    await start(3, { shareGroups: ['g max_deliveries=3', 'h max_deliveries=3'] });
+    const operator = await join(durable('operator'), on(1), '$refused/#');
+    const client = await join(member);
+    client.subscribe('$share/h/t/#', { qos: 2 });
+    await cluster.pass(50);
+    await (await devices('a')).publish(1, 2);
+    await cluster.pass(2_000);
+    cluster.kill(on(0));
+    for (const { packetId } of client.received) client.link.onPubrec(packetId, ReasonCode.unspecifiedError);
+    await cluster.pass(15_000);
+    expect(operator.received.map(({ topic }) => topic).sort()).toEqual([
+      '$refused/$share/g/t/a',
+      '$refused/$share/h/t/a',
+    ]);
+  });
+
+  it.each([1, 4])(
+    'two crashes of the coordinator repeat only the open messages, with %i shards',
+    async (publisherShards) => {
+      await start(3, { publisherShards });
+      const client = await join(member);
+      await cluster.pass(500);
+      await (await devices('abcd', on(2))).publish(10);
+      const open = ['a0', 'b1', 'c2', 'd3'];
+      for (const [n, payload] of client.payloads.entries()) if (!open.includes(payload)) ack(client, n);
+      await cluster.pass(5_000);
+      for (const life of [on(0), on(1)]) {
+        client.received.length = 0;
+        cluster.kill(life);
+        await cluster.pass(15_000);
+        expect(client.payloads.toSorted()).toEqual(open);
+      }
+    },
+  );
 
   it('a QoS 2 message that is rejected after its group has ended becomes a dead letter', async () => {
     const { operator, first } = await deliverOne(2);
@@ -298,6 +432,19 @@ describe('with several shards', () => {
       await cluster.pass(1);
     }
     expect(new Set(member.payloads.slice(-10).map(([device]) => device)).size).toBe(4);
+  });
+
+  it('max_inflight applies to all shards together, and starves none', async () => {
+    await start(3, { publisherShards: 4, shareGroups: ['g max_inflight=1'] });
+    const member = await join(durable('w', { acks: 'manual' }));
+    await cluster.pass(500);
+    await (await devices('abcd')).publish(20);
+    for (let n = 0; n < 12; n++) {
+      expect(member.received).toHaveLength(n + 1);
+      ack(member, n);
+      await cluster.pass(1);
+    }
+    expect(new Set(member.payloads.map(([device]) => device)).size).toBe(4);
   });
 
   it('nothing is repeated when brokers join and stop, or the only member moves', async () => {

@@ -151,7 +151,7 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
     shards,
   });
   // What a group coordinator leaves for its successor.
-  const handoverRecord = new HandoverRecord(cluster.fencedMeta(meta), { tenant, logger });
+  const handoverRecord = new HandoverRecord(cluster.fencedMeta(meta), { tenant, clock, logger, shards });
   // The names of the groups that have a cursor.
   const groupNames = new StoredGroupNames(cluster.fencedMeta(meta), tenant);
   return {

@@ -137,7 +137,7 @@ export async function closeEngine(
   const persistState = [
     () => engine.snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT), // so that the next startup reads no messages
     () => engine.checkpoints.close(),
-    () => engine.handoverRecord.leave(groups.owners()),
+    () => engine.handoverRecord.leave(groups),
     () => engine.cursors.close(), // commits the final cursors
     () => engine.retention.close(),
   ];

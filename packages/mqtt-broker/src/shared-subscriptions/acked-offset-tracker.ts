@@ -1,8 +1,8 @@
 // Tracks the messages above a share group's cursor that members have already acknowledged.
 //
 // The cursor is the offset of the oldest unacknowledged message. A coordinator that resumes from the cursor would
-// redeliver all acknowledged messages after it. During a graceful shutdown, the coordinator therefore passes these
-// offsets to its successor (shared-subscriptions/handover-record.ts).
+// redeliver all acknowledged messages after it. The coordinator therefore records these offsets for its
+// successor (shared-subscriptions/handover-record.ts).
 
 import type { StoredAt } from '../log/message-position.js';
 

@@ -28,5 +28,5 @@ it('A member stays in the group if it reconnects before its previous local sessi
   void groups.register(name, subscriptionOf(last), 'new');
   void groups.register(name, subscriptionOf(next), 'known');
   groups.left(name, last as never);
-  expect(told.slice(-2)).toEqual(['come', 'come']);
+  expect(told.slice(-2)).toEqual(['joined', 'joined']);
 });

@@ -271,7 +271,7 @@ export class GroupCoordinator {
   }
 
   #resumeAt(backlog: ShareBacklog, places: readonly number[]): void {
-    const { queues, checkpoints, handoverRecord, ends } = this.#deps;
+    const { queues, checkpoints, handoverRecord } = this.#deps;
     this.#undecided.delete(backlog.consumer);
     if (queues.isRewound(backlog.name, places)) {
       checkpoints.scanFrom(places);
@@ -279,7 +279,7 @@ export class GroupCoordinator {
       return;
     }
     checkpoints.restoreGroup(backlog, places);
-    backlog.becomeDurable(places, handoverRecord.of(backlog.name, ends()));
+    backlog.becomeDurable(places, handoverRecord.of(backlog.name));
   }
 
   /** Yields the groups that have a cursor. */
@@ -288,10 +288,12 @@ export class GroupCoordinator {
   }
 
   /**
-   * Deletes the cursors of abandoned groups. A cursor is needed while the group has a member or a member may return.
+   * Records the groups' progress, and deletes the cursors of abandoned groups. A cursor is needed while the group has a
+   * member or a member may return.
    */
   review(): void {
     const { clock, index, cluster, shares } = this.#deps;
+    this.#deps.handoverRecord.writeIfDue(this);
     for (const backlog of shares.backlogs()) this.#dropCursor(backlog);
     if (clock.now() - this.#reviewedMs < REACHABLE_MS) return; // gives peers time to report members
     this.#reviewedMs = clock.now();
@@ -420,7 +422,7 @@ export class GroupCoordinator {
   /** Reads the state that the previous coordinator left in the metadata. Errors: MetaError. */
   async #readHandover(): Promise<void> {
     const { options, groupNames, handoverRecord } = this.#deps;
-    await handoverRecord.take();
+    await handoverRecord.load(this.#deps.ends());
     for (const name of await groupNames.read()) {
       const consumer = consumerOfGroup(options.tenant, name);
       this.#emptied.set(consumer, name);

@@ -6,9 +6,9 @@ import type {
   Exclusion,
   Undelivered,
 } from '../delivery/delivery-interfaces.js';
+import type { GroupMember } from '../delivery/share-group-member.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { GroupMember } from '../delivery/share-group-member.js';
 import { type DeliveryHistory, NO_FAILURES } from './delivery-failures.js';
 
 /** Receives the outcomes of one group's messages. */

@@ -20,11 +20,11 @@ import { checkExpiry } from '../delivery/message-expiry.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
 import { shareName } from '../delivery/subscriber-queue.js';
 import type { StoredAt } from '../log/message-position.js';
+import type { DiscardCause } from '../losses/discard.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
+import type { QoS } from '../protocol/packets.js';
 import type { ShareGroupPolicy } from '../routing/share-group-policy.js';
 import type { SharedGroup, SharedSubscription } from '../routing/shared-group.js';
-import type { DiscardCause } from '../losses/discard.js';
-import type { QoS } from '../protocol/packets.js';
 import { describeFailure, type Failure, judgeFailure, NO_FAILURES } from './delivery-failures.js';
 import { GroupMessage, type GroupOutcomes, type MessageState } from './group-message.js';
 import { KeyOrder } from './key-order.js';
@@ -326,6 +326,7 @@ export class GroupQueue implements GroupOutcomes {
     if (this.#keys?.settled(item)) this.#wakeSoon();
     this.#held.deadLetters++;
     this.#hold(item, 1);
+    if (failure.cause === 'tooLarge') await Promise.resolve(); // the message may still be being dispatched
     try {
       await this.#deps.deadLetter({
         name: this.#source.name,

@@ -1,89 +1,164 @@
-// The record that a group coordinator leaves for its successor during a graceful shutdown. It lists the messages above
-// each group's cursor that members have already received.
+// The record that a group coordinator keeps for its successor. It lists the messages above each group's cursor that are
+// settled, so that one open message does not cause all later ones to be delivered again.
 //
 //   mqtt/<tenant>/handed-ahead    {"<group>/<filter>": {"to": [908], "left": [[765, 782]]}, …}    by message shard
 //
-// The successor reads and deletes the record. After a crash there is no record, and those messages are redelivered.
+// The entry with the empty name also has `shards`, the ids of the message shards, because a restart may renumber them.
+//
+// The record is written at shutdown, and periodically while a cursor lags. Settling is final, so an old record stays
+// true, unless the log loses its end and reuses the offsets. A successor therefore first cuts it to the log ends.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { MiB } from '@robustmq/stdx/byte-size';
+import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { ShardId } from '@robustmq/storage-adapter';
 import { list, object, wholeNumber } from '../session/json-field-validators.js';
 import { AckedOffsetTracker, type DeliveredOffsetsByShard, NONE_DELIVERED } from './acked-offset-tracker.js';
 import type { ShareBacklog } from './share-backlog.js';
 import type { GroupName } from './share-groups.js';
 
+interface HandoverRecordDeps {
+  readonly tenant: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly shards: { readonly ids: readonly ShardId[] };
+}
+
+/** The groups that this broker coordinates. */
+interface Groups {
+  owners(): Iterable<ShareBacklog>;
+  readonly hasAllCursors: boolean;
+}
+
+/** By group and filter. */
+type Entries = Map<string, DeliveredOffsetsByShard>;
+
 /** A metadata request is limited to 1.5 MiB. Groups that do not fit in the record get duplicates. */
 const BYTES_MAX = MiB;
+/** Limits the rate of the periodic writes, because the metadata service keeps recent versions in memory. */
+const BYTES_PER_MS = 32;
+const INTERVAL_MS_MIN = 1_500;
 
 export class HandoverRecord {
   readonly #meta: MetaClient;
-  readonly #logger: Logger;
+  readonly #deps: HandoverRecordDeps;
+  readonly #log: RateLimitedLog;
   readonly #key: string;
-  /** The offsets read from the record, by group and filter. */
-  #found: ReadonlyMap<string, DeliveredOffsetsByShard> = new Map();
+  /** As of the last check. Undefined unless this broker is the coordinator. */
+  #entries: Entries | undefined;
+  /** Empty if there is no record. */
+  #stored = '';
+  #nextCheckMs = 0;
+  #writing: Promise<void> | undefined;
 
-  constructor(meta: MetaClient, { tenant, logger }: { readonly tenant: string; readonly logger: Logger }) {
+  constructor(meta: MetaClient, deps: HandoverRecordDeps) {
     this.#meta = meta;
-    this.#logger = logger;
-    this.#key = `mqtt/${tenant}/handed-ahead`;
+    this.#deps = deps;
+    this.#log = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#key = `mqtt/${deps.tenant}/handed-ahead`;
   }
 
-  /** Reads and deletes the record. Call before the groups' cursors are loaded. Errors: MetaError. */
-  async take(): Promise<void> {
-    const found = await this.#meta.get(this.#key);
-    if (found === undefined) return;
-    this.#found = decode(found.value);
-    await this.#meta.delete({ key: this.#key });
+  /** Reads the record, and cuts it to the log `ends`. Call before the groups' cursors are loaded. Errors: MetaError. */
+  async load(ends: readonly number[]): Promise<void> {
+    const { ids } = this.#deps.shards;
+    this.#stored = (await this.#meta.get(this.#key))?.value.toString('utf8') ?? '';
+    const entries = decode(this.#stored, ids, ends);
+    await this.#store(encode(entries, ids));
+    this.#entries = entries;
   }
 
-  /**
-   * Returns a group's delivered offsets. They are capped at the current log `ends`, because a shard may have been
-   * recreated since.
-   */
-  of(name: GroupName, ends: readonly number[]): AckedOffsetTracker {
-    const found = this.#found.get(keyOf(name));
-    if (found === undefined) return NONE_DELIVERED;
-    return new AckedOffsetTracker({
-      ...found,
-      to: found.to.map((offset, shard) => Math.min(offset, ends[shard] ?? 0)),
+  of(name: GroupName): AckedOffsetTracker {
+    const found = this.#entries?.get(keyOf(name));
+    return found === undefined ? NONE_DELIVERED : new AckedOffsetTracker(found);
+  }
+
+  /** Writes the record if a cursor has not passed the messages that were settled at the previous check. */
+  writeIfDue(groups: Groups): void {
+    const nowMs = this.#deps.clock.now();
+    if (this.#entries === undefined || this.#writing !== undefined || nowMs < this.#nextCheckMs) return;
+    const before = this.#entries;
+    const isLagging =
+      before.size > 0 && [...groups.owners()].some((backlog) => lags(backlog, before.get(keyOf(backlog.name))));
+    this.#entries = collect(groups, before);
+    this.#nextCheckMs = nowMs + INTERVAL_MS_MIN;
+    if (!isLagging && (this.#entries.size > 0 || this.#stored === '')) return;
+    this.#writing = this.#write(this.#entries).finally(() => {
+      this.#writing = undefined;
+      this.#nextCheckMs = Math.max(this.#nextCheckMs, nowMs + this.#stored.length / BYTES_PER_MS);
     });
   }
 
-  /** Writes the record. Call after dispatching has stopped. Never rejects. */
-  async leave(backlogs: Iterable<ShareBacklog>): Promise<void> {
-    const groups: string[] = [];
-    let bytes = 0;
-    for (const backlog of backlogs) {
-      const delivered = backlog.deliveredAhead();
-      if (delivered === undefined) continue;
-      const group = `${JSON.stringify(keyOf(backlog.name))}:${JSON.stringify(delivered)}`;
-      bytes += Buffer.byteLength(group) + 1;
-      if (bytes > BYTES_MAX) break;
-      groups.push(group);
-    }
-    if (groups.length === 0) return;
+  /** Writes the last record. Call after dispatching has stopped. Never rejects. */
+  async leave(groups: Groups): Promise<void> {
+    const before = this.#entries;
+    this.#entries = undefined;
+    await this.#writing;
+    if (before !== undefined) await this.#write(collect(groups, before));
+  }
+
+  async #write(entries: Entries): Promise<void> {
     try {
-      await this.#meta.put(this.#key, Buffer.from(`{${groups.join()}}`));
+      await this.#store(encode(entries, this.#deps.shards.ids));
     } catch (error) {
       const fields = { error: errorMessage(error) };
-      this.#logger.warn(fields, 'share group messages may be redelivered: the delivered offsets could not be stored');
+      this.#log.log(fields, 'share group messages may be redelivered: the delivered offsets could not be stored');
     }
+  }
+
+  async #store(text: string): Promise<void> {
+    if (text === this.#stored) return;
+    await (text === '' ? this.#meta.delete({ key: this.#key }) : this.#meta.put(this.#key, Buffer.from(text)));
+    this.#stored = text;
   }
 }
 
 const keyOf = ({ group, filter }: GroupName): string => `${group}/${filter}`; // group names contain no slash
 
-/** Returns an empty map for an unreadable record, which only causes duplicate deliveries. */
-function decode(value: Buffer): ReadonlyMap<string, DeliveredOffsetsByShard> {
-  const offsets = (given: unknown) => list(given, 'offsets').map((offset) => wholeNumber(offset, 'offset'));
+function lags(backlog: ShareBacklog, earlier: DeliveredOffsetsByShard | undefined): boolean {
+  return earlier !== undefined && backlog.cursors().some((cursor, shard) => cursor < (earlier.to[shard] ?? 0));
+}
+
+/** Keeps the earlier entries of groups that may not have been resumed yet. */
+function collect(groups: Groups, earlier: Entries): Entries {
+  const entries: Entries = new Map(groups.hasAllCursors ? [] : earlier);
+  for (const backlog of groups.owners()) {
+    const delivered = backlog.deliveredAhead();
+    if (delivered !== undefined) entries.set(keyOf(backlog.name), delivered);
+    else if (entries.size > 0) entries.delete(keyOf(backlog.name));
+  }
+  return entries;
+}
+
+function encode(entries: Entries, shards: readonly ShardId[]): string {
+  if (entries.size === 0) return '';
+  const parts = [`"":${JSON.stringify({ to: [], left: [], shards })}`];
+  let bytes = 0;
+  for (const [name, delivered] of entries) {
+    const part = `${JSON.stringify(name)}:${JSON.stringify(delivered)}`;
+    if (bytes + Buffer.byteLength(part) >= BYTES_MAX) continue;
+    bytes += Buffer.byteLength(part) + 1;
+    parts.push(part);
+  }
+  return `{${parts.join()}}`;
+}
+
+/** Returns no entries for an unreadable record, which only causes duplicate deliveries. */
+function decode(text: string, ids: readonly ShardId[], ends: readonly number[]): Entries {
+  const offsets = (given: unknown): number[] => list(given, 'offsets').map((offset) => wholeNumber(offset, 'offset'));
   try {
-    const groups = Object.entries(object(JSON.parse(value.toString('utf8')), 'handed-ahead'));
+    const { '': header, ...groups } = object(JSON.parse(text), 'handed-ahead');
+    const storedIds = header === undefined ? undefined : list(object(header, 'header')['shards'], 'shards');
+    const numbers = ids.map((id, shard) => storedIds?.indexOf(id) ?? shard);
     return new Map(
-      groups.map(([name, fields]) => {
-        const { to, left } = object(fields, name);
-        return [name, { to: offsets(to), left: list(left, 'left').map(offsets) }];
+      Object.entries(groups).map(([name, given]) => {
+        const fields = object(given, name);
+        const stored = { to: offsets(fields['to']), left: list(fields['left'], 'left').map(offsets) };
+        const to = numbers.map((number, shard) => Math.min(stored.to[number] ?? 0, ends[shard] ?? 0));
+        const left = numbers.map((number, shard) => stored.left[number]?.filter((one) => one < (to[shard] ?? 0)) ?? []);
+        return [name, { to, left }];
       }),
     );
   } catch {

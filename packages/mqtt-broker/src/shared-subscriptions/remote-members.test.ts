@@ -42,6 +42,23 @@ it('reports members and assigned messages according to the received updates', ()
   expect(() => decodeOutcome(Buffer.from([0, 0, 0, 1, 9]))).toThrow('unknown outcome');
 });
 
+it.each([
+  [{ cause: 'orderly', suspects: 1, isOldest: true }, 'returned'],
+  [
+    { cause: 'timeout', suspects: 9, isOldest: true },
+    { cause: 'disconnected', suspects: 2, isOldest: false },
+  ],
+  [
+    { cause: 'rejected', code: 0x80, text: 'why' },
+    { cause: 'rejected', code: 0x80 },
+  ],
+  [{ cause: 'expired' }, 'done'],
+  ['tooLarge', 'withheld'],
+] as const)('the outcome %j means %j to a broker that ignores its details', (outcome, plain) => {
+  const content = encodeOutcome(1, outcome);
+  expect([decodeOutcome(content).outcome, decodeOutcome(content.subarray(0, 6)).outcome]).toEqual([outcome, plain]);
+});
+
 it('assigns a client no more than its capacity, and reclaims messages that its broker does not confirm', () => {
   const sent: Buffer[] = [];
   const volatile: Buffer[] = [];

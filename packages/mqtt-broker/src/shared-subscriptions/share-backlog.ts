@@ -277,10 +277,12 @@ export class ShareBacklog implements CursorOwner {
 
   /** Returns the messages above the cursor that members have received, or undefined if there are none. */
   deliveredAhead(): DeliveredOffsetsByShard | undefined {
-    if (this.#positions === undefined) return undefined;
+    if (!this.isDurable || (!this.hasAssigned && this.#deliveredAhead === NONE_DELIVERED)) return undefined;
     const deliveredAhead = this.#deliveredAhead.offsetsWith(this.#lowestUnassigned(), this.#assigned.values());
     const cursors = this.cursors();
-    return deliveredAhead.to.some((offset, shard) => offset > (cursors[shard] ?? offset)) ? deliveredAhead : undefined;
+    const { to, left } = deliveredAhead;
+    const hasSettled = to.some((end, shard) => end - (cursors[shard] ?? end) > (left[shard]?.length ?? 0));
+    return hasSettled ? deliveredAhead : undefined;
   }
 
   /**
