@@ -32,6 +32,7 @@ const LONG_TESTS = {
     'src/access/password-hash',
     'src/protocol/codec-fuzz',
     'src/access/password-authenticator',
+    'src/access/read-scope',
   ],
   'packages/backup': [
     'test/backup-s3-store',
