@@ -16,6 +16,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
+import { cutOffFrom } from '../model/broken-links.js';
 import { encodeRecord, JOURNAL_KEYS, type LiveRecord } from '../model/meta-records.js';
 import type { NodeListCache } from '../registry/node-list-cache.js';
 import { MetadataPrefixWatch } from './metadata-prefix-watch.js';
@@ -347,6 +348,16 @@ export class NodeHeartbeat {
     return revision;
   }
 
+  /** The auditor must reach the nodes that it asks to copy segments. */
+  #hasBetterConnectedPeer(): boolean {
+    const { known } = this.#deps.directory;
+    const isConnected = (node: number) => cutOffFrom(node, known).size === 0;
+    return (
+      !isConnected(this.#options.nodeId) &&
+      known.some(({ replica, standing }) => standing === 'live' && isConnected(replica.node))
+    );
+  }
+
   /** Returns whether this node is the auditor, and tries to acquire the key if it is free. */
   async #holdsAuditorKey(): Promise<boolean> {
     const { meta } = this.#deps;
@@ -357,6 +368,14 @@ export class NodeHeartbeat {
     const lease = this.#lease.id;
     if (lease === undefined) return false;
     const found = await meta.get(key, LOCAL_READ);
+    if (this.#hasBetterConnectedPeer()) {
+      if (found?.lease === lease)
+        await meta.transact({
+          when: [condition(key, 'modRevision', '==', found.modRevision)],
+          then: [{ delete: { key } }],
+        });
+      return false;
+    }
     if (found) return found.value.toString() === mine && found.lease === lease;
     const put = { key, value: Buffer.from(mine), lease };
     return (await meta.transact({ when: [condition(key, 'version', '==', 0)], then: [{ put }] })).succeeded;

@@ -22,6 +22,7 @@ import { condition, type MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
+import { cutOffFrom } from '../model/broken-links.js';
 import {
   isReplicated,
   isSameRecord,
@@ -105,8 +106,8 @@ export class ReReplicationController {
     const { known: nodes, policy, policyRevision } = directory;
     this.#trackDownNodes(nodes);
     const standings = nodes
-      .map(({ replica, standing, mode, full, isUnreached, missesOthers }) =>
-        [replica.node, standing, mode, full, isUnreached, missesOthers].join(' '),
+      .map(({ replica, standing, mode, full, isUnreached, missesOthers, unreachable }) =>
+        [replica.node, standing, mode, full, isUnreached, missesOthers, unreachable].join(' '),
       )
       .join();
     const { auditIntervalMs } = this.#options;
@@ -276,7 +277,8 @@ export class ReReplicationController {
     const { shardUid, segment: record, sources } = repair;
     let answer: ReplicaReply | undefined;
     let isDamaged = true;
-    for (const source of sources) {
+    const cut = cutOffFrom(target.node, this.#deps.directory.known);
+    for (const source of sources.toSorted((a, b) => Number(cut.has(a.node)) - Number(cut.has(b.node)))) {
       answer = await this.#deps.access.request(target, { kind: 'fetch', shardUid, record, source }, record.bytes);
       if (!answer || answer.kind === 'done') break;
       isDamaged &&= answer.kind === 'corrupt';

@@ -33,6 +33,7 @@ import type { TieredSegmentReader } from '../segment/tiered-segment-reader.js';
 import type { HomeDisk, OpenShardHandles, ShardHandle } from '../shard/open-shard-handles.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import type { ShardLogState } from '../shard/shard-log-initial-state.js';
+import { BrokenLinkDetector } from './broken-link-detector.js';
 import { CrashDetector } from './crash-detector.js';
 import { NodeHeartbeat } from './node-heartbeat.js';
 import { NodeReplicaServer } from './node-replica-server.js';
@@ -75,6 +76,7 @@ export class NodeReplication {
   readonly #access: ReplicaClient;
   readonly #rounds: NodeHeartbeat;
   readonly #crashes: CrashDetector;
+  readonly #links: BrokenLinkDetector;
   readonly #handOver: ShutdownHandover;
   readonly #instanceId: string;
   /** Listeners that are called when this node stops writing a shard. */
@@ -95,12 +97,21 @@ export class NodeReplication {
     this.#crashes = new CrashDetector({ node, meta, logger, transport });
     const peerEnded = () => this.#crashes.probe();
     this.#server = new NodeReplicaServer({ disks, registry, peerEnded });
-    this.#access = new ReplicaClient({ node, clock, server: this.#server, transport, timeoutMs: requestTimeoutMs });
+    this.directory = new NodeListCache(meta);
+    const { directory } = this;
+    this.#links = new BrokenLinkDetector(options, { clock, logger, transport, directory });
+    const onSilent = (peer: number) => this.#links.suspect(peer);
+    this.#access = new ReplicaClient({
+      node,
+      clock,
+      server: this.#server,
+      transport,
+      timeoutMs: requestTimeoutMs,
+      onSilent,
+    });
     const access = this.#access;
     this.remote = new RemoteSegmentReader(access, registry, clock);
     this.removal = new SegmentFileCleanup({ registry, disks, indexes, shards });
-    this.directory = new NodeListCache(meta);
-    const { directory } = this;
     this.spreader = new SegmentDistributor({ clock, access, copies: registry.copies, directory });
     const deposed = ({ log, registration }: ShardHandle) => this.#writerEnded(log, registration.current.record);
     const shouldLeave = (disk: HomeDisk) => disks.shouldLeave(disk);
@@ -115,6 +126,7 @@ export class NodeReplication {
       shouldLeave,
       deposed,
       peerEnded,
+      onSilent,
       closed: deps.closed,
     });
     const takeOver = {
@@ -179,7 +191,8 @@ export class NodeReplication {
   #liveRecord(): LiveRecord | undefined {
     const { live } = this.#deps.disks;
     const { zone } = this.#options;
-    return live && zone ? { ...live, zone } : live;
+    const { unreachable } = this.#links;
+    return live && { ...live, ...(zone && { zone }), ...(unreachable.length > 0 && { unreachable }) };
   }
 
   /** Starts a graceful shutdown. Resolves when peers have taken over or cannot take over. */
@@ -298,6 +311,7 @@ export class NodeReplication {
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#crashes.stop();
+    this.#links.stop();
     this.queue.stop();
     this.replicator.stop();
     this.#deps.transport.serve(undefined);

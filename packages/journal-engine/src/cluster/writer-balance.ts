@@ -1,6 +1,7 @@
 // Plans moves that balance the number of shards written by each node. Pure.
 
 import { assert } from '@robustmq/stdx/assert';
+import { cutOffFrom } from '../model/broken-links.js';
 import { isReplicated, type Replica, type ShardRecord } from '../model/meta-records.js';
 import { partitionOf } from '../model/partition-name.js';
 import { isSameDisk, type NodeView } from '../model/replica-placement.js';
@@ -55,9 +56,10 @@ function balance(
   targets: 'followers' | 'any node',
   imbalanceMax: number,
 ): readonly WriterMove[] {
-  const serving = nodes.filter(
+  const usable = nodes.filter(
     ({ standing, mode, full, isUnreached }) => standing === 'live' && mode === 'serves' && !full && !isUnreached,
   );
+  const serving = usable.filter(({ replica }) => cutOffFrom(replica.node, nodes).size === 0);
   const loads = loadsOf(loaded, new Set(serving.map(({ replica }) => replica.node)));
   const replicaOn = ({ uid }: ShardRecord, node: number) =>
     (loaded.segments.get(uid)?.at(-1)?.replicas ?? []).find(

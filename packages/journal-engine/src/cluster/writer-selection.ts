@@ -1,5 +1,6 @@
 // Decides whether a replicated shard needs a new writer, and selects it. Pure.
 
+import { bestConnected, cutOffFrom } from '../model/broken-links.js';
 import type { Replica, SegmentRecord, ShardRecord } from '../model/meta-records.js';
 import { ackQuorum } from '../model/quorum.js';
 import { countNodes, isSameDisk, type NodeView, placeReplacement, placeWriter } from '../model/replica-placement.js';
@@ -28,14 +29,31 @@ export function selectWriter(
   const serving = fit.filter(({ mode }) => mode === 'serves');
   const reached = serving.filter(({ isUnreached }) => !isUnreached);
   const isPartitioned = canWrite && writer?.isUnreached && reached.length > 0;
-  if (isLive && writer.mode === 'serves' && !mustLeave && !isPartitioned) return undefined;
+  if (isLive && writer.mode === 'serves' && !mustLeave && !isPartitioned)
+    return canWrite ? betterConnected(writer, reached, holders, nodes) : undefined;
   // If a node cannot reach a peer, the peer probably cannot reach the node either, even if no report says so yet.
-  const connected = reached.filter(({ missesOthers }) => !missesOthers);
-  const staying = [connected, reached].find((some) => some.length > 0) ?? serving;
+  const linked = bestConnected(reached.length > 0 ? reached : serving, nodes);
+  const connected = linked.filter(({ isUnreached, missesOthers }) => !isUnreached && !missesOthers);
+  const staying = connected.length > 0 ? connected : linked;
   // Prefer nodes that are not draining, or the shard would have to move again.
   const target = placeWriter(holders, staying) ?? placeReplacement([], staying) ?? placeWriter(holders, fit);
   const isBetter = target && (!isLive || viewOf(nodes, target.node)?.mode === 'serves');
   return isBetter ? target : undefined;
+}
+
+/** Returns a candidate with fewer broken links than the writer. A takeover needs the holders, so it must reach as many. */
+function betterConnected(
+  writer: NodeView,
+  candidates: readonly NodeView[],
+  holders: readonly Replica[],
+  nodes: readonly NodeView[],
+): Replica | undefined {
+  const best = bestConnected([writer, ...candidates], nodes);
+  if (best.includes(writer)) return undefined;
+  const missed = ({ replica }: NodeView) =>
+    holders.filter(({ node }) => cutOffFrom(replica.node, nodes).has(node)).length;
+  const able = best.filter((candidate) => missed(candidate) <= missed(writer));
+  return placeWriter(holders, able) ?? placeReplacement([], able);
 }
 
 function isFirst(segment: Pick<SegmentRecord, 'replicas'> | undefined, disk: Replica): boolean {

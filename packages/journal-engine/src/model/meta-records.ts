@@ -155,6 +155,8 @@ export interface LiveRecord extends LiveDisk {
   readonly disks?: readonly LiveDisk[];
   /** Repeats JournalNodeRecord.zone, which an older version drops when it rewrites that record. */
   readonly zone?: string;
+  /** The live nodes that this one cannot reach. Older versions ignore it. */
+  readonly unreachable?: readonly number[];
 }
 
 export interface LiveDisk {
@@ -350,6 +352,7 @@ export function decodeLive(key: string, value: Buffer): LiveRecord {
   for (const disk of [record, ...(Array.isArray(record.disks) ? record.disks : [])])
     if (typeof disk?.incarnation !== 'string' || !isCount(disk.freeBytes) || !isCount(disk.leads))
       throw unreadable(key);
+  if (record.unreachable !== undefined && !Array.isArray(record.unreachable)) throw unreadable(key);
   return record as LiveRecord; // validated above
 }
 

@@ -6,11 +6,12 @@
 //     next segment.
 //   - Replicas are spread across zones as evenly as the usable nodes allow. A node without a zone is a zone of its own.
 //   - Nearly full nodes are chosen last, unless their zone needs a replica. Draining and full nodes are chosen only if
-//     a quorum needs them.
+//     a quorum needs them. The same holds for nodes that have a broken link with the writer.
 //   - A replica set is always large enough to form a quorum.
 
 import { assert } from '@robustmq/stdx/assert';
 import { createPrng } from '@robustmq/stdx/prng';
+import { asSeenFrom } from './broken-links.js';
 import type { NodeMode, Replica } from './meta-records.js';
 import { ackQuorum } from './quorum.js';
 
@@ -40,6 +41,8 @@ export interface NodeView extends DiskCapacity {
   readonly isUnreached?: true;
   /** Set if the journal client on this node cannot reach another node. */
   readonly missesOthers?: true;
+  /** See LiveRecord.unreachable. */
+  readonly unreachable?: readonly number[];
   /** Set if the node is down and peers should not wait for it (JournalNodeRecord.isAway). */
   readonly isAway?: true | undefined;
 }
@@ -68,7 +71,7 @@ export function placeSegment(
   assert(count > 0, 'a segment has at least one replica');
   const isOther = ({ replica, standing }: NodeView) => replica.node !== writer.node && standing === 'live';
   const order = seed === 'ring' ? byRing(writer.node) : seed === undefined ? byFitness : byHash(seed);
-  const ranked = onePerNode(nodes.filter(isOther)).sort(order);
+  const ranked = onePerNode(asSeenFrom(writer.node, nodes).filter(isOther)).sort(order);
   const spread = spreadAcrossZones(ranked.filter(isUsable), viewsOf([writer], nodes), count - 1);
   const others = [...spread, ...ranked.filter((view) => !isUsable(view))];
   const needed = ackQuorum(count) - 1;

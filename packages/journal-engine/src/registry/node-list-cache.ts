@@ -147,7 +147,14 @@ function viewsOf(node: number, record: JournalNodeRecord, live: LiveRecord | und
     const { freeBytes = 0, open = 0, full, hangs } = disk ?? {};
     const standing = disk ? 'live' : 'gone';
     const isAway = record.isAway && live === undefined ? record.isAway : undefined;
-    const reported = { freeBytes, open, leads, full, hangs };
+    const reported = {
+      freeBytes,
+      open,
+      leads,
+      full,
+      hangs,
+      ...(live?.unreachable && { unreachable: live.unreachable }),
+    };
     return { replica: { node, incarnation }, standing, mode, zone, isOutdated, leftAlone, isAway, ...reported };
   });
 }

@@ -12,6 +12,8 @@ export interface ReplicaClientDeps {
   readonly server: ReplicaService;
   readonly transport: ReplicaTransport;
   readonly timeoutMs: number;
+  /** Called when a peer has not responded. */
+  readonly onSilent?: (node: number) => void;
 }
 
 export class ReplicaClient {
@@ -46,6 +48,7 @@ export class ReplicaClient {
     try {
       return await transport.call(to, request, { timeoutMs });
     } catch {
+      this.#deps.onSilent?.(to.node);
       return undefined;
     }
   }

@@ -29,7 +29,7 @@ import type { ShardLog } from '../shard/shard-log.js';
 import type { WalBatchWriter } from '../shard/wal-batch-writer.js';
 import { type FollowerOwner, FollowerSender } from './follower-sender.js';
 import type { PeerPushStream } from './peer-push-stream.js';
-import { isOverdue, type Moment, type RollLimits, shouldRoll } from './slow-replica-roll-policy.js';
+import { isFailing, isOverdue, type Moment, type RollLimits, shouldRoll } from './slow-replica-roll-policy.js';
 
 export interface QuorumWriterDeps {
   readonly clock: Clock;
@@ -228,6 +228,17 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     const followers = this.#followers.map(({ state }) => state);
     const input = { followers, quorum: this.needed, placeableLive, now: this.#now() };
     return shouldRoll(input, this.#deps.limits) ? 'roll' : 'stay';
+  }
+
+  /** Whether every follower has stored a part of the open segment. */
+  get isOnAllFollowers(): boolean {
+    return this.#followers.every(({ ackedBytes }) => ackedBytes > 0);
+  }
+
+  /** The nodes of the followers that were dropped or are overdue. */
+  get failingNodes(): number[] {
+    const now = this.#now();
+    return this.#followers.flatMap(({ state }) => (isFailing(state, this.#deps.limits, now) ? state.node : []));
   }
 
   /** Drops followers that are overdue and not needed for a quorum. */

@@ -22,6 +22,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
+import { asSeenFrom } from '../model/broken-links.js';
 import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
 import { type PlacedShard, shouldRelocate } from '../model/open-segment-placement.js';
@@ -44,7 +45,7 @@ import type { HomeDisk, OpenShardHandles, ShardHandle } from '../shard/open-shar
 import type { ShardLog } from '../shard/shard-log.js';
 import { PeerPushStream } from './peer-push-stream.js';
 import { QuorumWriter } from './quorum-writer.js';
-import type { RollLimits } from './slow-replica-roll-policy.js';
+import { type RollLimits, retryDelayMs } from './slow-replica-roll-policy.js';
 
 export interface ReplicatorOptions extends RollLimits {
   readonly followerCheckIntervalMs: number;
@@ -68,6 +69,8 @@ export interface ReplicatorDeps {
   readonly deposed: (handle: ShardHandle) => void;
   /** Called when a stream to a peer ends. */
   readonly peerEnded: () => void;
+  /** Called repeatedly while a follower does not acknowledge. */
+  readonly onSilent: (node: number) => void;
 }
 
 /**
@@ -97,8 +100,13 @@ interface Placements {
   readonly wellPlaced: WeakSet<Segment>;
 }
 
-function placementsAmong(nodes: readonly NodeView[]): Placements {
-  return { nodes, writable: nodes.filter(isWritable), placements: new Map(), wellPlaced: new WeakSet() };
+function placementsAmong(nodes: readonly NodeView[], writer: number): Placements {
+  return {
+    nodes,
+    writable: asSeenFrom(writer, nodes).filter(isWritable),
+    placements: new Map(),
+    wellPlaced: new WeakSet(),
+  };
 }
 
 /** Holds a QuorumWriter for each replicated shard that this node writes. */
@@ -112,10 +120,12 @@ export class Replicator {
   readonly #due = new WeakSet<QuorumWriter>();
   /** The writers whose delayed roll has already been logged. */
   readonly #loggedDelay = new WeakSet<QuorumWriter>();
+  /** The consecutive rolls of each writer to the same failing followers, and the time of the last. */
+  readonly #retries = new WeakMap<QuorumWriter, { readonly count: number; readonly atMs: number }>();
   /** The shards queued to roll to a better replica set. */
   #toMove: ShardHandle[] = [];
   #moving = 0;
-  #placed = placementsAmong([]);
+  #placed = placementsAmong([], 0);
   #timer: Timer | undefined;
   #stopped = false;
   rolls = 0;
@@ -327,7 +337,7 @@ export class Replicator {
   #checkWriters(): 'active' | 'idle' {
     let writers: 'active' | 'idle' = 'idle';
     const nodes = this.#deps.directory.known;
-    if (this.#placed.nodes !== nodes) this.#placed = placementsAmong(nodes);
+    if (this.#placed.nodes !== nodes) this.#placed = placementsAmong(nodes, this.#deps.access.node);
     const { writable, placements, wellPlaced } = this.#placed;
     this.#toMove = [];
     for (const [log, quorum] of [...this.#quorums]) {
@@ -345,7 +355,7 @@ export class Replicator {
       const cacheKey = `${replica.incarnation}/${count}/${seed}`;
       if (!placements.has(cacheKey)) placements.set(cacheKey, placeSegment(replica, nodes, count, seed));
       const replicas = placements.get(cacheKey);
-      if (quorum.checkFollowers(countLive(replicas ?? [], writable)) === 'roll') void this.#roll(handle, isBegun);
+      if (this.#checkFollowers(quorum, replicas ?? [], writable) === 'roll') void this.#roll(handle, isBegun);
       else if (this.#due.has(quorum) && quorum.hasCommitted) void this.roll(handle);
       else if (replicas && this.#isBetter(log, quorum, replicas)) this.#toMove.push(handle);
       else if (quorum.isIdle) wellPlaced.add(quorum.segment);
@@ -359,9 +369,26 @@ export class Replicator {
     return writers;
   }
 
+  /** `next` is the replica set that a new segment would get. */
+  #checkFollowers(quorum: QuorumWriter, next: readonly Replica[], writable: readonly NodeView[]): 'stay' | 'roll' {
+    const nowMs = this.#deps.clock.now();
+    const verdict = quorum.checkFollowers(countLive(next, writable));
+    const { failingNodes: failing } = quorum;
+    const { count = 0, atMs = nowMs } = this.#retries.get(quorum) ?? {};
+    for (const node of failing) this.#deps.onSilent(node);
+    if (failing.length === 0 && nowMs - atMs > 2 * this.#options.followerTimeoutMs && quorum.isOnAllFollowers)
+      this.#retries.delete(quorum);
+    if (verdict === 'stay' || this.#rolling.has(quorum)) return 'stay';
+    const hasQuorum = quorum.replicas.length - failing.length >= quorum.needed;
+    if (!hasQuorum || !next.every((replica) => quorum.replicas.some((one) => isSameDisk(one, replica)))) return 'roll';
+    if (nowMs - atMs < retryDelayMs(count, this.#options)) return 'stay';
+    this.#retries.set(quorum, { count: count + 1, atMs: nowMs });
+    return 'roll';
+  }
+
   /** Returns whether `replicas` has more usable disks than the current set, or suits the zones or the policy better. */
   #isBetter(log: ShardLog, quorum: QuorumWriter, replicas: readonly Replica[]): boolean {
-    const nodes = this.#deps.directory.known;
+    const nodes = asSeenFrom(this.#deps.access.node, this.#deps.directory.known);
     // If the current set has lost its quorum, any new set is better, because placement always provides a quorum.
     if (countLive(quorum.replicas, nodes) < quorum.needed) return true;
     const writable = nodes.filter(isWritable);

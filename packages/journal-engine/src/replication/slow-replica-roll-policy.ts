@@ -4,6 +4,8 @@
 //   - Appends do not wait for a slow replica. It is dropped and the others form the quorum. If the quorum needs the
 //     slow replica, the replica is kept, because it may recover.
 //   - A segment rolls only if a new replica set would have more responsive nodes than the current one.
+//   - Repeated rolls to the same failing replicas back off while the others form a quorum. A link may pass probes, but
+//     drop large messages.
 //   - A replica gets extra time to write a large record. Otherwise every new segment would start with the same record
 //     and time out again.
 
@@ -47,6 +49,19 @@ export function isOverdue(follower: FollowerState, limits: RollLimits, now: Mome
   );
 }
 
+export const isFailing = (follower: FollowerState, limits: RollLimits, now: Moment): boolean =>
+  follower.droppedSinceMs !== undefined || isOverdue(follower, limits, now);
+
+/** The rolls that follow each other at once. A follower that has restarted or stalled needs one or two. */
+const IMMEDIATE_RETRIES = 3;
+/** In follower timeouts: five minutes by default. */
+const RETRY_DELAY_MAX = 60;
+
+/** Returns the least time between two rolls that only try the same failing followers again. */
+export function retryDelayMs(retries: number, { followerTimeoutMs }: RollLimits): number {
+  return retries < IMMEDIATE_RETRIES ? 0 : followerTimeoutMs * Math.min(2 ** (retries - 1), RETRY_DELAY_MAX);
+}
+
 export interface RollInput {
   readonly followers: readonly FollowerState[];
   /** The acknowledgement quorum, including the writer's own replica. */
@@ -59,9 +74,7 @@ export interface RollInput {
 export function shouldRoll({ followers, quorum, placeableLive, now }: RollInput, limits: RollLimits): boolean {
   assert(quorum > 0, 'the quorum is at least one');
   const { nowMs } = now;
-  const failing = followers.filter(
-    (follower) => follower.droppedSinceMs !== undefined || isOverdue(follower, limits, now),
-  );
+  const failing = followers.filter((follower) => isFailing(follower, limits, now));
   if (failing.length === 0) return false;
   const serving = followers.length - failing.length + 1;
   if (placeableLive <= serving) return false; // no other replica set would be better
