@@ -45,6 +45,8 @@ export interface RuntimeLogger extends Logger {
 /** The logger that createLogger() returns. */
 export interface NodeLogger extends Required<RuntimeLogger> {
   setLevel(level: string): void;
+  /** Whether each line is a JSON object. @internal */
+  readonly isJson?: boolean;
   readonly show: ((lines: readonly string[]) => void) | undefined;
   child(fields: object): NodeLogger;
 }
@@ -90,6 +92,7 @@ export function createLogger(options: LoggerOptions): NodeLogger {
     destination.write(lines.map((line) => `${withVisibleMarks(line)}\n`).join(''));
   const added = {
     setLevel,
+    isJson: !isPretty,
     flush: () => destination.flush(),
     show: isPretty && destination.isTerminal ? show : undefined,
   };

@@ -1,5 +1,6 @@
 // The process operations that runMain uses. Tests substitute a fake.
 
+import { fstatSync } from 'node:fs';
 import { MessageChannel } from 'node:worker_threads';
 import { exitProcess } from './exit-process.js';
 import type { SignalSource } from './shutdown-signals.js';
@@ -8,6 +9,10 @@ export interface ProcessHost extends SignalSource {
   readonly variables: NodeJS.ProcessEnv | undefined;
   /** Registers a listener for uncaught exceptions and unhandled rejections. */
   onFault(listener: (fault: unknown) => void): void;
+  /** Passes the warnings of Node.js to the listener, instead of printing them. */
+  onWarning?(listener: (warning: Error) => void): void;
+  /** Whether standard output and standard error go to the same file, pipe or terminal. */
+  hasMergedOutput?(): boolean;
   /** Keeps the process running while promises are pending, until the returned function is called. */
   stayAlive(): () => void;
   /** Writes to standard error immediately. */
@@ -26,6 +31,11 @@ export function thisProcess(): ProcessHost {
       process.on('uncaughtException', listener);
       process.on('unhandledRejection', listener);
     },
+    onWarning: (listener) => {
+      // With --no-warnings, Node.js has no listener of its own.
+      if (process.listenerCount('warning') > 0) process.removeAllListeners('warning').on('warning', listener);
+    },
+    hasMergedOutput,
     stayAlive: openHandle,
     writeError: (text) => {
       process.stderr.write(text);
@@ -38,6 +48,15 @@ export function thisProcess(): ProcessHost {
 }
 
 const outputStreams = () => [process.stdout, process.stderr] as const;
+
+function hasMergedOutput(): boolean {
+  try {
+    const [out, error] = [fstatSync(1), fstatSync(2)];
+    return out.ino !== 0 && out.ino === error.ino && out.dev === error.dev;
+  } catch {
+    return false; // one of them is closed
+  }
+}
 
 /** Ignores EPIPE, because a reader such as `head` may close early. Other errors must affect the exit code. */
 function onWriteError(error: Error): void {

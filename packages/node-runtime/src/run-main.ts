@@ -35,6 +35,8 @@ export interface RunContext {
 
 export interface RunningParts {
   readonly log?: RuntimeLogger;
+  /** Keeps plain text out of the log: process warnings are logged, and a fatal error in its stream is JSON too. */
+  readonly isJsonLog?: boolean | undefined;
   /** The deadline for graceful shutdown, in milliseconds. */
   readonly shutdownDeadlineMs?: number;
   /** Describes the component that is being closed; see StartupShutdownSequence.activity. */
@@ -111,6 +113,10 @@ class Run {
       fail: (error) => this.#stop.request({ kind: 'failure', error }),
       adopt: (parts) => {
         this.#parts = { ...this.#parts, ...parts };
+        if (parts.isJsonLog)
+          this.#host.onWarning?.((warning) =>
+            this.#parts.log?.warn({ err: warning }, `${warning.name}: ${warning.message}`),
+          );
       },
     };
   }
@@ -179,7 +185,12 @@ class Run {
   #exit(code: number, lines: readonly string[], when: 'now' | 'read' = 'now'): void {
     this.#parts.log?.flush();
     const [first, ...more] = lines;
-    if (first !== undefined) this.#host.writeError(`${[`${this.#program}: ${first}`, ...more].join('\n')}\n`);
+    if (first !== undefined) {
+      const msg = [`${this.#program}: ${first}`, ...more].join('\n');
+      const time = new Date(this.#clock.wallTime()).toISOString();
+      const isInLog = this.#parts.isJsonLog && this.#host.hasMergedOutput?.();
+      this.#host.writeError(`${isInLog ? JSON.stringify({ level: 'fatal', time, msg }) : msg}\n`);
+    }
     this.#host.exit(code, when);
   }
 }

@@ -191,6 +191,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
 
   // Each run has its own logger.
   const log = loggerFor(options);
+  ofProcess.adopt({ log, isJsonLog: log.isJson });
   const quiet = quietOnTerminal(log, config);
   quiet.begin();
   log.info(
@@ -240,7 +241,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
     deadlineMs: config.start.deadline_ms,
     level: log.show ? 'debug' : 'info',
   });
-  context.adopt({ log, shutdownDeadlineMs: config.shutdown.deadline_ms, activity: () => steps.activity });
+  context.adopt({ shutdownDeadlineMs: config.shutdown.deadline_ms, activity: () => steps.activity });
   const node: Node = {
     roles: new Set(config.roles),
     isEmbedded: embedded !== undefined,
