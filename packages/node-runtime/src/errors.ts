@@ -67,6 +67,11 @@ export const RUNTIME_ERRORS = {
     exitCode: EXIT_CODES.unavailable,
     when: 'another running process is registered in the cluster with this node_id',
   },
+  NODE_DECOMMISSIONED: {
+    next: 'never',
+    exitCode: EXIT_CODES.config,
+    when: 'the node with this node_id was decommissioned, and cannot rejoin the cluster',
+  },
   BROKER_TAKEN: {
     next: 'later',
     exitCode: EXIT_CODES.unavailable,

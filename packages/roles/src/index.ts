@@ -18,6 +18,12 @@ export {
   writeServerFile,
 } from './data-directory/server-address-file.js';
 export { type ClusterAccess, type ProbedNode, probeCluster } from './departure/cluster-probe.js';
+export {
+  clearDecommission,
+  DECOMMISSIONED_NODES,
+  readDecommission,
+  recordDecommission,
+} from './departure/decommission-record.js';
 export { type DepartureCheck, tryLockForStop, withDepartureLock } from './departure/departure-lock.js';
 export { memberStateOf, metadataOf } from './departure/member-state.js';
 export { checkDecommission, checkNodeRemoval, type Obstacle } from './fault-tolerance/departure-check.js';

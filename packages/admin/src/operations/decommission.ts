@@ -1,11 +1,17 @@
 // Decommissions a node of any role, running or dead. Each request derives the next step from the state of the cluster,
 // so it can be repeated from any node, at any time. The re-replication controller moves the data.
-//
-//   decommissioned-nodes/<node>    {}    tells a finished decommission from a mistyped id
 
 import { segmentsToMove, setJournalNodeMode } from '@robustmq/journal-engine/client';
 import { RuntimeError } from '@robustmq/node-runtime';
-import { type ClusterTopology, checkDecommission, forgetNode, type ProbedNode, probeCluster } from '@robustmq/roles';
+import {
+  type ClusterTopology,
+  checkDecommission,
+  forgetNode,
+  type ProbedNode,
+  probeCluster,
+  readDecommission,
+  recordDecommission,
+} from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId } from '../api-schemas/v2/common-fields.js';
 import { Decommission, type ProblemDetails } from '../api-schemas/v2/index.js';
@@ -20,7 +26,6 @@ import { type Context, defineOperation } from './operation.js';
 import { notFound, unavailable } from './operation-error.js';
 import { checkRemoval } from './quorum-checks.js';
 
-const DECOMMISSIONED = 'decommissioned-nodes/';
 const STOP_MS_MAX = 15_000;
 
 export const decommissionNode = defineOperation({
@@ -80,7 +85,7 @@ async function planDecommission(request: RemovalRequest, context: Context<'metad
   const { topology, registered, membership } = await probeCluster(node, await clusterAccess(context));
   const disk = topology.journal.disks.find(({ replica }) => replica.node === node);
   const isKnown = disk !== undefined || topology.nodes.some(({ id }) => id === node);
-  const isMarked = (await (await context.meta()).get(DECOMMISSIONED + node)) !== undefined;
+  const isMarked = (await readDecommission(await context.meta(), node)) !== undefined;
   if (!isKnown && !isMarked)
     throw notFound(
       `Node ${node} not found; see \`brokers list\`.`,
@@ -115,7 +120,7 @@ async function begin(request: RemovalRequest, context: Context<'metadata'>): Pro
   const { nodeId: node } = request;
   const meta = await context.meta();
   const drain = async () => {
-    await meta.put(DECOMMISSIONED + node, Buffer.from('{}'));
+    await recordDecommission(meta, node, 'begun');
     await setJournalNodeMode(meta, node, 'drains');
   };
   await withRemovalLock(request, context, drain, checkDecommission);
@@ -149,6 +154,7 @@ async function retire(plan: Plan, running: ProbedNode, context: Context<'metadat
 async function cleanUp({ request, topology, isMember, segments }: Plan, context: Context<'metadata'>): Promise<Step> {
   const { nodeId: node } = request;
   if (isMember) await withRemovalLock(request, context, () => removeMember(node, context));
+  await recordDecommission(await context.meta(), node, 'removed');
   if (segments > 0) return movingReplicas(node, segments);
   const warnings = await unregisterJournalNode(node, context);
   if (warnings === 'is live') return { phase: 'stopping', message: `Node ${node} is stopping.` };
@@ -162,6 +168,8 @@ async function cleanUp({ request, topology, isMember, segments }: Plan, context:
 
 async function removeMember(node: number, context: Context<'metadata'>): Promise<void> {
   await removeFromMembers(node, context);
+  // This may be the removed node itself. It cannot restart as a member, and the next request repeats the write.
+  await recordDecommission(await context.meta(), node, 'removed').catch(() => {});
   await context.audit(`removed node ${node} from the metadata members`);
 }
 
@@ -182,6 +190,7 @@ async function drainClients(
 
 async function requestStop({ nodeId: node, addresses }: ProbedNode, context: Context<'metadata'>): Promise<void> {
   const { caller } = context;
+  await recordDecommission(await context.meta(), node, 'removed'); // a service manager may restart it at once
   const input = { operation: `${stopNode.method} ${stopNode.path}`, input: { nodeId: node }, dryRun: false, caller };
   const request = { question: 'command', input, timeoutMs: STOP_MS_MAX };
   const { problem }: { readonly problem?: ProblemDetails } = await (await nodeCalls(context)).ask(

@@ -2,7 +2,7 @@
 
 import { givenSettings, RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
-import { isTrackedNode, forgetNode as untrackNode } from '@robustmq/roles';
+import { clearDecommission, isTrackedNode, forgetNode as untrackNode } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
 import { NodeList, NodeSummary, Rebalancing, SettingList } from '../api-schemas/v2/index.js';
@@ -71,6 +71,11 @@ export const resumeNode = defineOperation({
   input: OfNode,
   run: async ({ nodeId: node }, context) => {
     await sendOrder(node, { kind: 'serve' }, context);
+    // Cancels a decommission whose stop has failed. Serving clients must not wait for the metadata.
+    void context
+      .meta()
+      .then((meta) => clearDecommission(meta, node))
+      .catch(() => {});
     return { message: `Node ${node} accepts clients.` };
   },
   audit: (input) => `returned node ${input.nodeId} to service`,
@@ -112,7 +117,7 @@ async function sendOrder(node: number, order: BrokerOrder, { cluster, meta }: Co
 }
 
 export const forgetNode = defineOperation({
-  summary: 'Stops reporting an unreachable node; it is listed again if it restarts',
+  summary: 'Stops reporting an unreachable node; it is listed again if it restarts. Also releases a decommissioned id',
   method: 'POST',
   path: '/nodes/{nodeId}/forget',
   role: 'operate',
@@ -120,9 +125,11 @@ export const forgetNode = defineOperation({
   input: OfNode,
   run: async ({ nodeId: node }, context) => {
     await assertOffline(node, context, `Node ${node} is running: it is removed from the list when it shuts down.`);
-    if (!(await untrackNode(await context.meta(), node)))
-      throw notFound(`Node ${node} is not listed as unreachable; see \`brokers list\`.`);
-    return { message: `Node ${node} is no longer on the list.` };
+    const meta = await context.meta();
+    if (await untrackNode(meta, node)) return { message: `Node ${node} is no longer on the list.` };
+    if (await clearDecommission(meta, node))
+      return { message: `Node ${node} was decommissioned. A node without the meta role can use its id again.` };
+    throw notFound(`Node ${node} is not listed as unreachable; see \`brokers list\`.`);
   },
   audit: (input) => `forgot the unreachable node ${input.nodeId}`,
 });

@@ -10,6 +10,7 @@ import {
   assertOwnBridges,
   BACKUP_KEYS,
   BridgeMetadataStore,
+  DECOMMISSIONED_NODES,
   forgetAllHolders,
   RESTORE_KEYS,
   type RestoreRecord,
@@ -66,6 +67,8 @@ export async function separateCluster(
   await meta.put(RESTORE_KEYS.record, Buffer.from(JSON.stringify(record)));
   if (!(takeOver && hasTieredSegments)) await meta.put(RESTORE_KEYS.tierId, Buffer.from(randomId()));
   await forgetAllHolders(meta);
+  // A separate copy may use any node id.
+  await meta.delete(takeOver ? { key: DECOMMISSIONED_NODES + config.node_id } : { prefix: DECOMMISSIONED_NODES });
   // Leases restart with their full TTL, so the keys of the original's processes would outlive the restore.
   for (const prefix of [BROKER_KEYS.brokers, 'mqtt/broker-arriving/']) await meta.delete({ prefix });
   for (const key of ['stopping-node', BACKUP_KEYS.running, BACKUP_KEYS.run, BACKUP_KEYS.clusterId])

@@ -3,7 +3,7 @@
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import type { HolderAddress } from './active-broker-monitor.js';
-import { EXPECTED_NODES, forgetNode } from './unreachable-node-tracker.js';
+import { forgetAllNodes, forgetNode } from './unreachable-node-tracker.js';
 
 export const CLAIM_KEYS = {
   /** A ClaimRecord, under a lease. */
@@ -52,5 +52,5 @@ export async function forgetHolders(meta: MetaClient, lost: readonly number[]): 
 /** Removes all claims and registrations from restored metadata: none of its nodes exists any more. */
 export async function forgetAllHolders(meta: MetaClient): Promise<void> {
   for (const key of [CLAIM_KEYS.claim, CLAIM_KEYS.disk]) await meta.delete({ key });
-  for (const prefix of ['nodes/', EXPECTED_NODES]) await meta.delete({ prefix });
+  await forgetAllNodes(meta);
 }

@@ -11,6 +11,10 @@
 //
 // This key is written before a safe stop, under a lease. It makes the next node of a rolling restart wait even for a
 // node that leaves no other trace, such as a broker that stores nothing.
+//
+//   node-zones/<node>    the zone, as text
+//
+// It keeps a node in its zone while it is down. It outlasts the graceful shutdown of a metadata member.
 
 import { type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { type Config, limitedSignal, listNodes, NODE_KEY_PREFIX, type NodeRecord } from '@robustmq/node-runtime';
@@ -22,6 +26,7 @@ import { WatchedRead } from './watched-read.js';
 export const EXPECTED_NODES = 'expected-nodes/';
 
 const RESTARTING_NODES = 'restarting-nodes/';
+const NODE_ZONES = 'node-zones/';
 const RESTART_MS_MAX = 600_000;
 
 export interface UnreachableNode {
@@ -126,17 +131,24 @@ export class UnreachableNodeTracker {
   }
 
   /** Makes the other nodes report this one if it disappears. If the write fails, the next poll repeats it. */
-  async expect(self: Pick<Config, 'node_id' | 'roles'>): Promise<void> {
+  async expect(self: Pick<Config, 'node_id' | 'roles'>, zone?: string): Promise<void> {
     this.#self = self;
-    await this.#deps.meta.put(EXPECTED_NODES + self.node_id, encode({ roles: self.roles })).catch(() => {});
+    const key = NODE_ZONES + self.node_id;
+    const then = [
+      { put: { key: EXPECTED_NODES + self.node_id, value: encode({ roles: self.roles }) } },
+      zone ? { put: { key, value: Buffer.from(zone) } } : { delete: { key } },
+    ];
+    await this.#deps.meta.transact({ when: [], then }).catch(() => {});
   }
 
   /** Records a graceful shutdown. */
   async leave({ node_id: node }: Pick<Config, 'node_id'>): Promise<void> {
     const { meta, clock } = this.#deps;
+    const prefixes = this.#self?.roles.includes('meta') ? [EXPECTED_NODES] : [EXPECTED_NODES, NODE_ZONES];
     this.#self = undefined;
     const limit = limitedSignal({ afterMs: LEAVE_MS_MAX, clock });
-    await meta.delete({ key: EXPECTED_NODES + node }, { signal: limit.signal }).catch(() => {}); // then reported as silent
+    // If this fails, the node is reported as silent.
+    await Promise.allSettled(prefixes.map((prefix) => meta.delete({ key: prefix + node }, { signal: limit.signal })));
     limit.end();
   }
 
@@ -166,7 +178,7 @@ export class UnreachableNodeTracker {
     const byTime = silent.sort((one, other) => other.sinceMs - one.sinceMs);
     for (const { node } of byTime.splice(UNREACHABLE_NODES_MAX)) {
       log.warn({ node }, `more than ${UNREACHABLE_NODES_MAX} nodes are unreachable: this node is no longer tracked`);
-      await meta.delete({ key: EXPECTED_NODES + node }, { signal });
+      for (const prefix of [NODE_ZONES, EXPECTED_NODES]) await meta.delete({ key: prefix + node }, { signal });
     }
     this.#known = byTime
       .sort((one, other) => one.node - other.node)
@@ -228,9 +240,20 @@ export async function isTrackedNode(meta: MetaClient, node: number): Promise<boo
 
 /** Forgets a node that will not return. Returns false if the node was not being tracked. Errors: MetaError. */
 export async function forgetNode(meta: MetaClient, node: number): Promise<boolean> {
-  await meta.delete({ key: RESTARTING_NODES + node });
+  for (const prefix of [RESTARTING_NODES, NODE_ZONES]) await meta.delete({ key: prefix + node });
   const { deleted } = await meta.delete({ key: EXPECTED_NODES + node });
   return deleted > 0;
+}
+
+/** Forgets all nodes, including registered ones. Errors: MetaError. */
+export async function forgetAllNodes(meta: MetaClient): Promise<void> {
+  for (const prefix of [NODE_KEY_PREFIX, EXPECTED_NODES, RESTARTING_NODES, NODE_ZONES]) await meta.delete({ prefix });
+}
+
+/** Returns the zone that each node had when it last started. Errors: MetaError. */
+export async function readZones(meta: MetaClient): Promise<ReadonlyMap<number, string>> {
+  const { kvs } = await meta.range({ prefix: NODE_ZONES });
+  return new Map(kvs.map(({ key, value }) => [Number(key.slice(NODE_ZONES.length)), value.toString()]));
 }
 
 /** Records that a node is about to stop, and is expected back. Errors: MetaError. */

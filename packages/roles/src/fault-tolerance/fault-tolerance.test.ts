@@ -1,19 +1,56 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { reportedLinks } from '../node-state/broken-links.js';
+import type { NodeState } from '../node-state/node-state.js';
 import { checkDecommission, checkNodeRemoval, checkStop } from './departure-check.js';
 import { faultToleranceOf } from './fault-tolerance.js';
 import { FaultToleranceMonitor } from './fault-tolerance-monitor.js';
+import { withObservation } from './observed-topology.js';
 import type { ClusterTopology } from './outages.js';
 
 /** Lists of nodes are strings of digits. `open` and `closed` are the replicas of two segments. */
 type Shape = Partial<
   Record<
-    'voters' | 'learners' | 'journal' | 'brokers' | 'open' | 'closed' | 'down' | 'draining' | 'full' | 'zones',
+    | 'voters'
+    | 'learners'
+    | 'journal'
+    | 'brokers'
+    | 'open'
+    | 'closed'
+    | 'down'
+    | 'draining'
+    | 'full'
+    | 'zones'
+    | 'lowOnMemory'
+    | 'metaFull',
     string
   >
-> & { factor?: number; targetFactor?: number; segments?: number; isRelaxed?: boolean };
+> & {
+  factor?: number;
+  targetFactor?: number;
+  segments?: number;
+  isRelaxed?: boolean;
+  cuts?: string[];
+  leader?: number;
+};
 
+/** In `cuts`, `12` means that node 1 cannot reach node 2. */
 function cluster(shape: Shape): ClusterTopology {
+  const stored = storedTopology(shape);
+  const stateOf = (id: string): NodeState => ({
+    phase: 'running',
+    acceptsClients: !shape.lowOnMemory?.includes(id),
+    memoryPressure: shape.lowOnMemory?.includes(id) ? 'critical' : 'normal',
+    disks: [{ role: 'meta', directory: '/', status: shape.metaFull?.includes(id) ? 'readOnly' : 'writable' }],
+    unreachablePeers: (shape.cuts ?? []).flatMap(([from, to]) =>
+      from === id ? { nodeId: Number(to), port: 'grpc' } : [],
+    ),
+  });
+  const states = new Map(stored.nodes.map(({ id }) => [id, stateOf(`${id}`)]));
+  return withObservation(stored, { states, unresponsive: [], brokenLinks: reportedLinks(states) });
+}
+
+function storedTopology(shape: Shape): ClusterTopology {
   const { voters = '123', learners = '', journal = voters, brokers = journal, open = journal, closed = open } = shape;
   const { factor = open.length, isRelaxed = false, segments = 1 } = shape;
   const ids = (digits = '') => [...new Set(digits)].map(Number);
@@ -29,7 +66,7 @@ function cluster(shape: Shape): ClusterTopology {
     metadata:
       voters === ''
         ? undefined
-        : { voters: ids(voters), learners: ids(learners), healthy: ids(voters).filter(isOnline) },
+        : { leader: shape.leader, voters: ids(voters), learners: ids(learners), healthy: ids(voters).filter(isOnline) },
     brokers: { all: ids(brokers), healthy: ids(brokers).filter(isOnline) },
     journal: {
       isRecovered: false,
@@ -64,7 +101,15 @@ it.each<[Shape, RegExp]>([
   [{ voters: '12345', journal: '123' }, /Add 2 journal nodes, and set .*factor 5$/],
   [{ factor: 5 }, /no node failure, limited by message replicas.*set-replication-factor 3$/],
   [{ down: '3' }, /no node failure.*Start node 3/],
-  [{ full: '3' }, /no node failure, limited by message replicas/],
+  [{ full: '3' }, /no node failure, limited by message replicas.*disks of node 3/],
+  [{ metaFull: '3' }, /no node failure, limited by metadata voters.*disks of node 3/],
+  [{ lowOnMemory: '23' }, /no node failure, limited by brokers.*Memory .* nodes 2, 3/],
+  [{ cuts: ['32'] }, /no node failure.*node 3 cannot reach node 2/],
+  [{ cuts: ['23', '32'], leader: 1 }, /no node failure.*nodes 2 and 3 cannot reach each other/],
+  [{ cuts: ['13', '23'] }, /no node failure/],
+  [{ voters: '12345', cuts: ['45'], leader: 1 }, /tolerates 1 node failure/],
+  [{ journal: '456', cuts: ['45'] }, /no node failure, limited by message replicas/],
+  [{ journal: '456', cuts: ['14', '24', '34'] }, /tolerates 1 node failure/],
   [{ closed: '1' }, /no node failure, limited by message replicas/],
   [{ brokers: '4' }, /no node failure, limited by brokers.*Add a broker/],
   [{ open: '3', down: '3' }, /outage: the messages of 1 shard are unavailable/],
@@ -101,6 +146,12 @@ it.each<[keyof typeof CHECKS, Shape, RegExp]>([
   ['stop', { brokers: '1' }, /^reconfiguration: .*another broker/],
   ['stop', { voters: '', brokers: '12', down: '2' }, /^nodes: .*no broker/],
   ['stop', { full: '2' }, /^nodes: .*cannot store.*disks/],
+  ['stop', { cuts: ['23'] }, /^nodes: .*no quorum.*node 2 cannot reach node 3/],
+  ['stop', { cuts: ['12', '21'] }, /^safe/],
+  ['stop', { metaFull: '2' }, /^nodes: .*no quorum.*disks of node 2/],
+  ['stop', { lowOnMemory: '12' }, /^safe/],
+  ['decommission', { voters: '1234', lowOnMemory: '234' }, /^nodes: .*no broker.*Memory/],
+  ['decommission', { voters: '1234', lowOnMemory: '1234' }, /^nodes: .*no broker/],
   ['stop', { closed: '1' }, /^time: .*unavailable/],
   ['stop', { closed: '12' }, /^time: .*being copied/],
   ['stop', { open: '1', isRelaxed: true }, /^safe/],

@@ -51,6 +51,8 @@ export function outagesWithout(topology: Partial<ClusterTopology>, departure: De
   const network = new Connectivity(
     brokenLinks.filter(({ fromNodeId, toNodeId }) => stays(fromNodeId) && stays(toNodeId)),
   );
+  // A node that leaves gracefully can hand its shards over only through working links.
+  const handover = kind === 'failure' ? network : new Connectivity(brokenLinks);
   const outages: (Outage | undefined)[] = [];
   let outcomes: number[][] = [[]];
   if (metadata) {
@@ -76,7 +78,7 @@ export function outagesWithout(topology: Partial<ClusterTopology>, departure: De
     const layout = journal && withoutNodes(journal, isolated);
     const storing = nodesOf(layout?.disks.filter(({ standing }) => standing === 'live') ?? []).filter(stays);
     const writers = layout ? possibleWriters(layout, storing, network) : [];
-    const views = distinct(writers.map((writer) => network.cutFrom(writer)));
+    const views = distinct(writers.map((writer) => handover.cutFrom(writer)));
     for (const unreachable of views)
       outages.push(layout && messageOutage(withoutNodes(layout, unreachable), departure));
     // A broker that reaches most journal nodes makes the shards move to them.

@@ -3,13 +3,13 @@
 import { readReplicaLayout } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { listNodes } from '@robustmq/node-runtime';
-import { readExpectedRoles } from '../broker-election/unreachable-node-tracker.js';
+import { readExpectedRoles, readZones } from '../broker-election/unreachable-node-tracker.js';
 import type { ClusterTopology, Members } from './outages.js';
 
 /** A registered node counts as healthy; see withObservation(). Errors: MetaError; JournalError UNAVAILABLE. */
 export async function readTopology(meta: MetaClient, members: Members | undefined): Promise<ClusterTopology> {
   const layout = await readReplicaLayout(meta);
-  const [registered, expected] = await Promise.all([listNodes(meta), readExpectedRoles(meta)]);
+  const [registered, expected, zones] = await Promise.all([listNodes(meta), readExpectedRoles(meta), readZones(meta)]);
   const memberIds = members && [...members.voters, ...members.learners];
   // A removed member does not return.
   const returning = [...expected].filter(([id, had]) => !had.includes('meta') || (memberIds?.includes(id) ?? true));
@@ -31,7 +31,8 @@ export async function readTopology(meta: MetaClient, members: Members | undefine
   // The roles of a stopped node are unknown, but most journal nodes are brokers too.
   const brokers = ids.filter((id) => roles.get(id)?.includes('broker') ?? storing.includes(id));
   const zoneOf = (id: number) =>
-    (registered.find(({ nodeId }) => nodeId === id) ?? disks.find(({ replica }) => replica.node === id))?.zone;
+    (registered.find(({ nodeId }) => nodeId === id) ?? disks.find(({ replica }) => replica.node === id))?.zone ??
+    zones.get(id);
   return {
     nodes: ids.map((id) => ({ id, isOnline: online.includes(id), zone: zoneOf(id) })),
     metadata: members && { ...members, healthy: online },

@@ -10,6 +10,7 @@ import {
 import { loadClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
 import type { RpcServer } from '@robustmq/node-runtime';
 import type { ShardStorage } from '@robustmq/storage-adapter';
+import { assertNotDecommissioned } from '../departure/decommission-record.js';
 import { checkJournal } from '../health/journal-health.js';
 import { replicationFactorForNewShards } from '../node/actual-replica-count.js';
 import { type Node, pathOf } from '../node/node.js';
@@ -41,6 +42,7 @@ export async function startJournalRole(
   leftAlone: 'waits' | 'goes on' = 'waits',
 ): Promise<JournalRole> {
   const { config, clock, prng, disk, log, metrics } = node;
+  await assertNotDecommissioned(meta.client, config.node_id); // before its disks are registered again
   const replicationFactor = await replicationFactorForNewShards(node.loaded, meta.client);
   await loadClockSteps({ meta: meta.client, clock, node: config.node_id }); // before retention runs
   const { data_dirs: directories } = config.journal;

@@ -16,6 +16,7 @@ import { NodeProbe } from '@robustmq/node-runtime/rpc-nodes';
 import { pause } from '@robustmq/stdx/pause';
 import { type ClusterPoll, UnreachableNodeTracker } from '../broker-election/unreachable-node-tracker.js';
 import { writeServerFile } from '../data-directory/server-address-file.js';
+import { assertNotDecommissioned } from '../departure/decommission-record.js';
 import { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
 import { readTopology } from '../fault-tolerance/read-topology.js';
 import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
@@ -105,6 +106,7 @@ export async function startRegistration(
     await assertNotCopiedDirectory(node, registered.find(({ nodeId }) => nodeId === config.node_id)?.addresses['grpc']);
     await describeNode(node, registered);
   }
+  await retryUntilReady(node, 'the metadata', { signal, open: () => assertNotDecommissioned(meta, config.node_id) });
   let clockSteps: { close(): Promise<void> } | undefined;
   const registration = await registerNode(
     {
@@ -155,7 +157,7 @@ export async function startRegistration(
     onPoll: monitorCluster(node, meta, peers),
     onAddresses: (addresses, silent) => peers.setPeers(addresses, silent),
   });
-  await node.facts.silentNodes.expect({ node_id: config.node_id, roles: [...node.roles] });
+  await node.facts.silentNodes.expect({ node_id: config.node_id, roles: [...node.roles] }, config.zone);
   const untilStopped = AbortSignal.any([context.stopSignal, node.recoveryRequested]);
   const address = new AddressConflicts(config, (text) => log.warn(text));
   void node.facts.nodes.follow(untilStopped, (nodes) => address.check(nodes));

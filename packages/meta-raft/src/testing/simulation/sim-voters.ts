@@ -10,9 +10,15 @@ import { SimNode } from './sim-node.js';
  * Returns the voters by id. They are not started.
  * @internal
  */
-export function simulatedVoters(ids: readonly number[], world: SimWorld, prng: Prng): ReadonlyMap<number, SimNode> {
+export function simulatedVoters(
+  ids: readonly number[],
+  world: SimWorld,
+  prng: Prng,
+  isCut: (from: number, to: number) => boolean = () => false,
+): ReadonlyMap<number, SimNode> {
   const hosts = new Map(ids.map((id) => [id, { id, rate: 1, wallOffsetMs: 0, life: 0, pausedUntilMs: 0 }]));
   const network = new SimNetwork({ world, prng: prng.fork('network'), hosts, sent: () => {} });
+  network.cut(isCut);
   const settings = {
     ...randomSettings(prng, ids, 0),
     founders: ids,

@@ -1,0 +1,39 @@
+// Records the progress of a decommission, and keeps a decommissioned node out of the cluster.
+//
+//   decommissioned-nodes/<node>    {}                  begun: the node may restart, because its replicas are moving
+//                                  {"removed":true}    the node is down or about to stop, and must not start again
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { RuntimeError } from '@robustmq/node-runtime';
+
+export const DECOMMISSIONED_NODES = 'decommissioned-nodes/';
+
+type Progress = 'begun' | 'removed';
+
+/** Errors: MetaError. */
+export async function readDecommission(meta: MetaClient, node: number): Promise<Progress | undefined> {
+  const found = await meta.get(DECOMMISSIONED_NODES + node);
+  return found && (JSON.parse(found.value.toString()).removed === true ? 'removed' : 'begun');
+}
+
+/** Errors: MetaError. */
+export async function recordDecommission(meta: MetaClient, node: number, progress: Progress): Promise<void> {
+  await meta.put(
+    DECOMMISSIONED_NODES + node,
+    Buffer.from(JSON.stringify(progress === 'removed' ? { removed: true } : {})),
+  );
+}
+
+/** Lets the node id start again. Returns false if there was no record. Errors: MetaError. */
+export async function clearDecommission(meta: MetaClient, node: number): Promise<boolean> {
+  return (await meta.delete({ key: DECOMMISSIONED_NODES + node })).deleted > 0;
+}
+
+/** Errors: NODE_DECOMMISSIONED; MetaError. */
+export async function assertNotDecommissioned(meta: MetaClient, node: number): Promise<void> {
+  if ((await readDecommission(meta, node)) !== 'removed') return;
+  throw new RuntimeError(
+    'NODE_DECOMMISSIONED',
+    `node ${node} was decommissioned, and cannot rejoin the cluster. Remove its service or container. To add this machine again, use an empty data directory and a new node_id, or release the id with \`brokers forget ${node}\` on another node`,
+  );
+}
