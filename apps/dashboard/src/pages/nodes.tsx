@@ -36,7 +36,7 @@ const describeRoles = ({ roles, metadataRole }: NodeSummary): string =>
 
 const COLUMNS: readonly Column<NodeSummary>[] = [
   { name: 'Node', cell: ({ nodeId }) => <b>node {nodeId}</b> },
-  { name: 'State', cell: (node) => <NodeState node={node} /> },
+  { name: 'State', cell: (node) => <StateCell node={node} /> },
   { name: 'Roles', cell: describeRoles },
   { name: 'Clients', isNumeric: true, cell: ({ connectedClients: n }) => (n === undefined ? '–' : formatInteger(n)) },
   {
@@ -48,6 +48,24 @@ const COLUMNS: readonly Column<NodeSummary>[] = [
   { name: 'Disk used', isNumeric: true, cell: (node) => <DiskUsed part={node.fullestDiskUsageRatio} /> },
   { name: 'Version', cell: ({ version }) => version ?? '–' },
 ];
+
+function StateCell({ node }: { node: NodeSummary }): JSX.Element {
+  const { unreachablePeers = [], memoryPressure = 'normal' } = node.state ?? {};
+  const peers = [...new Set(unreachablePeers.map(({ nodeId }) => nodeId))];
+  return (
+    <div>
+      <NodeState node={node} />
+      {peers.length > 0 && (
+        <div class="lost-t">
+          cannot reach {peers.length === 1 ? 'node' : 'nodes'} {peers.join(', ')}
+        </div>
+      )}
+      {memoryPressure !== 'normal' && (
+        <div class="wait-t">low on memory{memoryPressure === 'critical' && ': refuses new clients'}</div>
+      )}
+    </div>
+  );
+}
 
 const DRAIN: Column<NodeSummary> = {
   cell: (row) => row.roles.includes('broker') && row.connectedClients !== undefined && <DrainButton row={row} />,
