@@ -125,7 +125,15 @@ const LINES = [
   ],
   ...['silent forget orders/#', 'silent resume orders/#', 'clients rewind ID --from earliest --dry-run'],
   ...['clients kick ID', 'clients forget ID', 'tokens create other --role view', 'tokens list', 'tokens revoke other'],
-  ...['members list', 'journal nodes', 'brokers list', 'bridges list', 'brokers balance'],
+  ...[
+    'members list',
+    'journal nodes',
+    'journal shards',
+    'clients prune --offline-for 30d',
+    'brokers list',
+    'bridges list',
+    'brokers balance',
+  ],
   'journal replication',
   'groups list',
 ];

@@ -193,6 +193,17 @@ const CASES: [operation: string, input: object, deleted: number][] = [
     { clientId },
     /first|second/.test(clientId) ? 0 : EACH,
   ]),
+  // Neither connected clients nor the bridge match.
+  ['deleteSessions', { clientIdPattern: '*' }, 7 * EACH],
+  ['deleteSessions', { offlineForSeconds: 5 }, 6 * EACH],
+  ['deleteSessions', { offlineForSeconds: 60 }, 0],
+  ['deleteSessions', { clientIdPattern: '*o*ker', offlineForSeconds: 5 }, 2 * EACH],
+  ['deleteSessions', { clientIdPattern: 'offline' }, EACH],
+  ...['off', 'offl.ne', 'offl*line'].map((clientIdPattern): [string, object, number] => [
+    'deleteSessions',
+    { clientIdPattern },
+    0,
+  ]),
   ['disconnectClient', { clientId: 'clean' }, EACH],
   ['disconnectClient', { clientId: 'cleanWorker' }, EACH],
   ['disconnectClient', { clientId: 'slow' }, 0],
@@ -227,6 +238,10 @@ it.each([
 ])('a reload with %s deletes %i undelivered messages', async (setting, deleted) => {
   reloaded = [setting];
   expect(await compare('reloadConfiguration', {})).toBe(deleted);
+});
+
+it('deleteSessions refuses a request without a condition', async () => {
+  expect((await call('deleteSessions')).status).toBe(400);
 });
 
 it('removing the rule set that allows the subscriptions deletes their queues', async () => {

@@ -10,6 +10,7 @@ import { META_SERVICES, type MetaService, startMeta } from '@robustmq/meta-raft'
 import { LeaseRenewer, MetaError } from '@robustmq/meta-raft/client';
 import { Health, type LoadedConfig, loadConfig, startRpcServer } from '@robustmq/node-runtime';
 import type { NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
+import { readDecommission } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { whenSafe } from '../src/cli/stop-when-replicated.js';
 import { AuditLog } from '../src/operations/audit-log.js';
@@ -19,11 +20,13 @@ const opened: (() => unknown)[] = [];
 let meta: MetaService;
 let loaded: LoadedConfig;
 let address: string;
+/** What every node reports. By default they are of a version without a typed state. */
+let nodeState: string | undefined;
 
 beforeAll(async () => {
   const directory = await mkdtemp(join(tmpdir(), 'robustmq-removal-'));
   opened.push(() => rm(directory, { recursive: true, force: true }));
-  const broker = async () => ({ state: 'serves', runs: true, clients: 0, sessions: 0, unheard: [] });
+  const broker = async () => ({ state: 'serves', runs: true, clients: 0, sessions: 0, unheard: [], nodeState });
   const rpc = await startRpcServer(
     { bind: { host: '127.0.0.1', port: 0 }, services: META_SERVICES },
     { health: new Health({ checks: [] }), answers: { broker } as unknown as NodeAnswers }, // nothing else is requested
@@ -36,6 +39,7 @@ beforeAll(async () => {
   opened.push(() => meta.close());
 }, 60_000);
 beforeEach(async () => {
+  nodeState = undefined;
   for (const prefix of ['journal/', 'nodes/', 'stopping-node', 'restarting-nodes/', 'decommissioned-nodes/'])
     await meta.client.delete({ prefix });
 });
@@ -237,6 +241,9 @@ describe('decommission', () => {
     await closedOn([1, 3]);
     await expect(type('decommission 3', { stopAt: /left/ })).rejects.toThrow('node 3: 1 segment left');
     expect([await lastChange(), await nodesLeft()]).toEqual(['started to decommission node 3', [1, 2, 3]]);
+    expect(await readDecommission(meta.client, 3)).toBe('removed');
+    await type('journal serve 3');
+    expect(await readDecommission(meta.client, 3)).toBeUndefined();
     await closedOn([1, 2, 3]);
     for (const _ of [1, 2])
       expect(JSON.parse((await type('decommission 3')).lines.join())).toMatchObject({ done: true });
@@ -261,10 +268,30 @@ describe('decommission', () => {
     );
   });
 
+  it('keeps a broker whose clients the others would refuse for lack of memory', async () => {
+    nodeState = JSON.stringify({
+      phase: 'running',
+      acceptsClients: false,
+      memoryPressure: 'critical',
+      disks: [],
+      unreachablePeers: [],
+    });
+    await expect(type('decommission 2')).rejects.toThrow(/no broker accepts clients. Memory is too low/);
+  });
+
   it('refuses an unknown node and the only voter, even by force', async () => {
     await expect(type('decommission 33 --force')).rejects.toThrow('node 33 not found');
     await expect(type('decommission 1 --force')).rejects.toThrow('only voter');
   });
+});
+
+it('journal shards lists the writer and the replicas of each shard', async () => {
+  await register([1, 2]);
+  await journal({ live: [1, 2], shards: [[2], [1, 2, 3]] });
+  expect(JSON.parse((await type('journal shards')).lines.join())).toMatchObject([
+    { writerNodeId: 2, replicaNodeIds: [2], unavailableReplicaNodeIds: [], underReplicatedSegments: 0 },
+    { replicaNodeIds: [1, 2, 3], unavailableReplicaNodeIds: [3], segmentCount: 1, underReplicatedSegments: 1 },
+  ]);
 });
 
 describe('journal drain', () => {

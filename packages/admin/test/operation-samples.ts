@@ -91,6 +91,7 @@ const TRAFFIC: Samples = {
   getSession: withClient(),
   disconnectClient: withClient(),
   deleteSession: withClient(),
+  deleteSessions: { input: { clientIdPattern: 'retired-*' } },
   rewindSession: async (api) => {
     await withStream({})(api);
     const sample = await withClient({ from: 'earliest' })(api);
@@ -245,6 +246,7 @@ const CLUSTER: Samples = {
   transferLeadership: ofNode({ message, leaderNodeId: 2, changed: true }),
   getSnapshot: { input: {}, output: { filename: 'metadata.snapshot', content: [Buffer.from('1')] } },
   listJournalNodes: { input: {} },
+  listJournalShards: { input: {} },
   getJournalNode: ofNode({
     nodeId: 2,
     online: true,

@@ -11,6 +11,7 @@ import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 import { asUnreachable } from './node-commands.js';
+import { pruneCommand } from './prune-command.js';
 import { eventLine } from './text-output.js';
 
 const args = { client: { type: 'string', demandOption: true, describe: 'the client id' } } as const;
@@ -58,6 +59,7 @@ export const clientCommands: readonly AdminCommand[] = [
     run: async ({ client: clientId }, { client, report }) =>
       report(await client.call((await import('../operations/clients.js')).deleteSession, { clientId })),
   }),
+  pruneCommand,
   serverCommand({
     typed: 'clients rewind <client>',
     about: 'deliver past messages of streams to a client again',

@@ -21,7 +21,7 @@ export async function decommission(
   clock: Clock = systemClock,
 ): Promise<undefined> {
   let step = await onceOffline(request.nodeId, () => client.call(decommissionNode, request), { print, clock });
-  // A line that recurs is no progress, as when a service manager keeps restarting the node.
+  // A line that recurs is no progress, as when a service manager keeps restarting a node of version 0.4.
   const printed = new Set<string>();
   let [line, progressMs] = [asLine(step.message), clock.now()];
   while (!step.done) {

@@ -1,11 +1,12 @@
 // The `journal` commands.
 
 import { EXIT_CODES } from '@robustmq/node-runtime';
-import type { JournalNode } from '../api-schemas/v2/index.js';
+import type { JournalNode, JournalShard } from '../api-schemas/v2/index.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { REMOVAL_FLAGS } from './config-flags.js';
 import { asLine, NODE_ARG, onceOffline } from './node-commands.js';
 import { replicationCommands } from './replication-commands.js';
+import { columns } from './text-output.js';
 
 const operations = () => import('../operations/journal.js');
 
@@ -17,6 +18,25 @@ export const journalCommands: readonly AdminCommand[] = [
     run: async (_, { client, result }) => {
       const { items } = await client.call((await operations()).listJournalNodes, { limit: 1000 });
       return result(items.map(withAliases), items.map(describeNode));
+    },
+  }),
+  serverCommand({
+    typed: 'journal shards',
+    about: 'list the shards with their writers and replicas',
+    examples: [{ typed: 'journal shards', does: 'show which nodes write and store each shard' }],
+    run: async (_, { client, result }) => {
+      const { listJournalShards } = await import('../operations/journal-shards.js');
+      const items: JournalShard[] = [];
+      let cursor: string | undefined;
+      do {
+        const page = await client.call(listJournalShards, { limit: 1000, cursor });
+        items.push(...page.items);
+        cursor = page.nextCursor;
+      } while (cursor !== undefined);
+      return result(
+        items,
+        items.length === 0 ? 'the journal has no shards' : columns([SHARD_HEADINGS, ...items.map(shardCells)]),
+      );
     },
   }),
   serverCommand({
@@ -60,6 +80,19 @@ export const journalCommands: readonly AdminCommand[] = [
   }),
   ...replicationCommands,
 ];
+
+const SHARD_HEADINGS = ['SHARD', 'WRITER', 'FACTOR', 'REPLICAS', 'UNAVAILABLE', 'SEGMENTS', 'UNDER-REPLICATED'];
+
+const shardCells = (shard: JournalShard): string[] =>
+  [
+    shard.name,
+    shard.writerNodeId ?? '',
+    shard.replicationFactor,
+    shard.replicaNodeIds,
+    shard.unavailableReplicaNodeIds,
+    shard.segmentCount,
+    shard.underReplicatedSegments,
+  ].map((cell) => String(cell) || '-');
 
 /** `journal nodes --json` has each field under two names. */
 const withAliases = (node: JournalNode): object => ({

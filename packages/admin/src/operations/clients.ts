@@ -32,6 +32,7 @@ import { decodeCursor, encodeCursor } from './paging.js';
 import { fromPeerPayload } from './payloads.js';
 import { CLIENT_ORDERS, CLIENT_STATES } from './peer-names.js';
 import { checkRole } from './run-operation.js';
+import { deleteSessions } from './session-pruning.js';
 import { addKickBan, KICK_MS } from './temporary-kick-ban.js';
 
 const RECENT_EVENTS_MAX = 20;
@@ -182,7 +183,15 @@ export const deleteSession = defineOperation({
   audit: ({ clientId: id }) => `deleted the session of the client ${id}`,
 });
 
-export const clientOperations = { listClients, getClient, disconnectClient, listSessions, getSession, deleteSession };
+export const clientOperations = {
+  listClients,
+  getClient,
+  disconnectClient,
+  listSessions,
+  getSession,
+  deleteSession,
+  deleteSessions,
+};
 
 /** The session of a bridge is its queue. Errors: PERMISSION_DENIED. */
 function checkMayDelete(id: string, caller: Caller): void {

@@ -8,7 +8,7 @@ import {
   listJournalNodes as listHoldings,
   setJournalNodeMode,
 } from '@robustmq/journal-engine/client';
-import { countReplicas, forgetNode, mostMissingFirst } from '@robustmq/roles';
+import { clearDecommission, countReplicas, forgetNode, mostMissingFirst } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
@@ -16,6 +16,7 @@ import { JournalDrain, JournalNode, JournalNodeList, JournalReplication } from '
 import { plural } from '../peer-queries/status-descriptions.js';
 import { force, previewRemoval, type RemovalRequest } from './departure-guard.js';
 import { itemOperation } from './item-operation.js';
+import { listJournalShards } from './journal-shards.js';
 import { assertOffline } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
 import { conflict, notFound, unavailable, unsafe } from './operation-error.js';
@@ -119,6 +120,7 @@ export const resumeJournalNode = defineOperation({
   input: OfNode,
   run: async ({ nodeId: node }, { meta }) => {
     if ((await setJournalNodeMode(await meta(), node, 'serves')) === 'unknown') throw unknownNode(node);
+    await clearDecommission(await meta(), node);
     return { message: `Node ${node} is back in service.` };
   },
   audit: (input) => `returned the journal of node ${input.nodeId} to service`,
@@ -211,6 +213,7 @@ function describeSoleReplicas(node: number, shards: number): string {
 export const journalOperations = {
   listJournalNodes,
   getJournalNode,
+  listJournalShards,
   getJournalReplication,
   drainJournalNode,
   resumeJournalNode,

@@ -29,6 +29,11 @@ export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
     const broker = runningBroker(node);
     return { deletion: broker && (await previewDeletion(input, broker)) };
   },
+  'offline sessions': async ({ limit, ...selector }) => {
+    const found = await brokerOf(node).admin.offlineSessions.find(selector);
+    return { total: found.length, clientIds: found.slice(0, limit).map(({ clientId }) => clientId) };
+  },
+  'delete offline sessions': (selector) => brokerOf(node).admin.offlineSessions.delete(selector),
   'share groups': async ({ names, budgetMs }) => {
     const groups = await runningBroker(node)?.admin.deletionPreview.shareGroups(names, budgetMs);
     return { groups: groups?.map(({ byShard: _, ...group }) => group) };
@@ -71,6 +76,8 @@ function previewDeletion(
   switch (input.change) {
     case 'session':
       return deletionPreview.ofSession(input.clientId);
+    case 'offline sessions':
+      return broker.admin.offlineSessions.find(input).then((sessions) => deletionPreview.ofSessions(sessions));
     case 'disconnect':
       return deletionPreview.ofDisconnect(input);
     case 'rules':

@@ -7,6 +7,8 @@ import { QUEUE_FIELDS } from '../api-schemas/v2/share-groups.js';
 
 const message = TopicMessage.extend({ topic: z.string(), expiresAtMs: z.number().optional() });
 const limits = { limit: z.number(), payloadBytesMax: z.number() };
+const sessionSelector = z.object({ offlineForSeconds: z.number().optional(), clientIdPattern: z.string().optional() });
+
 const messageCount = z.object({ messages: z.number(), isExact: z.boolean() });
 /** Without `fields`, the queue is deleted. */
 const queueChange = z.object({ group: z.string(), fields: z.object(QUEUE_FIELDS).optional() });
@@ -36,6 +38,7 @@ export const INSPECTION_QUERIES = {
   'preview deletion': {
     input: z.discriminatedUnion('change', [
       z.object({ change: z.literal('session'), clientId: z.string() }),
+      sessionSelector.extend({ change: z.literal('offline sessions') }),
       z.object({ change: z.literal('disconnect'), kind: z.enum(['client', 'user', 'address']), value: z.string() }),
       /** Without a name, the rules replace those of the configuration. */
       z.object({ change: z.literal('rules'), name: z.string().optional(), rules: z.array(z.string()) }),
@@ -50,6 +53,14 @@ export const INSPECTION_QUERIES = {
         })
         .optional(),
     }),
+  },
+  'offline sessions': {
+    input: sessionSelector.extend({ limit: z.number() }),
+    answer: z.object({ total: z.number(), clientIds: z.array(z.string()) }),
+  },
+  'delete offline sessions': {
+    input: sessionSelector,
+    answer: z.object({ deleted: z.number(), remaining: z.number() }),
   },
   /** Only the group coordinator returns groups. A name is `$share/GROUP/FILTER`; by default, all are counted. */
   'share groups': {

@@ -117,11 +117,14 @@ export class DeletionPreview {
     return { messages, isExact };
   }
 
-  async ofSession(clientId: string): Promise<PreviewedDeletion> {
-    const { sessions, log } = this.#deps;
-    const session = sessions.get(clientId);
-    if (session !== undefined) await locateReplays(session, log);
-    return this.#sum(session ? [session] : [], (one) => this.#ended(one));
+  ofSession(clientId: string): Promise<PreviewedDeletion> {
+    const session = this.#deps.sessions.get(clientId);
+    return this.ofSessions(session ? [session] : []);
+  }
+
+  async ofSessions(sessions: readonly Session[]): Promise<PreviewedDeletion> {
+    for (const session of sessions) await locateReplays(session, this.#deps.log);
+    return this.#sum(sessions, (one) => this.#ended(one));
   }
 
   /** The effect of closing the connections of a client, a user or an address. */

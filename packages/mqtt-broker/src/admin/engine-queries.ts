@@ -48,6 +48,7 @@ import {
 } from './client-status-queries.js';
 import type { DeletionPreview } from './deletion-preview.js';
 import type { DeletionRecorder } from './deletion-recorder.js';
+import type { OfflineSessions } from './offline-sessions.js';
 import { peekQueue, type QueuePage, type QueueQueriesDeps, type QueueQuery } from './queue-queries.js';
 import { RetainedQueries } from './retained-queries.js';
 import type { RewindOptions, RewindResult } from './rewind-client.js';
@@ -64,6 +65,7 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly log: QueueQueriesDeps & StreamQueriesDeps;
   readonly events: EventLog;
   readonly deletionPreview: DeletionPreview;
+  readonly offlineSessions: OfflineSessions;
   readonly shareGroups: ShareGroupAdmin;
   readonly discards: DiscardRecorder;
   readonly deletions: DeletionRecorder;
@@ -182,6 +184,11 @@ export class EngineQueries {
   /** The shared subscriptions, with their members, backlog and dead letters. */
   get shareGroups(): ShareGroupAdmin {
     return this.#deps.shareGroups;
+  }
+
+  /** @internal */
+  get offlineSessions(): OfflineSessions {
+    return this.#deps.offlineSessions;
   }
 
   /** @internal */

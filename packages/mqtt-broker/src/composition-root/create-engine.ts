@@ -14,6 +14,7 @@ import { DeletionPreview } from '../admin/deletion-preview.js';
 import { DeletionRecorder } from '../admin/deletion-recorder.js';
 import { disconnectClient } from '../admin/disconnect-client.js';
 import { EngineQueries } from '../admin/engine-queries.js';
+import { OfflineSessions } from '../admin/offline-sessions.js';
 import { RetentionMonitor } from '../admin/retention-monitor.js';
 import { rewindClient } from '../admin/rewind-client.js';
 import { ShareGroupAdmin } from '../admin/share-group-admin.js';
@@ -906,6 +907,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     deletions,
     shareGroups,
     deletionPreview: new DeletionPreview({ log, sessions: registry, shares, delayedStore }),
+    offlineSessions: new OfflineSessions({ clock: log.clock, registry, lifecycle, deletions }),
     disconnectClient: (clientId, what) =>
       disconnectClient(clientId, what, { registry, lifecycle, deletions, adoption }),
     rewindClient: (clientId, rewind) => rewindClient(clientId, rewind, rewindDeps),

@@ -96,3 +96,11 @@ export const Rewind = Result.extend({
 export type Rewind = z.infer<typeof Rewind>;
 
 export const RewindPreview = Preview.extend(Rewind.shape);
+
+export const DeletedSessions = Result.extend({
+  deletedCount: z.number(),
+  remainingCount: z
+    .number()
+    .describe('The matching sessions that are left on the responding nodes. Repeat the request until it is 0.'),
+  unreachableNodes,
+});

@@ -32,6 +32,7 @@ export {
   ClientList,
   ClientState,
   ClientSummary,
+  DeletedSessions,
   Rewind,
   RewindPreview,
   Session,
@@ -45,7 +46,14 @@ export { StreamEvents, StreamPart, StreamPing, StreamQuery } from './event-strea
 export { BrokerEvent, EventList, EventType } from './events.js';
 export { FaultTolerance } from './fault-tolerance.js';
 export { API_V2, hasBody, httpRequest, ID_IN_QUERY, type Method } from './http-request.js';
-export { JournalDrain, JournalNode, JournalNodeList, JournalReplication } from './journal.js';
+export {
+  JournalDrain,
+  JournalNode,
+  JournalNodeList,
+  JournalReplication,
+  JournalShard,
+  JournalShardList,
+} from './journal.js';
 export { KafkaGroup, KafkaGroupList, KafkaGroupReset, KafkaGroupResetPreview } from './kafka-groups.js';
 export { CurrentUser, LoginRequest } from './login.js';
 export { LeadershipTransfer, Member, MemberList, Quorum } from './members.js';

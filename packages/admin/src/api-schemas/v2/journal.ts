@@ -20,6 +20,19 @@ export type JournalNode = z.infer<typeof JournalNode>;
 export const JournalNodeList = listOf(JournalNode).describe('Sorted by id. Empty if no node runs the journal.');
 export type JournalNodeList = z.infer<typeof JournalNodeList>;
 
+export const JournalShard = z.object({
+  name: z.string(),
+  writerNodeId: nodeId.optional().describe('The node that coordinates the appends.'),
+  replicationFactor: z.number(),
+  replicaNodeIds: z.array(nodeId).describe('The nodes that store the newest segment. Older ones may be elsewhere.'),
+  unavailableReplicaNodeIds: z.array(nodeId).describe('Those that are offline, or that the writer cannot reach.'),
+  segmentCount: z.number(),
+  underReplicatedSegments: z.number().describe('The segments with fewer online replicas than the factor.'),
+});
+export type JournalShard = z.infer<typeof JournalShard>;
+
+export const JournalShardList = listOf(JournalShard).describe('Sorted by name. Empty if no node runs the journal.');
+
 export const JournalReplication = z.object({
   highestReplicationFactor: z.number().describe('The highest replication factor of any shard.'),
   worstShardAvailableReplicas: z

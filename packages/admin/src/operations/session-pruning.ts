@@ -1,0 +1,79 @@
+// Deletes offline sessions in bulk. Each broker deletes its own, for a bounded time per request.
+
+import * as z from 'zod';
+import { toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { DeletedSessions } from '../api-schemas/v2/index.js';
+import { unsearchedNodes } from '../peer-queries/peer-query-fan-out.js';
+import { plural } from '../peer-queries/status-descriptions.js';
+import { describeQueued, previewDeletion, withCounts } from './message-deletion.js';
+import { defineOperation } from './operation.js';
+import { invalidField } from './operation-error.js';
+
+const REQUEST_MS_MAX = 4_000;
+const EXAMPLES_MAX = 5;
+
+const Selector = z.strictObject({
+  offlineForSeconds: z
+    .number()
+    .min(0)
+    .optional()
+    .describe('Only sessions that have been offline for at least this long.'),
+  clientIdPattern: z
+    .string()
+    .min(1)
+    .max(1024)
+    .optional()
+    .describe('The whole client id, in which `*` stands for any text.'),
+});
+type Selector = z.output<typeof Selector>;
+
+export const deleteSessions = defineOperation({
+  summary: 'Deletes offline sessions by offline time or client id, except those of bridges; repeat until none remain',
+  method: 'DELETE',
+  path: '/sessions',
+  role: 'operate',
+  needs: 'cluster',
+  input: Selector,
+  output: DeletedSessions,
+  preview: async (selector, { cluster }) => {
+    assertSelective(selector);
+    const found = await cluster.query('offline sessions', { ...selector, limit: EXAMPLES_MAX });
+    const deletion = await previewDeletion({ change: 'offline sessions', ...selector }, cluster);
+    const sessions = found.answers.reduce((sum, { total }) => sum + total, 0);
+    const examples = found.answers
+      .flatMap(({ clientIds }) => clientIds)
+      .slice(0, EXAMPLES_MAX)
+      .map((id) => JSON.stringify(id));
+    const { subscriptions, queuedMessages } = deletion.counts;
+    const contents = `${plural(subscriptions, 'subscription')} and ${describeQueued(queuedMessages, deletion.isExact)}`;
+    const message =
+      sessions === 0
+        ? 'No offline session matches.'
+        : `${plural(sessions, 'offline session')} would be deleted, with ${contents}: ${examples.join(', ')}${sessions > examples.length ? ' and others' : ''}.`;
+    const isComplete = deletion.isComplete && unsearchedNodes(found).length === 0;
+    return withCounts({ message, wouldDelete: { sessions } }, { ...deletion, isComplete });
+  },
+  run: async (selector, { cluster, clock }) => {
+    assertSelective(selector);
+    const deadlineMs = clock.now() + REQUEST_MS_MAX;
+    for (let deletedCount = 0; ; ) {
+      const round = await cluster.query('delete offline sessions', selector);
+      deletedCount += round.answers.reduce((sum, { deleted }) => sum + deleted, 0);
+      const remainingCount = round.answers.reduce((sum, { remaining }) => sum + remaining, 0);
+      if (remainingCount > 0 && clock.now() < deadlineMs) continue;
+      const message = describeDeleted(deletedCount, remainingCount);
+      return { message, deletedCount, remainingCount, unreachableNodes: toUnreachableNodes(unsearchedNodes(round)) };
+    }
+  },
+  audit: ({ offlineForSeconds = 0, clientIdPattern = '*' }, { deletedCount }) =>
+    `deleted ${plural(deletedCount, 'session')} matching ${clientIdPattern}, offline for at least ${offlineForSeconds} s`,
+});
+
+export const describeDeleted = (deleted: number, remaining: number): string =>
+  `Deleted ${plural(deleted, 'session')}${remaining > 0 ? `; ${remaining.toLocaleString('en-US')} left` : ''}.`;
+
+/** A request for one session whose client id is missing from the path must not delete them all. */
+function assertSelective({ offlineForSeconds, clientIdPattern }: Selector): void {
+  if (offlineForSeconds === undefined && clientIdPattern === undefined)
+    throw invalidField('clientIdPattern', 'is required without offlineForSeconds; `*` matches all offline sessions');
+}
