@@ -13,6 +13,8 @@ const TODO = {
   TOO_FEW_FILE_DESCRIPTORS: 'Raise the limit, or lower the setting.',
   NATIVE_BINDING_MISSING: 'Install the complete package for this platform.',
   NODE_ID_TAKEN: 'Give this node another `node_id`, or stop the other process.',
+  NODE_DECOMMISSIONED:
+    'Remove the service or container of this node; see [Remove a node](../cluster.md#remove-a-node).',
   BROKER_TAKEN:
     'None: after a restart, this node serves alongside its peers or goes on standby. If the message names another cluster, give each cluster its own bucket, prefix or schema.',
   META_SILENT: 'Check the metadata nodes. The operation is retried.',
