@@ -120,7 +120,7 @@ export class ScriptedClient {
       clientId: options.clientId,
       version,
       receiveMaximum: options.receiveMaximum ?? 65_535,
-      maximumPacketSize: options.maximumPacketSize ?? 268_435_460,
+      maximumPacketSize: options.maximumPacketSize ?? Number.POSITIVE_INFINITY,
       receiveMaximumOfServer: options.receiveMaximumOfServer ?? 65_535,
       aliases: undefined,
       username: options.username,

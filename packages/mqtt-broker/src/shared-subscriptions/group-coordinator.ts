@@ -695,7 +695,8 @@ export class GroupCoordinator {
   #limitsOf(session: Session): MemberLimits {
     const inbox = this.#deps.cluster.admitsPeers ? this.#deps.inboxes.open(session) : undefined;
     const port = session.link?.port;
-    const packetBytesMax = port?.maySend === undefined ? port?.maximumPacketSize : undefined;
+    const isLimited = port?.maySend === undefined && Number.isFinite(port?.maximumPacketSize);
+    const packetBytesMax = isLimited ? port?.maximumPacketSize : undefined;
     return { capacity: inbox?.window ?? 0, connection: inbox?.connection, packetBytesMax };
   }
 }
