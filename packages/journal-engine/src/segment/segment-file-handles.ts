@@ -68,6 +68,8 @@ export class DirectoryFiles implements SegmentFiles {
   readonly #options: DirectoryFilesOptions;
   /** Least recently used first. */
   readonly #open = new Map<string, OpenFile>();
+  /** Files that a rename is about to replace. A cached descriptor would be stale, and on Windows block the rename. */
+  readonly #replacing = new Set<string>();
   /** The existing file names, grouped by segment. */
   readonly #names = new Map<string, Set<string>>();
   /** Whether the directory needs a sync. Initially true, because a killed process may have left unsynced entries. */
@@ -140,9 +142,14 @@ export class DirectoryFiles implements SegmentFiles {
   /** Renames a file over an existing one. Running reads continue on the old file. Durable after syncAll(). */
   async move(from: string, to: string): Promise<void> {
     assert(from !== to, 'the source and the target differ');
-    await this.#forget(from);
-    await this.#forget(to);
-    await this.#disk.rename(this.#path(from), this.#path(to));
+    this.#replacing.add(to);
+    try {
+      await this.#forget(from);
+      await this.#forget(to);
+      await this.#disk.rename(this.#path(from), this.#path(to));
+    } finally {
+      this.#replacing.delete(to);
+    }
     this.#removeName(from);
     this.#addName(to);
     this.#namesChanged = true;
@@ -235,8 +242,9 @@ export class DirectoryFiles implements SegmentFiles {
     }
     // Always opened read-write, so that one descriptor serves the readers and the writer.
     const file = this.#openFile(name, mode);
-    const open: OpenFile = { file, users: 0, dirty: false, syncing: undefined, removed: false };
-    this.#open.set(name, open);
+    const removed = mode === 'read' && this.#replacing.has(name);
+    const open: OpenFile = { file, users: 0, dirty: false, syncing: undefined, removed };
+    if (!removed) this.#open.set(name, open);
     file.catch(() => {
       if (this.#open.get(name) === open) this.#open.delete(name);
     });
@@ -284,6 +292,7 @@ export class DirectoryFiles implements SegmentFiles {
       open.syncing = undefined;
       open.users--;
       assert(open.users >= 0, 'the use count of a file is not negative');
+      if (open.removed && open.users === 0) await open.file.then((file) => file.close()).catch(() => {});
     }
   }
 
