@@ -8,15 +8,14 @@ import {
   mkdirSync,
   readFileSync,
   realpathSync,
-  renameSync,
   rmSync,
   statSync,
-  writeFileSync,
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { loadConfig, RuntimeError, readEnvironment } from '@robustmq/node-runtime';
 import { type Account, serviceAccountOf, writeRequest } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { createPrivateFile } from '@robustmq/stdx/private-files';
 import { nodeDisk } from '@robustmq/wal';
 import type { Settings } from './settings.js';
 
@@ -90,16 +89,16 @@ export class Destination {
     const temporary = unusedPath(`${this.file}.tmp`);
     try {
       try {
-        if (settings.files.size > 0) this.#writeFiles(settings.files);
-        this.#writeFile(temporary, toml);
-        if (this.backup !== undefined) this.#writeFile(this.backup, readFileSync(this.file));
+        if (settings.files.size > 0) await this.#writeFiles(settings.files);
+        await this.#writeFile(temporary, toml);
+        if (this.backup !== undefined) await this.#writeFile(this.backup, readFileSync(this.file));
       } catch (error) {
         const message = `the settings cannot be written next to ${this.file}: ${errorMessage(error)}`;
         throw new RuntimeError('USAGE', message, { cause: error });
       }
       await fill?.();
       try {
-        renameSync(temporary, this.file);
+        await nodeDisk().rename(temporary, this.file);
       } catch (error) {
         // Block startup. The messages were imported but the access rules were not, so a node would serve the messages
         // to any local client.
@@ -114,15 +113,17 @@ export class Destination {
     }
   }
 
-  #writeFiles(files: ReadonlyMap<string, Buffer>): void {
+  async #writeFiles(files: ReadonlyMap<string, Buffer>): Promise<void> {
     mkdirSync(this.directory, { mode: 0o700 });
     this.#share(this.directory, 0o750);
-    for (const [name, content] of files) this.#writeFile(join(this.directory, name), content);
+    for (const [name, content] of files) await this.#writeFile(join(this.directory, name), content);
   }
 
   /** The files contain secrets, so only their owner and the service can read them. */
-  #writeFile(path: string, content: Buffer | string): void {
-    writeFileSync(path, content, { flag: 'wx', mode: 0o600, flush: true });
+  async #writeFile(path: string, content: Buffer | string): Promise<void> {
+    await using file = await createPrivateFile(path);
+    await file.writeFile(content);
+    await file.sync();
     this.#share(path, 0o640);
   }
 

@@ -1,6 +1,6 @@
 // Opens the default storage and metadata, in a directory or in memory, if the application supplies none.
 
-import { access, constants, mkdir } from 'node:fs/promises';
+import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
@@ -8,6 +8,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { systemClock } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { makePrivateDirectory } from '@robustmq/stdx/private-files';
 import { LevelShardStorage, MemoryShardStorage, type ShardStorage } from '@robustmq/storage-adapter';
 import { MqttError } from './protocol/errors.js';
 
@@ -58,7 +59,7 @@ export async function openStores(given: GivenStores, logger: Logger): Promise<St
 
 async function prepareDirectory(directory: string): Promise<void> {
   try {
-    await mkdir(directory, { recursive: true, mode: 0o750 });
+    await makePrivateDirectory(directory, 0o750);
     await access(directory, constants.W_OK | constants.X_OK);
   } catch (cause) {
     const isFile = Reflect.get(Object(cause), 'code') === 'EEXIST';

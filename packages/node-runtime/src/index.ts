@@ -35,4 +35,5 @@ export {
   /** @deprecated Use `StartupShutdownSequence`. */
   StartupShutdownSequence as StartSteps,
 } from './startup-shutdown-sequence.js';
+export { requestStop } from './stop-channel.js';
 export { limitedSignal } from './timeout-signal.js';

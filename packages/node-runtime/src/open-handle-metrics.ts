@@ -1,6 +1,7 @@
 // Metrics for open handles, active resources and file descriptors. They replace the prom-client defaults of the same
 // names, which enumerate everything twice per scrape and block the event loop meanwhile.
 
+import { existsSync } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { MetricSample } from '@robustmq/stdx/metrics';
@@ -67,7 +68,7 @@ export function openHandles(clock: Clock): ReadonlyMap<string, Collector> {
       },
     ],
     ['nodejs_active_resources_total', { help: 'Total number of active resources.', read: () => resources.all() }],
-    ...(process.platform === 'linux'
+    ...(existsSync(DESCRIPTORS)
       ? [['process_open_fds', { help: 'Number of open file descriptors.', read: openDescriptors }] as const]
       : []),
   ]);

@@ -4,6 +4,7 @@ import { fstatSync } from 'node:fs';
 import { MessageChannel } from 'node:worker_threads';
 import { exitProcess } from './exit-process.js';
 import type { SignalSource } from './shutdown-signals.js';
+import { listenForStopRequests } from './stop-channel.js';
 
 export interface ProcessHost extends SignalSource {
   readonly variables: NodeJS.ProcessEnv | undefined;
@@ -23,6 +24,7 @@ export interface ProcessHost extends SignalSource {
 
 export function thisProcess(): ProcessHost {
   for (const stream of outputStreams()) stream.on('error', onWriteError);
+  listenForStopRequests();
   return {
     variables: undefined, // readEnvironment() defaults to process.env
     on: (signal, listener) => process.on(signal, listener),

@@ -108,6 +108,6 @@ export { localHandlers, summaryOf } from './start/peer-request-handlers.js';
 export { withAllTakenPorts } from './start/port-conflicts.js';
 export { hasDashboard } from './start/startup-banner.js';
 export { createTerminal, type Terminal, type TerminalFlags } from './terminal/command-terminal.js';
-export { commandOf } from './terminal/format-shell-command.js';
+export { commandOf, shellQuoted } from './terminal/format-shell-command.js';
 export { interrupted, NOTHING_CHANGED, prompt, unlessInterrupted } from './terminal/interruption.js';
 export { type Row, rows } from './terminal/text-table.js';

@@ -19,7 +19,8 @@ const PLACES: readonly OnePlace[] = [
   { names: new Set(['Math.random']), files: /^$/, instead: 'take a Prng as an argument' },
   {
     names: new Set(['process.env']),
-    files: /^packages\/node-runtime\/src\/config\//,
+    // The second file reads where Windows is installed, which is not a setting.
+    files: /^packages\/node-runtime\/src\/config\/|^packages\/stdx\/src\/private-files\.ts$/,
     instead: 'take the option as an argument; config/ alone reads the environment',
   },
   {

@@ -1,12 +1,13 @@
 // `users provision`. The whole list is checked before the first change. The server shows a password only once, so each
 // batch is on disk before the next one is requested.
 
-import { type FileHandle, open, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { type FileHandle, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { interrupted, NOTHING_CHANGED, unlessInterrupted } from '@robustmq/roles';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { createPrivateFile } from '@robustmq/stdx/private-files';
 import { decodeText } from '@robustmq/stdx/text-file';
 import { ALL_ITEMS } from '../api-schemas/v2/common-fields.js';
 import { DryRunEnded } from '../client/admin-client.js';
@@ -39,7 +40,7 @@ export async function provisionUsers(flags: ProvisionFlags, context: CommandCont
     throw new DryRunEnded({ dryRun: true, message, wouldDelete: replaced > 0 ? { passwords: replaced } : {} });
   await confirm(() => (replaced > 0 ? message : undefined));
   const path = resolve(flags.output);
-  const file = await open(path, 'wx', 0o600).catch((error: unknown) => {
+  const file = await createPrivateFile(path).catch((error: unknown) => {
     throw refused(`cannot create ${path}: ${errorMessage(error)}`);
   });
   let saved = 0;

@@ -1,11 +1,13 @@
 // `meta snapshot`. The file appears only once it is complete and its checksum is verified.
 
 import { createHash } from 'node:crypto';
-import { open, rename, rm, stat } from 'node:fs/promises';
+import { rm, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { NOTHING_CHANGED, unlessInterrupted } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { createPrivateFile } from '@robustmq/stdx/private-files';
+import { nodeDisk } from '@robustmq/wal';
 import { getSnapshot } from '../operations/members.js';
 import type { CommandContext } from './command-context.js';
 
@@ -23,7 +25,7 @@ export async function saveSnapshot(to: string, { client, confirm, result, stop }
     if (error instanceof RuntimeError) throw error;
     throw new RuntimeError('BACKUP_FAILED', `cannot save ${path}: ${errorMessage(error)}`, { cause: error });
   };
-  const file = await open(temporary, 'wx', 0o600).catch(failed); // it contains password hashes
+  const file = await createPrivateFile(temporary).catch(failed); // it contains password hashes
   const download = async () => {
     const hash = createHash('sha256');
     let tail = Buffer.alloc(0);
@@ -39,7 +41,8 @@ export async function saveSnapshot(to: string, { client, confirm, result, stop }
   };
   try {
     const sizeBytes = await unlessInterrupted(stop, NOTHING_CHANGED, download).catch(failed);
-    await rename(temporary, path).catch(failed);
+    await file.close();
+    await nodeDisk().rename(temporary, path).catch(failed);
     return result({ file: path, sizeBytes }, `saved ${path} (${sizeBytes.toLocaleString('en-US')} bytes)`);
   } finally {
     await file.close();

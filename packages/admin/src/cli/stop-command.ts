@@ -1,7 +1,7 @@
 // `stop`: asks a server to shut down, and waits until it has exited.
 
 import { existsSync } from 'node:fs';
-import { formatAddress, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import { formatAddress, type LoadedConfig, RuntimeError, requestStop } from '@robustmq/node-runtime';
 import {
   fetchStatus,
   isNamedByDirectory,
@@ -77,7 +77,7 @@ async function stopLocal({ whenSafe, onAsked }: StopOptions, context: StopContex
     if (stop.aborted) return;
     onAsked(`process ${pid}`);
     print(isStopping ? `process ${pid} is already stopping …` : `stopping process ${pid} …`);
-    if (current?.pid === pid && !current.isStopping) process.kill(pid, 'SIGTERM');
+    if (current?.pid === pid && !current.isStopping) await requestStop(pid);
     await awaitExit(server, stopMsMax);
     return result({ message: 'stopped', stopped: true, nodeId, deadlineSeconds: stopMsMax / 1000 }, 'stopped');
   };

@@ -3,6 +3,7 @@
 // text.
 
 import { allowRuleFor } from '@robustmq/mqtt-broker/access';
+import { shellQuoted } from '@robustmq/roles';
 import { pause } from '@robustmq/stdx/pause';
 import * as z from 'zod';
 import { toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
@@ -188,7 +189,7 @@ function refusalAdvice(reason: string | undefined, { user = 'NAME' }: DiagnosisR
   if (isByPlugin(reason)) return PLUGIN_ADVICE;
   if (reason?.includes('the permissions in ')) return LOGIN_ADVICE;
   const message = 'If its user name or password is wrong, reset the password.';
-  return { message, command: `robust-server users add ${quoted(user)}` };
+  return { message, command: `robust-server users add ${shellQuoted(user)}` };
 }
 
 async function explainRejection(
@@ -242,12 +243,9 @@ function permissionChecks(
   return checks;
 }
 
-/** Quotes text for a shell. */
-const quoted = (text: string): string => (/^[\w./:=,@+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
-
 /** `ban` is `KIND VALUE: REASON`. The value is taken from the request, because it may contain a colon. */
 function banAdvice(ban: string, { client = '', user = '' }: DiagnosisRequest): Recommendation {
-  const target = ban.startsWith('user ') ? `user ${quoted(user)}` : `client ${quoted(client)}`;
+  const target = ban.startsWith('user ') ? `user ${shellQuoted(user)}` : `client ${shellQuoted(client)}`;
   return { message: 'Remove the ban.', command: `robust-server bans remove ${target}` };
 }
 
@@ -264,7 +262,7 @@ function permissionAdvice(
     { message: 'Review the rules. The first matching rule applies.', command: 'robust-server acl list' },
     {
       message: 'Add an allow rule before the rule that denies it.',
-      command: `robust-server acl set ${quoted(`00-${client}`)} ${quoted(allowRuleFor(client, action, topic))}`,
+      command: `robust-server acl set ${shellQuoted(`00-${client}`)} ${shellQuoted(allowRuleFor(client, action, topic))}`,
     },
   ];
 }
@@ -285,7 +283,7 @@ async function explainNoMessages(
       message: `${client} is not connected and has no session, so no messages are queued for it.`,
       checks: [failed('Session', 'No session exists.')],
       recommendations: [
-        { message: 'Find out why it does not connect.', command: `robust-server why ${quoted(client)} connect` },
+        { message: 'Find out why it does not connect.', command: `robust-server why ${shellQuoted(client)} connect` },
       ],
     };
   const shared = found.subscriptions.map(({ filter }) => filter).filter((filter) => filter.startsWith('$share/'));

@@ -1,5 +1,6 @@
 // The shutdown of the node that receives the request.
 
+import { requestStop } from '@robustmq/node-runtime';
 import * as z from 'zod';
 import { nodeId } from '../api-schemas/v2/common-fields.js';
 import { ShutdownResult } from '../api-schemas/v2/index.js';
@@ -33,7 +34,7 @@ export const stopNode = defineOperation({
     if (input.whenSafe) await lockForStop(here, context); // held until this process ends
     await context.audit(`stopped node ${here}`);
     // A second signal would end the process without a graceful shutdown.
-    if (!context.node.context.stopSignal.aborted) process.kill(process.pid, 'SIGTERM');
+    if (!context.node.context.stopSignal.aborted) await requestStop(process.pid);
     return { message: `Node ${here} is stopping.`, nodeId: here, deadlineSeconds: config.shutdown.deadline_ms / 1000 };
   },
   audit: () => undefined,

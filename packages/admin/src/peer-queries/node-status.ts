@@ -48,7 +48,7 @@ export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'no
     roles: [...config.roles],
     now: history.now(),
     diskUsed,
-    usage: { cpuUsageCores: history.cpuCores(), residentMemoryBytes: process.memoryUsage.rss() },
+    usage: { cpuUsageCores: history.cpuCores(), residentMemoryBytes: residentBytes() },
     state: isReady ? 'ready' : state,
     isDrained: facts.brokerInstance?.drain?.isDrained ?? false,
     away: Math.max(0, sessions - (broker?.stats.sessionsOnline ?? 0)),
@@ -92,4 +92,12 @@ function clientsWithDrops({ admin }: RunningBroker, nowMs: number): ClientDrops 
     byClient.set(client, { client, reason: known?.reason ?? reason, count: count + (known?.count ?? 0), sinceMs });
   }
   return [...byClient.values()].sort((one, other) => other.count - one.count).slice(0, DROPPING_CLIENTS_MAX);
+}
+
+function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return process.resourceUsage().maxRSS * 1024; // without /proc, only the peak is known
+  }
 }

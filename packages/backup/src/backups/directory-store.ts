@@ -1,18 +1,21 @@
 // Stores backups in a directory. Only the owner can read the files, because they contain payloads and password hashes.
 
 import { constants } from 'node:fs';
-import { type FileHandle, lchown, lstat, mkdir, open, readdir, rename, rm, statfs } from 'node:fs/promises';
-import { dirname, join, relative, resolve } from 'node:path';
+import { type FileHandle, lchown, lstat, mkdir, open, readdir, rm, statfs } from 'node:fs/promises';
+import { dirname, join, resolve, toNamespacedPath } from 'node:path';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { ignoreChownError, serviceAccountOf } from '@robustmq/roles';
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { createPrivateFile } from '@robustmq/stdx/private-files';
+import { nodeDisk } from '@robustmq/wal';
 import { type BackupStore, type Chunks, SAFE_NAME, type StoreEntry } from './backup-store.js';
 
 const FILES = 'files';
 /** Bounds the dirty pages, so that a sync does not stall a server that shares the disk. */
 const SYNC_BYTES = 32 * MiB;
+const disk = nodeDisk();
 
 export class DirectoryStore implements BackupStore {
   readonly location: string;
@@ -29,7 +32,7 @@ export class DirectoryStore implements BackupStore {
     const temporary = `${path}.tmp`;
     const write = <Result>(step: Promise<Result>) => withPath('write', path, step);
     await write(makeDirectory(dirname(path)));
-    const file = await write(open(temporary, 'wx', 0o600));
+    const file = await write(createPrivateFile(temporary));
     try {
       await write(this.#inheritOwner(file, dirname(path)));
       let unsynced = 0;
@@ -43,10 +46,11 @@ export class DirectoryStore implements BackupStore {
       }
       await write(file.datasync());
       await write(file.close());
-      await write(rename(temporary, path));
-      await write(syncDirectory(dirname(path)));
+      await write(disk.rename(temporary, path));
+      await write(disk.syncDirectory(dirname(path)));
     } catch (error) {
-      await Promise.allSettled([file.close(), rm(temporary, { force: true })]);
+      await file.close().catch(() => {});
+      await rm(temporary, { force: true }).catch(() => {});
       throw error;
     }
   }
@@ -84,7 +88,7 @@ export class DirectoryStore implements BackupStore {
   async delete(name: string): Promise<void> {
     const path = this.#pathOf(name);
     await withPath('delete', path, rm(path, { force: true }));
-    await withPath('delete', path, syncDirectory(dirname(path)));
+    await withPath('delete', path, disk.syncDirectory(dirname(path)));
   }
 
   /**
@@ -121,14 +125,9 @@ export class DirectoryStore implements BackupStore {
 async function makeDirectory(directory: string): Promise<void> {
   const first = await mkdir(directory, { recursive: true, mode: 0o700 });
   if (first === undefined) return;
-  for (let made = directory; !relative(first, made).startsWith('..'); made = dirname(made))
-    await syncDirectory(dirname(made));
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  if (process.platform === 'win32') return; // cannot open a directory
-  await using directory = await open(path, 'r');
-  await directory.sync();
+  // On Windows, some versions of Node.js return a path with a namespace prefix.
+  for (let made = directory; toNamespacedPath(made).startsWith(toNamespacedPath(first)); made = dirname(made))
+    await disk.syncDirectory(dirname(made));
 }
 
 function unlessMissing<Result>(step: Promise<Result>): Promise<Result | undefined> {

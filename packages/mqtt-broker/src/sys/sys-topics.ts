@@ -1,6 +1,7 @@
 // Publishes `$SYS` topics with Mosquitto's names and units (mosquitto(8), Broker status), for tools that monitor a
 // broker over MQTT.
 
+import { getHeapStatistics } from 'node:v8';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -77,7 +78,8 @@ export class SysTopics {
     const packetsSent = engine.messagesDelivered + flushScheduler.packetsWritten;
     const stored = engine.retainedMessages + engine.delayedMessages + engine.logMessages;
     const nowMs = clock.now();
-    const { heapUsed, external } = process.memoryUsage();
+    // process.memoryUsage() would throw without /proc.
+    const { used_heap_size: heapUsed, external_memory: external } = getHeapStatistics();
     const heap = heapUsed + external;
     this.#heapMost = Math.max(this.#heapMost, heap);
     const load = {

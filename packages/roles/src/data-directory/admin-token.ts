@@ -2,8 +2,10 @@
 // the metadata is unavailable. Only the server's user can read the file.
 
 import { randomBytes } from 'node:crypto';
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { createPrivateFile } from '@robustmq/stdx/private-files';
+import { nodeDisk } from '@robustmq/wal';
 
 const FILE = 'admin.token';
 
@@ -11,8 +13,10 @@ const FILE = 'admin.token';
 export async function writeAdminToken(dataPath: string): Promise<string> {
   const token = randomBytes(32).toString('base64url');
   const file = join(dataPath, FILE);
-  await writeFile(`${file}.tmp`, `${token}\n`, { mode: 0o600 });
-  await rename(`${file}.tmp`, file);
+  await rm(`${file}.tmp`, { force: true });
+  const draft = await createPrivateFile(`${file}.tmp`);
+  await draft.writeFile(`${token}\n`).finally(() => draft.close());
+  await nodeDisk().rename(`${file}.tmp`, file);
   return token;
 }
 

@@ -44,7 +44,9 @@ function storageLocation(config: Config, path: string, replicas: ReplicaStatus |
 
 function onDisk(directories: readonly string[], path: string): string {
   const locations = directories.length === 0 ? [path] : directories;
-  return `on disk in ${locations.join(', ')}, safe from power loss`;
+  // Windows does not document when a change of a directory is durable.
+  const guarantee = process.platform === 'win32' ? 'flushed before the acknowledgement' : 'safe from power loss';
+  return `on disk in ${locations.join(', ')}, ${guarantee}`;
 }
 
 function describeReplicas({ least, planned, nodes, brokers, clusterFactor }: ReplicaCount, configured: number): string {

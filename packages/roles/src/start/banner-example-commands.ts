@@ -11,7 +11,7 @@ import {
   parseAddress,
 } from '@robustmq/node-runtime';
 import { addressKeyOf } from '../node/describe-listeners.js';
-import { programOnPath } from '../terminal/format-shell-command.js';
+import { programOnPath, shellQuoted } from '../terminal/format-shell-command.js';
 
 /**
  * Returns a subscribe and a publish command. Returns none if access rules exist, because the rules might deny the
@@ -33,7 +33,10 @@ export async function exampleCommands(
   if (needsUser && !order.includes('password')) return [];
   const flags = flagsOf(address, needsUser);
   const [subscribe, publish] = hasMosquitto ? ['mosquitto_sub', 'mosquitto_pub'] : ['npx mqtt sub', 'npx mqtt pub'];
-  return [`${subscribe}${flags} -t 'hello/#' -v`, `${publish}${flags} -t hello/world -m 'it works'`];
+  return [
+    `${subscribe}${flags} -t ${shellQuoted('hello/#')} -v`,
+    `${publish}${flags} -t hello/world -m ${shellQuoted('it works')}`,
+  ];
 }
 
 /** Both clients accept the same flags, and default to localhost:1883. */

@@ -1,7 +1,7 @@
 // Formats a command of this program so that it can be pasted from the screen or the log into a shell on this machine.
 
 import { existsSync, realpathSync } from 'node:fs';
-import { delimiter, dirname, isAbsolute, join, relative } from 'node:path';
+import { delimiter, dirname, isAbsolute, join, relative, sep } from 'node:path';
 import { type LoadedConfig, readEnvironment } from '@robustmq/node-runtime';
 
 /**
@@ -11,6 +11,8 @@ import { type LoadedConfig, readEnvironment } from '@robustmq/node-runtime';
 const NEEDED = /^(grpc\.(secret|tls\.)|meta\.(backend|etcd\.))/;
 /** Settings that must be consistent with the NEEDED settings. */
 const RELATED = /^(cluster_name$|node_id$|roles$|grpc\.|meta\.)/;
+
+const IS_WINDOWS = process.platform === 'win32';
 
 interface ThisProgram {
   readonly app: { readonly name: string };
@@ -32,7 +34,7 @@ export function suggestedOfflineCommand(
   command: string,
   bundle = process.argv[1] ?? '',
 ): string {
-  const flags = [`--data-path ${quoted(loaded.config.data_path)}`, ...settingsOf(loaded, /^journal\.data_dirs$/)];
+  const flags = [`--data-path ${shellQuoted(loaded.config.data_path)}`, ...settingsOf(loaded, /^journal\.data_dirs$/)];
   return [programAt(app.name, bundle), command, ...flags].join(' ');
 }
 
@@ -53,14 +55,18 @@ function programAt(name: string, bundle: string): string {
   const launcher = places.find((path) => existsSync(path));
   if (launcher === undefined) return name; // running from source
   const found = programOnPath(name);
-  return found !== undefined && realpathSync(found) === realpathSync(launcher) ? name : quoted(relativeToCwd(launcher));
+  // A package manager links the launcher beside the bundle, or on Windows wraps it in a batch file.
+  const own = [realpathSync(launcher), join(directory, `${name}.launcher.mjs`)];
+  return found !== undefined && (IS_WINDOWS || own.includes(realpathSync(found)))
+    ? name
+    : shellQuoted(relativeToCwd(launcher));
 }
 
 /** Returns a relative path if possible. It must contain a slash, or the shell would search the PATH. */
 function relativeToCwd(path: string): string {
   const short = relative('', path);
   if (short.startsWith('..') || isAbsolute(short)) return path;
-  return short.includes('/') ? short : `./${short}`;
+  return short.includes(sep) ? short : `.${sep}${short}`;
 }
 
 /** Searches the PATH for a program. */
@@ -68,7 +74,7 @@ export function programOnPath(name: string): string | undefined {
   const { path = '' } = readEnvironment();
   return path
     .split(delimiter)
-    .map((directory) => join(directory, name))
+    .flatMap((directory) => (IS_WINDOWS ? ['.exe', '.cmd'] : ['']).map((suffix) => join(directory, name + suffix)))
     .find((path) => existsSync(path));
 }
 
@@ -76,7 +82,7 @@ function flagsOf({ config, given, origins, file }: LoadedConfig): string[] {
   const originOf = (key: string) => [...origins].find(([at]) => at === key || at.startsWith(`${key}.`))?.[1] ?? '';
   const typed = [...given.keys()].filter((key) => originOf(key) !== 'this program');
   if (config.roles.includes('meta') && !typed.some((key) => NEEDED.test(key)))
-    return given.has('grpc.bind') ? [`--data-path ${quoted(config.data_path)}`] : [];
+    return given.has('grpc.bind') ? [`--data-path ${shellQuoted(config.data_path)}`] : [];
   return settingsOf({ given, origins, file });
 }
 
@@ -89,8 +95,8 @@ function settingsOf({ given, origins, file }: Pick<LoadedConfig, 'given' | 'orig
   const isMeant = (key: string) => RELATED.test(key) || more.test(key);
   const notInFile = [...given.keys()].filter((key) => isMeant(key) && /^(flag|environment) /.test(originOf(key)));
   return [
-    ...(file === undefined ? [] : [`--config ${quoted(file)}`]),
-    ...notInFile.flatMap((key) => assignmentsOf(key, given.get(key))).map((one) => `--set ${quoted(one)}`),
+    ...(file === undefined ? [] : [`--config ${shellQuoted(file)}`]),
+    ...notInFile.flatMap((key) => assignmentsOf(key, given.get(key))).map((one) => `--set ${shellQuoted(one)}`),
   ];
 }
 
@@ -101,4 +107,9 @@ function assignmentsOf(key: string, value: unknown): string[] {
   return Object.entries(value).map(([name, one]) => `${key}.${name}=${one}`);
 }
 
-const quoted = (text: string): string => (/^[\w./:=,@+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
+/** Quotes an argument for this machine's shell. Of the two kinds of quotes, cmd.exe knows only double quotes. */
+export function shellQuoted(text: string): string {
+  if (!IS_WINDOWS) return /^[\w./:=,@+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+  if (/^[\w./\\:=+-]+$/.test(text)) return text;
+  return `"${text.replace(/(\\+)(?="|$)/g, '$1$1').replaceAll('"', '""')}"`;
+}

@@ -7,9 +7,10 @@
 // LevelDB's own lock belongs to the process and compares paths as text, and a refused open releases it. So the
 // directory lock is taken first, and is also held while the database reopens.
 
-import { mkdir, realpath } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { makePrivateDirectory } from '@robustmq/stdx/private-files';
 import { type DiskLock, nodeDisk } from '@robustmq/wal';
 import type { Level } from 'level';
 import { StorageError } from '../contract/errors.js';
@@ -51,7 +52,7 @@ export class LevelDatabase {
   static async open(options: LevelDatabaseOptions, clock: Clock, levelClass?: typeof Level): Promise<LevelDatabase> {
     const chosen = levelClass ?? (await loadLevel());
     // LevelDB would create a world-readable directory.
-    await mkdir(options.directory, { recursive: true, mode: 0o750 }).catch((error: unknown) => {
+    await makePrivateDirectory(options.directory, 0o750).catch((error: unknown) => {
       throw storageErrorOf(error, `the directory ${options.directory} cannot be created`);
     });
     let lock: DiskLock | undefined;

@@ -11,6 +11,8 @@
 // long as the process exists, even if it is paused, and refuses them once it has exited. This also works between
 // containers that share the directory but not their pids.
 //
+// On Windows, the holder keeps the file open without sharing it, so that nobody else can open it until the holder exits.
+//
 // On file systems without sockets, and in earlier versions, the file is empty. A contender then checks whether pid,
 // start and boot identify a live process.
 //
@@ -20,11 +22,13 @@
 //
 // Not covered: two machines that share a directory, and two containers on a file system without sockets.
 
-import { randomInt } from 'node:crypto';
+import { randomInt, randomUUID } from 'node:crypto';
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
+import { promisify } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
+import { WINDOWS_EXCLUSIVE } from '@robustmq/stdx/private-files';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { WalError } from '../errors.js';
 import type { DiskLock } from './disk.js';
@@ -87,7 +91,9 @@ export async function directoryHolder(directory: string): Promise<number | undef
   const names = fs.existsSync(directory) ? await fs.promises.readdir(directory) : [];
   for (const name of names) {
     const holder = parseHolder(name);
-    if (holder && (await isAlive(holder))) return holder.pid;
+    if (!holder || !(await isAlive(holder))) continue;
+    // Without a start time, the pid may belong to another process by now.
+    if (holder.start !== '0' || (await holds(directory, name, holder))) return holder.pid;
   }
   return undefined;
 }
@@ -106,20 +112,36 @@ export async function isHeldElsewhere(directory: string): Promise<boolean> {
 async function makeOwnFile(directory: string, name: string): Promise<() => Promise<void>> {
   const own = path.join(directory, name);
   const remove = () => fs.promises.rm(own, { force: true });
-  const server = await listenOn(directory, name);
-  if (!server) {
+  const close = process.platform === 'win32' ? await openUnshared(own) : await listenOn(directory, name);
+  if (!close) {
     await fs.promises.writeFile(own, '', { flag: 'wx', mode: 0o640 });
     return remove;
   }
   let closed: Promise<void> | undefined;
   return () => {
-    closed ??= new Promise<void>((resolve) => server.close(() => resolve())).then(remove);
+    closed ??= close().then(remove);
     return closed;
   };
 }
 
+type Close = () => Promise<void>;
+
+/** Uses a raw descriptor, because a FileHandle is closed when it is garbage-collected. */
+async function openUnshared(file: string): Promise<Close> {
+  const { O_RDWR, O_CREAT, O_EXCL } = fs.constants;
+  const fd = await promisify(fs.open)(file, O_RDWR | O_CREAT | O_EXCL | WINDOWS_EXCLUSIVE);
+  return () => promisify(fs.close)(fd);
+}
+
+async function isOpenUnshared(file: string, holder: Holder): Promise<boolean> {
+  return await fs.promises.readFile(file).then(
+    () => false,
+    ({ code }: NodeJS.ErrnoException) => code === 'EBUSY' || (code !== 'ENOENT' && isAlive(holder)),
+  );
+}
+
 /** Listens on a Unix socket with that name. Returns undefined if sockets are not supported. */
-async function listenOn(directory: string, name: string): Promise<net.Server | undefined> {
+async function listenOn(directory: string, name: string): Promise<Close | undefined> {
   const socketPath = await shortPath(directory, name);
   if (!socketPath) return undefined;
   const server = net.createServer((socket) => socket.destroy());
@@ -131,7 +153,7 @@ async function listenOn(directory: string, name: string): Promise<net.Server | u
       // node:cluster would listen for its workers.
       server.listen({ path: socketPath.path, exclusive: true, readableAll: true, writableAll: true }, resolve);
     });
-    return server;
+    return () => new Promise((resolve) => server.close(() => resolve()));
   } catch {
     return undefined; // the plain file is tried next, and reports any problem with the directory
   } finally {
@@ -141,6 +163,7 @@ async function listenOn(directory: string, name: string): Promise<net.Server | u
 
 /** Returns whether the process that owns the lock file still exists. */
 async function holds(directory: string, name: string, holder: Holder): Promise<boolean> {
+  if (process.platform === 'win32') return isOpenUnshared(path.join(directory, name), holder);
   const stat = await fs.promises.lstat(path.join(directory, name)).catch(() => undefined);
   if (!stat?.isSocket()) return stat !== undefined && (await isAlive(holder));
   const socketPath = await shortPath(directory, name);
@@ -169,13 +192,19 @@ interface ShortPath {
 /** Returns a path short enough for a socket. On Linux, a long directory path is replaced with /proc/self/fd/N. */
 async function shortPath(directory: string, name: string): Promise<ShortPath | undefined> {
   const whole = path.resolve(directory, name);
-  if (process.platform === 'win32') return undefined;
   if (Buffer.byteLength(whole) <= SOCKET_PATH_MAX) return { path: whole, close: async () => {} };
-  if (!fs.existsSync('/proc/self/fd')) return undefined;
+  if (!fs.existsSync('/proc/self/fd')) return linkedPath(directory, name).catch(() => undefined);
   const open = await fs.promises.open(directory, 'r');
   const short = `/proc/self/fd/${open.fd}/${name}`;
   assert(short.length <= SOCKET_PATH_MAX, 'the short path fits a socket');
   return { path: short, close: () => open.close() };
+}
+
+/** Reaches the directory through a symbolic link. It is in /tmp, because TMPDIR is long on macOS. */
+async function linkedPath(directory: string, name: string): Promise<ShortPath> {
+  const link = `/tmp/${randomUUID()}`;
+  await fs.promises.symlink(path.resolve(directory), link);
+  return { path: `${link}/${name}`, close: () => fs.promises.unlink(link) };
 }
 
 function parseHolder(name: string): Holder | undefined {

@@ -1,11 +1,13 @@
 import fs from 'node:fs';
 import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { makePrivateDirectory } from '@robustmq/stdx/private-files';
 import { takeDirectoryLock } from './directory-lock.js';
 import type { Disk, DiskFile, DiskLock } from './disk.js';
 
 /** Returns a Disk backed by the real file system. */
 export function nodeDisk(): Disk {
-  return new NodeDisk();
+  return process.platform === 'win32' ? new WindowsDisk() : new NodeDisk();
 }
 
 const THROUGH = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
@@ -63,14 +65,7 @@ class NodeDisk implements Disk {
   }
 
   async syncDirectory(directory: string): Promise<void> {
-    // Windows cannot sync a directory, and NTFS journals directory changes itself.
-    if (process.platform === 'win32') return;
-    const file = await fs.promises.open(directory, 'r');
-    try {
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    await syncAndClose(await fs.promises.open(directory, 'r'));
   }
 
   async freeBytes(name: string): Promise<number> {
@@ -79,6 +74,67 @@ class NodeDisk implements Disk {
 
   lock(directory: string): Promise<DiskLock> {
     return takeDirectoryLock(directory);
+  }
+}
+
+class WindowsDisk extends NodeDisk {
+  override open(name: string, mode: 'read' | 'read-write'): Promise<DiskFile> {
+    return retryWhileInUse(['EBUSY'], () => super.open(name, mode));
+  }
+
+  override async makeDirectory(directory: string): Promise<void> {
+    await makePrivateDirectory(directory, 0o750);
+    await this.syncDirectory(path.dirname(path.resolve(directory)));
+  }
+
+  /**
+   * libuv renames without write-through. Flushing the file under its new name commits its metadata, as PostgreSQL's
+   * durable_rename() does.
+   */
+  override async rename(from: string, to: string): Promise<void> {
+    await retryWhileInUse(['EBUSY', 'EPERM'], () => super.rename(from, to));
+    if ((await fs.promises.stat(to)).isDirectory()) return;
+    await syncAndClose(await retryWhileInUse(['EBUSY'], () => fs.promises.open(to, 'r+')));
+  }
+
+  override remove(name: string): Promise<void> {
+    return retryWhileInUse(['EBUSY', 'EPERM'], () => super.remove(name));
+  }
+
+  /** A flush needs write access to the directory, and not every file system offers it. */
+  override async syncDirectory(directory: string): Promise<void> {
+    try {
+      await syncAndClose(await fs.promises.open(directory, 'r+'));
+    } catch (error) {
+      if (!['EISDIR', 'EPERM', 'EBUSY', 'EINVAL', 'ENOTSUP'].includes(String(codeOf(error)))) throw error;
+    }
+  }
+}
+
+const IN_USE_RETRY_MS = 50;
+const IN_USE_MS_MAX = 30_000;
+
+/** Windows cannot replace a file that anybody has open, and virus scanners and backup agents open every file. */
+async function retryWhileInUse<T>(codes: readonly unknown[], attempt: () => Promise<T>): Promise<T> {
+  for (let waitedMs = 0; ; waitedMs += IN_USE_RETRY_MS) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!(error instanceof Error && codes.includes(codeOf(error)))) throw error;
+      if (waitedMs >= IN_USE_MS_MAX) {
+        error.message += '. Another program may have the file open: exclude its directory from scanners and backups';
+        throw error;
+      }
+    }
+    await delay(IN_USE_RETRY_MS); // a Clock's timer would let the process exit during the operation
+  }
+}
+
+async function syncAndClose(file: fs.promises.FileHandle): Promise<void> {
+  try {
+    await file.sync();
+  } finally {
+    await file.close();
   }
 }
 
