@@ -5,10 +5,8 @@
 #   docker compose -f docker/compose.cluster.yaml up
 
 x-node: &node
-  build:
-    context: ..
-    dockerfile: docker/Dockerfile
   image: robustmq
+  pull_policy: never # node1 builds it; parallel builds of one tag can fail
   restart: unless-stopped
   stop_grace_period: 30s
   ulimits:
@@ -27,6 +25,9 @@ x-environment: &environment
 services:
   node1:
     <<: *node
+    build:
+      context: ..
+      dockerfile: docker/Dockerfile
     environment:
       <<: *environment
       ROBUSTMQ_NODE_ID: "1"

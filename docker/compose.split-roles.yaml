@@ -5,10 +5,8 @@
 #   docker compose -f docker/compose.split-roles.yaml up
 
 x-node: &node
-  build:
-    context: ..
-    dockerfile: docker/Dockerfile
   image: robustmq
+  pull_policy: never # meta1 builds it; parallel builds of one tag can fail
   # A service with its own entrypoint does not inherit the image's command.
   command: [start]
   restart: unless-stopped
@@ -27,6 +25,9 @@ x-environment: &environment
 services:
   meta1:
     <<: *node
+    build:
+      context: ..
+      dockerfile: docker/Dockerfile
     entrypoint: [meta-only]
     environment:
       <<: *environment

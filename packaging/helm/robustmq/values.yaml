@@ -25,6 +25,35 @@ env: []
 volumes: []
 volumeMounts: []
 
+# Added to every object, and the labels also to the pods. Selectors and data volume claims do not change.
+commonLabels: {}
+commonAnnotations: {}
+podLabels: {}
+podAnnotations: {}
+
+serviceAccount:
+  create: false
+  name: "" # default: the release's name with `create`, otherwise the namespace's default account
+  annotations: {} # such as a cloud identity for S3
+  automount: false # the server does not use the Kubernetes API
+
+# Set a field to null to remove it, such as the three ids on OpenShift.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch # avoids scanning a large volume at each start
+  seccompProfile: { type: RuntimeDefault }
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+
+# While a pod is down, a rolling update can stop the healthy ones: see docs/kubernetes.md#upgrade-while-a-pod-is-down.
+updateStrategy:
+  type: RollingUpdate # or OnDelete
+
 storage:
   size: 20Gi
   className: "" # default: the cluster's default class
@@ -75,6 +104,7 @@ split:
 
 # Creates a PodMonitor for the Prometheus Operator.
 podMonitor: false
+podMonitorLabels: {} # kube-prometheus-stack selects { release: ITS_RELEASE_NAME }
 
 backup:
   enabled: false

@@ -33,6 +33,8 @@ interface Labels {
 
 /** The manifest fields that the tests read. */
 export interface Manifest {
+  /** Without the Secret, which is random. */
+  readonly objects: readonly { readonly kind: string; readonly metadata: { readonly name: string } }[];
   readonly service: {
     readonly metadata: { readonly name: string };
     readonly spec: {
@@ -74,11 +76,12 @@ export const CHART = './packaging/helm/robustmq';
 
 /** Renders the chart with a values file, given as text. With split roles, `setName` selects the StatefulSet. */
 export function renderChart(values = '', setName = 'robustmq'): Manifest {
-  const rendered = helm(['template', 'robustmq', CHART, '--values', '-'], values);
+  const rendered = helm(['template', 'robustmq', CHART, '--namespace', 'iot', '--values', '-'], values);
   const objects = parseAllDocuments(rendered).map((one) => one.toJS());
   const find = (kind: string, name = 'robustmq') =>
     objects.find((one) => one?.kind === kind && one.metadata.name === name);
   return {
+    objects: objects.filter(({ kind }) => kind !== 'Secret'),
     service: find('Service', 'robustmq-nodes'),
     clients: find('Service'),
     budget: find('PodDisruptionBudget', setName),

@@ -25,7 +25,9 @@ interface Service {
   readonly ports?: readonly string[];
   /** Absent for a stateless node. */
   readonly volumes?: readonly string[];
-  readonly build: { readonly context: string; readonly dockerfile: string };
+  readonly image: string;
+  readonly pull_policy?: string;
+  readonly build?: { readonly context: string; readonly dockerfile: string };
 }
 
 const compose = (path: string) =>
@@ -95,9 +97,15 @@ for (const path of ['docker/compose.yaml', 'docker/compose.cluster.yaml', 'docke
   describe(path, () => {
     const { services, volumes } = compose(path);
 
+    it('one service builds the image, and the others use it without a registry', () => {
+      const [first, ...others] = Object.values(services);
+      expect(first?.build).toEqual({ context: '..', dockerfile: 'docker/Dockerfile' });
+      for (const other of others)
+        expect([other.build, other.image, other.pull_policy]).toEqual([undefined, first?.image, 'never']);
+    });
+
     for (const [name, service] of Object.entries(services)) {
-      it(`${name} is built from the Dockerfile, persists its data, and has a valid configuration`, async () => {
-        expect(service.build).toEqual({ context: '..', dockerfile: 'docker/Dockerfile' });
+      it(`${name} persists its data, and has a valid configuration`, async () => {
         if (service.entrypoint !== undefined) expect(service.command).toEqual(['start']);
         for (const volume of service.volumes ?? []) {
           const [source = '', target] = volume.split(':');

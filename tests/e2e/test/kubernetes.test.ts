@@ -79,6 +79,68 @@ it('the backup pod gets a volume unless it writes to S3, and is not selected as 
   expect(toS3.backup?.spec.containers[0].args).toEqual(expect.arrayContaining(['--to=s3://bucket/mq', '--keep=7']));
 });
 
+const objectOf = (kind: string, values: string) => renderChart(values).objects.find((one) => one.kind === kind);
+
+it('a Job binds the backup claim, under a new name whenever its pod changes', () => {
+  const job = objectOf('Job', 'backup: { enabled: true }');
+  expect(job).toHaveProperty('spec.template.spec.volumes.0.persistentVolumeClaim.claimName', 'robustmq-backup');
+  expect(objectOf('Job', 'backup: { enabled: true }\nimage: { tag: next }')?.metadata.name).not.toBe(
+    job?.metadata.name,
+  );
+  expect(objectOf('Job', 'backup: { enabled: true, volume: { existingClaim: mine } }')).toBeUndefined();
+});
+
+it('the common values reach every object and pod, and change no immutable field', () => {
+  const values = `
+    backup: { enabled: true }
+    commonLabels: { team: iot }
+    commonAnnotations: { owner: ops }
+    podLabels: { tier: "1", app.kubernetes.io/component: other }
+    podAnnotations: { mesh: "false" }
+    serviceAccount: { create: true, annotations: { identity: s3 } }
+    podSecurityContext: { runAsUser: 2000, fsGroup: null }
+    securityContext: { readOnlyRootFilesystem: false }
+    updateStrategy: { type: OnDelete }
+    podMonitor: true
+    podMonitorLabels: { release: prometheus }`;
+  const { objects, set, backup, clients } = renderChart(values);
+  for (const { metadata } of objects)
+    expect(metadata).toMatchObject({ labels: { team: 'iot' }, annotations: { owner: 'ops' } });
+  for (const pod of [set.spec.template, backup]) {
+    expect(pod?.metadata).toMatchObject({ labels: { team: 'iot', tier: '1' }, annotations: { mesh: 'false' } });
+    expect(pod?.spec).toMatchObject({
+      serviceAccountName: 'robustmq',
+      securityContext: { runAsUser: 2000, runAsNonRoot: true },
+      containers: [{ securityContext: { readOnlyRootFilesystem: false, allowPrivilegeEscalation: false } }],
+    });
+    expect(pod?.spec.securityContext).not.toHaveProperty('fsGroup');
+  }
+  const { selector, volumeClaimTemplates } = renderChart().set.spec;
+  expect(set.spec).toEqual(
+    expect.objectContaining({ selector, volumeClaimTemplates, updateStrategy: { type: 'OnDelete' } }),
+  );
+  expect(clients.spec.selector).toEqual(selector.matchLabels);
+  expect(set.spec.template.metadata.labels).toMatchObject(selector.matchLabels);
+  expect(objectOf('ServiceAccount', values)).toHaveProperty('metadata.annotations.identity', 's3');
+  expect(objectOf('PodMonitor', values)).toHaveProperty('metadata.labels.release', 'prometheus');
+});
+
+it('the reused values of a chart without the common values render their defaults', () => {
+  const names =
+    'commonLabels commonAnnotations podLabels podAnnotations serviceAccount podSecurityContext securityContext updateStrategy';
+  expect(renderChart(names.replace(/(\w+) ?/g, '$1: null\n'))).toEqual(renderChart());
+});
+
+it.each([
+  ['settings: { kafka: { bind: "[::]:9094" } }', 'robustmq-0.robustmq-nodes.iot.svc:9094'],
+  ['settings: { kafka: { bind: "[::]:9092", advertise: "mq:1" } }', 'mq:1'],
+  ['settings: { kafka: { bind: "127.0.0.1:9092" } }', undefined],
+  ['settings: { kafka: { bind: "[::]:9092" } }\nnodeIds: [1]\nfounders: [1]', undefined],
+])('with %j, kafka.advertise is %s', (values, advertise) => {
+  const { kafka } = parseToml(renderChart(values).settings.data['robustmq-0.toml'] ?? '');
+  expect(kafka).toEqual({ bind: expect.any(String), advertise });
+});
+
 it('the objects match each other, and the ports and directories of the server', async () => {
   const { service, clients, budget, settings, set } = renderChart();
   const { template, selector, volumeClaimTemplates } = set.spec;
@@ -188,7 +250,7 @@ it('the objects match each other, and the ports and directories of the server', 
     // As the manual says, the command may be retried. It exits with 69 if the cluster is briefly unavailable.
     const retry = (result: Awaited<ReturnType<typeof remove>>) => (result.code === 69 ? remove() : result);
     const removal = remove().then(retry).then(retry);
-    const replaced = renderChart(`nodeIds: [${/nodeIds=\{(.*)\}/.exec(commandWith('helm upgrade'))?.[1]}]`);
+    const replaced = renderChart(`nodeIds: [${/nodeIds=\{(.*)\}/.exec(commandWith('nodeIds='))?.[1]}]`);
     expect(replaced.set).toEqual(manifest.set); // the other pods are not restarted
     // The kubelet restarts the pod, which exits until node 2 is removed from the membership.
     for (let hasJoined = false; !hasJoined; ) {

@@ -2,14 +2,39 @@
 {{- if contains "robustmq" .Release.Name }}{{ .Release.Name | trunc 40 | trimSuffix "-" }}{{ else }}{{ printf "%s-robustmq" (.Release.Name | trunc 31 | trimSuffix "-") }}{{ end }}
 {{- end }}
 
-{{- define "robustmq.labels" -}}
+{{- define "robustmq.identity" -}}
 app.kubernetes.io/name: robustmq
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
+{{- define "robustmq.labels" -}}
+{{ merge (include "robustmq.identity" . | fromYaml) (.Values.commonLabels | default dict) | toYaml }}
+{{- end }}
+
+{{/* The labels and annotations of an object. Takes the context, and optionally the object's own annotations. */}}
+{{- define "robustmq.metadata" -}}
+labels: {{- include "robustmq.labels" (first .) | nindent 2 }}
+{{- with merge dict (first (rest .) | default dict) ((first .).Values.commonAnnotations | default dict) }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* The same for a pod. Takes the context, and the chart's labels and annotations, which no value overrides. */}}
+{{- define "robustmq.podMetadata" -}}
+{{- $values := (first .).Values -}}
+labels: {{- merge (index . 1) ($values.podLabels | default dict) ($values.commonLabels | default dict) | toYaml | nindent 2 }}
+{{- with merge (index . 2) ($values.podAnnotations | default dict) }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{- define "robustmq.serviceAccount" -}}
+{{- with .Values.serviceAccount }}{{ .name | default (ternary (include "robustmq.name" $) "" (default false .create)) }}{{ end }}
+{{- end }}
+
 {{/* Excludes backup pods, which must not receive clients or count towards the disruption budget. */}}
 {{- define "robustmq.selector" -}}
-{{ include "robustmq.labels" . }}
+{{ include "robustmq.identity" . }}
 app.kubernetes.io/component: server
 {{- with .role }}
 robustmq/role: {{ . }}
@@ -19,7 +44,7 @@ robustmq/role: {{ . }}
 {{/*
 The StatefulSets as a JSON array, with the metadata nodes first and the brokers last. Each element can serve as a
 template context: it has `name`, `role` (empty for all roles), and the role's own `Values`.
-`split` and `zones` may be missing, because `helm upgrade --reuse-values` ignores the defaults of a newer chart.
+Values such as `split` and `zones` may be missing, because `helm upgrade --reuse-values` ignores the defaults of a newer chart.
 */}}
 {{- define "robustmq.sets" -}}
 {{- $name := include "robustmq.name" . }}
@@ -33,17 +58,15 @@ template context: it has `name`, `role` (empty for all roles), and the role's ow
 {{- toJson $sets }}
 {{- end }}
 
-{{/* The fields that server and backup pods share. */}}
+{{/* The fields that server and backup pods share. The security contexts repeat their defaults for `--reuse-values`. */}}
 {{- define "robustmq.pod" -}}
-automountServiceAccountToken: false
+automountServiceAccountToken: {{ dig "automount" false (.Values.serviceAccount | default dict) }}
+{{- with include "robustmq.serviceAccount" . }}
+serviceAccountName: {{ quote . }}
+{{- end }}
 enableServiceLinks: false # their variables would start with ROBUSTMQ_, like settings
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 1000
-  runAsGroup: 1000
-  fsGroup: 1000
-  fsGroupChangePolicy: OnRootMismatch # avoids scanning a large volume at each start
-  seccompProfile: { type: RuntimeDefault }
+{{- $security := dict "runAsNonRoot" true "runAsUser" 1000 "runAsGroup" 1000 "fsGroup" 1000 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+securityContext: {{ .Values.podSecurityContext | default $security | toJson }}
 imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
 nodeSelector: {{ toJson .Values.nodeSelector }}
 tolerations: {{ toJson .Values.tolerations }}
@@ -52,10 +75,8 @@ tolerations: {{ toJson .Values.tolerations }}
 {{- define "robustmq.container" -}}
 image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: { drop: [ALL] }
+{{- $security := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+securityContext: {{ .Values.securityContext | default $security | toJson }}
 {{- end }}
 
 {{- define "robustmq.env" -}}

@@ -1,11 +1,12 @@
 {{- $name := include "robustmq.name" . }}
 {{- $backup := .Values.backup }}
 {{- if $backup.enabled }}
+{{- $labels := set (include "robustmq.identity" . | fromYaml) "app.kubernetes.io/component" "backup" }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: {{ $name }}-backup
-  labels: {{- include "robustmq.labels" . | nindent 4 }}
+  {{- include "robustmq.metadata" (list .) | nindent 2 }}
 spec:
   schedule: {{ quote $backup.schedule }}
   concurrencyPolicy: Forbid
@@ -14,9 +15,7 @@ spec:
       backoffLimit: 3
       template:
         metadata:
-          labels:
-            {{- include "robustmq.labels" . | nindent 12 }}
-            app.kubernetes.io/component: backup
+          {{- include "robustmq.podMetadata" (list . $labels dict) | nindent 10 }}
         spec:
           {{- include "robustmq.pod" . | nindent 10 }}
           restartPolicy: Never
@@ -52,9 +51,7 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: {{ $name }}-backup
-  labels: {{- include "robustmq.labels" . | nindent 4 }}
-  annotations:
-    helm.sh/resource-policy: keep
+  {{- include "robustmq.metadata" (list . (dict "helm.sh/resource-policy" "keep")) | nindent 2 }}
 spec:
   accessModes: [ReadWriteOnce]
   {{- with $backup.volume.className }}
@@ -62,5 +59,35 @@ spec:
   {{- end }}
   resources:
     requests: { storage: {{ quote $backup.volume.size }} }
+{{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "%s-backup" $name) }}
+{{- if ne (dig "status" "phase" "" $claim) "Bound" }}
+{{- $pod := include "robustmq.bindingPod" (list . $labels) }}
+---
+# With WaitForFirstConsumer, the claim would be pending until the first backup, and `helm --wait` would time out.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-bind-{{ sha256sum $pod | trunc 8 }} # the pod of a Job cannot be changed
+  {{- include "robustmq.metadata" (list .) | nindent 2 }}
+spec:
+  template: {{- $pod | nindent 4 }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "robustmq.bindingPod" -}}
+metadata: {{- include "robustmq.podMetadata" (append . dict) | nindent 2 }}
+{{- with first . }}
+spec:
+  {{- include "robustmq.pod" . | nindent 2 }}
+  restartPolicy: Never
+  containers:
+    - name: bind
+      {{- include "robustmq.container" . | nindent 6 }}
+      args: [version]
+      resources: {{ toJson .Values.backup.resources }}
+      volumeMounts: [{ name: backup, mountPath: /backup }]
+  volumes:
+    - { name: backup, persistentVolumeClaim: { claimName: {{ include "robustmq.name" . }}-backup } }
 {{- end }}
 {{- end }}

@@ -5,9 +5,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}
-  labels: {{- include "robustmq.labels" . | nindent 4 }}
-  annotations:
-    helm.sh/resource-policy: keep
+  {{- include "robustmq.metadata" (list . (dict "helm.sh/resource-policy" "keep")) | nindent 2 }}
 data:
   # An upgrade reuses the secret, because restarted nodes must still authenticate with the others.
   secret: {{ if $existing }}{{ index $existing.data "secret" }}{{ else }}{{ randAlphaNum 48 | b64enc }}{{ end }}

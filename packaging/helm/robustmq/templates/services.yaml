@@ -4,7 +4,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-nodes # gives each pod a stable host name
-  labels: {{- include "robustmq.labels" . | nindent 4 }}
+  {{- include "robustmq.metadata" (list .) | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true # pods must find each other before they are ready
@@ -17,10 +17,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
-  labels: {{- include "robustmq.labels" . | nindent 4 }}
-  {{- with .Values.service.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
+  {{- include "robustmq.metadata" (list . .Values.service.annotations) | nindent 2 }}
 spec:
   type: {{ .Values.service.type }}
   selector: {{- include "robustmq.selector" (last $sets) | nindent 4 }}
@@ -35,7 +32,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ .name }}
-  labels: {{- include "robustmq.labels" . | nindent 4 }}
+  {{- include "robustmq.metadata" (list .) | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:
@@ -48,7 +45,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ $name }}
-  labels: {{- include "robustmq.labels" . | nindent 4 }}
+  {{- mergeOverwrite (include "robustmq.metadata" (list .) | fromYaml) (dict "labels" (.Values.podMonitorLabels | default dict)) | toYaml | nindent 2 }}
 spec:
   selector:
     matchLabels: {{- include "robustmq.selector" . | nindent 6 }}

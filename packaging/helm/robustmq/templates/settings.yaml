@@ -33,7 +33,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
-  labels: {{- include "robustmq.labels" . | nindent 4 }}
+  {{- include "robustmq.metadata" (list .) | nindent 2 }}
 data:
   {{- range $set := $sets }}
   {{- /* JSON has turned the integers in $set.Values into floats, so use the original settings. */}}
@@ -44,6 +44,12 @@ data:
   {{- with $set.role }}
   {{- $_ := set $own "roles" (list .) }}
   {{- $_ := set $own "advertise_host" (printf "%s-%d.%s-nodes" $set.name $pod $name) }}
+  {{- end }}
+  {{- /* The peer address resolves only in this namespace. A single node advertises the address that a client used. */}}
+  {{- $kafkaBind := dig "kafka" "bind" "off" $shared | toString }}
+  {{- $isAdvertised := or (dig "kafka" "advertise" "" $shared) $shared.advertise_host (contains "ROBUSTMQ_ADVERTISE_HOST" (toJson $.Values.env)) }}
+  {{- if and (regexMatch `^((0\.0\.0\.0|\[::\])?:)?[1-9]\d*$` $kafkaBind) (gt (len $ids) 1) (not $isAdvertised) }}
+  {{- $_ := set $own "kafka" (dict "advertise" (printf "%s-%d.%s-nodes.%s.svc:%s" $set.name $pod $name $.Release.Namespace (splitList ":" $kafkaBind | last))) }}
   {{- end }}
   {{- with dig "byNodeId" (toString (int $id)) "" $set.Values.zones }}{{ $_ := set $own "zone" . }}{{ end }}
   {{ $set.name }}-{{ $pod }}.toml: | {{- mergeOverwrite (deepCopy $shared) $own | toToml | trim | nindent 4 }}

@@ -7,23 +7,24 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ .name }}
-  labels: {{- include "robustmq.labels" . | nindent 4 }}
+  {{- include "robustmq.metadata" (list .) | nindent 2 }}
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ len .Values.nodeIds }}
   podManagementPolicy: Parallel # no pod is ready without a quorum
   minReadySeconds: 30 # some controllers ignore this for parallel pods, so the preStop hook also waits
+  {{- /* An explicit type keeps the API server from adding `rollingUpdate`, which would prevent a change to OnDelete. */}}
+  updateStrategy: {{ .Values.updateStrategy | default (dict "type" "RollingUpdate") | toJson }}
   selector:
     matchLabels: {{- include "robustmq.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "robustmq.selector" . | nindent 8 }}
-      annotations:
-        # Excludes nodeIds: replacing a lost node must not restart the two that are left.
-        checksum/settings: {{ toJson .Values.settings | sha256sum | quote }}
-        {{- with .Values.zones.byNodeId }}
-        checksum/zones: {{ values . | sortAlpha | toJson | sha256sum | quote }} # without the ids, as above
-        {{- end }}
+      {{- /* The checksums exclude node ids: replacing a lost node must not restart the two that are left. */}}
+      {{- $checksums := dict "checksum/settings" (toJson .Values.settings | sha256sum) }}
+      {{- with .Values.zones.byNodeId }}
+      {{- $_ := set $checksums "checksum/zones" (values . | sortAlpha | toJson | sha256sum) }}
+      {{- end }}
+      {{- include "robustmq.podMetadata" (list . (include "robustmq.selector" . | fromYaml) $checksums) | nindent 6 }}
     spec:
       {{- include "robustmq.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ add .Values.replicationWaitSeconds 30 }}
