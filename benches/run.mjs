@@ -11,7 +11,8 @@ import { cpus, release, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
-import { buildWorkspace, root } from '../scripts/artefact.mjs';
+import { buildWorkspace } from '../scripts/artefact.mjs';
+import { root } from '../scripts/run.mjs';
 
 /** The sections in running order, with their time limits in minutes for five rounds: about twice the usual time. */
 const SECTIONS = {

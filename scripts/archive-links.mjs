@@ -1,6 +1,6 @@
 // Makes the links of the Markdown pages in an archive work there.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join, posix } from 'node:path';
+import { join, posix, sep } from 'node:path';
 
 /**
  * Replaces links to files outside the archive, such as sources, with their text. Pages have the same path as in the
@@ -8,7 +8,7 @@ import { join, posix } from 'node:path';
  */
 export function repairLinks(folder, home = '.') {
   for (const page of readdirSync(folder, { recursive: true }).filter((file) => file.endsWith('.md'))) {
-    const here = posix.dirname(page);
+    const here = posix.dirname(page.replaceAll(sep, '/'));
     const repair = (link, words, path, anchor = '') => {
       if (path === '' || /^[a-z]+:/.test(path)) return link;
       const inRepository = posix.join(here === '.' ? home : here, path);

@@ -1,5 +1,4 @@
 // The files that all packages have in common: the commands in bin/, their bundles in lib/, and the documentation.
-import { spawnSync } from 'node:child_process';
 import {
   chmodSync,
   copyFileSync,
@@ -11,13 +10,14 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { repairLinks } from './archive-links.mjs';
+import { addRuntime } from './bundled-runtime.mjs';
 import { PACKAGES, writeLibraries } from './libraries.mjs';
+import { packagedReadme } from './packaged-readme.mjs';
+import { manifest, root, run } from './run.mjs';
 import { packagesIn, writeThirdParty } from './third-party.mjs';
 
-export const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const SERVER = join(root, 'apps/robust-server');
 /** The commands, each with its bundle in lib/. */
 const PROGRAMS = ['robust-server', 'meta-only', 'broker-only', 'robust-bench'].map((name) => ({
@@ -27,13 +27,12 @@ const PROGRAMS = ['robust-server', 'meta-only', 'broker-only', 'robust-bench'].m
 /** The artefact's path in package.json, for an installation from this repository. */
 const PREFIX = './dist/package/';
 
-export const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-
 /**
- * Writes the artefact, and returns the npm packages in its bundles. `platform`, such as `linux-x64`, selects the native
- * addon; the default is all of them.
+ * Writes the artefact. `platform`, such as `linux-x64`, selects the native
+ * addon; the default is all of them. `withNode` adds Node and the clients of the storage backends.
  */
-export async function writeArtefact(folder, { platform } = {}) {
+export async function writeArtefact(folder, { platform, withNode = false } = {}) {
+  const includesWindows = platform?.startsWith('win32') ?? true;
   for (const { folder: app, name } of PROGRAMS)
     if (!existsSync(join(app, 'dist', `${name}.mjs`))) run(process.execPath, [join(root, 'scripts/bundle.mjs')], app);
   rmSync(folder, { recursive: true, force: true });
@@ -41,8 +40,10 @@ export async function writeArtefact(folder, { platform } = {}) {
   for (const { folder: app, name } of PROGRAMS) {
     copyFileSync(join(app, 'dist/bin', name), join(folder, 'bin', name));
     chmodSync(join(folder, 'bin', name), 0o755);
+    if (includesWindows)
+      writeFileSync(join(folder, 'bin', `${name}.cmd`), `@node "%~dp0..\\lib\\${name}.launcher.mjs" %*\r\n`);
     for (const file of readdirSync(join(app, 'dist')))
-      if (file.startsWith(`${name}.`) && file.endsWith('.mjs'))
+      if (file.startsWith(`${name}.`) && file.endsWith('.mjs') && (includesWindows || !file.includes('.launcher.')))
         copyFileSync(join(app, 'dist', file), join(folder, 'lib', file)); // the program and its chunks
   }
   for (const file of ['bridges.mjs', 'kafka-server.mjs', 'listener-process.mjs'])
@@ -63,17 +64,22 @@ export async function writeArtefact(folder, { platform } = {}) {
     'CHANGELOG.md',
     'ARCHITECTURE.md',
     'CONTRIBUTING.md',
+    ...(includesWindows ? ['exec.cmd'] : []),
     ...PACKAGES.map((name) => `packages/${name}/README.md`),
   ])
     cpSync(join(root, part), join(folder, part), { recursive: true });
+  const readme = join(folder, 'README.md');
+  writeFileSync(readme, packagedReadme(readFileSync(readme, 'utf8'), { platform, withNode }));
   repairLinks(folder);
   const inPrograms = PROGRAMS.flatMap(({ folder: app }) =>
     JSON.parse(readFileSync(join(app, 'dist/third-party.json'), 'utf8')),
   );
-  const packages = [...inPrograms, ...packagesIn(libraryInputs)];
-  writeThirdParty(folder, manifest, packages);
-  writeFileSync(join(folder, 'package.json'), `${JSON.stringify(publishedManifest(), undefined, 2)}\n`);
-  return packages;
+  const inRuntime = withNode ? await addRuntime(folder, platform) : [];
+  writeThirdParty(folder, manifest, [...inPrograms, ...packagesIn(libraryInputs), ...inRuntime]);
+  writeFileSync(
+    join(folder, 'package.json'),
+    `${JSON.stringify(publishedManifest({ includesWindows }), undefined, 2)}\n`,
+  );
 }
 
 /** Empty when there is none for the platform. */
@@ -83,9 +89,11 @@ export function nativesOf(platform) {
 }
 
 /** The fields of the root package.json that users need, with the paths of the artefact. */
-function publishedManifest() {
-  const { name, version, description, keywords, license, type, engines, bin, exports, types, typesVersions } = manifest;
-  const scripts = { start: 'exec bin/robust-server start' }; // README says `npm start`
+function publishedManifest({ includesWindows }) {
+  const { name, version, description, keywords, license, type, engines, exports, types, typesVersions } = manifest;
+  // The shell launchers start sooner.
+  const bin = includesWindows ? manifest.bin : Object.fromEntries(PROGRAMS.map((one) => [one.name, `bin/${one.name}`]));
+  const scripts = { start: `exec ${includesWindows ? 'node ' : ''}${bin['robust-server']} start` };
   // npm rejects a package with provenance unless this field names the repository that built it.
   const { GITHUB_SERVER_URL: server = 'https://github.com', GITHUB_REPOSITORY: path } = process.env;
   const repository = path ? { type: 'git', url: `git+${server}/${path}.git` } : manifest.repository;
@@ -97,14 +105,18 @@ function publishedManifest() {
   );
 }
 
+/** The workspace packages in the artefact. */
+export const CONTENTS = [...PROGRAMS.map(({ name }) => name), ...PACKAGES].map((name) => `@robustmq/${name}`);
+
 /** Builds the commands and the libraries that have changed. */
 export function buildWorkspace() {
-  const built = [...PROGRAMS.map(({ name }) => name), ...PACKAGES].map((name) => `--filter=@robustmq/${name}`);
+  const built = CONTENTS.map((name) => `--filter=${name}`);
   run('turbo', ['run', 'build', '--output-logs=errors-only', ...built]);
 }
 
-export function run(command, args, cwd = root) {
-  const env = { ...process.env, PATH: `${join(root, 'node_modules/.bin')}:${process.env.PATH}` };
-  const { status } = spawnSync(command, args, { cwd, env, stdio: ['ignore', 'inherit', 'inherit'] });
-  if (status !== 0) process.exit(status ?? 1);
+/** Builds only what the artefact takes from the workspace: the commands, and the libraries' declarations, unchecked. */
+export function buildContents() {
+  for (const { folder } of PROGRAMS) run(process.execPath, [join(root, 'scripts/bundle.mjs')], folder);
+  for (const name of PACKAGES)
+    run('tsc', ['-p', `packages/${name}/tsconfig.build.json`, '--emitDeclarationOnly', '--noCheck']);
 }

@@ -1,14 +1,13 @@
 #!/usr/bin/env node
 // The entry point of `npm start`, `npm test`, `npm run test:all|example|package|release` and the launchers in bin/. It
-// installs the pinned pnpm and the locked dependencies, builds, and runs the task. It imports only Node's own modules.
-import { spawn, spawnSync } from 'node:child_process';
+// installs the pinned pnpm and the locked dependencies, builds, and runs the task. It needs no installed package.
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { constants, setPriority } from 'node:os';
-import { basename, dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { basename, join } from 'node:path';
+import { installDependencies, invocation, root, run } from './run.mjs';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const [task, ...rest] = process.argv.slice(2);
 
 /** The lockfile from which `npm start` installed its part; pnpm keeps a copy of its own for a whole installation. */
@@ -24,7 +23,9 @@ requireNode();
 if (task === 'start') {
   // The launchers in bin/ never rebuild, so this also updates the other servers that have been used.
   for (const app of SERVERS) if (app === 'robust-server' || existsSync(launcherOf(app))) buildServer(app);
-  runInForeground(launcherOf('robust-server'), ['start', ...rest]);
+  const onWindows = [process.execPath, join(root, 'apps/robust-server/dist/robust-server.launcher.mjs')];
+  const [program, ...args] = process.platform === 'win32' ? onWindows : [launcherOf('robust-server')];
+  runInForeground(program, [...args, 'start', ...rest]);
 } else if (task === 'build') {
   buildServer(rest[0] ?? 'robust-server');
 } else if (task === 'install') {
@@ -65,20 +66,14 @@ function isInstalled() {
 }
 
 function installAll() {
-  if (!isInstalled()) install([]);
+  if (!isInstalled()) installDependencies([]);
 }
 
 /** The server needs only a sixth of the development dependencies. */
 function installForStart() {
   if (isInstalled() || read(START_LOCK) === read('pnpm-lock.yaml')) return;
-  install(['--prod', ...SERVERS.map((app) => `--filter=@robustmq/${app}...`)]);
+  installDependencies(['--prod', ...SERVERS.map((app) => `--filter=@robustmq/${app}...`)]);
   writeFileSync(join(root, START_LOCK), read('pnpm-lock.yaml'));
-}
-
-function install(what) {
-  const pnpm = JSON.parse(read('package.json') ?? '{}').packageManager.replace(/\+.*$/, '');
-  console.error(`Installing dependencies with ${pnpm} (first run, or the lockfile changed) …`);
-  run('npx', ['--yes', pnpm, 'install', '--frozen-lockfile', '--prefer-offline', '--reporter=append-only', ...what]);
 }
 
 function launcherOf(app) {
@@ -111,10 +106,12 @@ function runExample(name) {
 function runInForeground(command, args, cwd) {
   // An interactive Ctrl-C reaches the whole process group, so the server gets it from the terminal; a signal
   // sent to this process alone is passed on.
-  const server = spawn(command, args, { cwd, stdio: 'inherit' });
-  for (const signal of ['SIGTERM', 'SIGHUP']) process.on(signal, () => server.kill(signal));
+  const server = spawn(...invocation(command, args, { cwd, stdio: 'inherit' }));
+  // On Windows, every signal comes from the console, and kill() would terminate the server.
+  const forward = (signal) => process.platform === 'win32' || server.kill(signal);
+  for (const signal of ['SIGTERM', 'SIGHUP', 'SIGBREAK']) process.on(signal, () => forward(signal));
   process.on('SIGINT', () => {
-    if (!process.stdin.isTTY) server.kill('SIGINT');
+    if (!process.stdin.isTTY) forward('SIGINT');
   });
   server.on('exit', (code, signal) => process.exit(code ?? (signal === 'SIGINT' ? 130 : 143)));
 }
@@ -160,7 +157,7 @@ async function testLong(args) {
   await turbo(['build', '--concurrency=2']);
   await runProgram(process.execPath, [join(root, 'tests/e2e/precompile.mjs')], { isOptional: true });
   const priority = constants.priority.PRIORITY_LOW;
-  const background = [runTool('pnpm', ['typecheck'], { priority })];
+  const background = [runProgram('pnpm', ['typecheck'], { priority })];
   if (args.length > 0) {
     await testEach('long', args);
   } else {
@@ -187,40 +184,17 @@ function testEach(part, args, priority) {
 }
 
 function turbo(args, options) {
-  return runTool('turbo', ['run', ...args, '--output-logs=new-only'], options);
-}
-
-/** Runs a development dependency. */
-function runTool(name, args, options) {
-  return runProgram(join(root, 'node_modules/.bin', name), args, options);
+  return runProgram('turbo', ['run', ...args, '--output-logs=new-only'], options);
 }
 
 async function runProgram(program, args, { env, priority, isOptional } = {}) {
-  const bin = join(root, 'node_modules/.bin');
-  const child = spawn(program, args, {
-    cwd: root,
-    stdio: ['ignore', 'inherit', 'inherit'],
-    env: {
-      ...process.env,
-      ...env,
-      TURBO_TELEMETRY_DISABLED: '1',
-      DO_NOT_TRACK: '1',
-      PATH: `${bin}:${process.env.PATH}`,
-    },
-  });
+  const child = spawn(
+    ...invocation(program, args, { env: { ...env, TURBO_TELEMETRY_DISABLED: '1', DO_NOT_TRACK: '1' } }),
+  );
   await once(child, 'spawn');
   if (priority !== undefined) setPriority(child.pid, priority);
   const [status] = await once(child, 'exit');
   if (status !== 0 && !isOptional) failedCommands.push([basename(program), ...args].join(' '));
-}
-
-function run(command, args, cwd = root) {
-  const { status } = spawnSync(command, args, {
-    cwd,
-    stdio: ['ignore', 'inherit', 'inherit'],
-    shell: process.platform === 'win32',
-  });
-  if (status !== 0) process.exit(status ?? 1);
 }
 
 function read(path) {

@@ -13,21 +13,15 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { createRequire } from 'node:module';
-import { homedir, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { build } from 'esbuild';
-import { manifest, root, run, writeArtefact } from './artefact.mjs';
-import { BUNDLED } from './bundling.mjs';
-import { packagesIn, writeThirdParty } from './third-party.mjs';
+import { writeArtefact } from './artefact.mjs';
+import { THIS_PLATFORM as PLATFORM } from './bundled-runtime.mjs';
+import { manifest, root } from './run.mjs';
 
 const SOURCE = join(root, 'packaging/debian');
 const ARCHITECTURES = { 'linux-x64': 'amd64', 'linux-arm64': 'arm64' };
-const PLATFORM = `${process.platform}-${process.arch}`;
-const NODE_MAJOR = 24;
-/** Users of the other packages install these with npm, which this package does not require. */
-const CLIENTS = ['@aws-sdk/client-s3', 'ioredis', 'pg'];
 /** Files of packaging/debian, by the directory in which they are installed. */
 const FILES = {
   DEBIAN: ['postinst', 'prerm', 'postrm'],
@@ -46,10 +40,8 @@ export async function writeDeb(out, compression) {
   const stage = mkdtempSync(join(tmpdir(), 'robustmq-deb-'));
   try {
     const home = join(stage, 'usr/lib/robustmq');
-    const packages = await writeArtefact(home, { platform: PLATFORM });
-    writeThirdParty(home, manifest, [...packages, ...(await bundleClients(home)), copyNode(home)]);
-    for (const unused of ['LICENSE', `lib/native/classic-level-${PLATFORM}-musl.node`])
-      rmSync(join(home, unused), { force: true });
+    await writeArtefact(home, { platform: PLATFORM, withNode: true });
+    rmSync(join(home, 'LICENSE'));
     writeSystemFiles(stage);
     writeControlFiles(stage, version);
     const deb = join(out, `${name}.deb`);
@@ -59,65 +51,6 @@ export async function writeDeb(out, compression) {
   } finally {
     rmSync(stage, { recursive: true, force: true });
   }
-}
-
-/** Bundles each client into node_modules. Returns the npm packages that they consist of. */
-async function bundleClients(home) {
-  const resolveDir = join(root, 'packages/storage-adapter');
-  const require = createRequire(join(resolveDir, 'package.json'));
-  const inputs = [];
-  for (const name of CLIENTS) {
-    const folder = join(home, 'node_modules', name);
-    // `export *` would lose the names of a CommonJS package.
-    const names = Object.keys(require(name)).filter((key) => key !== 'default');
-    const { metafile } = await build({
-      ...BUNDLED,
-      mainFields: ['main'],
-      stdin: { contents: `export const { ${names.join(', ')} } = require('${name}');`, resolveDir },
-      external: ['pg-native'],
-      outfile: join(folder, 'index.mjs'),
-      metafile: true,
-    });
-    const packages = packagesIn(Object.keys(metafile.inputs));
-    const { version } = packages.find((one) => one.name === name);
-    writeFileSync(join(folder, 'package.json'), `${JSON.stringify({ name, version, exports: './index.mjs' })}\n`);
-    inputs.push(...packages);
-  }
-  return inputs;
-}
-
-/** Copies Node into the package, and returns its entry for the SBOM. */
-function copyNode(home) {
-  const from = findNode();
-  const node = join(home, 'lib/node');
-  copyFileSync(join(from, 'bin/node'), node);
-  const version = execFileSync(node, ['--print', 'process.versions.node'], { encoding: 'utf8' }).trim();
-  return {
-    type: 'platform',
-    name: 'node',
-    version,
-    license: 'MIT',
-    purl: `pkg:generic/node@${version}`,
-    cpe: `cpe:2.3:a:nodejs:node.js:${version}:*:*:*:*:*:*:*`,
-    notice: readFileSync(join(from, 'LICENSE'), 'utf8'),
-  };
-}
-
-/** Returns a self-contained Node distribution: the running one if it qualifies, otherwise the one from npm. */
-function findNode() {
-  const running = dirname(dirname(process.execPath));
-  const isStatic = !Object.entries(process.config.variables).some(
-    ([key, on]) => /^node_shared/.test(key) && on === true,
-  );
-  if (process.versions.node.startsWith(`${NODE_MAJOR}.`) && isStatic && existsSync(join(running, 'LICENSE')))
-    return running;
-  const cache = join(homedir(), `.cache/robustmq/node-${NODE_MAJOR}`); // shared with .ci/run
-  const installed = join(cache, `node_modules/node/node_modules/node-${PLATFORM}`);
-  if (!existsSync(installed)) {
-    mkdirSync(cache, { recursive: true });
-    run('npm', ['install', '--no-audit', '--no-fund', '--prefix', cache, `node@${NODE_MAJOR}`], cache);
-  }
-  return installed;
 }
 
 function writeSystemFiles(stage) {

@@ -1,7 +1,7 @@
 // An esbuild plugin that resolves each imported name to the file that declares it. Importing a name through a package's
 // index.ts would load every file that the index re-exports.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { dirname, join, relative, sep } from 'node:path';
+import { dirname, join, posix, relative, sep } from 'node:path';
 
 const IMPORT = /^import \{([^}]*)\} from '(@robustmq\/[^']+)';$/gm;
 /** `(await import('door')).name` and `const { name } = await import('door')`. Two packages are bundles of their own. */
@@ -45,7 +45,7 @@ function filesOfNames(packages) {
       const index = join(packages, folder, source);
       for (const [, names, file] of readFileSync(index, 'utf8').matchAll(REEXPORT))
         for (const { own, given } of namesIn(names))
-          if (own === given) files.set(`${join(name, door)} ${given}`, `${join(dirname(index), file)}.ts`);
+          if (own === given) files.set(`${posix.join(name, door)} ${given}`, `${join(dirname(index), file)}.ts`);
     }
   }
   return files;

@@ -2,7 +2,7 @@
 // packages installed, so their code would fail to compile or get `any` for these types.
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
-import { dirname, extname, join, relative } from 'node:path';
+import { dirname, extname, join, relative, sep } from 'node:path';
 
 /** Not copied, because users of the Jest suite have Jest installed. */
 const WITH_THE_USER = ['@jest/globals'];
@@ -112,7 +112,7 @@ function isModule(file) {
 const manifestOf = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
 
 function asImport(path) {
-  const named = path.replace(/\.d\.([cm]?)ts$/, '.$1js');
+  const named = path.replaceAll(sep, '/').replace(/\.d\.([cm]?)ts$/, '.$1js');
   if (extname(named) === '') throw new Error(`${path} has no type declarations`);
   return named.startsWith('.') ? named : `./${named}`;
 }

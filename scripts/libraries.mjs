@@ -1,7 +1,7 @@
 // The libraries in the `robustmq` package, as one set of files without dependencies. Each entry point, such as
 // `mqtt-broker/testing`, has an ES module in lib/packages, a CommonJS file in lib/commonjs, and its types in lib/types.
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join, relative, sep } from 'node:path';
 import { BUNDLED } from './bundling.mjs';
 import { ForeignTypes } from './foreign-types.mjs';
 import { markAsCommonJs, writeBundles } from './library-bundles.mjs';
@@ -71,4 +71,4 @@ function writeEntry(types, entry, file) {
   writeFileSync(target, `export * from '${asImport(from)}';\n`);
 }
 
-const asImport = (path) => (path.startsWith('.') ? path : `./${path}`);
+const asImport = (path) => (path.startsWith('.') ? path : `./${path}`).replaceAll(sep, '/');

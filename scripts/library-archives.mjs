@@ -9,6 +9,7 @@ import { create, extract } from 'tar';
 import { repairLinks } from './archive-links.mjs';
 import { PACKAGES } from './libraries.mjs';
 import { writeBundles } from './library-bundles.mjs';
+import { invocation } from './run.mjs';
 import { packagesIn, writeThirdParty } from './third-party.mjs';
 
 /** Jest cannot require() the first three. `ws` and the dependencies of `aedes` fail in an ES module bundle. */
@@ -23,7 +24,7 @@ export async function packLibraries(root, folder) {
   try {
     // pnpm replaces the workspace: and catalog: ranges, as it does when publishing.
     const pack = [...PACKAGES.map((name) => `--filter=@robustmq/${name}`), 'pack', '--pack-destination', stage];
-    await promisify(execFile)(join(root, 'node_modules/.bin/pnpm'), pack, { cwd: root });
+    await promisify(execFile)(...invocation('pnpm', pack, { cwd: root }));
     for (const file of readdirSync(stage)) {
       const cwd = mkdtempSync(join(stage, 'unpacked-'));
       extract({ file: join(stage, file), cwd, sync: true });

@@ -106,6 +106,7 @@ const MOSTLY_LONG = {
     longest: [
       'replication',
       'archive',
+      'platforms',
       'damaged-files',
       'network-partitions',
       'cluster-recovery',

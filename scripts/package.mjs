@@ -5,25 +5,36 @@
 //   robustmq-<version>.cdx.json             the SBOM of both
 //   robustmq-chart-<version>.tgz            the Helm chart
 //   libraries/*.tgz                         for programs that import @robustmq/…
+// `--self-contained` adds robustmq-<version>-<os>-<arch>-self-contained.tar.xz, which includes Node.
 // `--deb` adds a Debian package for this machine's architecture and its SBOM; `--compression` is passed to dpkg-deb.
-// `--platform linux-arm64` builds the archive for another platform. `--built` uses the existing build output.
-import { copyFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync } from 'node:fs';
+// `--platform linux-arm64` builds the archives for another platform. `--built` uses the existing build output.
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { create } from 'tar';
-import { buildWorkspace, manifest, nativesOf, root, writeArtefact } from './artefact.mjs';
+import { buildWorkspace, nativesOf, writeArtefact } from './artefact.mjs';
+import { RUNTIME_PLATFORMS, THIS_PLATFORM } from './bundled-runtime.mjs';
 import { writeDeb } from './debian.mjs';
 import { packLibraries } from './library-archives.mjs';
+import { manifest, root } from './run.mjs';
+import { writeSelfContained } from './self-contained.mjs';
 
 const { values: options } = parseArgs({
   options: {
-    platform: { type: 'string', default: `${process.platform}-${process.arch}` },
+    platform: { type: 'string', default: THIS_PLATFORM },
     built: { type: 'boolean', default: false },
     deb: { type: 'boolean', default: false },
+    'self-contained': { type: 'boolean', default: false },
     compression: { type: 'string', default: 'xz' },
     out: { type: 'string', default: join(root, 'dist') },
   },
 });
+if (options['self-contained'] && !RUNTIME_PLATFORMS.includes(options.platform)) {
+  console.error(
+    `There is no self-contained archive for ${options.platform}. Use --platform ${RUNTIME_PLATFORMS.join(' or ')}`,
+  );
+  process.exit(64);
+}
 if (!options.built) buildWorkspace();
 if (nativesOf(options.platform).length === 0) {
   console.error(
@@ -40,15 +51,14 @@ try {
   copyFileSync(join(stage, 'package/sbom.cdx.json'), join(options.out, `robustmq-${version}.cdx.json`));
 
   const folder = `robustmq-${version}-${options.platform}`;
-  renameSync(join(stage, 'package'), join(stage, folder));
-  for (const file of nativesOf())
-    if (!nativesOf(options.platform).includes(file)) rmSync(join(stage, folder, 'lib/native', file));
+  await writeArtefact(join(stage, folder), { platform: options.platform });
   await pack(folder, `${folder}.tar.gz`);
 } finally {
   rmSync(stage, { recursive: true, force: true });
 }
 const chart = join(options.out, `robustmq-chart-${version}.tgz`);
 await create({ file: chart, cwd: join(root, 'packaging/helm'), gzip: true, portable: true }, ['robustmq']);
+if (options['self-contained']) console.log(await writeSelfContained(options.out, options.platform));
 if (options.deb) console.log(await writeDeb(options.out, options.compression));
 await packLibraries(root, join(options.out, 'libraries'));
 console.log(join(options.out, 'libraries'));

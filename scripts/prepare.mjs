@@ -1,8 +1,9 @@
 #!/usr/bin/env node
-// npm, pnpm and yarn run this script when the repository is installed from a git URL. It installs and builds the
-// workspace, and writes the files listed in package.json to dist/package. It does nothing in a developer's checkout.
+// npm, pnpm and yarn run this script when the repository is installed from a git URL. It builds the files that
+// package.json lists, in dist/package. It does nothing in a developer's checkout.
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { installDependencies, manifest } from './run.mjs';
 
 const { env } = process;
 /** npm sets the first variable only for the package that it is packing. Developers use pnpm, never yarn. */
@@ -13,9 +14,9 @@ const isPacked =
 const place = fileURLToPath(new URL('../dist/package', import.meta.url));
 if (isPacked && !existsSync(`${place}/package.json`)) {
   // Imported lazily, because `npm start` does not install this module's dependencies.
-  const { buildWorkspace, manifest, run, writeArtefact } = await import('./artefact.mjs');
-  const pnpm = manifest.packageManager.replace(/\+.*$/, '');
-  run('npx', ['--yes', pnpm, 'install', '--frozen-lockfile', '--prefer-offline', '--reporter=append-only']);
-  buildWorkspace();
+  const { buildContents, CONTENTS, writeArtefact } = await import('./artefact.mjs');
+  installDependencies([`--filter=${manifest.name}`, ...CONTENTS.map((name) => `--filter=${name}...`)]);
+  env.GOGC ??= '400'; // tsc and esbuild are Go programs, and need less CPU time with fewer garbage collections
+  buildContents();
   await writeArtefact(place);
 }

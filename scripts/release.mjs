@@ -6,8 +6,9 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { manifest, root, run } from './artefact.mjs';
+import { RUNTIME_PLATFORMS, THIS_PLATFORM } from './bundled-runtime.mjs';
 import { canBuildDeb } from './debian.mjs';
+import { manifest, root, run } from './run.mjs';
 import { applyChangesets, pendingChangesets } from './versioning.mjs';
 
 const { values: options } = parseArgs({ options: { compression: { type: 'string', default: 'xz' } } });
@@ -20,7 +21,8 @@ const tag = `v${version}`;
 
 rmSync(dist, { recursive: true, force: true });
 const deb = canBuildDeb() ? ['--deb', '--compression', options.compression] : [];
-run(process.execPath, [join(root, 'scripts/package.mjs'), ...deb]);
+const selfContained = RUNTIME_PLATFORMS.includes(THIS_PLATFORM) ? ['--self-contained'] : [];
+run(process.execPath, [join(root, 'scripts/package.mjs'), ...deb, ...selfContained]);
 const files = readdirSync(dist, { recursive: true })
   .filter((file) => file !== 'libraries')
   .sort();

@@ -1,11 +1,11 @@
 // The licence notices and the SBOM. Scanners see no packages inside a bundle, so both come from the bundler's inputs.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, sep } from 'node:path';
 
 /** Returns the npm packages that contain these source files, each as `{ name, version, license, purl, notice }`. */
 export function packagesIn(inputs) {
   const folders = inputs.flatMap(
-    (input) => /^(?:\(disabled\):)?(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(input)?.[1] ?? [],
+    (input) => /^(?:\(disabled\):)?(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(input.replaceAll(sep, '/'))?.[1] ?? [],
   );
   return [...new Set(folders)].map((folder) => {
     const { name, version, license } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));

@@ -24,7 +24,7 @@ jobs:
       - uses: actions/checkout@v6
         with: { persist-credentials: false }
       - uses: actions/setup-node@v6
-        with: { node-version: 24, check-latest: true } # the .deb includes this binary
+        with: { node-version: 24, check-latest: true } # the .deb and the self-contained archive include this binary
       - run: npm run release
       - name: Check that the tag is the version
         run: test -f "dist/robustmq-${GITHUB_REF_NAME#v}.tgz"

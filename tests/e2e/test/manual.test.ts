@@ -2,7 +2,7 @@
 // skipped command has a reason.
 
 import { execFile } from 'node:child_process';
-import { cp, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { copyFile, cp, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -20,6 +20,10 @@ const TYPED_ELSEWHERE = {
   'docs/backup.md: ': ['backup', 'backup-s3', 'etcd-postgres', 'libraries'],
   'docs/etcd-postgres.md: ': ['etcd-postgres'],
   'docs/recovery.md: robust-server': ['cluster-recovery'],
+  'README.md: tar': ['platforms'],
+  'README.md: cd robustmq-': ['platforms'],
+  'docs/install.md: tar': ['platforms'],
+  'docs/install.md: cd robustmq-': ['platforms'],
   'docs/install.md: apt install': ['debian'],
   'docs/install.md: robust-server status': ['debian'],
   'docs/install.md: useradd': ['debian'],
@@ -66,6 +70,7 @@ beforeAll(async () => {
   root = join(scratch, 'robustmq');
   const write = `import { writeArtefact } from '${repositoryRoot}/scripts/artefact.mjs'; await writeArtefact('${root}');`;
   await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', write]);
+  await copyFile(join(repositoryRoot, 'README.md'), join(root, 'README.md')); // that of a clone
 
   const [mqtt, tls, ws, http, grpc, etcd] = await Promise.all(
     Array.from({ length: 6 }, async () => `${await freePort()}`),

@@ -16,7 +16,7 @@ const inRepository = (command: string, ...args: string[]) =>
   execFileSync(command, args, { cwd: repositoryRoot, encoding: 'utf8' });
 
 it('changesets become the next version in every file that names it, and a section of the changelog', () => {
-  const named = ['*package.json', 'docs/*.md', 'packaging/helm', '*/broker-version.ts', '*/api-report.md'];
+  const named = ['*package.json', 'README.md', 'docs/*.md', 'packaging/helm', '*/broker-version.ts', '*/api-report.md'];
   const files = inRepository('git', 'ls-files', '--', ...named)
     .trim()
     .split('\n');
