@@ -1,7 +1,9 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
+import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import { BROKER_KEYS } from '../src/cluster/broker-list.js';
-import type { EngineOptions } from '../src/engine-api/engine-options.js';
+import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { DeletionStore } from '../src/losses/deletion-store.js';
+import { registerShareGroupMetrics } from '../src/share-group-metrics.js';
 import { Cluster, type Life } from './cluster-fixture.js';
 import type { ClientOptions, ScriptedClient } from './scripted-client.js';
 
@@ -146,6 +148,31 @@ it('grants QoS 1 for 2, and refuses 0', async () => {
   ]);
   expect(exact.received).toMatchObject([{ payload: 't/1', qos: 1 }]);
   expect(logged('subscribe at QoS 1')).toHaveLength(1);
+});
+
+it('only the coordinator reports the backlog metric, without that of a separate group', async () => {
+  await start(2, {}, ['q filter=t/#']);
+  await join('t/1', 1, { acks: 'manual' });
+  await publish('t/1', 't/2');
+  const samples: unknown[] = [];
+  const gauge: MetricsRegistry['gauge'] = ({ name }, read) => void (name.includes('backlog') && samples.push(read()));
+  for (const n of [0, 1]) registerShareGroupMetrics({ ...nullMetrics, gauge }, admin(n));
+  const sample = (group: string, value: number) => ({ labels: { group }, value });
+  expect(samples).toEqual([[sample('q', 2), sample('+other', 1)], [sample('+other', 0)]]);
+});
+
+it('warns where shards weaken the order', async () => {
+  const shareGroups = [
+    'q filter=t/# strategy=hash_topic',
+    'r strategy=hash_client',
+    's filter=s/1 strategy=hash_topic',
+  ];
+  const options = { publisherShards: 2, streams: ['s s/#'] };
+  const warnings: string[] = [];
+  for (const given of [{}, options]) resolveEngineOptions({ ...given, shareGroups }, (one) => warnings.push(one));
+  expect(warnings).toEqual([expect.stringContaining('group q uses hash_topic with 2')]);
+  await start(1, options, shareGroups);
+  expect((await status()).map((one) => one.warnings.length)).toEqual([1, 0, 0]);
 });
 
 it('the configuration and a request never silently undo each other', async () => {

@@ -201,6 +201,16 @@ describe.each([
   });
 });
 
+it('a declared queue records retention without a member, and expiry', async () => {
+  await start({ engine: { shareGroups: ['g filter=jobs/#'], messageRetentionMs: 20_000 } });
+  await publish(6, ['jobs/1']);
+  await pass(25);
+  await publish(2, ['jobs/1'], { messageExpiryInterval: 1 }); // memory storage applies retention on append
+  expect(await recorded()).toEqual([`${GROUP} ~6 retention!`]);
+  expect(await respond(await online('c', GROUP))).toBe(0);
+  expect(await recorded()).toEqual([`${GROUP} 2 expired!`, `${GROUP} ~6 retention!`]);
+});
+
 it('UNSUBSCRIBE records the unsent messages that no other filter keeps', async () => {
   await start();
   const client = await online('c', ['a/#', 'a/kept'], { properties: { receiveMaximum: 1 } });

@@ -230,6 +230,33 @@ describe('The status of a group [alone: a peer may have the backlog]', () => {
     expect(await status()).toMatchObject({ backlog: 0, oldestAgeMs: 0 });
   });
 
+  it('counts the dead letters that were not resent, also after a restart without members', async () => {
+    await start({ engine: {} });
+    await test.broker.admin.shareGroups.declare('g filter=jobs/# max_deliveries=3');
+    const join = async () => {
+      const worker = await test.connect();
+      await worker.subscribe(GROUP, { qos: 1 });
+      return worker;
+    };
+    await publish(...jobs(8));
+    await reject(await join());
+    await test.restart();
+    expect(await status()).toMatchObject({ isQueue: true, members: [], deadLetters: 8, ackRate: 0 });
+    expect(await resend()).toBe(8);
+    await respond(await join());
+    expect(await status()).toMatchObject({ deadLetters: 0, ackRate: 2 });
+  });
+
+  it('lists a configured group without members', async () => {
+    await start();
+    expect(await status()).toMatchObject({ topicFilter: '', deliveriesMax: 3 });
+    const worker = await subscriber('worker');
+    await publish('jobs/1');
+    await reject(worker);
+    await worker.unsubscribe(GROUP);
+    expect(await status()).toMatchObject({ name: GROUP, isQueue: false, members: [], deadLetters: 1 });
+  });
+
   it('ages while a clean session sits on an unstored message', async () => {
     await start({ engine: {} });
     await (await test.connect()).subscribe(GROUP, { qos: 1 });

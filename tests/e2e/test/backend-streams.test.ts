@@ -1,4 +1,4 @@
-// Stream changes, rewinds and silent-topic alarms keep their state in the message storage, whichever backend that is.
+// Stream changes, rewinds, queues and silent-topic alarms keep their state in the message storage, on every backend.
 
 import { writeFile } from 'node:fs/promises';
 import { afterEach, describe, expect, it } from '@jest/globals';
@@ -45,12 +45,13 @@ describe.each(BACKENDS)('storage.type = "$type"', ({ type, client, isInstalled, 
   if (!isInstalled && type !== 's3') skipAloud(`streams in ${type}`, 'it is not installed');
 
   (isInstalled ? it : it.skip)(
-    'a reloaded stream, a rewind and a silent-topic alarm survive a kill',
+    'a reloaded stream, a rewind, a declared queue and a silent-topic alarm survive a kill',
     async () => {
       const backend = Object.entries(await start()).map(([key, value]) => [`storage.${type}.${key}`, value]);
       const set = {
         'storage.type': type,
         'mqtt.topics.watch': '["freezer silent=1s"]',
+        'mqtt.topics.share_groups': '["workers filter=jobs/#"]',
         ...Object.fromEntries(backend),
       };
       await using node = await ServingTogether.prepare([1]);
@@ -63,6 +64,7 @@ describe.each(BACKENDS)('storage.type = "$type"', ({ type, client, isInstalled, 
       await alarms.client.subscribeAsync('$silent/#', { qos: 1 });
       const shop = await connect(url, { clientId: 'shop', reconnectPeriod: 0 });
       await shop.publishAsync('freezer', '-18', { qos: 1 });
+      await shop.publishAsync('jobs/1', 'job', { qos: 1 });
       const before = await resume(url);
       await before.client.subscribeAsync('orders/#', { qos: 2 });
 
@@ -84,6 +86,9 @@ describe.each(BACKENDS)('storage.type = "$type"', ({ type, client, isInstalled, 
       await after.client.publishAsync('orders/new', 'last', { qos: 2 });
       expect(await after.until((all) => all.includes('last'))).toEqual([...ORDERS, 'last']);
       await until(async () => /^ {2}freezer {2}silent/m.test((await command('silent')).stdout));
+      const worker = await resume(url, { reconnectPeriod: 0 });
+      await worker.client.subscribeAsync('$share/workers/jobs/#', { qos: 1 });
+      expect(await worker.until(({ length }) => length === 1)).toEqual(['job']);
       const retained = await resume(url, { reconnectPeriod: 0 });
       await retained.client.subscribeAsync('$silent/#', { qos: 1 });
       expect(await retained.until(({ length }) => length === 1)).toEqual([expect.stringContaining('"freezer"')]);

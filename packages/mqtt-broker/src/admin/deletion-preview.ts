@@ -12,6 +12,7 @@ import type { ClientIdentity } from '../access/authorizer.js';
 import type { Ban } from '../access/ban-record-codec.js';
 import { isBridge } from '../access/bridge-client-id.js';
 import { identityOf, type PolicyPermissions } from '../access/policy-permissions.js';
+import { withDeadLetterStream } from '../dead-letters/group-dead-letter.js';
 import type { DelayedStore } from '../delayed/delayed-store.js';
 import { shareName } from '../delivery/subscriber-queue.js';
 import type { StoredAt } from '../log/message-position.js';
@@ -48,6 +49,8 @@ import { type ExpiringMessages, findExpiring } from './retention-change.js';
 import type { StreamQueriesDeps } from './stream-queries.js';
 
 export interface DeletionPreviewDeps {
+  /** They may need the default dead-letter stream, whatever the configuration says. */
+  readonly queues?: { readonly all: readonly QueueDeclaration[] };
   readonly log: BacklogSnapshotDeps & StreamQueriesDeps;
   readonly sessions: Pick<SessionRegistry, 'get' | 'values'>;
   readonly shares: Pick<ShareDispatcher, 'find' | 'backlogs' | 'isCoordinator'>;
@@ -148,7 +151,8 @@ export class DeletionPreview {
 
   /** Errors: INVALID_OPTION, StorageError. */
   ofStreams(streams: readonly (StreamPolicy | string)[]): Promise<ExpiringMessages[]> {
-    return findExpiring(resolveStreamPolicies(streams), this.#deps.log);
+    const { log, queues } = this.#deps;
+    return findExpiring(withDeadLetterStream(resolveStreamPolicies(streams), queues?.all ?? []), log);
   }
 
   /** The effect of deleting each given shard up to an offset. `messages` includes those of share groups. */

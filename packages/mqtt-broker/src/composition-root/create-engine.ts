@@ -906,7 +906,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     log,
     deletions,
     shareGroups,
-    deletionPreview: new DeletionPreview({ log, sessions: registry, shares, delayedStore }),
+    deletionPreview: new DeletionPreview({ log, sessions: registry, shares, queues, delayedStore }),
     offlineSessions: new OfflineSessions({ clock: log.clock, registry, lifecycle, deletions }),
     disconnectClient: (clientId, what) =>
       disconnectClient(clientId, what, { registry, lifecycle, deletions, adoption }),

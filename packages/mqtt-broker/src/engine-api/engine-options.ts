@@ -7,6 +7,7 @@ import { resolveStorageRules, type StorageRule } from '../log/storage-rules.js';
 import { type ResolvedStreamPolicy, resolveStreamPolicies, type StreamPolicy } from '../log/stream-config-parser.js';
 import type { Warn } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
+import { covers } from '../protocol/topic-filter.js';
 import { resolveShareGroups, type ShareGroupPolicy, shardOrderWarning } from '../routing/share-group-policy.js';
 import { resolveWatchRules, type WatchRule } from '../silence/watch-rules.js';
 
@@ -78,16 +79,20 @@ export function resolveEngineOptions(given: EngineOptions, warn?: Warn): Resolve
   const shareGroups = resolveShareGroups(given.shareGroups ?? DEFAULTS.shareGroups);
   const resolved = resolveOptions(SESSION_OPTIONS, given, '');
   const { shareStrategy, publisherShards } = resolved;
+  const streamPolicies = resolveStreamPolicies(streams, warn);
+  const sharded = shareGroups.filter(
+    ({ filter = '#' }) => !streamPolicies.some((one) => covers(one.topicFilter, filter)),
+  );
   const orderWarnings = [
     ...shardOrderWarning('the default share strategy', shareStrategy, publisherShards),
-    ...shareGroups.flatMap((one) => shardOrderWarning(`the share group ${one.group}`, one.strategy, publisherShards)),
+    ...sharded.flatMap((one) => shardOrderWarning(`the share group ${one.group}`, one.strategy, publisherShards)),
   ];
   for (const warning of orderWarnings) warn?.(warning);
   return {
     ...resolved,
     tenant,
     shareGroups,
-    streams: withDeadLetterStream(resolveStreamPolicies(streams, warn), shareGroups),
+    streams: withDeadLetterStream(streamPolicies, shareGroups),
     storageRules: resolveStorageRules(storageRules, warn),
     watch: resolveWatchRules(given.watch ?? DEFAULTS.watch, warn),
     presence,

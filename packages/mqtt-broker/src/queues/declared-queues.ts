@@ -49,6 +49,10 @@ export class DeclaredQueues {
     this.#log = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
   }
 
+  get all(): QueueDeclaration[] {
+    return Array.from(this.#deps.store.records.values(), ({ queue }) => queue);
+  }
+
   get(group: string): QueueDeclaration | undefined {
     return this.#deps.store.records.get(group)?.queue;
   }
