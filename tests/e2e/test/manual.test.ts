@@ -245,19 +245,23 @@ it('Work queues: a worker, its group and the dead letters', async () => {
   const page = 'docs/work-queues.md';
   await writeSettings(await arrive('work-queues'), page, 'share_groups');
   await run('exec robust-server start --config robust-server.toml').until(READY);
-  await run(`mosquitto_sub -c -i worker-1 -t '$share/workers/jobs/#' -q 1 -E`).ended;
-  await run('mosquitto_pub -t jobs/1 -q 1 -m job').ended;
-  expect(await reader.type(page, 'robust-server groups list')).toMatch(/workers +jobs\/# +0 of 1 +1 /);
-  expect(await reader.type(page, 'robust-server groups show')).toMatch(/worker-1 +1 +offline/);
+  await reader.type(page, 'mosquitto_pub');
+  expect(await reader.type(page, 'robust-server groups list')).toMatch(/workers +jobs\/# +0 of 0 +1 /);
+  expect(await reader.type(page, 'robust-server groups show')).toMatch(/Declared queue +yes/);
+  expect(await reader.type(page, 'robust-server groups declare')).toContain('was declared');
+  expect(await reader.type(page, 'robust-server groups delete')).toContain('would be deleted');
+  await run(
+    "sed -i.old 's/retry_delay=1s/retry_delay=10ms/' robust-server.toml && robust-server reload --config robust-server.toml",
+  ).ended;
   const failing = connect(`mqtt://127.0.0.1:${ports.mqtt}`, {
     protocolVersion: 5,
     customHandleAcks: (_topic, _payload, _packet, done) => done(0x80),
   });
   await failing.subscribeAsync('$share/workers/jobs/#', { qos: 1 });
-  await begin(page, 'mosquitto_sub -V 5').until(/workers\/jobs\/1 job .*attempts:1/);
+  await begin(page, 'mosquitto_sub -V 5').until(/workers\/jobs\/1 job .*attempts:10/);
   await failing.endAsync();
   expect(await reader.type(page, 'robust-server groups resend')).toContain('Resending 1 dead letter');
-  await begin(page, 'mosquitto_sub -c').until(/job/);
+  await begin(page, 'mosquitto_sub -t').until(/job/);
 }, 60_000);
 
 it('Rewind: a preview, a rewind, and the HTTP API', async () => {
