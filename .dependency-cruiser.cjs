@@ -213,6 +213,7 @@ module.exports = {
       'import',
       'admin',
       'connection',
+      'workers',
       'sys',
       'aedes',
     ]),

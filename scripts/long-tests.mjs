@@ -112,6 +112,7 @@ const MOSTLY_LONG = {
       'cluster-recovery',
       'split-roles',
       'embedded-cluster',
+      'fastify-cluster',
       'manual',
       'tiering',
       'many-brokers',

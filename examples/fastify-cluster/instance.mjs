@@ -4,6 +4,7 @@ import Fastify from 'fastify';
 import { hashPassword } from 'robustmq';
 import { createClusterBroker } from 'robustmq/cluster';
 import { authorizer } from './authorizer.mjs';
+import { bill } from './billing.mjs';
 
 const nodeId = Number(process.argv[2]);
 const httpPort = { 1: 3001, 2: 3002, 3: 3003 }[nodeId];
@@ -27,6 +28,19 @@ app.addHook('preClose', () => broker.close());
 const temperatures = new Map();
 broker.subscribe('rooms/+/temperature', ({ topicName, payload }) => {
   temperatures.set(topicName.split('/')[1], payload.toString());
+});
+
+// One instance bills each usage report. If it fails or stops, another one does.
+await broker.work('billing', 'rooms/+/usage', ({ payload }, { signal }) => bill(JSON.parse(payload), signal), {
+  concurrency: 8,
+  deliveriesMax: 3,
+});
+
+app.get('/billing/failed', async () => {
+  const failed = [];
+  for await (const letter of broker.consume('$refused/$share/billing/#', { from: 'earliest', until: 'now' }))
+    failed.push({ report: String(letter.payload), ...Object.fromEntries(letter.properties.userProperties) });
+  return failed;
 });
 
 app.get('/rooms', () => Object.fromEntries(temperatures));

@@ -4,6 +4,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { createClusterBroker } from '@robustmq/cluster';
+import { AccessStore } from '../../packages/mqtt-broker/dist/index.js';
 
 const authorize = async (_client, topic) => (topic === 'denied/by-hook' ? 'deny' : 'allow');
 const log = [];
@@ -11,6 +12,7 @@ const record = (line) => log.push(line);
 const broker = await createClusterBroker({
   ...JSON.parse(process.argv[2]),
   port: 0,
+  auth: { anonymous: 'everywhere' },
   engine: { streams: ['orders orders/#'] },
   hooks: { authorizer: { mayPublish: authorize, maySubscribe: authorize } },
   logger: { info: record, warn: record, error: record },
@@ -19,13 +21,26 @@ const server = createServer().listen(0, '127.0.0.1');
 broker.attachWebSocket(server);
 await once(server, 'listening');
 
-const [received, consumed] = [[], []];
+const [received, consumed, worked] = [[], [], []];
 broker.subscribe('orders/#', ({ payload }) => received.push(String(payload)));
 
+const work = () => broker.work('jobs', 'jobs', ({ payload }) => worked.push(String(payload)));
+
 const methods = {
+  work: async () => void (await work()),
+  declare: async () => (await work()).close(),
+  addUser: ({ username, password }) => new AccessStore(broker.meta).setUser(username, password),
+  closeWhenSafe: (options) => broker.closeWhenSafe(options),
   publish: (message) => broker.publish(message),
   reconfigure: (changes) => broker.reconfigure(changes),
-  state: async () => ({ ...(await broker.health()), brokers: broker.cluster.nodes.length, received, consumed, log }),
+  state: async () => ({
+    ...(await broker.health()),
+    brokers: broker.cluster.nodes.length,
+    received,
+    consumed,
+    worked,
+    log,
+  }),
 };
 process.on('message', async ({ id, method, argument }) => {
   const result = await methods[method](argument).catch((error) => ({ error: error.code }));

@@ -35,7 +35,7 @@ export interface SafeCloseOptions {
 
 /**
  * One node of an embedded cluster. After a stall or a partition it rejoins by itself, and keeps its hooks, listeners,
- * subscriptions, consumers and attached web servers. `admin` and `stats` describe the time since the last rejoin, so
+ * subscriptions, consumers, workers and attached web servers. `admin` and `stats` describe the time since the last rejoin, so
  * read them for each use.
  */
 export interface ClusterBroker
@@ -53,6 +53,7 @@ export interface ClusterBroker
       | 'reconfigure'
       | 'stats'
       | 'subscribe'
+      | 'work'
     > {
   /**
    * The cluster's metadata, for AccessStore, campaign() and your own keys below `app/`. It closes with the broker, and
@@ -75,8 +76,8 @@ export interface ClusterBroker
   /** Returns the node's metrics in the Prometheus text format. Errors: CLOSED. */
   metrics(): Promise<string>;
   /**
-   * Moves the clients and shards to the peers, and releases all ports, files and timers. After 6 s, it stops waiting for
-   * the peers. Never rejects.
+   * Gives the handlers of work() 3 s to finish, moves the clients and shards to the peers, and releases all ports, files
+   * and timers. It waits at most 6 s for the peers. Never rejects.
    */
   close(): Promise<void>;
   /**

@@ -36,7 +36,8 @@ export async function createClusterBroker(options: ClusterBrokerOptions): Promis
   const { brokerOptions, logger, refusalLogLevel, signal } = resolveCreateOptions(brokerOptionsIn(options));
 
   const closing = new AbortController();
-  const requestClose = () => closing.abort();
+  // The workers close first, because their handlers may still publish.
+  const requestClose = (): void => void (broker.workers.close()?.then(() => closing.abort()) ?? closing.abort());
   signal?.addEventListener('abort', requestClose);
   const broker = new RejoiningBroker(brokerOptions, { clock, logger, closed: closing.signal });
   const host: EmbeddedBrokerHost = {
@@ -61,7 +62,8 @@ export async function createClusterBroker(options: ClusterBrokerOptions): Promis
       await stopped;
     };
     void stopped.then((error) => {
-      requestClose();
+      closing.abort();
+      void broker.workers.close();
       signal?.removeEventListener('abort', requestClose);
       if (node === undefined) reject(error ?? signal?.reason);
       else if (error !== undefined) {
@@ -102,6 +104,7 @@ function handleOf(broker: RejoiningBroker, lifecycle: Lifecycle): ClusterBroker 
     publish: (message) => broker.publish(message),
     subscribe: (...args) => broker.subscribe(...args),
     consume: (...args) => broker.consume(...args),
+    work: (...args) => (node() ? broker.workers.start(...args) : Promise.reject(closedError())),
     attachWebSocket: (...args) => broker.attachWebSocket(...args),
     acceptStream: (...args) => broker.latest.acceptStream(...args),
     reconfigure: (changes) => broker.reconfigure(changes),

@@ -1,3 +1,4 @@
+import { EventEmitter, once } from 'node:events';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import { type Broker, createBroker } from '@robustmq/mqtt-broker';
@@ -94,4 +95,19 @@ it('ends a consumer whose read never finishes', async () => {
   closed.abort();
   await evict();
   expect(await next).toMatchObject({ done: true });
+});
+
+it('aborts the handlers of a worker at an eviction, and continues with their messages after the rejoin', async () => {
+  const jobs = new EventEmitter();
+  await broker.workers.start('q', 't', ({ payload }, { signal }) => {
+    jobs.emit('job', String(payload), signal);
+    return once(jobs, 'finish');
+  });
+  const [[, signal]] = await Promise.all([once(jobs, 'job'), broker.publish(message('1'))]);
+  await evict();
+  expect(signal.aborted).toBe(true);
+  const [[payload]] = await Promise.all([once(jobs, 'job'), join()]);
+  expect(payload).toBe('1');
+  jobs.emit('finish');
+  await broker.workers.close();
 });

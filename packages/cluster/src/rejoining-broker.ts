@@ -9,6 +9,7 @@ import type {
   StreamMessage,
   WebServer,
 } from '@robustmq/mqtt-broker';
+import { WorkerSet } from '@robustmq/mqtt-broker/internal';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -32,6 +33,7 @@ interface Instance {
 }
 
 export class RejoiningBroker {
+  readonly workers: WorkerSet;
   readonly #clock: Clock;
   readonly #failures: RateLimitedLog;
   readonly #closed: AbortSignal;
@@ -51,6 +53,7 @@ export class RejoiningBroker {
     this.#clock = clock;
     this.#failures = new RateLimitedLog(clock, logger, { level: 'warn' });
     this.#closed = closed;
+    this.workers = new WorkerSet({ clock, logger, withHost: (act) => this.call(({ workerHost }) => act(workerHost)) });
     onAbort(closed, () => this.#wake());
   }
 
@@ -90,6 +93,7 @@ export class RejoiningBroker {
     this.#options = { ...this.#options, listeners };
     onAbort(stopped, () => {
       this.#serving = undefined;
+      broker.workerHost.close();
       const error = new ClusterError(
         'OUTCOME_UNKNOWN',
         'this node left the cluster during the call, which may have taken effect',

@@ -58,6 +58,9 @@ import { transportOf } from './transport/duplex-stream-adapter.js';
 import type { Listener, OpenListener, OpenListenerDeps } from './transport/listener-interface.js';
 import type { ResolvedListener } from './transport/listener-options.js';
 import type { ClientTransport, PeerAddress } from './transport/transport.js';
+import { WorkerHost } from './workers/worker-host.js';
+import { WorkerSet } from './workers/worker-set.js';
+import type { QueueWorker, WorkHandler, WorkOptions } from './workers/worker-types.js';
 
 export interface Reconfiguration {
   /** Replaces `auth.acl.rules`. */
@@ -104,6 +107,9 @@ const REFUSING_MAX = 64;
 export class Broker implements AsyncDisposable {
   /** @internal Serves streams over another protocol than MQTT. */
   readonly readers: Readers;
+  /** @internal Serves workers that outlive this broker. */
+  readonly workerHost: WorkerHost;
+  readonly #workers: WorkerSet;
   #aedes: BrokerAedes<Broker> | undefined;
   readonly #engine: Engine;
   readonly #pubSub: InProcessPubSub;
@@ -170,6 +176,8 @@ export class Broker implements AsyncDisposable {
       isClosed: () => this.#state === 'closing' || this.#state === 'closed',
       open: this.#readers,
     });
+    this.workerHost = new WorkerHost(engine.admin.shareGroups, connectionDeps);
+    this.#workers = new WorkerSet({ clock, logger, withHost: (act) => act(this.workerHost) });
     const numbers: BrokerNumbers = {
       counters,
       flushScheduler,
@@ -632,7 +640,18 @@ export class Broker implements AsyncDisposable {
   }
 
   /**
-   * Shuts down gracefully: stops accepting connections, sends DISCONNECT 0x8B to MQTT 5 clients, persists session state
+   * Declares the queue `$share/<queue>/<topicFilter>`, and handles its messages as one of its members. Resolves when
+   * the queue stores every matching QoS 1 and 2 message. A message whose handler fails is retried with backoff, and
+   * finally becomes a dead letter. Errors: INVALID_ARGUMENT, INVALID_OPTION, QUEUE_CONFLICT, QUEUE_UNAVAILABLE,
+   * QUOTA_EXCEEDED, CONNECTION_CLOSED, ENGINE_CLOSED, MetaError.
+   */
+  work(queue: string, topicFilter: string, handler: WorkHandler, options?: WorkOptions): Promise<QueueWorker> {
+    return this.#workers.start(queue, topicFilter, handler, options);
+  }
+
+  /**
+   * Shuts down gracefully: gives the handlers of work() 3 s to finish,
+   * stops accepting connections, sends DISCONNECT 0x8B to MQTT 5 clients, persists session state
    * and closes the engine. Storage and metadata that the caller opened stay open. A second call returns the same
    * promise. Errors: StorageError or MetaError if a store cannot be closed.
    */
@@ -706,6 +725,7 @@ export class Broker implements AsyncDisposable {
     for (const forget of this.#forgetSignals) forget();
     for (const detach of this.#attached) detach();
     this.#sys.close();
+    const workersClosed = this.#workers.close()?.then(() => this.workerHost.close()) ?? this.workerHost.close();
     for (const reader of this.#readers) reader.close();
     const listeners = this.#listeners.map((listener) => listener.close());
     const emptied = new Promise<void>((resolve) => {
@@ -714,7 +734,7 @@ export class Broker implements AsyncDisposable {
     for (const connection of this.#connections) connection.disconnect(ReasonCode.serverShuttingDown, 'operator');
     if (this.#connections.size > 0) await emptied;
     this.#sockets.close();
-    await Promise.all(listeners);
+    await Promise.all([...listeners, workersClosed]);
     if (this.#aedes !== undefined) await this.#aedes.onBrokerClosed();
     assert(this.#connections.size === 0, 'a closed broker must have no connections');
     assert(this.#refusing === 0, 'a closed broker must have no refused clients');

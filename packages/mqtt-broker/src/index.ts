@@ -161,3 +161,4 @@ export type {
   PeerCertificate,
   TransportReceiver,
 } from './transport/transport.js';
+export type { QueueWorker, WorkContext, WorkHandler, WorkMessage, WorkOptions } from './workers/worker-types.js';

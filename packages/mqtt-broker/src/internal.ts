@@ -8,3 +8,4 @@ export type { GivenStores } from './default-stores.js';
 export { type Deletion, DeletionStore } from './losses/deletion-store.js';
 export { type BrokerSettings, CHANGEABLE_SETTINGS, optionsFromSettings } from './options-from-settings.js';
 export { type ResolvedCreateOptions, resolveCreateOptions } from './resolve-create-options.js';
+export { WorkerSet } from './workers/worker-set.js';

@@ -1,7 +1,7 @@
 import { expect, it, jest } from '@jest/globals';
 import { TestBroker } from '../src/testing/index.js';
 
-it('advances by eight days with few timers, and expires what is due', async () => {
+it('advances by eight days with few timers, and expires what is due [alone: hours pass]', async () => {
   await using test = await TestBroker.start({
     engine: { presence: true, streams: ['all a/#'], shareGroups: ['g max_deliveries=2'] },
   });

@@ -146,6 +146,12 @@ export const systemClock: Clock = {
   },
 };
 
+/** Keeps the process from exiting, as a socket does, until the result is called. Does nothing for a test's clock. */
+export function keepProcessAlive(clock: Clock): () => void {
+  const timer = clock === systemClock ? timers.setInterval(() => {}, LONGEST_NODE_DELAY_MS) : undefined;
+  return () => timers.clearInterval(timer);
+}
+
 /** In an advance of at least `msMin`, a deferrable timer fires about `rounds` times, and as usual within the margins. */
 const LONG_ADVANCE = { msMin: 3_600_000, marginMs: 120_000, rounds: 200 };
 

@@ -1,6 +1,6 @@
 // Three processes embed one cluster with the built libraries. The tests run in order, on the same cluster.
 
-import { type ChildProcess, fork } from 'node:child_process';
+import { type ChildProcess, fork, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,6 +16,7 @@ interface State {
   readonly brokers: number;
   readonly received: readonly string[];
   readonly consumed: readonly string[];
+  readonly worked: readonly string[];
   readonly log: readonly string[];
 }
 
@@ -33,13 +34,14 @@ let sequence = 0;
 const eventually = <Result>(attempt: () => Promise<Result>) =>
   retry(attempt, { clock, delays: 100, isRetryable: () => true, deadlineMs: clock.now() + 90_000 });
 
-async function start(nodeId: number) {
+async function start(nodeId: number, changes: object = {}) {
   const options = {
     nodeId,
     peers,
     secret: 'a secret of the test',
     directory: join(root, `${nodeId}`),
     brokerBind: '127.0.0.1:0',
+    ...changes,
   };
   const child = fork(join(repositoryRoot, 'tests/e2e/embedded-instance.mjs'), [JSON.stringify(options)], {
     execArgv: [],
@@ -122,10 +124,12 @@ it('loses none when an instance is paused, which rejoins with all that the appli
   const before = acknowledged.length;
   expect(await three.call('reconfigure', { rules: ['deny publish denied/by-rule', 'allow all #'] })).toBeUndefined();
   await publishAll(three);
+  expect(await three.call('work')).toBeUndefined();
   const inFlight = publish(three);
   three.child.kill('SIGSTOP');
   await serves(one, 2);
   await publishAll(one);
+  const jobs = await publish(one, 'jobs');
   // The paused instance knows nothing of this subscriber, and handles these calls as soon as it resumes.
   await subscribeOffline(two, 'latecomer', 'alerts');
   const unaware = publish(three, 'alerts');
@@ -143,12 +147,19 @@ it('loses none when an instance is paused, which rejoins with all that the appli
   await browser.endAsync();
   await publishAll(two);
   await eventually(async () => {
-    const { received, consumed } = await three.state();
+    const { received, consumed, worked } = await three.state();
+    expect(new Set(worked)).toEqual(new Set(jobs));
     expect(received).toEqual(expect.arrayContaining(acknowledged.slice(-20)));
     expect(consumed).toEqual(expect.arrayContaining(acknowledged));
     expect(consumed).toEqual([...new Set(consumed)]);
   });
 }, 240_000);
+
+it.each(['status', 'clients list'])('says what to use instead of `%s`', (command) => {
+  const args = [...command.split(' '), '--data-path', join(root, '1')];
+  const { stderr } = spawnSync(join(repositoryRoot, 'bin/robust-server'), args, { encoding: 'utf8' });
+  expect(stderr).toMatch(/broker\.health\(\).*broker\.admin\.clients\(\)/s);
+});
 
 it('lets each process exit by itself after close(), even beside a paused peer or without a quorum', async () => {
   const close = async ({ child, exited }: Instance) => {
@@ -162,3 +173,40 @@ it('lets each process exit by itself after close(), even beside a paused peer or
   two.child.kill('SIGCONT');
   await close(two);
 }, 90_000);
+
+it('grows from one instance to three, which can then do without the first', async () => {
+  const member = (id: number, changes: object) => start(id, { directory: join(root, `grown-${id}`), ...changes });
+  const login = { username: 'meter', password: 'a password' };
+  one = await member(1, { peers: { 1: peers[1] } });
+  await subscribeOffline(one, 'archive', 'jobs');
+  await one.call('declare');
+  await one.call('addUser', login);
+  await one.call('publish', { topicName: 'state', payload: 'retained', qos: 1, retain: true });
+  const jobs = await publish(one, 'jobs');
+  expect(jobs).toHaveLength(20);
+
+  one.child.disconnect();
+  await one.exited;
+  [one, two, three] = await Promise.all([member(1, {}), member(2, { join: true }), member(3, { join: true })]);
+  await eventually(async () =>
+    expect(await one.state()).toMatchObject({ problems: [], faultTolerance: { toleratedNodeFailures: 1 } }),
+  );
+  expect(await one.call('closeWhenSafe')).toBeUndefined();
+  expect(await two.call('closeWhenSafe', { timeoutMs: 0 })).toEqual({ error: 'UNSAFE_TO_CLOSE' });
+  expect(await two.state()).toMatchObject({ faultTolerance: { toleratedNodeFailures: 0 } });
+
+  await expectQueued(two, 'archive', jobs);
+  await three.call('work');
+  await eventually(async () => expect((await three.state()).worked).toEqual(jobs));
+  await expect(mqtt.connectAsync(three.tcp, { ...login, password: 'wrong', reconnectPeriod: 0 })).rejects.toThrow();
+  const client = await mqtt.connectAsync(three.tcp, { ...login, reconnectPeriod: 0 });
+  const retained = new Promise((resolve) =>
+    client.subscribe('state').once('message', (_, payload) => resolve(payload)),
+  );
+  expect(String(await retained)).toBe('retained');
+  await client.endAsync();
+
+  const closed = two.call('closeWhenSafe');
+  await member(1, {});
+  expect(await closed).toBeUndefined();
+}, 240_000);

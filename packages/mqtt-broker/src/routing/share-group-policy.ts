@@ -48,7 +48,7 @@ export const SHARE_GROUP_OPTIONS = [
 /** Also limits the entries of the configuration. */
 export const QUEUES_MAX = 2000;
 /** Small, so that the first worker leaves a backlog to those that start after it. */
-const QUEUE_INFLIGHT_MAX = 16;
+export const QUEUE_INFLIGHT_MAX = 16;
 const FILTER_LIMITS = { bytesMax: 512, levelsMax: 128 };
 const NAME_CHARACTERS_MAX = 256;
 const FIELDS = ['group', ...SHARE_GROUP_OPTIONS.map(({ field }) => field)];

@@ -55,7 +55,7 @@ export class SessionRegistry {
   add(session: Session): void {
     assert(!this.#sessions.has(session.clientId), 'a client must have only one session');
     this.#sessions.set(session.clientId, session);
-    if (isBridge(session.clientId)) this.#bridgeIds.add(session.clientId);
+    if (session.lifetime === 'durable' && isBridge(session.clientId)) this.#bridgeIds.add(session.clientId);
     if (session.lifetime === 'durable') this.durable++;
   }
 

@@ -1,0 +1,55 @@
+import { randomUUID } from 'node:crypto';
+import { onAbort } from '@robustmq/stdx/on-abort';
+import { withoutUndefined } from '@robustmq/stdx/without-undefined';
+import { workerClientId } from '../access/bridge-client-id.js';
+import type { ShareGroupAdmin } from '../admin/share-group-admin.js';
+import { MqttError } from '../protocol/errors.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import { QUEUE_INFLIGHT_MAX, type QueueDeclaration } from '../routing/share-group-policy.js';
+import { type PortOwner, WorkerPort, type WorkerPortDeps } from './worker-port.js';
+
+/** These retries outlast an outage of a few minutes. */
+const DEFAULTS = { deliveriesMax: 10, retryDelayMs: 1000 };
+
+/** Declares the queues of workers, and holds their sessions on one broker instance. */
+export class WorkerHost {
+  readonly #groups: ShareGroupAdmin;
+  readonly #deps: WorkerPortDeps;
+  readonly #ports = new Set<WorkerPort>();
+  #isClosed = false;
+
+  constructor(groups: ShareGroupAdmin, deps: WorkerPortDeps) {
+    this.#groups = groups;
+    this.#deps = deps;
+  }
+
+  /** Errors: those of ShareGroupAdmin.declare(). */
+  async declare(queue: QueueDeclaration, concurrency: number): Promise<void> {
+    const entry = this.#groups.configured(queue.group);
+    const stored = this.#groups.declaration(queue.group);
+    if (entry?.filter !== undefined && entry.retryDelayMs === undefined)
+      throw new MqttError(
+        'QUEUE_CONFLICT',
+        `engine.shareGroups declares the queue ${queue.group} without the retries that work() needs: add retry_delay=1s max_deliveries=10 to its entry, or remove the entry`,
+      );
+    const window = concurrency > (stored?.inflightMax ?? QUEUE_INFLIGHT_MAX) && { inflightMax: concurrency };
+    const base = entry?.filter === undefined && { ...DEFAULTS, ...withoutUndefined(stored ?? {}), ...window };
+    await this.#groups.declare({ ...base, ...withoutUndefined(entry ?? {}), ...queue });
+  }
+
+  /** Calls `onPort` before the first job can arrive. Errors: ENGINE_CLOSED, and those of WorkerPort.join(). */
+  async join({ group, filter }: QueueDeclaration, owner: PortOwner, onPort: (port: WorkerPort) => void): Promise<void> {
+    if (this.#isClosed) throw new MqttError('ENGINE_CLOSED', 'the broker is closed');
+    const port = new WorkerPort(workerClientId(randomUUID()), owner, this.#deps);
+    this.#ports.add(port);
+    onAbort(port.closed, () => this.#ports.delete(port));
+    onPort(port);
+    await port.join(`$share/${group}/${filter}`);
+  }
+
+  /** Returns the messages of the workers that outlive this instance. */
+  close(): void {
+    this.#isClosed = true;
+    for (const port of this.#ports) port.disconnect(ReasonCode.serverShuttingDown, 'broker', 'its broker has stopped');
+  }
+}

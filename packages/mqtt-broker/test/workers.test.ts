@@ -1,0 +1,198 @@
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { at } from '@robustmq/stdx/at';
+import { pause } from '@robustmq/stdx/pause';
+import type { WorkContext, WorkHandler, WorkOptions } from '../src/index.js';
+import { TestBroker } from '../src/testing/index.js';
+
+const warn = jest.fn();
+let test: TestBroker;
+
+beforeEach(async () => {
+  warn.mockClear();
+  test = await TestBroker.start({ logger: { warn } });
+});
+afterEach(() => test.close());
+
+async function publish(payloads: Iterable<string>, topicName = 'orders/1', qos: 0 | 1 | 2 = 1): Promise<void> {
+  for (const payload of payloads) await test.broker.publish({ topicName, payload, qos });
+  await test.idle();
+}
+
+const work = (handler: WorkHandler, options?: WorkOptions) => test.broker.work('billing', 'orders/#', handler, options);
+
+/** Starts a worker whose handlers run until the test finishes them. */
+async function manualWorker(options?: WorkOptions) {
+  const jobs: (WorkContext & { payload: string; resolve: () => void })[] = [];
+  const worker = await work(
+    ({ payload }, context) =>
+      new Promise<void>((resolve) => jobs.push({ ...context, payload: String(payload), resolve })),
+    options,
+  );
+  await test.idle();
+  const finish = (index: number) => {
+    at(jobs, index).resolve();
+    return test.idle();
+  };
+  return { worker, jobs, finish, started: () => jobs.map(({ payload }) => payload).join('') };
+}
+
+async function deadLetters() {
+  const letters = [];
+  for await (const { payload, properties } of test.broker.consume('$refused/#', { from: 'earliest', until: 'now' }))
+    letters.push({ payload: String(payload), ...Object.fromEntries(properties?.userProperties ?? []) });
+  return letters;
+}
+
+it.each([0, 1, 2] as const)('runs at most `concurrency` handlers at QoS %i', async (qos) => {
+  const { jobs, finish } = await manualWorker({ concurrency: 20 });
+  await publish('x'.repeat(25), 'orders/1', qos);
+  expect(jobs).toHaveLength(20);
+  await finish(7);
+  expect(jobs).toHaveLength(21);
+});
+
+it('continues beside a slow handler', async () => {
+  let handled = 0;
+  await work(() => ++handled === 1 && new Promise(() => {}), { concurrency: 2 });
+  await publish('x'.repeat(2000));
+  expect(handled).toBe(2000);
+});
+
+it('keeps the messages without a worker and through a crash, and repeats none after a restart', async () => {
+  await (await work(() => {})).close();
+  await publish('abc');
+  await test.kill();
+  const first = await manualWorker({ concurrency: 3 });
+  expect(first.started()).toBe('abc');
+  await first.finish(0);
+  await test.restart();
+  expect((await manualWorker({ concurrency: 3 })).started()).toBe('bc');
+});
+
+it('retries with backoff by default, and stores the last error in the dead letter', async () => {
+  const startMs = test.clock.now();
+  const attempts: number[][] = [];
+  await work(({ payload }, { attempt }) => {
+    attempts.push([attempt, test.clock.now() - startMs]);
+    payload.fill(0);
+    throw new Error(`declined\n${attempt}`);
+  });
+  await publish('a');
+  await test.advance('3m');
+  expect(attempts.slice(0, 3)).toEqual([
+    [1, 0],
+    [2, 1000],
+    [3, 3000],
+  ]);
+  expect(attempts).toHaveLength(10);
+  expect(await deadLetters()).toMatchObject([
+    { payload: 'a', attempts: '10', reason: expect.stringMatching(/declined 10$/) },
+  ]);
+});
+
+it.each([undefined, '', Object.create(null)])('counts a rejection with %p as a failure', async (thrown) => {
+  await work(() => Promise.reject(thrown), { deliveriesMax: 1 });
+  await publish('a');
+  expect(await deadLetters()).toHaveLength(1);
+});
+
+it('keeps the order of a topic through a retry, while other topics continue', async () => {
+  let done = '';
+  const handler: WorkHandler = async ({ payload }, { attempt }) => {
+    await pause(test.clock, 10);
+    if (String(payload) === 'a' && attempt === 1) throw new Error('not yet');
+    done += payload;
+  };
+  await work(handler, { strategy: 'hash_topic', concurrency: 8 });
+  await publish('abc');
+  await publish('xy', 'orders/2');
+  await test.advance('5s');
+  expect(done).toBe('xyabc');
+});
+
+it('shares the queue with an MQTT worker, and is exempt from access rules', async () => {
+  const { started, finish } = await manualWorker();
+  await publish('ab');
+  const client = await test.connect();
+  await client.subscribe('$share/billing/orders/#', { qos: 1 });
+  expect(String((await client.receive('publish')).payload)).toBe('b');
+  client.disconnect();
+  await test.broker.reconfigure({ rules: ['deny all #'], limits: {} });
+  await finish(0);
+  await test.advance('5s');
+  expect(started()).toBe('ab');
+});
+
+it('waits for running handlers on close(), and returns the rest without counting an attempt', async () => {
+  const first = await manualWorker({ concurrency: 2, deliveriesMax: 1 });
+  await publish('abc');
+  const closed = first.worker.close({ timeoutMs: 60_000 });
+  await test.advance('59s');
+  await first.finish(0);
+  expect(first.started()).toBe('ab');
+  await Promise.all([closed, test.advance('1s')]);
+  expect(first.jobs.map(({ signal }) => signal.aborted)).toEqual([false, true]);
+  await first.finish(1);
+  const { jobs } = await manualWorker({ concurrency: 3 });
+  expect(jobs).toMatchObject([
+    { payload: 'b', attempt: 1 },
+    { payload: 'c', attempt: 1 },
+  ]);
+});
+
+it('gives no running job to another worker while it closes', async () => {
+  const first = await manualWorker({ strategy: 'hash_topic' });
+  await publish('ab');
+  const second = await manualWorker();
+  const closed = first.worker.close();
+  await test.advance('9s');
+  expect(second.started()).toBe('');
+  await Promise.all([closed, first.finish(0)]);
+  expect(second.started()).toBe('b');
+});
+
+it('lets a handler finish and publish while the broker closes', async () => {
+  await work(() =>
+    pause(test.clock, 1000).then(() => test.broker.publish({ topicName: 'orders/1', payload: 'b', qos: 1 })),
+  );
+  await publish('a');
+  void test.broker.close();
+  await test.advance('1s');
+  await test.restart();
+  expect((await manualWorker({ concurrency: 2 })).started()).toBe('b');
+});
+
+it('aborts a stuck handler after the timeout, and continues', async () => {
+  const { jobs, started } = await manualWorker({ ackTimeoutMs: 1000, deliveriesMax: 2 });
+  await publish('a');
+  await test.advance('1m');
+  expect(jobs.map(({ attempt, signal }) => [attempt, signal.aborted])).toEqual([
+    [1, true],
+    [2, true],
+  ]);
+  expect(await deadLetters()).toHaveLength(1);
+  await publish('b');
+  expect(started()).toBe('aab');
+});
+
+it('keeps the options that it does not name, and refuses mistakes', async () => {
+  const { broker } = test;
+  await work(() => {}, { deliveriesMax: 3 });
+  await work(() => {}, Object({ retryDelayMs: 50, concurency: 2 }));
+  expect(broker.admin.shareGroups.declaration('billing')).toMatchObject({ deliveriesMax: 3, retryDelayMs: 50 });
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('did you mean concurrency?'));
+  await broker.reconfigure({ rules: [], limits: {}, shareGroups: ['plain filter=a', 'full filter=a retry_delay=1s'] });
+  await broker.work('full', 'a', () => {}, { concurrency: 100 });
+  for (const [code, ...args] of [
+    ['INVALID_ARGUMENT', 'q', 'a'],
+    ['INVALID_ARGUMENT', 'q', 'a', () => {}, { concurrency: 0 }],
+    ['INVALID_OPTION', 'q/r', 'a', () => {}],
+    ['INVALID_OPTION', 'q', 'a/#/b', () => {}],
+    ['INVALID_OPTION', 'q', 'a', () => {}, { retryDelayMs: '1s' }],
+    ['QUEUE_CONFLICT', 'billing', 'other/#', () => {}],
+    ['QUEUE_CONFLICT', 'plain', 'a', () => {}],
+  ])
+    await expect(Reflect.apply(broker.work, broker, args)).rejects.toMatchObject({ code });
+  await test.close();
+  await expect(work(() => {})).rejects.toMatchObject({ code: 'ENGINE_CLOSED' });
+});
