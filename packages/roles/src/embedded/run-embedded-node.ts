@@ -15,6 +15,7 @@ import { metaHint, startMetaRole } from '../start/meta-role.js';
 import { becomeReady, startGrpc, startRegistration } from '../start/node-startup.js';
 import { type EmbeddedBrokerHost, startEmbeddedBroker } from './embedded-broker-role.js';
 import { nodeLogger } from './node-logger.js';
+import { replicateAfterGrowth } from './replicate-after-growth.js';
 
 export type EmbeddedNode = Pick<Node, 'health' | 'metrics' | 'config' | 'clock' | 'tls' | 'facts'>;
 
@@ -82,6 +83,7 @@ async function serve(node: Node, { host, onReady }: EmbeddedNodeOptions): Promis
     startBroker: (...args) => startEmbeddedBroker(host, ...args),
   }).finally(() => standbyLimit.cancel());
   await steps.step(STEPS.ready, {}, () => becomeReady(node, registration));
+  void replicateAfterGrowth(node, meta.client);
   onReady(node);
 }
 

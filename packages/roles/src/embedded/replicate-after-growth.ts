@@ -1,0 +1,36 @@
+// The journal replicates the shards of a former single node only if its peers are live when it starts. The instances of
+// an application are deployed together, so their peers usually join later.
+
+import { readReplicaLayout, updateReplicationPolicy } from '@robustmq/journal-engine/client';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { pause } from '@robustmq/stdx/pause';
+import type { Node } from '../node/node.js';
+
+const CHECK_INTERVAL_MS = 2000;
+
+/** If this node has unreplicated shards, sets the cluster's replication factor once enough nodes are live. Never rejects. */
+export async function replicateAfterGrowth(
+  { config, clock, context, recoveryRequested, log }: Node,
+  meta: MetaClient,
+): Promise<void> {
+  const { replication_factor: replicationFactor } = config.journal;
+  const attempt = async (): Promise<'done' | 'waiting'> => {
+    const { sets, disks, targetFactor } = await readReplicaLayout(meta);
+    const hasUnreplicated = sets.some(
+      (set) => !set.isMovable && !set.isRelaxed && set.replicas[0]?.node === config.node_id,
+    );
+    if (targetFactor !== undefined || !hasUnreplicated) return 'done';
+    const live = new Set(disks.filter(({ standing }) => standing === 'live').map(({ replica }) => replica.node));
+    if (live.size < replicationFactor) return 'waiting';
+    await updateReplicationPolicy(meta, (policy) =>
+      policy.replicationFactor ? undefined : { ...policy, replicationFactor },
+    );
+    log.info({ replicationFactor }, 'the cluster has grown: replicating the stored messages');
+    return 'done';
+  };
+  while (replicationFactor > 1 && !context.stopSignal.aborted && !recoveryRequested.aborted) {
+    const outcome = await attempt().catch((err: unknown) => log.debug({ err }, 'the replicas could not be checked'));
+    if (outcome === 'done') return;
+    await pause(clock, CHECK_INTERVAL_MS, context.stopSignal);
+  }
+}
