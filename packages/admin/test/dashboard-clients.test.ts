@@ -198,3 +198,21 @@ it('a client that loses messages is a problem on the overview, and the "why" rou
   expect(now.say).toBe('narrow does not receive garden/valve: the message exceeds its maximum packet size.');
   expect((await api.ask('/flow')).body.receivers).toMatchObject([{ client: 'narrow', state: 'losing' }]);
 });
+
+it('why names the limit that refused the last attempt of a client', async () => {
+  await using api = await DashboardFixture.start({
+    broker: { engine: { sessionsMax: 1 }, limits: { connectionsMax: 2 } },
+  });
+  await api.logIn();
+  const advice = async () => {
+    await api.broker.advance('1s');
+    const client = api.broker.open();
+    expect((await client.connect({ clientId: 'pump', ...KEPT })).reasonCode).toBe(0x97);
+    await api.broker.idle();
+    return (await api.call(getDiagnosis, { action: 'connect', clientId: 'pump' })).body.recommendations;
+  };
+  await api.broker.connect({ clientId: 'first', ...KEPT });
+  expect(await advice()).toEqual([{ message: expect.stringContaining('mqtt.limits.max_sessions') }]);
+  await api.broker.connect({ clientId: 'second' });
+  expect(await advice()).toEqual([{ message: expect.stringContaining('mqtt.limits.max_connections') }]);
+});

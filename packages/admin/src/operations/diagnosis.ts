@@ -16,6 +16,7 @@ import { findDiscards } from './data-losses.js';
 import { findEvents } from './events.js';
 import { type Context, defineOperation } from './operation.js';
 import { invalidField, unavailable } from './operation-error.js';
+import { adviceForCause } from './refusal-advice.js';
 
 const HOUR_MS = 3_600_000;
 const EVENTS_MAX = 10;
@@ -181,15 +182,17 @@ async function explainNoConnection(
   return {
     message: `The last connection attempt of ${client} was refused: ${refused.details}.`,
     checks: [...checks, failed('Login', refused.message)],
-    recommendations: [refusalAdvice(refused.details, request)],
+    recommendations: [refusalAdvice(refused, request)],
   };
 }
 
-function refusalAdvice(reason: string | undefined, { user = 'NAME' }: DiagnosisRequest): Recommendation {
+function refusalAdvice(
+  { details: reason, refusalCause }: BrokerEvent,
+  { client = '', user = 'NAME' }: DiagnosisRequest,
+): Recommendation {
   if (isByPlugin(reason)) return PLUGIN_ADVICE;
   if (reason?.includes('the permissions in ')) return LOGIN_ADVICE;
-  const message = 'If its user name or password is wrong, reset the password.';
-  return { message, command: `robust-server users add ${shellQuoted(user)}` };
+  return adviceForCause(refusalCause, { client: shellQuoted(client), user: shellQuoted(user) });
 }
 
 async function explainRejection(
