@@ -80,4 +80,7 @@ if [ "$memory" -gt 0 ]; then
   if [ "$heap" -gt 1024 ] && [ "$(od -An -j4 -N1 -tx1 "$(command -v "$node")" 2>/dev/null)" = ' 01' ]; then heap=1024; fi
 fi
 case "${NODE_OPTIONS:-} ${ROBUSTMQ_NODE_OPTIONS:-}" in *max[-_]old[-_]space[-_]size* | *max[-_]heap[-_]size*) heap= ;; esac
-exec "$node" ${heap:+--max-old-space-size=$heap} ${ROBUSTMQ_NODE_OPTIONS-__NODE_OPTIONS__} "$bundle" "$@"
+options='__NODE_OPTIONS__'
+# A small container cannot spare 64 MiB for the young generation.
+if [ -n "$heap" ] && [ "$memory" -le 512 ]; then options="$options --min-semi-space-size=8 --max-semi-space-size=8"; fi
+exec "$node" ${heap:+--max-old-space-size=$heap} ${ROBUSTMQ_NODE_OPTIONS-$options} "$bundle" "$@"

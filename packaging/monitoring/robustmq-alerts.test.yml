@@ -288,3 +288,22 @@ tests:
             exp_annotations:
               summary: "Too few nodes are available for the messages"
               description: "Run robust-server status, and start the nodes that are offline."
+  - interval: 1m
+    input_series:
+      - { series: 'memory_limit_bytes{job="robustmq",instance="a"}', values: 100x10 }
+      - { series: 'memory_resident_bytes{job="robustmq",instance="a"}', values: 64x5 66x5 }
+      - { series: 'memory_resident_threshold_ratio{job="robustmq",instance="a"}', values: 0.7x10 }
+      - { series: 'memory_live_ratio{job="robustmq",instance="b"}', values: 0.49x5 0.51x5 }
+    alert_rule_test:
+      - { alertname: RobustMQMemoryHigh, eval_time: 6m }
+      - alertname: RobustMQMemoryHigh
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { job: robustmq, instance: a, severity: warning }
+            exp_annotations:
+              summary: "a is running out of memory"
+              description: "It turns connections away near its limit, and all nodes refuse new sessions from a live ratio of 0.6. Add memory or nodes (docs/sizing.md#resident-memory)."
+          - exp_labels: { job: robustmq, instance: b, severity: warning }
+            exp_annotations:
+              summary: "b is running out of memory"
+              description: "It turns connections away near its limit, and all nodes refuse new sessions from a live ratio of 0.6. Add memory or nodes (docs/sizing.md#resident-memory)."

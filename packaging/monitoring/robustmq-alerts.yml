@@ -51,6 +51,13 @@ groups:
         annotations:
           summary: "Too few nodes are available for the {{ $labels.component }}"
           description: "Run robust-server status, and start the nodes that are offline."
+      - alert: RobustMQMemoryHigh
+        expr: memory_resident_bytes{job="robustmq"} / memory_limit_bytes{job="robustmq"} > memory_resident_threshold_ratio{job="robustmq"} - 0.05 or memory_live_ratio{job="robustmq"} > 0.5
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is running out of memory"
+          description: "It turns connections away near its limit, and all nodes refuse new sessions from a live ratio of 0.6. Add memory or nodes (docs/sizing.md#resident-memory)."
       - alert: RobustMQDiskUnusable
         expr: journal_disk_state{job="robustmq"} > 0 or meta_disk_short{job="robustmq"} > 0
         labels: { severity: critical }

@@ -90,6 +90,7 @@ interface BrokerDeps {
   readonly hookDeps: HookRunnerDeps;
   readonly metrics: MetricsRegistry;
   readonly openListener: OpenListener;
+  readonly socketCapacity?: (() => number) | undefined;
   /** See StartBrokerDeps. */
   readonly aedesInstance: Pick<BrokerAedes, 'attach'> | undefined;
   readonly beforeListening: ((broker: Broker) => Promise<void>) | undefined;
@@ -163,8 +164,10 @@ export class Broker implements AsyncDisposable {
     this.#openListener = deps.openListener;
     this.#connections = new ChurnSet();
     this.#connectLimiter = new ConnectLimiter(options.connects, clock);
-    this.#sockets = new OpenSocketLimiter(options.connects.connectionsMax + REFUSING_MAX, (address) =>
-      this.#countRejected('connections', address),
+    this.#sockets = new OpenSocketLimiter(
+      options.connects.connectionsMax + REFUSING_MAX,
+      (address, limit) => this.#countRejected(limit, address),
+      deps.socketCapacity,
     );
     this.#connectionDeps = connectionDeps;
     excludeOnChange(this.#connections, this.#readers, connectionDeps, (clientId, cause) =>

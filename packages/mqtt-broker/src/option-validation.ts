@@ -127,6 +127,7 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   batchSessionWrites: internal(BOOLEAN),
   gathersWrites: internal(BOOLEAN),
   servesDuringAdoption: internal(BOOLEAN),
+  socketCapacity: internal(FUNCTION),
   memoryPressure: internal(FUNCTION),
 };
 

@@ -114,6 +114,8 @@ export interface StartBrokerDeps {
   readonly servesDuringAdoption?: boolean;
   /** Returns how scarce memory is. Called for each new session or subscription. Default: always `normal`. */
   readonly memoryPressure?: (() => MemoryPressure) | undefined;
+  /** @internal Returns how many sockets of this process fit into the memory. Called for each new one. Default: all. */
+  readonly socketCapacity?: (() => number) | undefined;
   /** Whether the caller logs and stores the steps of `clock`, with persistClockSteps(). Default: the broker does. */
   readonly callerTracksClockSteps?: boolean;
   /** Called with a startup progress message after each page of stored data is read. Default: none. */
@@ -413,6 +415,7 @@ async function openBroker(
     connectionDeps,
     hookDeps,
     metrics,
+    socketCapacity: deps.socketCapacity,
     openListener: deps.openListener ?? openListener,
     aedesInstance: deps.aedesInstance,
     beforeListening: deps.beforeListening,

@@ -28,6 +28,7 @@ export const LIMIT_SETTINGS = {
   delayed: 'mqtt.topics.max_delayed_messages, mqtt.topics.max_delayed_bytes',
   retained: 'mqtt.limits.max_retained_messages, mqtt.limits.max_retained_bytes',
   memory: 'NODE_OPTIONS=--max-old-space-size',
+  resident_memory: 'ROBUSTMQ_MEMORY_LIMIT_MIB',
   brokers: 'mqtt.cluster.max_unconfirmed_bytes',
 } as const;
 

@@ -10,18 +10,22 @@ interface Closable {
   destroy(): unknown;
 }
 
+type OnRefused = (address: string, limit: 'connections' | 'resident_memory') => void;
+
 export class OpenSocketLimiter {
   readonly socketsMax: number;
-  readonly #onRefused: (address: string) => void;
+  readonly #onRefused: OnRefused;
+  readonly #memoryCapacity: () => number;
   readonly #open = new ChurnSet<Closable>();
   /** One `close` listener shared by all sockets. `this` is the socket. */
   readonly #onClose: (this: Closable) => void;
 
-  /** `onRefused` is called for each socket that exceeds the limit. */
-  constructor(socketsMax: number, onRefused: (address: string) => void) {
+  /** `onRefused` is called for each socket that exceeds `socketsMax`, or the number that fits into the memory. */
+  constructor(socketsMax: number, onRefused: OnRefused, memoryCapacity = (): number => Number.POSITIVE_INFINITY) {
     const open = this.#open;
     this.socketsMax = socketsMax;
     this.#onRefused = onRefused;
+    this.#memoryCapacity = memoryCapacity;
     this.#onClose = function (this: Closable) {
       open.delete(this);
     };
@@ -31,8 +35,9 @@ export class OpenSocketLimiter {
    * Registers a socket, or destroys it if the limit is reached. The caller must call leave() for a registered socket.
    */
   enter(socket: Closable, address: string): 'entered' | 'full' {
-    if (this.#open.size >= this.socketsMax) {
-      this.#onRefused(address);
+    const { size } = this.#open;
+    if (size >= this.socketsMax || size >= this.#memoryCapacity()) {
+      this.#onRefused(address, size >= this.socketsMax ? 'connections' : 'resident_memory');
       socket.destroy();
       return 'full';
     }
@@ -40,6 +45,10 @@ export class OpenSocketLimiter {
     this.#open.add(socket);
     assert(this.#open.size <= this.socketsMax, 'open sockets must stay within the limit');
     return 'entered';
+  }
+
+  get size(): number {
+    return this.#open.size;
   }
 
   leave(socket: Closable): void {

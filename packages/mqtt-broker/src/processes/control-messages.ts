@@ -18,6 +18,12 @@ export type Order = { readonly order: number; readonly listener: number } & (
   | { readonly what: 'congested' | 'clear' }
 );
 
+/** The answer to a heartbeat: how many sockets of the process fit into the node's memory. */
+export interface Capacity {
+  readonly what: 'capacity';
+  readonly sockets: number;
+}
+
 export type ListenerAddress = Pick<Listener, 'kind' | 'url' | 'host' | 'port'>;
 
 export type Level = 'info' | 'warn' | 'error';
@@ -31,8 +37,8 @@ export type Report =
       readonly code: 'ADDRESS_IN_USE' | 'INVALID_OPTION';
       readonly why: string;
     }
-  /** A heartbeat, sent every second. A process that sends none is considered hung. */
-  | { readonly what: 'alive'; readonly cpuSeconds: number; readonly frames: number }
+  /** A heartbeat, sent every second, and more often while clients connect. A process that sends none is considered hung. */
+  | { readonly what: 'alive'; readonly cpuSeconds: number; readonly residentBytes: number; readonly frames: number }
   | { readonly what: 'log'; readonly level: Level; readonly fields: object; readonly message: string }
   | {
       readonly what: 'refused';

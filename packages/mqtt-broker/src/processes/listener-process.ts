@@ -18,6 +18,7 @@ import type { ClientTransport } from '../transport/transport.js';
 import { ClientRelay } from './client-relay.js';
 import {
   ALIVE_EVERY_MS,
+  type Capacity,
   FRAMES_VERSION,
   type Level,
   type ListenerAddress,
@@ -29,12 +30,17 @@ import { ALL_UNREAD_BYTES_MAX } from './flow-control-limits.js';
 import { ClientNumbers, IpcChannel } from './ipc-channel.js';
 import { FrameKind } from './ipc-frames.js';
 
+/** In a storm, the server learns of the memory after this many connections. */
+const REPORT_CONNECTIONS = 32;
+
 export interface ListenerProcessDeps {
   /** The stream to the server. */
   readonly server: Duplex;
   readonly clock: Clock;
   /** Returns the CPU time used by this process, in seconds. */
   readonly cpuSeconds: () => number;
+  /** Returns the resident memory that this process does not share with the server. */
+  readonly residentBytes?: () => number;
 }
 
 export class ListenerProcess {
@@ -46,6 +52,8 @@ export class ListenerProcess {
   /** The open sockets of each listener. */
   readonly #sockets: OpenSocketLimiter[] = [];
   readonly #backpressure = new LoginBackpressure();
+  #capacity = Number.POSITIVE_INFINITY;
+  #accepted = 0;
   #isAllPaused = false;
   /** The client whose output is currently being buffered. */
   #writing: ClientRelay | undefined;
@@ -88,7 +96,11 @@ export class ListenerProcess {
     this.#writing = undefined;
   }
 
-  async #execute(order: Order): Promise<void> {
+  async #execute(order: Order | Capacity): Promise<void> {
+    if (order.what === 'capacity') {
+      this.#capacity = order.sockets;
+      return;
+    }
     const { order: number, listener } = order;
     try {
       if (order.what === 'listen') this.#listeners.set(listener, await this.#listen(order));
@@ -107,7 +119,13 @@ export class ListenerProcess {
     const { listener, options, socketsMax, connectTimeoutMs, packetBytes, ticketKeys } = order;
     const report = (limit: LimitName, who: object | (() => object)) =>
       this.#report({ what: 'limit', listener, limit, who: typeof who === 'function' ? who() : who });
-    const sockets = new OpenSocketLimiter(socketsMax, (address) => report('connections', { address }));
+    const capacity = () =>
+      this.#sockets.reduce((left, one) => (one === sockets ? left : left - one.size), this.#capacity);
+    const sockets: OpenSocketLimiter = new OpenSocketLimiter(
+      socketsMax,
+      (address, limit) => report(limit, { address }),
+      capacity,
+    );
     this.#sockets.push(sockets);
     return openListener(options, {
       accept: (transport) => this.#accept(listener, transport),
@@ -133,6 +151,7 @@ export class ListenerProcess {
     this.#clients.set(number, client);
     transport.open(client);
     if (this.#isAllPaused) client.hold(true);
+    if (++this.#accepted % REPORT_CONNECTIONS === 0) this.#reportUsage();
   }
 
   /** Pauses all clients until the channel to the server has drained. */
@@ -151,8 +170,18 @@ export class ListenerProcess {
     for (const sockets of this.#sockets) sockets.close();
   }
 
+  #reportUsage(): void {
+    const { cpuSeconds, residentBytes } = this.#deps;
+    this.#report({
+      what: 'alive',
+      cpuSeconds: cpuSeconds(),
+      residentBytes: residentBytes?.() ?? 0,
+      frames: FRAMES_VERSION,
+    });
+  }
+
   #sendHeartbeat(): void {
-    this.#report({ what: 'alive', cpuSeconds: this.#deps.cpuSeconds(), frames: FRAMES_VERSION });
+    this.#reportUsage();
     for (const client of this.#clients.values()) client.reportProgress();
     this.#deps.clock.setTimer(ALIVE_EVERY_MS, () => this.#sendHeartbeat());
   }

@@ -34,6 +34,8 @@ export interface ListenerProcessesOptions {
   readonly count: number;
   /** Maximum number of open sockets per process. */
   readonly socketsMax: number;
+  /** Returns how many more connections one process may accept. Default: all. */
+  readonly spareConnections?: (() => number) | undefined;
   /** Whether the main process also listens. It has spare capacity for that if there are few listener processes. */
   readonly here: 'listens' | 'serves only';
   readonly start: () => StartedProcess;
@@ -49,6 +51,8 @@ export interface ProcessStats {
   readonly clients: number;
   /** CPU time, including that of earlier processes in this slot. */
   readonly cpuSeconds: number;
+  /** The resident memory that it does not share with the main process. */
+  readonly residentBytes?: number;
   readonly restarts: number;
   /** When (in epoch milliseconds) and how the previous process exited. */
   readonly lastEnd: { readonly atMs: number; readonly how: string } | undefined;
@@ -147,7 +151,8 @@ async function freePort({ host, port }: ResolvedListener): Promise<number> {
   return bound;
 }
 
-interface SlotDeps extends Pick<ListenerProcessesOptions, 'start' | 'clock' | 'logger' | 'socketsMax'> {
+interface SlotDeps
+  extends Pick<ListenerProcessesOptions, 'start' | 'clock' | 'logger' | 'socketsMax' | 'spareConnections'> {
   /** The logger for messages from the process itself. */
   readonly reports: Logger;
   /** Returns the listeners that a restarted process must open. */
@@ -179,6 +184,7 @@ class ProcessSlot {
       name: this.#name,
       state: this.#state,
       clients,
+      residentBytes: this.#state === 'listens' ? this.#running.residentBytes : 0,
       restarts: this.#restarts,
       lastEnd: this.#lastEnd,
       cpuSeconds: this.#cpuSecondsBefore + cpuSeconds,

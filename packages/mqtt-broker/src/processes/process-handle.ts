@@ -9,6 +9,7 @@ import type { OpenListenerDeps } from '../transport/listener-interface.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
 import {
   ALIVE_EVERY_MS,
+  type Capacity,
   FRAMES_VERSION,
   type ListenerAddress,
   type Opened,
@@ -47,6 +48,8 @@ export interface ProcessHandleDeps {
   readonly reports: Logger;
   /** Maximum number of open sockets in the process. */
   readonly socketsMax: number;
+  /** Returns how many more connections one process may accept. Default: all. */
+  readonly spareConnections?: (() => number) | undefined;
 }
 
 type Without<Name extends string, From> = From extends unknown ? Omit<From, Name> : never;
@@ -70,6 +73,7 @@ export class ProcessHandle {
   /** The number of clients that were connected when the process exited. */
   lostClients = 0;
   cpuSeconds = 0;
+  residentBytes = 0;
   #state: 'running' | 'ended' = 'running';
   #lastOrder = 0;
   #missedReports = 0;
@@ -176,12 +180,21 @@ export class ProcessHandle {
     this.#listeners.get(listener)?.deps.accept(transport);
   }
 
+  #sendCapacity(): void {
+    const spare = this.#deps.spareConnections?.();
+    if (spare === undefined) return;
+    const capacity: Capacity = { what: 'capacity', sockets: this.clients + spare };
+    this.#counted.link.sendBody(FrameKind.control, 0, JSON.stringify(capacity));
+  }
+
   #onReport(report: Report): void {
     switch (report.what) {
       case 'alive':
         this.#missedReports = 0;
         this.cpuSeconds = report.cpuSeconds;
+        this.residentBytes = report.residentBytes ?? 0;
         if (report.frames !== FRAMES_VERSION) this.kill('the executable was replaced on disk: restart the server');
+        else this.#sendCapacity();
         return;
       case 'done':
         this.#settle(report.order)?.resolve(report.address);

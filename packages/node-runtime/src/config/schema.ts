@@ -138,7 +138,7 @@ const journal = z
         .min(0)
         .max(64 * GiB)
         .prefault(64 * MiB),
-      'The size of the cache for the newest records of all shards, in bytes. Reads from the cache need no disk access.',
+      'The size of the cache for the newest records of all shards, in bytes. Reads from the cache need no disk access. If unset, it is at most 1/32 of the memory limit.',
     ),
     disk_reserve_bytes: setting(
       z

@@ -1,13 +1,17 @@
 // Measures how much of its memory this process needs. Only a major garbage collection tells live data from garbage, so
-// the pressure rises only after one. The monitor asks for a collection when the result could change the pressure.
+// the pressure rises only after one. The monitor asks for a collection when the result could change the pressure,
+// or the number of connections that fit.
 
-import { totalmem } from 'node:os';
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
+import { measureMemory } from 'node:vm';
 import type { MemoryPressure } from '@robustmq/mqtt-broker';
+import { memoryLimitBytes } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { onAbort } from '@robustmq/stdx/on-abort';
+import { ConnectionBudget } from './connection-budget.js';
+import { collector } from './gc-tuning.js';
 
 /** The usage at which each level begins. The rest above `high` is for a restart, and for the sessions of a peer. */
 const THRESHOLDS = { high: 0.6, critical: 0.8 };
@@ -16,15 +20,38 @@ const MARGIN = 0.05;
 /** An idle process never collects, and would stay under pressure after its sessions are deleted. */
 const RECHECK_MS = 30_000;
 const POLL_INTERVAL_MS = 1000;
-/** V8 starts an incremental collection after 64 MiB of off-heap allocations. A forced one would stall for seconds. */
+/** V8 starts an incremental collection after 64 MiB of off-heap allocations, but newer versions may not. */
 const GC_TRIGGER_BYTES = 80 * MiB;
 /** V8's heap limit includes the young generation, which has this size under the launcher. */
 const YOUNG_BYTES = 96 * MiB;
+/** A larger heap is never collected in one pause, which could start an election. */
+const FORCED_GC_BYTES_MAX = 256 * MiB;
+/** Near the threshold for connections, garbage is collected whenever resident memory has grown by this fraction. */
+const RESIDENT_GROWTH = 0.03;
+/** In a storm, resident memory is measured again after this many connections. */
+const SAMPLE_CONNECTIONS = 32;
+/** A full node admits a client whenever one leaves, so it counts as full for a while. */
+const FULL_MS = 5000;
+
+/** How long a requested collection may take, which is ten times the time for marking. */
+const collectionMs = (heapBytes: number): number => 3000 + (10 * heapBytes) / MiB;
+
+/** The clients of a node, and the resident memory of its listener processes. */
+export interface ClientLoad {
+  readonly connections: number;
+  readonly listenerBytes: number;
+}
 
 export interface ProcessMemory {
+  readonly limitBytes: number;
+  residentBytes(): number;
+  /** The old generation. */
+  heap(): { readonly usedBytes: number; readonly residentBytes: number };
   /** The used fraction of the limit, including garbage. */
   usage(): number;
+  /** A cheap request, which V8 may ignore. */
   requestCollection(): void;
+  forceCollection(): void;
   onCollected(listener: (kind: 'minor' | 'major') => void, signal: AbortSignal): void;
 }
 
@@ -37,11 +64,21 @@ export class MemoryMonitor {
   #lowest = 0;
   /** The same for the collection before. */
   #lowestBefore = 0;
+  #forceAtMs = Number.POSITIVE_INFINITY;
+  /** The heap after the last major collection, and the lowest resident fraction since. */
+  #collected = { heapBytes: Number.POSITIVE_INFINITY, resident: 0 };
+  readonly #budget: ConnectionBudget;
+  #sampledConnections = 0;
+  #fullMs = Number.NEGATIVE_INFINITY;
   pressure: MemoryPressure = 'normal';
+  /** Including the listener processes. */
+  residentBytes = 0;
+  clientLoad = (): ClientLoad => ({ connections: 0, listenerBytes: 0 });
 
   constructor(clock: Clock, signal: AbortSignal, memory = processMemory()) {
     this.#clock = clock;
     this.#memory = memory;
+    this.#budget = new ConnectionBudget(memory.limitBytes);
     memory.onCollected((kind) => this.#update(kind), signal);
     const poll = (): void => {
       if (signal.aborted) return;
@@ -56,6 +93,35 @@ export class MemoryMonitor {
     return this.#lowest;
   }
 
+  get limitBytes(): number {
+    return this.#memory.limitBytes;
+  }
+
+  get residentThreshold(): number {
+    return this.#budget.threshold;
+  }
+
+  /** Whether this node turns new connections away. */
+  get refusesConnections(): boolean {
+    return this.#clock.now() - this.#fullMs < FULL_MS;
+  }
+
+  /** Returns how many more connections fit into the memory. Negative if there are too many. */
+  spareConnections(): number {
+    const { connections } = this.clientLoad();
+    if (Math.abs(connections - this.#sampledConnections) >= SAMPLE_CONNECTIONS) this.#sampleResident();
+    return this.#budget.capacity - connections;
+  }
+
+  #sampleResident(): void {
+    const { connections, listenerBytes } = this.clientLoad();
+    const garbageBytes = Math.max(0, this.#memory.heap().residentBytes - this.#collected.heapBytes);
+    this.residentBytes = this.#memory.residentBytes() + listenerBytes;
+    this.#sampledConnections = connections;
+    this.#budget.update({ residentBytes: this.residentBytes, garbageBytes, connections });
+    if (connections >= this.#budget.capacity) this.#fullMs = this.#clock.now();
+  }
+
   #update(collection?: 'minor' | 'major'): void {
     const nowMs = this.#clock.now();
     const usage = this.#memory.usage();
@@ -63,16 +129,27 @@ export class MemoryMonitor {
       [this.#lowestBefore, this.#lowest] = [this.#lowest, usage];
       this.#collectedMs = nowMs;
       this.#requestedMs = Number.NEGATIVE_INFINITY;
+      this.#forceAtMs = Number.POSITIVE_INFINITY;
+      this.#collected = { heapBytes: this.#memory.heap().usedBytes, resident: Number.POSITIVE_INFINITY };
     } else this.#lowest = Math.min(this.#lowest, usage); // buffers are freed after the collection
     // Two collections must agree, because garbage that arises during one survives it.
     this.pressure = this.#pressureAt(Math.min(this.#lowest, this.#lowestBefore));
+    if (collection !== 'minor') this.#sampleResident();
+    const resident = this.residentBytes / this.limitBytes;
+    this.#collected.resident = Math.min(this.#collected.resident, resident);
+    if (nowMs >= this.#forceAtMs) {
+      this.#forceAtMs = Number.POSITIVE_INFINITY;
+      this.#memory.forceCollection();
+    }
     const isDue =
+      resident >= Math.max(this.#budget.threshold - MARGIN, this.#collected.resident + RESIDENT_GROWTH) ||
       this.#pressureAt(this.#lowest) !== this.pressure ||
       (this.#pressureAt(usage) !== this.pressure && usage >= this.#lowest + MARGIN) ||
-      (this.#pressureAt(usage) !== 'normal' && nowMs - this.#collectedMs >= RECHECK_MS);
+      ((this.#pressureAt(usage) !== 'normal' || this.refusesConnections) && nowMs - this.#collectedMs >= RECHECK_MS);
     if (!isDue || nowMs - this.#requestedMs < RECHECK_MS) return;
     if (collection === 'major') return; // the last trigger may not be freed yet
     this.#requestedMs = nowMs;
+    this.#forceAtMs = Math.min(this.#forceAtMs, nowMs + collectionMs(this.#memory.heap().usedBytes));
     this.#memory.requestCollection();
   }
 
@@ -89,18 +166,38 @@ export function heapLimitBytes(): number {
   return given === undefined ? Math.max(total - YOUNG_BYTES, total / 4) : Number(given) * MiB;
 }
 
+function oldGeneration(): ReturnType<ProcessMemory['heap']> {
+  const spaces = getHeapSpaceStatistics().filter(({ space_name: name }) => !name.startsWith('new_'));
+  return {
+    usedBytes: spaces.reduce((sum, space) => sum + space.space_used_size, 0),
+    residentBytes: spaces.reduce((sum, space) => sum + space.physical_space_size, 0),
+  };
+}
+
 function processMemory(): ProcessMemory {
   const heapLimit = heapLimitBytes();
-  const machine = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+  const limitBytes = memoryLimitBytes();
   return {
+    limitBytes,
+    residentBytes: () => {
+      try {
+        return process.memoryUsage.rss();
+      } catch {
+        return 0; // without /proc, or without a free file descriptor
+      }
+    },
+    heap: oldGeneration,
     usage: () => {
-      const old = getHeapSpaceStatistics().filter(({ space_name: name }) => !name.startsWith('new_'));
-      const heap = old.reduce((sum, { space_used_size: bytes }) => sum + bytes, 0);
+      const heap = oldGeneration().usedBytes;
       // Large retained messages and wills are outside the heap.
       const buffers = getHeapStatistics().external_memory - GC_TRIGGER_BYTES;
-      return Math.max(heap / heapLimit, (heap + buffers) / machine);
+      return Math.max(heap / heapLimit, (heap + buffers) / limitBytes);
     },
     requestCollection: () => void Buffer.allocUnsafeSlow(GC_TRIGGER_BYTES), // untouched, so not resident
+    forceCollection: () => {
+      if (oldGeneration().usedBytes < FORCED_GC_BYTES_MAX) collector()();
+      else measureMemory().catch(() => {}); // starts an incremental collection within 20 seconds
+    },
     onCollected: (listener, signal) => {
       const observer = new PerformanceObserver((list) => {
         const entries = list.getEntries() as { readonly detail?: NodeGCPerformanceDetail }[]; // all of type `gc`

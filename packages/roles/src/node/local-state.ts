@@ -12,7 +12,7 @@ export function localState(node: LocalNode, report?: HealthReport): NodeState {
   const { memory, peers, brokerInstance, metaDisk, journalDisks } = node.facts;
   const phase = phaseOf(node);
   const broker = runningBroker(node);
-  const memoryPressure = memory?.pressure ?? 'normal';
+  const memoryPressure = memory?.refusesConnections ? 'critical' : (memory?.pressure ?? 'normal');
   const isHealthy = report && report.status !== 'not ready';
   const brokers = broker?.cluster?.silent ?? brokerInstance?.unreachableBrokers ?? [];
   return {

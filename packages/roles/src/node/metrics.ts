@@ -15,7 +15,25 @@ export function registerHealthMetric(metrics: NodeMetrics, health: Health): void
   );
 }
 
-export function registerMemoryMetrics(metrics: NodeMetrics, memory: Pick<MemoryMonitor, 'liveUsage'>): void {
+export function registerMemoryMetrics(
+  metrics: NodeMetrics,
+  memory: Pick<MemoryMonitor, 'liveUsage' | 'limitBytes' | 'residentBytes' | 'residentThreshold'>,
+): void {
+  metrics.gauge(
+    {
+      name: 'memory_resident_threshold_ratio',
+      help: 'The fraction of the limit below which no connection is turned away.',
+    },
+    () => memory.residentThreshold,
+  );
+  metrics.gauge({ name: 'memory_limit_bytes', help: 'The memory that this node may use.' }, () => memory.limitBytes);
+  metrics.gauge(
+    {
+      name: 'memory_resident_bytes',
+      help: 'The resident memory of this node, including its listener processes. Near the limit, new connections are turned away.',
+    },
+    () => memory.residentBytes,
+  );
   metrics.gauge({ name: 'memory_heap_limit_bytes', help: 'The limit of the JavaScript heap.' }, heapLimitBytes);
   metrics.gauge(
     {

@@ -32,7 +32,7 @@ import { effectiveStreams, hasDeliveryLimit } from './dead-letter-stream.js';
 import { startClaimedBroker } from './fenced-broker-start.js';
 import { startKafkaRole } from './kafka-role.js';
 import { listenerOptions } from './listener-options.js';
-import { startListenerProcesses } from './listener-processes.js';
+import { monitorClients, startListenerProcesses } from './listener-processes.js';
 import { startPlugins } from './plugins.js';
 import { withAllTakenPorts } from './port-conflicts.js';
 
@@ -55,12 +55,14 @@ async function startBrokerRole(
   const { app, loaded, config, clock, log } = node;
   const { prng, metrics, checks, addresses } = instance;
   const logger = log.child({ part: 'broker' });
-  const listening = await startListenerProcesses(config, { clock, logger, metrics }); // they start while sessions are recovered
+  const { memory } = node.facts;
+  const listening = await startListenerProcesses(config, { clock, logger, metrics }, memory); // they start while sessions are recovered
   const hasPeers = claim.join !== undefined || (await isMultiNode(config, meta.client).catch(() => true));
   const deps = {
     claim,
     isImpaired: impairmentOf(node),
     memoryPressure: node.facts.memoryAlarms?.pressure,
+    socketCapacity: memory && monitorClients(memory, node.facts),
     steps: node.steps,
     onProgress: node.steps.progress,
     onWarnings: await reportWarnings(node, checks),
@@ -178,9 +180,12 @@ function reconfigurer(node: Node, broker: RunningBroker, { claim, meta }: Pick<B
   };
 }
 
+const MEMORY_FULL =
+  'resident memory is near the limit, so this node turns new connections away. Add memory or nodes; see docs/sizing.md';
+
 function healthOf(
   broker: RunningBroker,
-  { app, config }: Pick<Node, 'app' | 'config'>,
+  { app, config, facts }: Pick<Node, 'app' | 'config' | 'facts'>,
   processes: readonly ProcessStats[] = [],
 ): CheckResult {
   const missing = processes.filter(({ state }) => state === 'starts').map(({ name }) => name);
@@ -190,9 +195,10 @@ function healthOf(
     return { ok: false, reason: 'no listener is open' };
   const losses = broker.stats.lossesUnconfirmed;
   const dataLoss = losses === 0 ? [] : [`DATA_LOSS: ${losses} unconfirmed losses: ${app.name} losses list`];
-  const detail = [...broker.accessProblems, ...dataLoss].join('; ');
-  // The node stays ready, because its peers depend on the same services.
-  if (broker.accessProblems.length > 0) return { ok: true, degraded: true, detail };
+  const problems = [...broker.accessProblems, ...(facts.memory?.refusesConnections ? [MEMORY_FULL] : [])];
+  const detail = [...problems, ...dataLoss].join('; ');
+  // The node stays ready, because its peers depend on the same services, and may be full too.
+  if (problems.length > 0) return { ok: true, degraded: true, detail };
   if (losses > 0) return { ok: true, detail };
   return missing.length === 0 ? { ok: true } : { ok: true, detail: `being replaced: ${missing.join(', ')}` };
 }

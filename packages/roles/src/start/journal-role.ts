@@ -54,7 +54,7 @@ export async function startJournalRole(
     zone: config.zone ?? '',
     segmentBytes: config.journal.segment_bytes,
     segmentAgeMs: config.journal.segment_age_ms,
-    tailCacheBytes: config.journal.tail_cache_bytes,
+    tailCacheBytes: tailCacheBytes(node),
     diskReserveBytes: config.journal.disk_reserve_bytes,
     replicationFactor,
     isFactorDerived: !node.loaded.given.has('journal.replication_factor'),
@@ -144,4 +144,11 @@ function replicaTransport({ config, clock, tls }: Node, meta: MetaClient, rpc: R
   );
   rpc.mount(REPLICA_SERVICE, transport.service);
   return transport;
+}
+
+/** The cache fills only after the clients are admitted, so its default must fit into the reserve of a small node. */
+function tailCacheBytes({ config, loaded, facts: { memory } }: Node): number {
+  const { tail_cache_bytes: bytes } = config.journal;
+  const isFixed = memory === undefined || loaded.given.has('journal.tail_cache_bytes');
+  return isFixed ? bytes : Math.min(bytes, Math.floor(memory.limitBytes / 32));
 }

@@ -1,0 +1,62 @@
+// Derives from the resident memory how many connections a node can hold. Most of a TLS connection is outside the heap.
+//
+// Resident memory alone would refuse too much: it includes garbage, and the allocator keeps the pages of closed
+// connections for new ones. So garbage counts only near the limit, and a node may return to the connections it has had.
+
+import { GiB, KiB, MiB } from '@robustmq/stdx/byte-size';
+
+/** A TLS connection with its session. Smaller ones are not refused earlier, because the memory is measured again. */
+const CONNECTION_BYTES = 64 * KiB;
+
+/** What the traffic of a connection may add after its admission. */
+const TRAFFIC_BYTES = 48 * KiB;
+
+/** Fractions of the memory limit. */
+const LEVELS = {
+  /** This much is always available for connections, because refusing so few would not save the node. */
+  guaranteed: 0.02,
+  /** Below this, the pages of earlier connections do not matter. */
+  ample: 0.5,
+  /** From here, garbage counts, and fewer connections are admitted than have left. */
+  ceiling: 0.9,
+  /** From here, closed connections evidently free too little for others. */
+  exhausted: 0.95,
+};
+
+export interface ResidentSample {
+  readonly residentBytes: number;
+  /** The part that the heap can reuse after a collection. */
+  readonly garbageBytes: number;
+  readonly connections: number;
+}
+
+export class ConnectionBudget {
+  readonly #limitBytes: number;
+  /** The most connections that the resident pages have held. */
+  #peak = 0;
+  /** The fraction of the limit below which nothing is refused. The rest is enough for the traffic of any fleet. */
+  readonly threshold: number;
+  capacity = Number.POSITIVE_INFINITY;
+
+  constructor(limitBytes: number) {
+    this.#limitBytes = limitBytes;
+    if (limitBytes >= 2 * GiB) this.threshold = 0.8;
+    else this.threshold = limitBytes >= 512 * MiB ? 0.7 : 0.6;
+  }
+
+  update({ residentBytes, garbageBytes, connections }: ResidentSample): void {
+    const [resident, garbage] = [residentBytes / this.#limitBytes, garbageBytes / this.#limitBytes];
+    const connectionsIn = (fraction: number) => Math.floor((fraction * this.#limitBytes) / CONNECTION_BYTES);
+    this.#peak = resident < LEVELS.ample ? connections : Math.max(this.#peak, Math.min(connections, this.capacity));
+    const belowThreshold = connectionsIn(this.threshold + garbage - resident);
+    // A small fleet needs less than that reserve.
+    const freeBytes = (LEVELS.ceiling + garbage - resident) * this.#limitBytes - connections * TRAFFIC_BYTES;
+    const withTraffic = Math.floor(freeBytes / (CONNECTION_BYTES + TRAFFIC_BYTES));
+    const belowCeiling = connectionsIn(LEVELS.ceiling - resident);
+    const more = Math.min(Math.max(belowThreshold, withTraffic), belowCeiling);
+    const reusable = this.#peak + Math.min(0, belowCeiling);
+    const fitting = more > 0 ? Math.max(reusable, connections + more) : reusable;
+    const safe = resident < LEVELS.exhausted ? fitting : Math.min(fitting, Math.floor(this.#peak / 2));
+    this.capacity = Math.max(safe, connectionsIn(LEVELS.guaranteed));
+  }
+}
