@@ -24,8 +24,9 @@ export async function previewDeletion(
   change: Input<'preview deletion'>,
   cluster: PeerQueryFanOut,
   target: 'brokers' | number = 'brokers',
+  timeoutMs?: number,
 ): Promise<MessageDeletion> {
-  const { answers, missing } = await cluster.query('preview deletion', change, target);
+  const { answers, missing } = await cluster.query('preview deletion', change, target, timeoutMs);
   const nodes = answers.flatMap(({ deletion }) => deletion ?? []);
   const leaving = new Map<string, number>();
   for (const [name, members] of nodes.flatMap(({ leavingMembers }) => Object.entries(leavingMembers)))

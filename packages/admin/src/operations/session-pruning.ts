@@ -10,6 +10,8 @@ import { defineOperation } from './operation.js';
 import { invalidField } from './operation-error.js';
 
 const REQUEST_MS_MAX = 4_000;
+/** Sessions are often deleted because a node is low on memory, and such a node is slow. */
+const QUERY_MS_MAX = 10_000;
 const EXAMPLES_MAX = 5;
 
 const Selector = z.strictObject({
@@ -37,8 +39,10 @@ export const deleteSessions = defineOperation({
   output: DeletedSessions,
   preview: async (selector, { cluster }) => {
     assertSelective(selector);
-    const found = await cluster.query('offline sessions', { ...selector, limit: EXAMPLES_MAX });
-    const deletion = await previewDeletion({ change: 'offline sessions', ...selector }, cluster);
+    const [found, deletion] = await Promise.all([
+      cluster.query('offline sessions', { ...selector, limit: EXAMPLES_MAX }, 'brokers', QUERY_MS_MAX),
+      previewDeletion({ change: 'offline sessions', ...selector }, cluster, 'brokers', QUERY_MS_MAX),
+    ]);
     const sessions = found.answers.reduce((sum, { total }) => sum + total, 0);
     const examples = found.answers
       .flatMap(({ clientIds }) => clientIds)
@@ -57,7 +61,7 @@ export const deleteSessions = defineOperation({
     assertSelective(selector);
     const deadlineMs = clock.now() + REQUEST_MS_MAX;
     for (let deletedCount = 0; ; ) {
-      const round = await cluster.query('delete offline sessions', selector);
+      const round = await cluster.query('delete offline sessions', selector, 'brokers', QUERY_MS_MAX);
       deletedCount += round.answers.reduce((sum, { deleted }) => sum + deleted, 0);
       const remainingCount = round.answers.reduce((sum, { remaining }) => sum + remaining, 0);
       if (remainingCount > 0 && clock.now() < deadlineMs) continue;

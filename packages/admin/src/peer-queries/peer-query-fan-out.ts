@@ -60,15 +60,17 @@ export class PeerQueryFanOut {
     this.#nodes = nodes;
   }
 
-  /** `input` may differ per node. `targets` may be the id of one node. */
+  /** `input` may differ per node. `targets` may be the id of one node. A query with its own `timeoutMs` skips no node. */
   async query<Name extends QueryName>(
     name: Name,
     input: Input<Name> | ((node: number) => Input<Name>),
     targets: 'brokers' | 'everybody' | number = 'brokers',
+    timeoutMs?: number,
   ): Promise<ClusterResponses<QueryResult<Name>>> {
     const nowMs = this.#clock.now();
     const suspected = name === 'node' ? [] : this.#skippedFor('any', nowMs);
     const silent = new Map([...suspected, ...this.#skippedFor(name, nowMs), ...this.#skippedFor('node', nowMs)]);
+    if (timeoutMs !== undefined) silent.clear();
     const nodes = this.#nodes();
     // A node that is not registered yet has unknown roles, so it may be a broker.
     const targeted = (await nodes.list()).filter(({ nodeId, roles }) =>
@@ -81,7 +83,7 @@ export class PeerQueryFanOut {
       const { nodeId: node } = target;
       if (silent.has(node)) return;
       try {
-        const response = await nodes.ask(target, name, typeof input === 'function' ? input(node) : input);
+        const response = await nodes.ask(target, name, typeof input === 'function' ? input(node) : input, timeoutMs);
         // The response belongs to the same query. A local response needs no validation.
         const checked = (node === nodes.local ? response : QUERIES[name].answer.parse(response)) as QueryResult<Name>;
         answers.push({ ...checked, node });

@@ -86,7 +86,12 @@ export class ClusterNodes {
   }
 
   /** Runs a query on a node. The response is not validated. Errors: RuntimeError. */
-  async ask({ nodeId, addresses: { grpc } }: KnownNode, query: string, input: object): Promise<object> {
+  async ask(
+    { nodeId, addresses: { grpc } }: KnownNode,
+    query: string,
+    input: object,
+    timeoutMs?: number,
+  ): Promise<object> {
     const own = nodeId === this.local ? this.#local : undefined;
     const { calls } = this.#deps;
     const address = (): string => {
@@ -99,7 +104,9 @@ export class ClusterNodes {
       const { matching } = input as { readonly matching: string }; // the input of this query
       return own ? own.clients(matching) : calls.clients(address(), matching, nodeId);
     }
-    return own ? own.ask(query, input) : calls.ask(address(), { question: query, input }, nodeId);
+    return own
+      ? own.ask(query, input)
+      : calls.ask(address(), { question: query, input, ...(timeoutMs && { timeoutMs }) }, nodeId);
   }
 
   /** Sends a command to a node. Errors: RuntimeError USAGE if the node is unknown or rejects the command. */
