@@ -109,6 +109,7 @@ const MOSTLY_LONG = {
       'platforms',
       'damaged-files',
       'network-partitions',
+      'partial-partition',
       'cluster-recovery',
       'split-roles',
       'embedded-cluster',
