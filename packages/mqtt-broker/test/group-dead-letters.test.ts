@@ -257,6 +257,21 @@ describe('The status of a group [alone: a peer may have the backlog]', () => {
     expect(await status()).toMatchObject({ name: GROUP, isQueue: false, members: [], deadLetters: 1 });
   });
 
+  it('has only the open message after two crashes', async () => {
+    await start();
+    const worker = await subscriber('worker');
+    await publish('jobs/open');
+    await worker.receive('publish');
+    await publish(...jobs(20));
+    await respond(worker);
+    for (let seconds = 0; seconds < 5; seconds++) await test.advance('1s');
+    await test.kill();
+    await test.kill();
+    await test.advance('1s');
+    expect(await status()).toMatchObject({ backlog: 1 });
+    expect(topicsOf(await respond(await subscriber('worker')))).toEqual(['jobs/open']);
+  });
+
   it('ages while a clean session sits on an unstored message', async () => {
     await start({ engine: {} });
     await (await test.connect()).subscribe(GROUP, { qos: 1 });

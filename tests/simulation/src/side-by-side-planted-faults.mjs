@@ -122,6 +122,20 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     changes: [['if (inflight === 0) return false;', 'if (inflight >= 0) return false;']],
   },
   {
+    name: 'retry-overtaken',
+    what: 'a later message of a key is handled before the retry of a rejected one',
+    from: 100_500,
+    file: `${BROKER}/shared-subscriptions/key-order.ts`,
+    changes: [['return this.isSerial ||', 'return false ||']],
+  },
+  {
+    name: 'open-messages-recorded',
+    what: 'the next coordinator of a share group skips the messages that were open',
+    from: 100_500,
+    file: `${BROKER}/shared-subscriptions/acked-offset-tracker.ts`,
+    changes: [['left[shard]?.push(offset);', 'left[shard]?.includes(offset);']],
+  },
+  {
     name: 'suspects-counted',
     what: 'messages in flight beside a poison message become dead letters',
     from: 100_004,

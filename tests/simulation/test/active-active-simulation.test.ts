@@ -38,6 +38,12 @@ describe('active-active brokers under chaos', () => {
     expect(reports.filter(({ calls }) => calls.acknowledged < 50)).toEqual([]);
   });
 
+  it('keep the order of each key through retries', async () => {
+    const reports = await simulate({ from: 100_500, seeds: 2, seconds: 15 });
+    expect(violationsOf(reports)).toEqual([]);
+    expect(reports.filter(({ calls }) => calls.acknowledged < 50)).toEqual([]);
+  });
+
   it('keep the messages of a declared queue while it has no workers', async () => {
     const reports = await simulate({ from: 150_000, seeds: 4, seconds: 15 });
     expect(violationsOf(reports)).toEqual([]);

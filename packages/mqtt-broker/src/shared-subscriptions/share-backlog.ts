@@ -381,9 +381,16 @@ export class ShareBacklog implements CursorOwner {
     else if (this.#assignedInMemory > 0) this.#assignedInMemory--;
   }
 
+  /** Returns the unread ranges, without the messages that were settled before this broker took over the group. */
+  #unsettledRanges(): UnreadRange[] {
+    const ranges = [...(this.#positions?.unreadRanges() ?? [])];
+    if (this.#deliveredAhead === NONE_DELIVERED) return ranges;
+    return [...new Set(ranges.map(({ shard }) => shard))].flatMap((shard) => this.#rangesOf(shard, this.#unassignedIn(shard)));
+  }
+
   /** Locates the messages that no member has acknowledged. `unread` also contains records of other topics. */
   contents(): { readonly unread: RangesByShard; readonly assigned: readonly StoredAt[]; readonly inMemory: number } {
-    const unread = [...(this.#positions?.unreadRanges() ?? [])];
+    const unread = this.#unsettledRanges();
     const assigned = [...this.#assigned.values()];
     const isConsumed = this.group.members.some(({ session }) => session.isConnected);
     for (const [shard, { progress }] of this.#suspended) {

@@ -210,6 +210,7 @@ class BrokerSimulation {
 
   #newWorkQueue(): WorkQueue {
     return new WorkQueue({
+      hasRetries: this.#options.seed % 1_000 >= 500,
       kind: this.#options.seed >= DECLARED_QUEUE_FROM_SEED ? 'declared queue' : 'group',
       world: this.#world,
       network: this.#network,

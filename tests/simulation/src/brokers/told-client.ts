@@ -142,6 +142,10 @@ export class ToldClient {
     return this.#ask(packetId, encodePublish(packet, 5));
   }
 
+  disconnect(): void {
+    this.#socket.write(Buffer.of(0xe0, 0)); // DISCONNECT; the broker closes the socket
+  }
+
   /** Disconnects without DISCONNECT. */
   leave(): void {
     this.#socket.destroy();

@@ -5,6 +5,7 @@
 // Invariants:
 //   - Each acknowledged message is handled or becomes a dead letter. Only poison messages become dead letters.
 //   - The first deliveries of a device's acknowledged messages are in order.
+//   - With a retry delay, they are also handled in order, although workers reject some of them once.
 
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -12,6 +13,7 @@ import { ToldClient, type ToldClientDeps, type ToldConnect } from './told-client
 
 export interface WorkQueueDeps extends ToldClientDeps {
   readonly kind: 'group' | 'declared queue';
+  readonly hasRetries: boolean;
   readonly nodes: readonly number[];
   readonly prng: Prng;
   readonly violate: (what: string) => void;
@@ -33,7 +35,7 @@ export class WorkQueue {
   readonly #acknowledged: string[][] = [];
   /** The position of each payload among the first deliveries. */
   readonly #delivered = new Map<string, number>();
-  readonly #handled = new Set<string>();
+  readonly #handled = new Map<string, number>();
   readonly #deadLetters = new Set<string>();
   #isHealed = false;
   #isEnded = false;
@@ -42,7 +44,8 @@ export class WorkQueue {
     this.#deps = deps;
     const strategy = deps.prng.pick(['hash_client', 'hash_client', 'hash_topic']);
     const filter = deps.kind === 'group' ? '' : 'filter=devices/#';
-    this.shareGroups = [`workers ${filter} strategy=${strategy} ack_timeout=400ms max_deliveries=4`];
+    const limits = deps.hasRetries ? 'max_deliveries=6 retry_delay=20ms max_inflight=2' : 'max_deliveries=4';
+    this.shareGroups = [`workers ${filter} strategy=${strategy} ack_timeout=400ms ${limits}`];
   }
 
   get acknowledged(): number {
@@ -80,11 +83,16 @@ export class WorkQueue {
   /** Stops the clients, and checks the order. */
   end(): void {
     this.#isEnded = true;
-    const positionOf = (payload = '') => this.#delivered.get(payload) ?? Number.NaN;
+    this.#checkOrder(this.#delivered, 'first delivered');
+    if (this.#deps.hasRetries) this.#checkOrder(this.#handled, 'handled');
+  }
+
+  #checkOrder(positions: ReadonlyMap<string, number>, event: string): void {
+    const positionOf = (payload = '') => positions.get(payload) ?? Number.NaN;
     for (const payloads of this.#acknowledged)
       for (const [n, payload] of payloads.entries())
         if (positionOf(payload) < positionOf(payloads[n - 1]))
-          this.#deps.violate(`${payload} was first delivered before ${payloads[n - 1]}`);
+          this.#deps.violate(`${payload} was ${event} before ${payloads[n - 1]}`);
   }
 
   async #publish(clientId: string): Promise<void> {
@@ -116,12 +124,13 @@ export class WorkQueue {
       let state = 'working';
       let work = Promise.resolve();
       const onMessage: ToldConnect['onMessage'] = (payload, acknowledge) => {
+        const failsOnce = this.#deps.hasRetries && !this.#delivered.has(payload) && prng.chance(0.1);
         if (!this.#delivered.has(payload)) this.#delivered.set(payload, this.#delivered.size);
-        const [, , kind = ''] = payload.split(' ');
+        const kind = failsOnce ? 'reject' : (payload.split(' ')[2] ?? '');
         work = work.then(async () => {
           await this.#pause(prng.between(1, 30));
           if (state !== 'working') return;
-          if (kind === 'valid') this.#handled.add(payload);
+          if (kind === 'valid' && !this.#handled.has(payload)) this.#handled.set(payload, this.#handled.size);
           if (kind === 'crash' || kind === 'hang') state = kind;
           else acknowledge(kind === 'valid' ? ReasonCode.success : ReasonCode.unspecifiedError);
         });
@@ -130,8 +139,9 @@ export class WorkQueue {
       const untilMs = this.#deps.world.nowMs + prng.between(200, 8_000);
       while (client?.isOpen && state !== 'crash' && this.#deps.world.nowMs < untilMs && !this.#isScaledToZero())
         await this.#pause(50);
+      if (this.#deps.hasRetries && state === 'working' && prng.chance(0.5)) client?.disconnect();
+      else client?.leave();
       state = 'crash';
-      client?.leave();
       await this.#pause(prng.pick([0, 20, 500]));
     }
   }

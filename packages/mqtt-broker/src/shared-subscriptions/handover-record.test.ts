@@ -1,0 +1,22 @@
+import { expect, it } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/memory';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { HandoverRecord } from './handover-record.js';
+
+const name = { group: 'g', filter: 'jobs' };
+
+it('skips no message of a renumbered shard, or at an offset that the log has reused', async () => {
+  const clock = new ManualClock();
+  const meta = createMemoryMeta({ clock });
+  const start = async (ids: string[], ends: number[]) => {
+    const record = new HandoverRecord(meta, { tenant: 't', clock, logger: nullLogger, shards: { ids: ids as never } });
+    await record.load(ends);
+    return record;
+  };
+  const backlog = { name, deliveredAhead: () => ({ to: [9, 5], left: [[], [1, 4]] }) };
+  await (await start(['a', 'b'], [9, 9])).leave({ owners: () => [backlog as never], hasAllCursors: true });
+  await start(['b', 'c'], [3, 9]);
+  const settled = (await start(['b', 'c'], [9, 9])).of(name);
+  expect([0, 1].map((shard) => settled.from({ shard, offset: 0 }))).toEqual([{ to: 3, left: [1] }, { to: 0, left: [] }]);
+});
