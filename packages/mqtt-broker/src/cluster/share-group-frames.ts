@@ -10,9 +10,10 @@
 //   24 assignmentOutcome   u32 number, u8 outcome; optionally u8 1 if the member is excluded, and JSON: OutcomeDetails
 //
 // Flags: 0x03 the member's QoS, 0x04 Retain As Published, 0x08 has a subscription identifier, 0x10 the message is
-// stored in a message shard, 0x20 monitored, 0x40 must be sent alone, 0x80 has details. A monitored message has u32
+// stored in a message shard, 0x20 monitored, 0x40 a suspect, 0x80 has details. A monitored message has u32
 // connection and u32 timeout in ms before the client id. It is sent only to a member that was reported with a
 // `connection`. Details follow the timeout, as u32 length and JSON: Monitoring. They need the feature `deliveryDetails`.
+// Without them, a suspect is sent alone.
 //
 // An outcome from 0x80 is the member's reason code. Brokers up to 0.4 ignore the details, and act on the bytes alone.
 
@@ -114,7 +115,7 @@ const Flag = {
   identifier: 0x08,
   stored: 0x10,
   monitored: 0x20,
-  alone: 0x40,
+  suspect: 0x40,
   details: 0x80,
 } as const;
 assert(Object.values(Flag).reduce((sum, bits) => sum + bits, 0) === 0xff, 'flags must not share bits');
@@ -199,7 +200,7 @@ export function encodeForwarded(
   bytes.writeUInt32BE((at?.offset ?? 0) >>> 0, 15);
   bytes.writeUInt16BE(nameBytes, 19);
   if (isMonitored) {
-    bytes[4] |= Flag.monitored | (monitoring.batchMax === 1 ? Flag.alone : 0);
+    bytes[4] |= Flag.monitored | (monitoring.batchMax === undefined ? 0 : Flag.suspect);
     bytes.writeUInt32BE(connection, HEAD_BYTES);
     bytes.writeUInt32BE(monitoring.timeoutMs, HEAD_BYTES + 4);
   }
@@ -243,7 +244,7 @@ export function decodeForwarded(content: Buffer): ForwardedMessage {
 
 function decodeMonitoring(content: Buffer, flags: number, end: number): Monitoring {
   const timeoutMs = content.readUInt32BE(HEAD_BYTES + 4);
-  if ((flags & Flag.details) === 0) return { timeoutMs, batchMax: flags & Flag.alone ? 1 : undefined };
+  if ((flags & Flag.details) === 0) return { timeoutMs, batchMax: flags & Flag.suspect ? 1 : undefined };
   const { batchMax, failures, group } = object(JSON.parse(content.toString('utf8', DETAILS_AT, end)), 'monitoring');
   const name = group === undefined ? undefined : object(group, 'group');
   return {

@@ -18,5 +18,8 @@ it('skips no message of a renumbered shard, or at an offset that the log has reu
   await (await start(['a', 'b'], [9, 9])).leave({ owners: () => [backlog as never], hasAllCursors: true });
   await start(['b', 'c'], [3, 9]);
   const settled = (await start(['b', 'c'], [9, 9])).of(name);
-  expect([0, 1].map((shard) => settled.from({ shard, offset: 0 }))).toEqual([{ to: 3, left: [1] }, { to: 0, left: [] }]);
+  expect([0, 1].map((shard) => settled.from({ shard, offset: 0 }))).toEqual([
+    { to: 3, left: [1] },
+    { to: 0, left: [] },
+  ]);
 });

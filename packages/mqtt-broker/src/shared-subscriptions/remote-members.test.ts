@@ -6,6 +6,7 @@ import {
   decodeGroupUpdate,
   decodeMembership,
   decodeOutcome,
+  encodeForwarded,
   encodeGroupUpdate,
   encodeMembership,
   encodeOutcome,
@@ -57,6 +58,28 @@ it.each([
 ] as const)('the outcome %j means %j to a broker that ignores its details', (outcome, plain) => {
   const content = encodeOutcome(1, outcome);
   expect([decodeOutcome(content).outcome, decodeOutcome(content.subarray(0, 6)).outcome]).toEqual([outcome, plain]);
+});
+
+it('a suspect is sent alone while a broker does not support batches of suspects', () => {
+  const fields = { topicName: 'a', payload: Buffer.of(1), qos: 1, retain: false, properties: undefined } as const;
+  const message = new OutgoingMessage(
+    { ...fields, publisherId: 'p', publishedAtMs: 5, expiresAtMs: undefined },
+    0,
+    'own',
+  );
+  const terms = { qos: 1, retainAsPublished: false, subscriptionIdentifiers: undefined } as const;
+  const sent = {
+    number: 1,
+    clientId: 'c',
+    terms,
+    at: undefined,
+    connection: 1,
+    monitoring: { timeoutMs: 0, batchMax: 4 },
+  };
+  const received = [true, false].map((isSupported) =>
+    decodeForwarded(encodeForwarded(message, sent, () => isSupported)),
+  );
+  expect(received.map(({ monitoring }) => monitoring?.batchMax)).toEqual([4, 1]);
 });
 
 it('assigns a client no more than its capacity, and reclaims messages that its broker does not confirm', () => {

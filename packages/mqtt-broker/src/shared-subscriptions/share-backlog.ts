@@ -385,7 +385,9 @@ export class ShareBacklog implements CursorOwner {
   #unsettledRanges(): UnreadRange[] {
     const ranges = [...(this.#positions?.unreadRanges() ?? [])];
     if (this.#deliveredAhead === NONE_DELIVERED) return ranges;
-    return [...new Set(ranges.map(({ shard }) => shard))].flatMap((shard) => this.#rangesOf(shard, this.#unassignedIn(shard)));
+    return [...new Set(ranges.map(({ shard }) => shard))].flatMap((shard) =>
+      this.#rangesOf(shard, this.#unassignedIn(shard)),
+    );
   }
 
   /** Locates the messages that no member has acknowledged. `unread` also contains records of other topics. */
