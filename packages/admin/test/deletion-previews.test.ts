@@ -284,7 +284,10 @@ it('the backlog of a group is shown with its member, and its deletion is listed 
   await api.broker.restart();
   expect(api.broker.broker.stats.lossesUnconfirmed).toBe(0);
   const message = /^10 messages of "\$share\/g\/q\/worker\/#", deleted .*: an operator deleted the session$/;
-  expect((await call('confirmLosses')).body.confirmed).toMatchObject([{ message: expect.stringMatching(message) }]);
+  expect((await call('confirmLosses')).body.confirmed).toMatchObject([
+    { message: expect.stringMatching(message) },
+    { cause: 'sessionEnded', queues: [{ name: '$share/g/q/cleanWorker/#', messageCount: EACH }] }, // by the restart
+  ]);
   expect((await call('listLosses')).body.items).toEqual([]);
 });
 

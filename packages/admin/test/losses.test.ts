@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { confirmLosses, listLosses } from '../src/operations/data-losses.js';
 import { getDiagnosis } from '../src/operations/diagnosis.js';
 import { DashboardFixture } from './dashboard-fixture.js';
@@ -6,7 +7,8 @@ import { DashboardFixture } from './dashboard-fixture.js';
 const GROUP = '$share/g/jobs';
 
 it('lists routine discards only on request, keeps them after a confirmation, and shows them in "why"', async () => {
-  await using api = await DashboardFixture.start({});
+  const meta = createMemoryMeta();
+  await using api = await DashboardFixture.start({ meta, broker: { meta } });
   await api.logIn();
   const { broker: test } = api;
   const filters = { pump: 'jobs', valve: 'jobs', worker: GROUP };

@@ -1,13 +1,14 @@
 // A single node in this process. The end-to-end tests run three processes.
 
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
-import { createServer } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PerformanceObserver } from 'node:perf_hooks';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { campaign } from '@robustmq/meta-raft/client';
+import { encodeConnect, encodeSubscribe } from '@robustmq/mqtt-broker/client';
 import fc from 'fast-check';
 import { type ClusterBrokerOptions, createClusterBroker } from '../src/index.js';
 
@@ -132,4 +133,36 @@ it('leaves no monitor of the process behind', async () => {
   const observe = jest.spyOn(PerformanceObserver.prototype, 'observe');
   await cycle();
   expect(observe).not.toHaveBeenCalled();
+});
+
+it('tells the application about a discard', async () => {
+  const events = new EventEmitter();
+  const hooks = { onDiscard: (discard: object) => events.emit('discard', discard) };
+  await using broker = await start({ hooks, port: 0, host: '127.0.0.1' });
+  const socket = connect(broker.addresses[0]?.port ?? 0, '127.0.0.1').on('error', () => {});
+  const login = { clientId: 'c', username: undefined, password: undefined, will: undefined, bridge: false };
+  const subscription = {
+    topicFilter: 't',
+    qos: 1,
+    noLocal: false,
+    retainAsPublished: false,
+    retainHandling: 0,
+  } as const;
+  for (const packet of [
+    encodeConnect({
+      ...login,
+      protocolVersion: 5,
+      cleanStart: true,
+      keepAlive: 0,
+      properties: { maximumPacketSize: 200 },
+    }),
+    encodeSubscribe({ packetId: 1, subscriptions: [subscription], properties: undefined }, 5),
+  ]) {
+    socket.write(packet);
+    await once(socket, 'data');
+  }
+  const heard = once(events, 'discard');
+  await broker.publish({ topicName: 't', payload: 'x'.repeat(300), qos: 1 });
+  expect(await heard).toMatchObject([{ queue: 'c', cause: 'tooLarge', messages: 1 }]);
+  socket.destroy();
 });

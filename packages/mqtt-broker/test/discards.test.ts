@@ -219,7 +219,7 @@ it('UNSUBSCRIBE records the unsent messages that no other filter keeps', async (
   await client.unsubscribe('a/#');
   expect(await recorded()).toEqual(['c 3 unsubscribed']);
   await test.restart(); // the message in flight is not sent again
-  expect(await recorded()).toEqual(['c 1 unsubscribed', 'c 3 unsubscribed']);
+  expect(await recorded()).toEqual(['c 4 unsubscribed']);
 });
 
 it('a lower limit that invalidates a stored subscription records its backlog', async () => {

@@ -6,6 +6,7 @@ import { ErrorText } from '../components/error-text.js';
 import { SegmentedControl } from '../components/segmented-control.js';
 import { change, dryRun } from '../data/api-client.js';
 import type { DataLoss, DataLossList } from '../data/api-types.js';
+import { hasRole } from '../data/login-state.js';
 import { enumParam } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
 import { clockTime, formatInteger } from '../format.js';
@@ -50,9 +51,9 @@ export function Losses(): JSX.Element {
         <h1>Losses</h1>
       </div>
       <p>Messages that were discarded before delivery, and damaged data. Routine discards need no confirmation.</p>
-      <div class="row">
+      <div class="row after">
         <SegmentedControl label="Show" choices={SHOWN} chosen={shown} onPick={show} />
-        {data?.items.some(({ routine }) => !routine) && (
+        {hasRole('admin') && data?.items.some(({ routine }) => !routine) && (
           <Confirm
             label="Confirm all…"
             verb="Confirm the losses"

@@ -3,7 +3,7 @@
 
 import { at } from '@robustmq/stdx/at';
 import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
-import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
+import { forEachTimeSliced, SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import type { StoredAt } from '../log/message-position.js';
 import { containsOffset, countOffsets, type OffsetRange } from '../log/offset-ranges.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
@@ -42,6 +42,7 @@ export class DeletedQueueCounter {
   readonly #ranges: Map<number, number>[];
   /** By shard, the parts of those ranges that could not be read. */
   readonly #unread: OffsetRange[][];
+  readonly #slice: SharedTimeSlice;
   #undispatchedFrom: readonly number[] | undefined;
   #deadlineMs: number;
   #pagesLeft: number;
@@ -50,6 +51,7 @@ export class DeletedQueueCounter {
   constructor(deps: LogInspectionDeps, tallies: readonly QueueTally[]) {
     this.#deps = deps;
     this.#tallies = tallies;
+    this.#slice = new SharedTimeSlice(deps.clock);
     this.#ranges = deps.ids.map(() => new Map());
     this.#unread = deps.ids.map(() => []);
     this.#deadlineMs = deps.clock.now() + BUDGET.ms;
@@ -102,28 +104,32 @@ export class DeletedQueueCounter {
           return;
         }
         if (page.isDeleted) unread.push({ from: offset, to: page.next });
-        await forEachTimeSliced(clock, page.records, (record) => {
-          if (record.message !== undefined) this.#match(record.message, { shard, offset: record.offset });
-        });
-        await nextTurn(clock); // a count must not delay clients
         offset = page.next;
+        for (const { message, offset: current } of page.records) {
+          if (clock.now() >= this.#deadlineMs) {
+            offset = current;
+            break;
+          }
+          if (message !== undefined) await this.#match(message, { shard, offset: current });
+        }
+        await nextTurn(clock); // a count must not delay clients
       }
   }
 
-  #match(message: OutgoingMessage, position: StoredAt): void {
+  #match(message: OutgoingMessage, position: StoredAt): Promise<void> {
     const { shard, offset } = position;
     const lists = [this.#unfiltered];
     this.#byFilter.collect(message.topicName, lists);
     const field = message.isExpiredAt(expiryNow(this.#deps.clock, message)) ? 'expired' : 'messages';
-    for (const tally of new Set(lists.flat())) {
+    return this.#slice.visit(distinct(lists), (tally) => {
       const { stored, undispatched } = tally.backlog;
-      if (offset < (tally.recordedTo[shard] ?? 0)) continue;
+      if (offset < (tally.recordedTo[shard] ?? 0)) return;
       for (const part of stored)
         if (part.shard === shard && containsOffset(part.ranges, offset) && part.includes(message, position))
           tally[field]++;
       if (undispatched && offset >= (undispatched.from[shard] ?? 0) && undispatched.includes(message, position))
         tally[field]++;
-    }
+    });
   }
 
   #estimate(tally: QueueTally): void {
@@ -143,4 +149,14 @@ export class DeletedQueueCounter {
     const response = request().catch(() => undefined);
     return (await waitAtMost(clock, leftMs, response)) === 'done' ? await response : undefined;
   }
+}
+
+/** Lazy, because one message may be queued for a whole fleet. */
+function* distinct<Item>(lists: readonly (readonly Item[])[]): Generator<Item> {
+  const seen = new Set<Item>();
+  for (const list of lists)
+    for (const item of list) {
+      if (!seen.has(item)) yield item;
+      seen.add(item);
+    }
 }

@@ -2,8 +2,8 @@
 // come under memory pressure. Each queue is used once, so that one record cannot make up for the lack of another.
 //
 // Invariants:
-//   - Each acknowledged message is delivered, is a dead letter, or is in the stored records of its queue. Only a broker
-//     that ends soon after a discard may lose its record.
+//   - Each acknowledged message is delivered, is a dead letter, or is in the stored records of its queue. A queue is
+//     exempt if a broker process ended while it was in use, because records are written after the discard.
 //   - Without faults, exact records count no message twice, and none that was delivered.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
