@@ -18,7 +18,7 @@ it.each([
   { byDefault: 'deny', rules: [ALLOW], login: ['deny all #'], reads: [] },
   { byDefault: 'deny', rules: [ALLOW, 'deny all #'], login: ['deny all plant/secret'], reads: ['open'] },
 ] as { byDefault: 'allow' | 'deny'; rules: string[]; login?: string[]; reads: string[] }[])(
-  'with $rules, login $login and default $byDefault, the readable dead letters of a bridge are $reads',
+  'the rules apply to the dead letters of a bridge: %j',
   ({ byDefault, rules, login, reads }) => {
     const acl = new Acl(
       rules.map((rule) => parseAclRule(rule)),
