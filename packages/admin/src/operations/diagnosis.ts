@@ -158,11 +158,23 @@ async function explainNoConnection(
       recommendations: [banAdvice(ban, request)],
     };
   const checks = [passed('Bans', 'No ban applies.')];
-  if (found !== undefined && found.state !== 'away') return { message: `${client} is connected.`, checks };
   const { items } = await findEvents(cluster, { client, limit: EVENTS_MAX });
   const refused = items.find(
     ({ type, topic }) => (type === 'refused' && topic === undefined) || type.startsWith('disconnected'),
   );
+  const isConnected = found !== undefined && found.state !== 'away';
+  const takeover = items.find(
+    ({ refusalCause, username }) => refusalCause === 'session_owner' && username !== found?.user,
+  );
+  if (takeover !== undefined && found?.user && (isConnected || takeover === refused || request.user !== found.user)) {
+    const other = takeover.username === undefined ? 'An anonymous client' : `The user ${takeover.username}`;
+    return {
+      message: `${client} is ${isConnected ? 'connected' : 'offline'}, and its session belongs to the user ${found.user}. ${other} was refused this client id.`,
+      checks: [...checks, failed('Session owner', takeover.message)],
+      recommendations: [refusalAdvice(takeover, request)],
+    };
+  }
+  if (isConnected) return { message: `${client} is connected.`, checks };
   if (refused !== undefined && refused.type !== 'refused') {
     const how = refused.type === 'disconnected' ? 'disconnected' : 'was disconnected by the broker';
     return {
