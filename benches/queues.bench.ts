@@ -23,6 +23,7 @@ const ROWS = {
 
 interface Contender {
   readonly name: string;
+  /** For each node, because they compile their code on one core. */
   readonly warmUpMs: number;
   readonly clients: QueueClients;
   /** Starts nodes that have the queue. `ports` accept its clients. */
@@ -33,7 +34,7 @@ const freePorts = (count: number): Promise<number[]> => Promise.all(Array.from({
 
 const ours: Contender = {
   name: OURS,
-  warmUpMs: 4000,
+  warmUpMs: 3000,
   clients: mqttClients,
   start: async (count) => {
     const peers = await freePorts(count);
@@ -46,7 +47,7 @@ const ours: Contender = {
 
 const jetStream = (peer: NatsPeer): Contender => ({
   name: peer.name,
-  warmUpMs: 500,
+  warmUpMs: 200,
   clients: jetStreamClients,
   start: async (count) => {
     const [ports, routes] = [await freePorts(count), await freePorts(count === 1 ? 0 : count)];
@@ -65,7 +66,7 @@ export async function run({ quick, rounds }: BenchContext): Promise<Report> {
         const record = samples.recorder(name, round);
         const { nodes, ports } = await start(count);
         const runFor = await connectClients(clients, (n) => at(ports, (round + n) % count));
-        await runFor(quick ? 0 : warmUpMs);
+        await runFor(quick ? 0 : count * warmUpMs);
         let jobs = 0;
         const measure = async (): Promise<void> => {
           const ms = await elapsedMs(async () => {

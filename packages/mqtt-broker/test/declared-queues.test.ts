@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import { BROKER_KEYS } from '../src/cluster/broker-list.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
@@ -173,6 +173,24 @@ it('warns where shards weaken the order', async () => {
   expect(warnings).toEqual([expect.stringContaining('group q uses hash_topic with 2')]);
   await start(1, options, shareGroups);
   expect((await status()).map((one) => one.warnings.length)).toEqual([1, 0, 0]);
+});
+
+it('queues at different offsets do not read the log again for each acknowledgement', async () => {
+  await start(1, {}, ['q filter=t/# max_inflight=1', 'r filter=u/# max_inflight=1']);
+  await publish(...Array(50).fill('t/1'), ...Array(50).fill('u/1'));
+  const read = jest.spyOn(on(0).storage, 'read');
+  const worker = await cluster.connect(on(0), { clientId: 'worker' });
+  for (const filter of ['$share/q/t/#', '$share/r/u/#']) worker.subscribe(filter, { qos: 1 });
+  for (let turn = 0; turn < 100; turn++) await cluster.pass(1);
+  expect([worker.payloads.length, read.mock.calls.length]).toEqual([100, 2]);
+});
+
+it('members from before the declaration get jobs at QoS 1, or none', async () => {
+  await start(1);
+  const [lossy, exact] = [await join('t/#', 0), await join('t/#', 2)];
+  await declare('q filter=t/#');
+  await publish('t/1', 't/2');
+  expect([lossy.received, exact.received]).toMatchObject([[], [{ qos: 1 }, { qos: 1 }]]);
 });
 
 it('the configuration and a request never silently undo each other', async () => {

@@ -20,9 +20,11 @@ import {
   StorageError,
   type StoredRecord,
 } from '@robustmq/storage-adapter';
+import { LRUCache } from 'lru-cache';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import { type MessagePage, type MessageRange, pageFrom, type ReadMessage } from './message-page.js';
+import type { StoredAt } from './message-position.js';
 import { ReadCoalescer } from './read-coalescer.js';
 import { RecordCounter } from './record-counter.js';
 import { StoredMessage } from './stored-message.js';
@@ -35,6 +37,8 @@ const RESEND_PAGE_RECORDS = 64;
 const READ_AHEAD = { maxRecords: 64, maxBytes: 16 * 1024 };
 /** The number of cached pages of one-record reads, for all shards together. */
 const SMALL_PAGES_MAX = 16;
+/** The limits of keep(). A page soon expires, because retention may delete its records. */
+const KEPT_PAGES = { max: 64, validMs: 1000 };
 
 interface CachedPage {
   readonly shard: number;
@@ -52,6 +56,8 @@ export class CachedPageReader {
   readonly #cache: (CachedPage | undefined)[] = [];
   /** Newest first. */
   #smallPages: readonly CachedPage[] = [];
+  /** By shard and consumer. */
+  readonly #kept = new LRUCache<string, CachedPage & { readonly untilMs: number }>({ max: KEPT_PAGES.max });
   readonly #reads: ReadCoalescer[] = [];
   readonly #failures: RateLimitedLog;
   readonly counter: RecordCounter;
@@ -89,7 +95,7 @@ export class CachedPageReader {
    */
   async read(shard: number, range: MessageRange): Promise<MessagePage> {
     const { from } = range;
-    const cached = this.#cachedPage(shard, from);
+    const cached = this.#takeKept(shard, range) ?? this.#cachedPage(shard, from);
     if (cached !== undefined) return pageFrom(cached, from);
     this.#reads[shard] ??= new ReadCoalescer((wanted) => this.#readPage(shard, wanted));
     return await this.#reads[shard].read(range);
@@ -115,6 +121,25 @@ export class CachedPageReader {
     if (filter === undefined) this.#cache[shard] = { shard, from, page };
     this.bytesOmitted += omittedBytes;
     return page;
+  }
+
+  /** Keeps a partly consumed page for the consumer's next read, which starts at `offset`. */
+  keep(consumer: string, { shard, offset }: StoredAt, page: MessagePage): void {
+    if (page.messages.some(({ message }) => message.payload.length > PAGE_BYTES)) return;
+    this.#kept.set(`${shard} ${consumer}`, {
+      shard,
+      from: offset,
+      page,
+      untilMs: this.clock.now() + KEPT_PAGES.validMs,
+    });
+  }
+
+  #takeKept(shard: number, { from, consumer }: MessageRange): MessagePage | undefined {
+    if (this.#kept.size === 0) return undefined;
+    const key = `${shard} ${consumer}`;
+    const kept = this.#kept.get(key);
+    this.#kept.delete(key);
+    return kept?.from === from && this.clock.now() < kept.untilMs ? kept.page : undefined;
   }
 
   /** Logs a consumer's read failure. */

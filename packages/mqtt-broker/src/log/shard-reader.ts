@@ -13,6 +13,8 @@ export interface LogConsumer {
   readonly consumer: string;
   /** The name under which those messages are recorded as discarded. Undefined if it reads for all queues. */
   readonly queue?: string | undefined;
+  /** Whether it may take only a few messages at a time, so that the rest of a page is worth keeping. */
+  readonly keepsPage?: boolean;
   /** Performs one step of the work that must precede reading. Returns undefined when none is left. */
   readonly beforeReading?: () => Promise<void> | undefined;
   /** Returns the next range to read, or undefined if the consumer is caught up or has no capacity. */
@@ -103,6 +105,7 @@ export class ShardReader {
       if (offset >= end) break;
       const at = { shard, offset };
       if (this.#consumer.offer(message, at, expiryNow(this.#reader.clock, message)) === 'taken') continue;
+      if (this.#consumer.keepsPage) this.#reader.keep(this.#consumer.consumer, at, page);
       this.#consumer.moveTo(at);
       return 'refused';
     }

@@ -263,6 +263,7 @@ export class ShareDispatcher {
     return new ShardReader(this.#deps.reader, {
       consumer: backlog.consumer,
       queue: backlog.shareName,
+      keepsPage: true,
       next: () => this.#next(backlog),
       endOfRange: (range) => backlog.endOfRange(range),
       offer: (message, at, nowMs) => {
