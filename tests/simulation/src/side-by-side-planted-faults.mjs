@@ -286,12 +286,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'neither of two concurrent CONNECTs with one client id succeeds',
     seconds: 1,
     file: `${CLUSTER}/session-takeover.ts`,
-    changes: [
-      [
-        'if (own !== undefined && (own > ticket || (own === ticket && epoch > from.epoch))) {',
-        'if (own !== undefined && epoch > 0) {',
-      ],
-    ],
+    changes: [['own > ticket || (own === ticket && epoch > from.epoch)', 'epoch > 0']],
   },
   {
     name: 'cursor-without-generation',
