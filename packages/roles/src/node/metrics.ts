@@ -22,7 +22,7 @@ export function registerMemoryMetrics(
   metrics.gauge(
     {
       name: 'memory_resident_threshold_ratio',
-      help: 'The fraction of the limit below which no connection is turned away.',
+      help: 'The fraction of the limit from which new connections may be turned away.',
     },
     () => memory.residentThreshold,
   );
