@@ -90,7 +90,10 @@ export class FencedMetaClient implements MetaClient, AsyncDisposable {
     const { when, then, otherwise = [] } = check.object('transaction', transaction);
     check.array('when', when);
     if (this.#fencedError) throw this.#fencedError; // fencing is permanent
-    const result = await this.#inner.transact({ when: [...when, this.#fenceCondition], then, otherwise }, options);
+    const result = await this.#inner.transact(
+      { ...transaction, when: [...when, this.#fenceCondition], then, otherwise },
+      options,
+    );
     if (result.succeeded) return result;
     // Check the fence only after a failure, because most transactions succeed. The fence only rises. If it equals this
     // client's epoch now, it also did during the transaction.

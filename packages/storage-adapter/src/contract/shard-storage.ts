@@ -138,7 +138,6 @@ const OPTIONS = {
   'deleteShard()': ['keepOffsets'],
   'append()': ['producer', 'ifEnd', 'priority', 'feedHints'],
   'read()': ['from', 'maxRecords', 'maxBytes'],
-  'readByKey()': ['key'],
   'readByTag()': ['tag', 'from', 'maxRecords', 'maxBytes'],
   'watch()': ['signal'],
   'follow()': ['from', 'signal', 'onTrimmed'],
@@ -335,7 +334,6 @@ export abstract class ShardStorage implements AsyncDisposable {
   /** Returns the latest record with a key, if there is one. Errors: SHARD_NOT_FOUND, NOT_SUPPORTED. */
   async readByKey(shard: string, query: string | KeyQuery): Promise<StoredRecord | undefined> {
     const id = this.#target(shard);
-    this.#checkOptions('readByKey()', query);
     const key = check.string('key', typeof query === 'object' ? query?.key : query);
     if (!this.capabilities.readByKey) throw unsupported('readByKey');
     return await this._readByKey(id, { key });
