@@ -11,6 +11,8 @@ import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
 import type { Session } from './session.js';
 
 const LAST_MS = 3_600_000;
+/** A fleet that went offline together expires together. This many sessions take a few milliseconds. */
+const EXPIRIES_PER_TURN = 64;
 
 /** How far NTP may step back a clock that has drifted. */
 const CLOCK_BACK_MS_MAX = 10_000;
@@ -25,6 +27,9 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
   readonly #clock: Clock;
   readonly #onDue: (session: Expiring) => void;
   readonly #review: TimeSlicedLoop<Expiring>;
+  /** The sessions that are due, and wait for a later event-loop iteration. */
+  readonly #due = new Set<Expiring>();
+  #expiredThisTurn = 0;
   #nextReview: Timer | undefined;
   #state: 'open' | 'closed' = 'open';
 
@@ -50,6 +55,7 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
 
   cancel(session: Expiring): void {
     session.expiryTimer?.cancel();
+    this.#due.delete(session);
     session.expiresAtMs = undefined;
   }
 
@@ -72,9 +78,27 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
     session.expiresAtMs = undefined;
     session.expiryTimer = this.#clock.setTimer(leftMs, () => {
       if (isLate(this.#clock, dueMs))
-        session.expiryTimer = this.#clock.setTimer(READING_MS, () => this.#onDue(session));
-      else this.#onDue(session);
+        session.expiryTimer = this.#clock.setTimer(READING_MS, () => this.#expire(session));
+      else this.#expire(session);
     });
+  }
+
+  #expire(session: Expiring): void {
+    if (this.#expiredThisTurn === EXPIRIES_PER_TURN) {
+      this.#due.add(session);
+      return;
+    }
+    if (this.#expiredThisTurn++ === 0) this.#clock.setImmediate(() => this.#nextTurn());
+    this.#onDue(session);
+  }
+
+  #nextTurn(): void {
+    this.#expiredThisTurn = 0;
+    for (const session of this.#due) {
+      this.#due.delete(session);
+      this.#expire(session);
+      if (this.#expiredThisTurn === EXPIRIES_PER_TURN) return;
+    }
   }
 }
 
