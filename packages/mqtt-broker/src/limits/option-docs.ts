@@ -171,8 +171,8 @@ export interface OptionDocs {
    */
   queuedBytesMax: unknown;
   /**
-   * Maximum number of persistent sessions. Each uses about ten kilobytes of memory until it expires. Default:
-   * 1,000,000.
+   * Maximum number of persistent sessions. Each uses about 5 KiB of memory (3.4 KiB of heap) until it expires.
+   * Default: 1,000,000.
    */
   sessionsMax: unknown;
   /** Maximum subscriptions per session. Default: 100,000. */

@@ -441,7 +441,8 @@ export const SESSION_OPTIONS = {
   },
   /** Default 1,000,000. Further sessions are refused with 0x97. */
   sessionsMax: {
-    description: 'Maximum number of persistent sessions. Each uses about ten kilobytes of memory until it expires.',
+    description:
+      'Maximum number of persistent sessions. Each uses about 5 KiB of memory (3.4 KiB of heap) until it expires.',
     setting: 'mqtt.limits.max_sessions',
     standard: 1_000_000,
     low: 1,

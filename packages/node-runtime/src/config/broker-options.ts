@@ -178,7 +178,8 @@ export const BROKER_OPTIONS = {
       standard: 1000000,
       low: 1,
       high: 9007199254740991,
-      sentence: 'Maximum number of persistent sessions. Each uses about ten kilobytes of memory until it expires.',
+      sentence:
+        'Maximum number of persistent sessions. Each uses about 5 KiB of memory (3.4 KiB of heap) until it expires.',
     },
     max_subscriptions: {
       standard: 100000,
