@@ -12,7 +12,7 @@ import { configure } from '../src/robustmq.js';
 
 const UNSUPPORTED = 'UnsupportedVersionException';
 
-/** The listener's result of each operation that differs, and the words with which docs/kafka.md states that. */
+/** The listener's result of each operation that differs, and the words with which docs/reference/kafka.md states that. */
 const DIFFERENCES: Readonly<Record<string, readonly [result: string, guide: string]>> = {
   'sum of end offsets': ['3', 'All partitions have the offsets of the whole stream'],
   'subscribe with the consumer protocol': [UNSUPPORTED, '`group.protocol=consumer`'],
@@ -66,7 +66,7 @@ describeWith('java')('the listener', () => {
   });
 });
 
-it('the guide states each difference', () => {
-  const guide = readFileSync(new URL('../../../docs/kafka.md', import.meta.url), 'utf8').replace(/\s+/g, ' ');
+it('the reference states each difference', () => {
+  const guide = readFileSync(new URL('../../../docs/reference/kafka.md', import.meta.url), 'utf8').replace(/\s+/g, ' ');
   expect(Object.values(DIFFERENCES).filter(([, words]) => !guide.includes(words))).toEqual([]);
 });
