@@ -3,8 +3,8 @@
 //
 // Populates a data directory with the server that LAUNCHER starts (tests/e2e/build-earlier.mjs builds one), and
 // stores it in past/ four times: NAME-killed, NAME-stopped (after a graceful shutdown), NAME-imported (the directory
-// began as the import of a Mosquitto, which must be installed) and NAME-backup. NAME-fleet has the state of
-// src/past-fleet.ts. test/data-directories.test.ts opens them.
+// began as the import of a Mosquitto, which must be installed) and NAME-backup. NAME-fleet and NAME-queues have the
+// state of src/past-fleet.ts and src/past-queues.ts. test/data-directories.test.ts opens them.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -24,6 +24,7 @@ const modules = [
   './src/deployment.ts',
   './src/past.ts',
   './src/past-fleet.ts',
+  './src/past-queues.ts',
   './src/programs.ts',
   '@robustmq/e2e/server-process',
 ];
@@ -39,8 +40,18 @@ await build({
   external: ['kafkajs', 'mqtt', 'mqtt-packet'],
   logLevel: 'warning',
 });
-const { clientPrograms, deploy, freePort, leaveBehind, leaveFleet, leaveInMosquitto, PAST_SETTINGS, TOKEN_FILE } =
-  await import(pathToFileURL(join(bundles, 'write-past.mjs')).href);
+const {
+  clientPrograms,
+  deploy,
+  freePort,
+  GENERATED,
+  leaveQueues,
+  leaveBehind,
+  leaveFleet,
+  leaveInMosquitto,
+  PAST_SETTINGS,
+  TOKEN_FILE,
+} = await import(pathToFileURL(join(bundles, 'write-past.mjs')).href);
 
 mkdirSync(join(here, 'past'), { recursive: true });
 const clients = clientPrograms();
@@ -50,6 +61,7 @@ const variants = {
   imported: { signal: 'SIGTERM', prepare: importMosquitto },
   backup: { signal: 'SIGKILL', directory: 'backup' },
   fleet: { signal: 'SIGKILL', populate: leaveFleet, files: [] },
+  queues: { signal: 'SIGTERM', populate: leaveQueues, files: [GENERATED.file] },
 };
 for (const [variant, options] of Object.entries(variants)) {
   const { signal, prepare, populate = leaveBehind, directory = '1', files = [TOKEN_FILE] } = options;

@@ -28,6 +28,7 @@ import {
   WORKER,
 } from '../src/past.js';
 import { BACKEND, DEVICES, FLEET_SETTINGS } from '../src/past-fleet.js';
+import { GENERATED } from '../src/past-queues.js';
 import { clientPrograms } from '../src/programs.js';
 
 const archives = fileURLToPath(new URL('../past', import.meta.url));
@@ -41,7 +42,8 @@ it.each(readdirSync(archives))('opens %s', async (name) => {
     await promisify(execFile)('tar', ['-xzf', join(archives, name), '-C', root]);
     if (name.includes('backup')) await restore(root);
   };
-  const [settings, find] = name.includes('fleet') ? [FLEET_SETTINGS, findFleet] : [PAST_SETTINGS, findAgain];
+  const settings = name.includes('fleet') ? FLEET_SETTINGS : PAST_SETTINGS;
+  const find = name.includes('fleet') ? findFleet : name.includes('queues') ? findQueues : findAgain;
   const deployment = await deploy('one node', { settings, prepare });
   try {
     await find(deployment, clients);
@@ -90,6 +92,17 @@ async function findImported({ broker }: Deployment): Promise<void> {
       expect(await inbox.before('the end')).toEqual(queued);
       await leave();
     }
+}
+
+async function findQueues(deployment: Deployment, clients: readonly ClientProgram[]): Promise<void> {
+  const password = await readFile(join(deployment.root, GENERATED.file), 'utf8');
+  const login = { username: GENERATED.username, password };
+  for (const client of clients.slice(0, 1)) {
+    const worker = await client.listen(deployment.broker, { filters: ['$share/kept/jobs/#'], login });
+    expect((await worker.inbox.count(JOBS.length)).map(({ payload }) => payload)).toEqual(JOBS);
+    await worker.leave();
+  }
+  expect(await deployment.command(['losses', 'list'])).toContain('10 messages of "$share/deleted/jobs/#"');
 }
 
 async function findFleet({ broker }: Deployment, clients: readonly ClientProgram[]): Promise<void> {
