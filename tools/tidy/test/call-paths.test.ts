@@ -31,7 +31,7 @@ function problemsOf(reference: string, base: string | undefined): string[] {
 it('the call paths in ARCHITECTURE.md name existing files and functions', () => {
   const sections = read('ARCHITECTURE.md').split(/^## /m);
   const callPaths = (sections.find((text) => text.startsWith('Call paths')) ?? '').split(/^### /m).slice(1);
-  expect(callPaths).toHaveLength(5);
+  expect(callPaths).toHaveLength(6);
   const problems = callPaths.flatMap((text) => {
     const base = /^Paths are in `(.+)`/m.exec(text)?.[1];
     const references = [...text.slice(text.indexOf('\n1. ')).matchAll(/`([^`]+)`/g)];
