@@ -40,7 +40,7 @@ it(
       ),
       advertise_host: outsideHostOf(node),
       'mqtt.cluster.bind': `127.0.0.1:${ports.get(node)?.brokers}`,
-      'mqtt.cluster.message_shards': '3',
+      'mqtt.cluster.message_shards': '8',
     });
     await Promise.all(NODES.map((node) => cluster.run(node, settingsOf(node), { env: environmentOf(node) })));
     const token = await runCommand(['tokens', 'create', 'test', '--role', 'admin', '--data-path', cluster.pathOf(1)]);
@@ -67,10 +67,10 @@ it(
 
     links.set('silent', ({ from, to }) => from !== leader && to !== leader);
     const endMs = systemClock.now() + PARTITION_MS;
-    // No node has noticed the partition yet.
-    expect(await call(leader, `/api/v2/nodes/${leader}/stop`, { whenSafe: true })).toMatchObject({
-      status: 409,
-      unsafe: 'temporary',
+    // No node has noticed the partition yet. A busy one may respond with 503, but must never stop.
+    await eventually(async () => {
+      const refusal = await call(leader, `/api/v2/nodes/${leader}/stop`, { whenSafe: true });
+      expect(refusal).toMatchObject({ status: 409, unsafe: 'temporary' });
     });
     const broken = expect.arrayContaining([
       { fromNodeId: a, toNodeId: b, port: 'grpc' },

@@ -216,6 +216,7 @@ export async function listNodeSummaries({ cluster, node: { facts } }: Services<'
     cluster.query('node', {}, 'everybody'),
     facts.silentNodes?.list(),
   ]);
+  if (missing.length > 0) await facts.peers?.refresh(); // or a node that has just died would keep its last state
   const { metadata, lostRedundancy } = facts.clusterHealth ?? {};
   // A later entry replaces an earlier one. A lost node that responds has only lost the metadata.
   const byId = new Map<number, Omit<NodeSummary, 'nodeId'>>();

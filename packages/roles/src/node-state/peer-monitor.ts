@@ -11,7 +11,7 @@ import type { NodeState } from './node-state.js';
 const PROBE_INTERVAL_MS = 5_000;
 /** The interval for a peer that has not responded. */
 const RETRY_MS = 1_000;
-/** Requests that arrive within this time share a probe. */
+/** Status requests that arrive within this time share a probe. */
 const FRESH_MS = 200;
 /** How long a request waits for a peer whose last probe failed. */
 const RECOVERY_WAIT_MS = 100;
@@ -121,12 +121,10 @@ export class PeerMonitor {
     this.setPeers(new Map(), []);
   }
 
-  /** Probes all peers now. Never rejects. */
-  async refresh(): Promise<void> {
+  /** Probes the peers whose last probe is at least this old. Never rejects. */
+  async refresh(ageMs = FRESH_MS): Promise<void> {
     const { clock } = this.#deps;
-    const due = [...this.#peers.values()].filter(
-      ({ probing, probedMs }) => probing || clock.now() - probedMs >= FRESH_MS,
-    );
+    const due = [...this.#peers.values()].filter(({ probing, probedMs }) => probing || clock.now() - probedMs >= ageMs);
     await Promise.all(
       due.map((peer) =>
         peer.failingSinceMs === undefined ? this.#probe(peer) : waitAtMost(clock, RECOVERY_WAIT_MS, this.#probe(peer)),

@@ -1,6 +1,7 @@
 // Counts the replicas of a cluster's messages from the metadata. The settings cannot give this count, because they
 // apply only to new shards. Also, a cluster that has lost nodes has fewer replicas until it has re-replicated.
 
+import { setMaxListeners } from 'node:events';
 import {
   countNodesWithContinuePolicy,
   highestReplicationFactor,
@@ -115,6 +116,7 @@ export async function countReplicas(
   signal: AbortSignal,
   order: ShardOrder = fewestFirst,
 ): Promise<ReplicaCount | undefined> {
+  setMaxListeners(0, signal); // one for each shard
   const { kvs: live } = await meta.range({ prefix: JOURNAL_KEYS.live }, { signal });
   if (live.length === 0) return undefined;
   const { kvs: known } = await meta.range({ prefix: JOURNAL_KEYS.nodes }, { signal });

@@ -60,7 +60,7 @@ function onlyState(state: NodeState | undefined): BrokerSummary {
 /** Probes all peers, including those that have registered since the last poll. Never rejects. */
 export async function refreshPeers({ facts }: Pick<Node, 'facts'>): Promise<void> {
   await facts.silentNodes?.list(LIST_MS_MAX);
-  await facts.peers?.refresh();
+  await facts.peers?.refresh(0);
 }
 
 export async function summaryOf({ health, steps, facts }: Parameters<typeof localHandlers>[0]): Promise<BrokerSummary> {
