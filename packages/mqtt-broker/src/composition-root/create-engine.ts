@@ -677,8 +677,8 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     presence: presence.reporter,
     takeover: clientIdTakeover,
     onDeleting: (session, cause) => deletions.beforeSessionEnds(session, cause),
-    onHandedOver: (session) => {
-      retention.beforeHandover(session);
+    onReleasing: (session, peers) => {
+      if (peers === 'know') retention.beforeHandover(session); // otherwise this copy of the queue may be stale
       deletions.beforeSessionLeaves(session);
     },
     rewinder,

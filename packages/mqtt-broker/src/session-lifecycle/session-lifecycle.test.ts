@@ -90,7 +90,7 @@ beforeEach(() => {
     wills,
     takeover: new ClientIdTakeover({ clock, logger, events: { add: () => {} } }),
     onDeleting: () => {},
-    onHandedOver: () => {},
+    onReleasing: () => {},
     rewinder: { complete: step('rewind', 'rewind') },
     cursors: { resume: call('cursors resumed') },
     sessionLog: {

@@ -108,7 +108,7 @@ interface SessionLifecycleDeps {
   readonly pendingWrites: PendingWrites;
   /** Called while the session still has its queue. */
   readonly onDeleting: (session: Session, cause: DiscardCause) => void;
-  readonly onHandedOver: (session: Session) => void;
+  readonly onReleasing: (session: Session, peers: MigrationKnowledge) => void;
 }
 
 /** The peer's response: `taken` if it owns the session. `unsent` and `fenced` mean that nothing could be sent. */
@@ -422,7 +422,6 @@ export class SessionLifecycle {
     const outcome = await transfer();
     switch (outcome.is) {
       case 'taken':
-        this.#deps.onHandedOver(session);
         return this.release(session, 'know');
       case 'fenced':
         return this.release(session);
@@ -514,6 +513,7 @@ export class SessionLifecycle {
 
   /** Removes a session that a peer owns. Its stored state remains. */
   release(session: Session, peers: MigrationKnowledge = 'may not know'): void {
+    this.#deps.onReleasing(session, peers);
     this.#move(session, 'release');
     this.#wills.onMoved(session.clientId, session);
     this.#offlineWrites.withdraw(session);

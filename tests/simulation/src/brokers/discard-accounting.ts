@@ -64,6 +64,7 @@ export class DiscardAccounting {
   readonly #handled = new Set<string>();
   #pressure: 'normal' | 'high' | 'critical' = 'normal';
   #isHealed = false;
+  #sequence = 0;
 
   constructor(deps: DiscardAccountingDeps) {
     this.#deps = deps;
@@ -136,7 +137,11 @@ export class DiscardAccounting {
   async #publish({ clientId, event, acknowledged }: Round): Promise<void> {
     const publisher = await this.#connect({ clientId: `${clientId}-publisher` });
     for (let n = this.#deps.prng.between(3, 12); n > 0; n--) {
-      const message = { topic: `${clientId}/${n % 2 ? 'odd' : 'even'}`, payload: `${clientId} ${n}`, qos: 1 } as const;
+      const message = {
+        topic: `${clientId}/${n % 2 ? 'odd' : 'even'}`,
+        payload: `${clientId} ${this.#sequence++}`,
+        qos: 1,
+      } as const;
       const reason = await this.#inTime(
         publisher.publish({ ...message, ...(event === 'message expiry' && { expirySeconds: 1 }) }),
       );
@@ -146,8 +151,13 @@ export class DiscardAccounting {
     publisher.leave();
   }
 
-  async #meet({ event, filter }: Round, session: Connect): Promise<void> {
-    if (event === 'retention') return await this.#pause(RETENTION_MS + 2_000);
+  async #meet(round: Round, session: Connect): Promise<void> {
+    const { event, filter } = round;
+    if (event === 'retention') {
+      await this.#pause(RETENTION_MS + 500);
+      await this.#publish(round); // storage applies retention on append
+      return await this.#pause(this.#deps.prng.pick([0, RECORDED_MS, RECORDED_MS]));
+    }
     if (event === 'message expiry') return await this.#pause(1_500);
     const changes: Record<typeof event, Partial<Connect>> = {
       'clean start': { resumes: false },
