@@ -366,7 +366,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'retention-leaves-no-record',
     what: 'retention deletes the messages of an offline subscriber without a record',
-    from: 200_007,
+    from: 200_012,
     file: `${BROKER}/admin/retention-monitor.ts`,
     changes: [['countBetween(parts(), recordedTo, starts)', '0']],
   },
