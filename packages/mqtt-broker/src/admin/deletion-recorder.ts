@@ -70,6 +70,8 @@ const UNCOUNTED = { rangesMax: 1_500_000, perQueue: 15 } as const;
 const COPIED_SUBSCRIPTIONS_MAX = 100;
 /** The longest delay of a response, a stream change or the shutdown. */
 const WAIT_MS_MAX = 1_000;
+/** A peer's clock may be this far ahead. The log end, which is read just after a deletion, is the closer bound. */
+const CLOCK_SKEW_MS = 250;
 const RULE_VERSIONS_MAX = 16;
 
 export class DeletionRecorder {
@@ -272,8 +274,8 @@ export class DeletionRecorder {
   #undispatched(isQueued: StoredBacklog['includes']): DeletedBacklog['undispatched'] {
     const { cluster, ends, log } = this.#deps;
     if (cluster.listed.length === 1 && cluster.isSettled) return undefined;
-    const nowMs = log.clock.wallTime();
-    return { from: ends(), includes: (message, at) => message.publishedAtMs <= nowMs && isQueued(message, at) };
+    const untilMs = log.clock.wallTime() + CLOCK_SKEW_MS;
+    return { from: ends(), includes: (message, at) => message.publishedAtMs <= untilMs && isQueued(message, at) };
   }
 
   #add(reason: Reason, name: string, backlog: DeletedBacklog, tally?: Partial<QueueTally>): void {
