@@ -23,6 +23,7 @@ async function original(grpc?: string) {
     'mqtt/broker-arriving/3': '{}',
     'mqtt/bridges-id': 'original',
     'mqtt/bridges/nodes/2': 'cloud',
+    'mqtt/default/retention/2': '[]',
     'backup/id': '0000000a',
     'stopping-node': '{}',
   };

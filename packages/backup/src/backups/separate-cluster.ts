@@ -71,6 +71,8 @@ export async function separateCluster(
   await meta.delete(takeOver ? { key: DECOMMISSIONED_NODES + config.node_id } : { prefix: DECOMMISSIONED_NODES });
   // Leases restart with their full TTL, so the keys of the original's processes would outlive the restore.
   for (const prefix of [BROKER_KEYS.brokers, 'mqtt/broker-arriving/']) await meta.delete({ prefix });
+  // The log may have been trimmed after these checkpoints were copied, so delivered messages would count as lost.
+  await meta.delete({ prefix: 'mqtt/default/retention/' });
   for (const key of ['stopping-node', BACKUP_KEYS.running, BACKUP_KEYS.run, BACKUP_KEYS.clusterId])
     await meta.delete({ key });
   return record;
