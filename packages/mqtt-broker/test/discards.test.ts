@@ -247,3 +247,11 @@ it('dead letters are recorded when retention deletes them, unless they were rese
   await respond(first, ReasonCode.unspecifiedError);
   expect(await recorded()).toEqual(['$share/h/jobs/# ~3 deadLetterDeleted!']);
 });
+
+it('resends nothing to a listed group without a subscription', async () => {
+  await start({ engine: { shareGroups: ['g max_deliveries=1'] } });
+  const { shareGroups } = test.broker.admin;
+  const resent = (await shareGroups.list()).map(({ name }) => shareGroups.resend(name));
+  expect(await Promise.all(resent)).toEqual([{ deadLetters: 0, isComplete: true }]);
+  await expect(shareGroups.resend('$share/other/')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
+});

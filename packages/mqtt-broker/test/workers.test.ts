@@ -196,3 +196,33 @@ it('keeps the options that it does not name, and refuses mistakes', async () => 
   await test.close();
   await expect(work(() => {})).rejects.toMatchObject({ code: 'ENGINE_CLOSED' });
 });
+
+it.each([
+  ['retry_delay=5s', [5000, undefined]],
+  ['max_inflight=4', [1000, 10]],
+])('applies its defaults only to a queue without a retry delay: %s', async (option, expected) => {
+  const { shareGroups } = test.broker.admin;
+  await shareGroups.declare(`billing filter=orders/# ${option}`);
+  await work(() => {});
+  const queue = shareGroups.declaration('billing');
+  expect([queue?.retryDelayMs, queue?.deliveriesMax]).toEqual(expected);
+});
+
+it.each([
+  ['is deleted', undefined, 'ac'],
+  ['has another filter', 'orders/+', 'aabc'],
+])('leaves while its queue %s', async (_, filter, expected) => {
+  const { shareGroups } = test.broker.admin;
+  const { jobs, started } = await manualWorker({ concurrency: 5 });
+  await publish('a');
+  if (filter === undefined) await shareGroups.delete('billing');
+  else await shareGroups.declare({ group: 'billing', filter }, { replacesFilter: 'orders/#' });
+  await test.advance('5s');
+  await publish('b');
+  expect([started(), at(jobs, 0).signal.aborted]).toEqual(['a', true]);
+  expect(JSON.stringify(warn.mock.calls)).toContain('no queue billing with the filter orders/#');
+  await shareGroups.declare('billing filter=orders/# retry_delay=1s', { replacesFilter: filter });
+  await publish('c');
+  await test.advance('5s');
+  expect(started()).toBe(expected);
+});

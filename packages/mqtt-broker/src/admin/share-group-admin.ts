@@ -141,6 +141,10 @@ export class ShareGroupAdmin {
    */
   async resend(subscription: string): Promise<DeadLetterCount> {
     const target = parseTopicFilter(check.string('subscription', subscription), LIMITS);
+    // list() gives a configured group without a subscription an empty filter.
+    const isUnused = ({ group, filter }: ShareGroupPolicy) =>
+      !filter && shareName({ group, filter: '' }) === subscription;
+    if (this.#deps.sharePolicies.all.some(isUnused)) return { deadLetters: 0, isComplete: true };
     if (target.kind !== 'shared') throw check.error('subscription', subscription, '$share/<group>/<filter>');
     return await this.#deps.resender.request(target);
   }
@@ -161,8 +165,8 @@ export class ShareGroupAdmin {
   }
 
   /**
-   * Deletes a queue and its backlog. Its members continue as an ordinary group. Resolves with false if there is no such
-   * queue. Errors: INVALID_ARGUMENT, QUEUE_CONFLICT, QUEUE_UNAVAILABLE, ENGINE_CLOSED, MetaError.
+   * Deletes a queue and its backlog. MQTT members continue as an ordinary group. Resolves with false if there is no
+   * such queue. Errors: INVALID_ARGUMENT, QUEUE_CONFLICT, QUEUE_UNAVAILABLE, ENGINE_CLOSED, MetaError.
    */
   async delete(group: string): Promise<boolean> {
     return await this.#deps.queues.delete(check.string('group', group));
@@ -177,6 +181,11 @@ export class ShareGroupAdmin {
   /** @internal Returns this broker's entry for the group. */
   configured(group: string): ShareGroupPolicy | undefined {
     return this.#deps.sharePolicies.configured.get(group);
+  }
+
+  /** @internal */
+  onPolicyChange(listener: () => void): void {
+    this.#deps.sharePolicies.onChange(listener);
   }
 
   /** @internal Throws what declare() would refuse on this broker, and returns the warnings. */

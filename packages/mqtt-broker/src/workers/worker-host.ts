@@ -15,12 +15,13 @@ const DEFAULTS = { deliveriesMax: 10, retryDelayMs: 1000 };
 export class WorkerHost {
   readonly #groups: ShareGroupAdmin;
   readonly #deps: WorkerPortDeps;
-  readonly #ports = new Set<WorkerPort>();
+  readonly #ports = new Map<WorkerPort, QueueDeclaration>();
   #isClosed = false;
 
   constructor(groups: ShareGroupAdmin, deps: WorkerPortDeps) {
     this.#groups = groups;
     this.#deps = deps;
+    groups.onPolicyChange(() => this.#leaveMissingQueues());
   }
 
   /** Errors: those of ShareGroupAdmin.declare(). */
@@ -33,23 +34,42 @@ export class WorkerHost {
         `engine.shareGroups declares the queue ${queue.group} without the retries that work() needs: add retry_delay=1s max_deliveries=10 to its entry, or remove the entry`,
       );
     const window = concurrency > (stored?.inflightMax ?? QUEUE_INFLIGHT_MAX) && { inflightMax: concurrency };
-    const base = entry?.filter === undefined && { ...DEFAULTS, ...withoutUndefined(stored ?? {}), ...window };
+    const defaults = stored?.retryDelayMs === undefined && DEFAULTS; // a queue may retry without a limit
+    const base = entry?.filter === undefined && { ...defaults, ...withoutUndefined(stored ?? {}), ...window };
     await this.#groups.declare({ ...base, ...withoutUndefined(entry ?? {}), ...queue });
   }
 
-  /** Calls `onPort` before the first job can arrive. Errors: ENGINE_CLOSED, and those of WorkerPort.join(). */
-  async join({ group, filter }: QueueDeclaration, owner: PortOwner, onPort: (port: WorkerPort) => void): Promise<void> {
+  /**
+   * Calls `onPort` before the first job can arrive. Errors: ENGINE_CLOSED, QUEUE_UNAVAILABLE, and those of
+   * WorkerPort.join().
+   */
+  async join(queue: QueueDeclaration, owner: PortOwner, onPort: (port: WorkerPort) => void): Promise<void> {
     if (this.#isClosed) throw new MqttError('ENGINE_CLOSED', 'the broker is closed');
+    if (!this.#exists(queue)) throw new MqttError('QUEUE_UNAVAILABLE', describeMissing(queue));
     const port = new WorkerPort(workerClientId(randomUUID()), owner, this.#deps);
-    this.#ports.add(port);
+    this.#ports.set(port, queue);
     onAbort(port.closed, () => this.#ports.delete(port));
     onPort(port);
-    await port.join(`$share/${group}/${filter}`);
+    await port.join(`$share/${queue.group}/${queue.filter}`);
   }
 
   /** Returns the messages of the workers that outlive this instance. */
   close(): void {
     this.#isClosed = true;
-    for (const port of this.#ports) port.disconnect(ReasonCode.serverShuttingDown, 'broker', 'its broker has stopped');
+    for (const port of this.#ports.keys())
+      port.disconnect(ReasonCode.serverShuttingDown, 'broker', 'its broker has stopped');
+  }
+
+  /** A worker must not stay in an ordinary group. Its running jobs are deleted, or have moved to the new filter. */
+  #leaveMissingQueues(): void {
+    for (const [port, queue] of this.#ports)
+      if (!this.#exists(queue)) port.disconnect(ReasonCode.success, 'orderly', describeMissing(queue));
+  }
+
+  #exists({ group, filter }: QueueDeclaration): boolean {
+    return this.#groups.declaration(group)?.filter === filter;
   }
 }
+
+const describeMissing = ({ group, filter }: QueueDeclaration): string =>
+  `there is no queue ${group} with the filter ${filter} (declare it, or close the worker)`;

@@ -72,7 +72,7 @@ export class Worker {
   async #stayJoined(): Promise<void> {
     const { signal } = this.#closing;
     const onRetry = (error: unknown) =>
-      this.#log.log({ queue: this.#spec.queue.group }, `${errorMessage(error)}; the worker joins again`);
+      this.#log.log({ queue: this.#spec.queue.group }, `${errorMessage(error)}; the worker joins again when it can`);
     for (await this.#session?.ended; !signal.aborted; await this.#session?.ended) {
       onRetry(this.#session?.port.closed.reason);
       await retryUntilAborted(() => this.#join(), { clock: this.#deps.clock, signal, delays: RETRY_MS, onRetry });
