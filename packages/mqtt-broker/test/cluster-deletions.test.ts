@@ -1,6 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { DeletionStore } from '../src/losses/deletion-store.js';
-import { threeBrokers } from './cluster-fixture.js';
+import { Cluster, threeBrokers } from './cluster-fixture.js';
+import { ScriptedClient } from './scripted-client.js';
 
 const GROUP = '$share/workers/jobs/#';
 const session = (clientId: string) => ({ clientId, cleanStart: false, expirySeconds: 3600 });
@@ -79,4 +80,33 @@ it.each([
   expect(await new DeletionStore(cluster.meta).list()).toMatchObject([
     { code: 'sessionEnded', queues: [{ name: GROUP, messages: 5 }] },
   ]);
+});
+
+it.each(['one', 'all'])('a deletion of %s that races with a CONNECT is recorded only if it wins', async (scope) => {
+  const cluster = new Cluster();
+  const life = await cluster.start(1);
+  const { engine } = life;
+  const job = { topicName: 'jobs/1', payload: Buffer.from('x'), qos: 1, retain: false } as const;
+  const outcomes = new Set<boolean>();
+  for (const microtasks of [0, 2, 4, 8, 16, 32, 64]) {
+    const clientId = `pump-${microtasks}`;
+    const first = await cluster.connect(life, session(clientId));
+    first.subscribe('jobs/#', { qos: 1 });
+    await cluster.pass(100);
+    await cluster.during(first.disconnect());
+    await cluster.during(engine.publish(job));
+    const second = new ScriptedClient(cluster.clock, { ...session(clientId), expirySeconds: 7200 });
+    const connecting = second.connect(engine);
+    for (let n = 0; n < microtasks; n++) await undefined;
+    const { admin } = engine;
+    const deleting = scope === 'one' ? admin.disconnectClient(clientId, 'session') : admin.offlineSessions.delete({});
+    await cluster.during(Promise.all([connecting, deleting]));
+    for (let step = 0; step < 10; step++) await cluster.pass(100);
+    const hasSurvived = second.state === 'open' && second.payloads.length === 1;
+    const recorded = (await new DeletionStore(cluster.meta).list()).flatMap(({ queues }) => queues);
+    if (second.state === 'open') expect(recorded.some(({ name }) => name === clientId)).toBe(!hasSurvived);
+    outcomes.add(hasSurvived);
+  }
+  expect(outcomes).toContain(true);
+  await cluster.close();
 });

@@ -23,14 +23,15 @@ export async function disconnectClient(
   const session = registry.get(clientId) ?? (await adoption.adoptNow(clientId));
   if (session === undefined) return 'unknown';
   const { link } = session;
-  if (what === 'session') deletions.beforeSessionEnds(session, 'an operator deleted the session');
-  else deletions.beforeDisconnect(clientId, 'an operator disconnected the client, which ended its session');
+  const record = () => deletions.beforeSessionEnds(session, 'an operator deleted the session');
+  if (what === 'connection')
+    deletions.beforeDisconnect(clientId, 'an operator disconnected the client, which ended its session');
   if (link !== undefined) {
     const ends = { kind: 'disconnect', keepsWill: 'yes', sessionExpirySeconds: 0 } as const;
-    const ended = what === 'session' ? lifecycle.detach(link, ends) : undefined; // before disconnect() detaches it
+    const ended = what === 'session' ? lifecycle.detach(link, ends, record) : undefined; // before disconnect() detaches it
     link.port.disconnect(ReasonCode.administrativeAction, 'operator', 'an operator ended the connection');
     await ended;
-  } else if (what === 'session') await lifecycle.expireNow(session);
+  } else if (what === 'session') await lifecycle.expireNow(session, record);
   await deletions.settled();
   return link === undefined ? 'away' : 'connected';
 }

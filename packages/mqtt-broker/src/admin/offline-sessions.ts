@@ -52,12 +52,14 @@ export class OfflineSessions {
     const matches = this.#matcher(selector);
     const deadlineMs = clock.now() + DELETE_MS_MAX;
     let deleted = 0;
+    const record = (session: Session): void => {
+      deletions.beforeSessionEnds(session, 'an operator deleted the session');
+      deleted++;
+    };
     while (found.length > 0 && clock.now() < deadlineMs) {
       // A client may have reconnected, here or elsewhere, since it was found.
       const batch = found.splice(-BATCH_SESSIONS).filter((one) => registry.get(one.clientId) === one && matches(one));
-      for (const session of batch) deletions.beforeSessionEnds(session, 'an operator deleted the session');
-      await Promise.all(batch.map((session) => lifecycle.expireNow(session)));
-      deleted += batch.filter(({ link }) => link === undefined).length;
+      await Promise.all(batch.map((session) => lifecycle.expireNow(session, () => record(session))));
       await nextTurn(clock);
     }
     return { deleted, remaining: found.length };

@@ -324,9 +324,12 @@ export class SessionLifecycle {
   // Disconnecting.
 
   /** Called when a connection has closed. Takes the client lock. */
-  detach(link: LinkToClient, reason: DetachReason): Promise<void> {
+  detach(link: LinkToClient, reason: DetachReason, beforeDetach?: () => void): Promise<void> {
     this.#deps.takeover.onEnded(link, reason);
-    return this.#registry.withLock(link.session.clientId, () => this.disconnect(link, reason));
+    return this.#registry.withLock(link.session.clientId, () => {
+      if (link.session.link === link) beforeDetach?.();
+      return this.disconnect(link, reason);
+    });
   }
 
   /** Detaches a connection from its session, and writes the record. */
@@ -525,11 +528,13 @@ export class SessionLifecycle {
 
   /**
    * Ends the session of an offline client on an operator's request. An `unconfirmed` session ends only once
-   * resolveOwner() has found that this broker owns it. Takes the client lock.
+   * resolveOwner() has found that this broker owns it. Takes the client lock, and calls `beforeEnd` unless a CONNECT
+   * or another end came first.
    */
-  expireNow(session: Session): Promise<void> {
+  expireNow(session: Session, beforeEnd?: () => void): Promise<void> {
     return this.#registry.withLock(session.clientId, async () => {
       if (session.phase === 'connected' || session.phase === 'ended') return;
+      beforeEnd?.();
       session.expirySeconds = 0;
       await this.#resumeTimers(session);
     });
