@@ -181,6 +181,13 @@ describe('preConnect', () => {
   it.each([
     ['an error', (done: (error: Error | null, success: boolean) => void) => done(new Error('banned'), false)],
     ['false', (done: (error: Error | null, success: boolean) => void) => done(null, false)],
+    [
+      'a throw',
+      () => {
+        throw new Error('bug');
+      },
+    ],
+    ['a rejection', () => Promise.reject(new Error('no database'))],
   ])('refuses with %s', async (_, answer) => {
     await using broker = await start({
       hooks: { aedes: { preConnect: (_client, _packet, done) => answer(done) } }, // returns what it does
@@ -188,14 +195,6 @@ describe('preConnect', () => {
     const client = broker.open();
     expect((await client.connect()).reasonCode).toBe(ReasonCode.notAuthorized);
     await client.closed;
-  });
-
-  it.each([
-    ['throws', () => JSON.parse('{')],
-    ['rejects', () => Promise.reject(new Error('no database'))],
-  ])('that %s closes the connection without CONNACK', async (_, preConnect) => {
-    await using broker = await start({ hooks: { aedes: { preConnect } } });
-    await expect(broker.open().connect()).rejects.toThrow('the connection was closed');
   });
 
   it('that never calls back refuses the client after the timeout', async () => {

@@ -6,7 +6,7 @@ import { describe, expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { connectAsync } from 'mqtt';
 import { encodeConnect } from '../src/client/index.js';
-import { type Authenticator, createBroker } from '../src/index.js';
+import { type Authenticator, type BrokerHooks, createBroker } from '../src/index.js';
 import { MqttError } from '../src/protocol/errors.js';
 import { TestBroker } from '../src/testing/test-broker.js';
 import { Cluster } from './cluster-fixture.js';
@@ -27,6 +27,47 @@ describe.each([3, 4, 5] as const)('With protocol version %d', (version) => {
     const { reasonCode } = await connackAfter(() => ({ kind: 'accepted', username: 'ann', expiresAtMs: 1 }));
     expect(reasonCode).toBe(0x87);
   });
+});
+
+describe.each<[string, (fail: () => never) => BrokerHooks]>([
+  ['onConnect', (onConnect) => ({ onConnect })],
+  ['preConnect', (preConnect) => ({ aedes: { preConnect } })],
+  ['an enhanced authenticator', (next) => ({ enhancedAuthenticators: [{ method: 'X', begin: () => ({ next }) }] })],
+])('An exception in %s', (_, hooksWith) => {
+  async function connackAfter(thrown: unknown) {
+    const hooks = hooksWith(() => {
+      throw thrown;
+    });
+    await using test = await TestBroker.start({ hooks });
+    return await test.open().connect({ properties: hooks.enhancedAuthenticators ? { authenticationMethod: 'X' } : {} });
+  }
+
+  it('refuses the client', async () => {
+    const cyclic = new Error('ECONNREFUSED: timeout');
+    cyclic.cause = cyclic;
+    for (const thrown of [cyclic, null, new MqttError('NOT_AUTHORIZED', 'test')])
+      expect((await connackAfter(thrown)).reasonCode).toBe(0x87);
+  });
+
+  it('closes the connection without CONNACK if it is an outage', async () => {
+    for (const thrown of [
+      Object.assign(new Error('test'), { syscall: 'connect' }),
+      new TypeError('test', { cause: { code: 'ECONNRESET' } }),
+      new DOMException('test', 'TimeoutError'),
+      AbortSignal.abort().reason,
+      new MqttError('SESSION_ELSEWHERE', 'test'),
+    ])
+      await expect(connackAfter(thrown)).rejects.toThrow('was closed');
+  });
+});
+
+it('a timeout of onConnect closes the connection without CONNACK', async () => {
+  await using test = await TestBroker.start({ hooks: { onConnect: () => new Promise(() => {}) } });
+  const client = test.open();
+  void client.connect().catch(() => {});
+  await test.idle();
+  await test.advance('1m');
+  await expect(client.receive('connack')).rejects.toThrow('was closed');
 });
 
 describe('A CONNECT whose socket has closed leaves an open connection alone', () => {

@@ -309,7 +309,7 @@ describe('A client that authenticates with AUTH', () => {
     }
   });
 
-  it('is closed without CONNACK if the authenticator throws, at any point', async () => {
+  it('is refused by an authenticator that throws, at any point', async () => {
     const steps: readonly (() => EnhancedStep)[] = [
       () => ({ kind: 'continue' }),
       () => {
@@ -332,7 +332,7 @@ describe('A client that authenticates with AUTH', () => {
         await client.receive('auth');
         client.auth({ reasonCode: CONTINUE, properties: scram(undefined, 'X') });
       }
-      await expect(client.receive('connack')).rejects.toThrow('the connection was closed');
+      expect((await client.receive('connack')).reasonCode).toBe(ReasonCode.notAuthorized);
     }
   });
 

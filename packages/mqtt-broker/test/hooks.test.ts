@@ -51,7 +51,7 @@ describe('onConnect', () => {
     ]);
   });
 
-  it('that fails closes the connection without CONNACK, and leaves a resumed session unchanged', async () => {
+  it('that fails refuses the client, and leaves a resumed session unchanged', async () => {
     let fails = false;
     await using broker = await start({
       onConnect: async () => {
@@ -62,7 +62,7 @@ describe('onConnect', () => {
     const first = await broker.connect(stays);
     await first.subscribe('t', { qos: 1 });
     fails = true;
-    await expect(broker.open().connect(stays)).rejects.toThrow('the connection was closed');
+    expect((await broker.open().connect(stays)).reasonCode).toBe(0x87);
     fails = false;
     expect(first.isOpen).toBe(true); // its session is unchanged
     expect((await broker.connect(stays)).connack.sessionPresent).toBe(true);

@@ -1,6 +1,39 @@
 // Helpers for calling application-supplied callbacks, so that a callback cannot crash the process or hang its caller.
 
 import type { Clock } from '@robustmq/stdx/clock';
+import { CodedError } from '@robustmq/stdx/coded-error';
+
+const NETWORK_ERROR_CODES: ReadonlySet<unknown> = new Set([
+  'EAI_AGAIN',
+  'ECONNABORTED',
+  'ECONNREFUSED',
+  'ECONNRESET',
+  'EHOSTDOWN',
+  'EHOSTUNREACH',
+  'ENETDOWN',
+  'ENETUNREACH',
+  'ENOTFOUND',
+  'EPIPE',
+  'ETIMEDOUT',
+  // fetch()
+  'UND_ERR_BODY_TIMEOUT',
+  'UND_ERR_CONNECT_TIMEOUT',
+  'UND_ERR_HEADERS_TIMEOUT',
+  'UND_ERR_SOCKET',
+]);
+const CAUSES_MAX = 8;
+
+/** Returns whether an error or one of its causes has the type of an outage, so that a retry may succeed. */
+export function isOutage(thrown: unknown): boolean {
+  for (let error = thrown, depth = 0; error !== undefined && depth <= CAUSES_MAX; depth++) {
+    const { name, code, syscall, cause }: Record<string, unknown> = Object(error);
+    if (error instanceof CodedError && error.next !== 'never') return true;
+    if (typeof syscall === 'string' || NETWORK_ERROR_CODES.has(code)) return true;
+    if (name === 'TimeoutError' || name === 'AbortError') return true;
+    error = cause;
+  }
+  return false;
+}
 
 /** Returns whether `await` would wait for the value, which need not be a native promise. */
 export function isThenable(answer: unknown): answer is PromiseLike<unknown> {
@@ -14,7 +47,7 @@ export interface Judgement<Outcome> {
   /** Converts the callback's result to an outcome. If it throws, `failed` is called. */
   readonly read: (answer: unknown) => Outcome;
   /** Returns the outcome for a rejection or a timeout. */
-  readonly failed: (error: unknown) => Outcome;
+  readonly failed: (error: unknown, isTimeout?: boolean) => Outcome;
 }
 
 /** Waits at most `timeoutMs` for a callback's result. Never rejects. */
@@ -24,7 +57,7 @@ export function settleWithTimeout<Outcome>(
   { read, failed }: Judgement<Outcome>,
 ): Promise<Outcome> {
   return new Promise((resolve) => {
-    const timer = clock.setTimer(timeoutMs, () => resolve(failed(`no response within ${timeoutMs} ms`)));
+    const timer = clock.setTimer(timeoutMs, () => resolve(failed(`no response within ${timeoutMs} ms`, true)));
     const settle = (outcome: Outcome) => {
       timer.cancel();
       resolve(outcome);

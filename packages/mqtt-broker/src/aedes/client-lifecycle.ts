@@ -2,6 +2,7 @@
 // events.
 
 import { type Authentication, type Authenticator, credentialsOf } from '../access/authenticator.js';
+import { isOutage } from '../access/safe-callbacks.js';
 import type { AuthenticatedIdentity, ExtendedConnection, TrackedClient } from '../connection/aedes-extension-point.js';
 import type { ConnectionDeps } from '../connection/connection-deps.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
@@ -40,7 +41,7 @@ export class ClientLifecycle implements TrackedClient {
     const packet = asConnect(asked);
     const answer =
       isExempt(owner, asked.clientId) ||
-      (await resultOf((done) => owner.preConnect(client, packet, done)).catch(asUnavailable));
+      (await resultOf((done) => owner.preConnect(client, packet, done)).catch(asRefusal));
     const why = 'refused by the preConnect handler';
     // aedes emits no error for a plain `false`
     if (answer === undefined) return { result: refusal(this.#naming('preConnect', why)) };
@@ -72,7 +73,7 @@ export class ClientLifecycle implements TrackedClient {
 
   /** Both the handler and the broker's own authentication must accept the client. */
   async #handlerFirst(connect: ConnectPacket, proved: AuthenticatedIdentity | undefined): Promise<Authentication> {
-    const answer = await this.#callAuthenticate(connect).catch(asUnavailable);
+    const answer = await this.#callAuthenticate(connect).catch(asRefusal);
     if (answer !== true) return this.#refuse(answer, 'not authorized');
     const result: Authentication = proved
       ? { kind: 'accepted', ...proved }
@@ -188,10 +189,11 @@ async function resultOf(
   return await callHandler(call, (error, success) => (error ? error : success === true || undefined));
 }
 
-/** A handler that throws has not decided, so the client may retry, unless the error has a return code. */
-function asUnavailable(thrown: unknown): Error {
+/** An exception refuses the client. After an outage it may retry, unless the error has a return code. */
+function asRefusal(thrown: unknown): Error {
   const error = asError(thrown);
-  if (!('returnCode' in error)) Reflect.set(error, 'returnCode', connectReturnCode(ReasonCode.serverUnavailable));
+  if (isOutage(thrown) && !('returnCode' in error))
+    Reflect.set(error, 'returnCode', connectReturnCode(ReasonCode.serverUnavailable));
   return error;
 }
 

@@ -17,6 +17,7 @@ import type {
   EnhancedExchange,
   EnhancedStep,
 } from '../access/enhanced-authenticator.js';
+import { isOutage } from '../access/safe-callbacks.js';
 import { MqttError } from '../protocol/errors.js';
 import { TEXT_BYTES_MAX } from '../protocol/packet-writer.js';
 import type { AuthPacket, Properties } from '../protocol/packets.js';
@@ -103,7 +104,7 @@ export class EnhancedAuthExchange {
     assert(this.#exchange === undefined, 'only one exchange can run at a time');
     assert(this.#deadline === undefined, 'the deadline must end with its exchange');
     this.#rounds = 0;
-    this.#deadline = this.#clock.setTimer(this.#timeoutMs, () => this.#take(this.#failure('it timed out')));
+    this.#deadline = this.#clock.setTimer(this.#timeoutMs, () => this.#take(this.#failure('it timed out', true)));
     try {
       const exchange: EnhancedExchange | undefined = this.#authenticator.begin(this.#client);
       this.#exchange = exchange ?? { next: () => UNKNOWN_FORM };
@@ -154,9 +155,10 @@ export class EnhancedAuthExchange {
     return data === undefined ? { authenticationMethod } : { authenticationMethod, authenticationData: data };
   }
 
-  /** A timeout or an exception says nothing about the credentials, so a client that is connecting may retry. */
-  #failure(error: unknown): EnhancedStep {
-    const reasonCode = this.#state === 'proving' ? ReasonCode.serverUnavailable : ReasonCode.notAuthorized;
+  /** A timeout or an outage says nothing about the credentials, so a client that is connecting may retry. */
+  #failure(error: unknown, isTransient = isOutage(error)): EnhancedStep {
+    const reasonCode =
+      isTransient && this.#state === 'proving' ? ReasonCode.serverUnavailable : ReasonCode.notAuthorized;
     return { kind: 'refused', why: errorMessage(error), reasonCode };
   }
 

@@ -1,9 +1,9 @@
 // Invokes the embedding application's hooks so that a faulty hook never grants access.
 //
 //   - An invalid result (hook-result-validation.ts) is a denial.
-//   - An exception, a rejection or a timeout refuses a CONNECT. For a message or subscription, such a failure leaves
-//     the request undecided, as it does for an authorizer (fail-closed-authorizer.ts). A bug must never make the broker
-//     acknowledge a message and then drop it.
+//   - An exception or a rejection refuses a CONNECT. After a timeout or an outage in onConnect, the client may retry.
+//   - For a message or subscription, any failure leaves the request undecided, as it does for an authorizer
+//     (fail-closed-authorizer.ts). A bug must never make the broker acknowledge a message and then drop it.
 //   - These failures are logged, with rate limiting.
 //   - A synchronous result is returned synchronously, so the fast path creates no promise.
 
@@ -12,7 +12,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ClientIdentity, Decision, Verdict } from '../access/authorizer.js';
-import { isThenable, notify, settleWithTimeout } from '../access/safe-callbacks.js';
+import { isOutage, isThenable, notify, settleWithTimeout } from '../access/safe-callbacks.js';
 import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
 import type { DeliveryContext, SessionPort } from '../delivery/session-connection-interface.js';
 import type { Discard } from '../losses/discard.js';
@@ -195,8 +195,8 @@ export class HookRunner {
     const { hook, fallback, client, invoke, read } = call;
     const refused = (error: unknown) => this.#failed(hook, client, error);
     const judge = (answer: unknown) => read(answer) ?? refused('a result in an unknown format');
-    const failed = (error: unknown) => {
-      if (fallback === 'deny') return refused(error);
+    const failed = (error: unknown, isTimeout = false) => {
+      if (fallback === 'deny' || (hook === 'onConnect' && !isTimeout && !isOutage(error))) return refused(error);
       this.#failures.log(
         { clientId: client.clientId, hook, error: errorMessage(error), at: originOf(error) },
         hook === 'onConnect'
