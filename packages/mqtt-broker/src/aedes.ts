@@ -8,7 +8,7 @@ import type { AedesOptions as LibraryOptions } from 'aedes';
 import { BrokerAedes } from './aedes/broker-aedes.js';
 import { type AedesCluster, openClusterPort } from './aedes/cluster-option.js';
 import { asError, type Done } from './aedes/default-handlers.js';
-import type { HandlerOptions } from './aedes/handler-types.js';
+import type { HandlerOptions, LibraryHandlerOptions } from './aedes/handler-types.js';
 import { ignoredOptions, limitsOf, splitOptions } from './aedes/option-conversion.js';
 import type { Broker } from './broker.js';
 import { createBroker } from './create-broker.js';
@@ -44,6 +44,7 @@ export type {
   HandlerOf,
   HandlerOptions,
   HandlerProperties,
+  LibraryHandlerOptions,
   PreConnectHandler,
   PublishedHandler,
   WithClient,
@@ -56,11 +57,14 @@ export type { PublishInput } from './aedes/packet-conversion.js';
  */
 export interface AedesOptions
   extends Omit<LibraryOptions, keyof HandlerOptions>,
-    HandlerOptions,
+    LibraryHandlerOptions,
     Omit<CreateBrokerOptions, 'hooks' | 'aedesInstance' | 'cluster'> {
   /** Makes several processes with the same `storage` and `meta` act as one broker. */
   readonly cluster?: AedesCluster | undefined;
 }
+
+/** AedesOptions as an argument, in which an inline handler receives our Client. */
+export type AedesInit = Omit<AedesOptions, keyof HandlerOptions> & HandlerOptions;
 
 export class Aedes extends BrokerAedes<Broker> {
   readonly #options: AedesOptions;
@@ -68,7 +72,7 @@ export class Aedes extends BrokerAedes<Broker> {
   #cluster: Awaited<ReturnType<typeof openClusterPort>> | undefined;
   #isRunning = false;
 
-  constructor(options: AedesOptions = {}) {
+  constructor(options: AedesInit = {}) {
     const logger = options.logger === undefined ? defaultLogger() : loggerOf(options.logger);
     super(splitOptions(options).library, { clock: systemClock, logger, role: 'standalone' });
     this.#options = options;
@@ -76,7 +80,7 @@ export class Aedes extends BrokerAedes<Broker> {
   }
 
   /** Resolves when the broker accepts clients. Errors: the same as createBroker(). */
-  static async createBroker(options?: AedesOptions): Promise<Aedes> {
+  static async createBroker(options?: AedesInit): Promise<Aedes> {
     const aedes = new Aedes(options);
     await aedes.listen();
     return aedes;

@@ -3,16 +3,16 @@
 import { promisify } from 'node:util';
 import { expect, it } from '@jest/globals';
 import type * as library from 'aedes';
-import { Aedes, AuthErrorCode, type AuthorizePublishHandler, type Client } from '../src/aedes.js';
+import { Aedes, type AedesOptions, AuthErrorCode, type AuthorizePublishHandler, type Client } from '../src/aedes.js';
 
 it('has one Client type for handlers and events, and the callbacks of aedes', async () => {
   const users = new WeakMap<Client, string>();
   const returnCode: AuthErrorCode = AuthErrorCode.NOT_AUTHORIZED;
   const authorizePublish: AuthorizePublishHandler = (client, _packet, done) =>
     done(client && !users.has(client) ? new Error('unknown') : null);
+  const options: AedesOptions = { logger: {}, authorizePublish };
   const aedes = await Aedes.createBroker({
-    logger: {},
-    authorizePublish,
+    ...(options satisfies library.AedesOptions),
     preConnect: (client, _packet, done) => done(null, !users.has(client)),
   });
   aedes.authenticate = (client, username, _password, done) => {

@@ -22,6 +22,11 @@ export type PublishedHandler = HandlerOf<'published'>;
 /** The handlers among the options. */
 export type HandlerOptions = { [Name in keyof Handlers]?: HandlerOf<Name> };
 
+/** Handlers that fit the library's options. Methods are bivariant, so a handler may also declare our Client. */
+export type LibraryHandlerOptions = {
+  [Name in keyof Handlers]?: { handler(...args: Parameters<Handlers[Name]>): ReturnType<Handlers[Name]> }['handler'];
+};
+
 /** An assigned handler receives our Client. A handler that is read can also be called with the library's. */
 export interface HandlerProperties {
   get preConnect(): Handlers['preConnect'];
