@@ -31,7 +31,8 @@ function come(count: number, clientId = 'sensor'): void {
       left.push({ atMs: clock.now() - beganMs, told, why });
       connections.delete(connection);
     };
-    const fake: Partial<Connection> = { clientId, phase: 'attached', disconnect: leave, redirect: leave };
+    const disconnect: Connection['disconnect'] = (reason, _cause, why) => leave(reason, why);
+    const fake: Partial<Connection> = { clientId, phase: 'attached', disconnect, redirect: leave };
     const connection = fake as Connection;
     connections.add(connection);
   }

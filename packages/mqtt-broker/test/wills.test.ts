@@ -289,11 +289,13 @@ describe('A delayed will', () => {
     await settle();
     await run.clock.advanceAndSettle('1s');
     await settle();
-    const { revision } = run.meta;
+    const sessions = async () => (await run.meta.range({ prefix: 'mqtt/default/sessions/' })).kvs;
+    const before = await sessions();
+    expect(before).toHaveLength(2);
     release();
     await closed;
     await settle();
-    expect(run.meta.revision).toBe(revision);
+    expect(await sessions()).toEqual(before);
     await run.start(ENGINE_OPTIONS);
     const back = await run.connect(engineClient('watcher'));
     expect(back.payloads).toEqual(['gone']);
