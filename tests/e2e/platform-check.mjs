@@ -40,7 +40,7 @@ async function start(program, args, options) {
   });
   // On Windows, the child may be the shell that runs the command.
   const kill = () => process.kill(IS_WINDOWS ? pid : child.pid, 'SIGKILL') && closed;
-  return { ...ready, closed, kill };
+  return { ...ready, child, closed, kill };
 }
 
 /** The command as the package manager has installed it. */
@@ -99,7 +99,9 @@ const CHECKS = {
     const [response] = await once(get(`http://${second.http}/metrics`, { agent: false }), 'response');
     const metrics = await text(response);
     assert.equal(/^memory_heap_limit_bytes\S* (\d+)/m.exec(metrics)[1] / 2 ** 20, 1280);
-    command(cwd, 'stop');
+    // QEMU gives a process a wrong start time of its own, so `stop` would not recognize the lock's holder.
+    if (process.env.ROBUSTMQ_NODE) second.child.kill('SIGTERM');
+    else command(cwd, 'stop');
     assert.equal(await second.closed, 0);
   },
 
