@@ -175,8 +175,7 @@ export class DelayedStore {
     const { key, offset, payload } = record;
     const stage = stageOf(payload);
     this.#marks.delete(key);
-    if (stage === 'unreadable')
-      this.#deps.logger.error({ shard: this.id, offset }, 'a delayed message cannot be read; skipped');
+    if (stage === 'unreadable') this.#onUnreadable(offset);
     if (typeof stage !== 'object') return undefined;
     if ('dueAtMs' in stage)
       return {
@@ -295,6 +294,11 @@ export class DelayedStore {
     return this.#waiting.get(entry.key) === entry;
   }
 
+  #onUnreadable(offset: number, error?: string): void {
+    this.#deps.logger.error({ shard: this.id, offset, error }, 'a delayed message cannot be read; skipped');
+    this.#deps.losses.messagesLost({ shard: this.id, from: offset, to: offset + 1 });
+  }
+
   /** Reads a message. Returns `gone` if a later record has replaced it. Errors: StorageError. */
   async read({ offset }: DelayedEntry): Promise<StoredMessage | 'gone' | 'unreadable'> {
     const from = offset as Offset; // entries come from offsets
@@ -305,8 +309,7 @@ export class DelayedStore {
     try {
       return new StoredMessage(record.payload);
     } catch (error) {
-      const fields = { shard: this.id, offset, error: errorMessage(error) };
-      this.#deps.logger.error(fields, 'a delayed message cannot be read; skipped');
+      this.#onUnreadable(offset, errorMessage(error));
       return 'unreadable';
     }
   }

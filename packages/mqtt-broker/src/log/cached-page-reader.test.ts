@@ -24,6 +24,17 @@ it.each([10, 5000])('a cached message of %i bytes does not retain the page that 
   expect([message?.payload.buffer, message?.frame(shape).payload?.buffer]).not.toContain(page.buffer);
 });
 
+it('reports a record that cannot be decoded as lost, and reads on', async () => {
+  const clock = new ManualClock();
+  const records = [{ offset: 7, payload: Buffer.from('damaged') }];
+  const storage = { read: async () => ({ records, next: 8, end: 8 }) } as unknown as ShardStorage; // a partial stub
+  const lost: unknown[] = [];
+  const limitReporter = new LimitViolationReporter(clock, nullLogger);
+  const deps = { storage, clock, logger: nullLogger, limitReporter, onLost: (range: unknown) => lost.push(range) };
+  const page = await new CachedPageReader(deps, ['m' as ShardId]).read(0, { from: 7, maxRecords: 9, consumer: 'c' });
+  expect([page, lost]).toEqual([{ messages: [], next: 8 }, [{ shard: 'm', from: 7, to: 8 }]]);
+});
+
 describe('read-ahead', () => {
   /** Returns a reader of two endless shards, in which each topic is `shard/offset`. */
   function setUp(payloadBytes = 10) {

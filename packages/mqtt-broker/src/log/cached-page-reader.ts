@@ -200,6 +200,7 @@ export class CachedPageReader {
           { shard: id, offset, error: errorMessage(error) },
           'a stored message cannot be read; skipped',
         );
+        this.#onLost({ shard: id, from: offset, to: offset + 1 });
       }
     }
     return messages;

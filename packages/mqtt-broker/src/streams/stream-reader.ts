@@ -165,6 +165,7 @@ export class StreamReader {
       } catch (error) {
         const fields = { shard, offset: one.offset, error: errorMessage(error) };
         this.#deps.logger.error(fields, 'a stored message cannot be read; skipped');
+        this.#deps.onLost({ shard, from: one.offset, to: one.offset + 1 });
       }
     }
     return { records, next, bytes };
