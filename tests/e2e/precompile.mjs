@@ -18,7 +18,7 @@ else if (process.versions.node.startsWith('24.')) await writeCache();
 async function writeCache() {
   rmSync(cache, { recursive: true, force: true });
   await runCluster();
-  const [, defaults] = /\$\{ROBUSTMQ_NODE_OPTIONS-(.*?)\}/.exec(
+  const [, defaults] = /^options='(.*)'$/m.exec(
     readFileSync(join(root, 'apps/robust-server/dist/bin/robust-server'), 'utf8'),
   );
   const server = {
