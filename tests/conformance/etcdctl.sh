@@ -91,6 +91,11 @@ real="127.0.0.1:${ports[3]},127.0.0.1:${ports[4]},127.0.0.1:${ports[5]}"
 wait_for "$ours" ours
 wait_for "$real" etcd
 for each in "${ours//,/ }" "${real//,/ }"; do for endpoint in $each; do wait_for "$endpoint" "$endpoint"; done; done
+# The nodes register after their ports have opened, and those writes would shift the revisions.
+for _ in $(seq 240); do
+  [ "$(grep -l '"msg":"ready"' "$work"/ours-*.log | wc -l)" = 3 ] && break
+  sleep 0.25
+done
 
 "$here/etcdctl-session.sh" "$ours" "$work" "$perf" >"$work/ours.txt" 2>&1 &
 session=$!
