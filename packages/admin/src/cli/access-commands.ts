@@ -157,7 +157,10 @@ export const accessCommands: readonly AdminCommand[] = [
           ({ username, role, scramStatus }) => `${username}${role ? ` (role ${role})` : ''}${SCRAM[scramStatus].note}`,
         ),
       );
-      if (items.length === 0) remark('no users; add one with `users add NAME`');
+      if (items.length === 0)
+        remark(
+          'no users; add one with `users add NAME`. Those of the configuration and of password files are not listed',
+        );
     },
   }),
   serverCommand({

@@ -176,7 +176,7 @@ function formatClient(client: Client, state = `connected to node ${client.sessio
     : '';
   const session = expiry === 0 ? 'ends with the connection' : `expires ${expiry} s after disconnect`;
   const queues = [
-    ...(queuedMessages === 0 ? [] : [`${queuedMessages} messages${oldest}`]),
+    ...(queuedMessages === 0 ? [] : [`${queuedMessages} ${queuedMessages === 1 ? 'message' : 'messages'}${oldest}`]),
     ...client.subscriptions.flatMap(({ topicFilter, groupQueuedMessages: count }) =>
       count ? `${count} for the group ${topicFilter}` : [],
     ),

@@ -274,9 +274,13 @@ function permissionAdvice(
   if (decision === 'invalid') return [{ message: 'Use a topic that is valid in MQTT, also after rewriting.' }];
   if (why?.startsWith('an access rule in ')) return [LOGIN_ADVICE]; // no stored rule can lift this denial
   return [
-    { message: 'Review the rules. The first matching rule applies.', command: 'robust-server acl list' },
     {
-      message: 'Add an allow rule before the rule that denies it.',
+      message: 'Review the stored rules, which follow those of mqtt.acl.rules. The first matching rule applies.',
+      command: 'robust-server acl list',
+    },
+    {
+      message:
+        'Add an allow rule before the rule that denies it: in mqtt.acl.rules if that rule is there, or else with a command.',
       command: `robust-server acl set ${shellQuoted(`00-${client}`)} ${shellQuoted(allowRuleFor(client, action, topic))}`,
     },
   ];
