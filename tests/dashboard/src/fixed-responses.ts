@@ -170,6 +170,20 @@ const CLUSTER = {
     orphanedQueues: [],
     unreachableNodes: [],
   }),
+  'GET /losses': checked(api.DataLossList, {
+    items: [
+      {
+        type: 'deletedMessages',
+        detectedAt: AT,
+        message: '500 messages of "$share/workers/jobs/#": the session expired',
+        details: 'the session expired',
+        cause: 'sessionExpired',
+        messageCount: 500,
+        messageCountIsExact: true,
+        queues: [{ name: '$share/workers/jobs/#', messageCount: 500 }],
+      },
+    ],
+  }),
   'GET /backups': checked(api.BackupList, {
     items: [{ name: '2026-12-22T02-09-00Z', createdAt: AT, clusterId: '7f', sizeBytes: 5_000_000 }],
     location: LOCATION,

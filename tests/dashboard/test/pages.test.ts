@@ -40,7 +40,7 @@ const VIEWS = [
   ['#/nodes', 'data_path'],
   ['#/groups', 'about 12,400'],
   ['#/bridges', 'retrying in'],
-  ['#/losses', 'Routine discards need no confirmation'],
+  ['#/losses', 'the session expired'],
   ['#/backups', 'Stored in'],
 ] as const;
 
