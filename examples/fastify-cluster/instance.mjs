@@ -8,7 +8,8 @@ import { bill } from './billing.mjs';
 
 const nodeId = Number(process.argv[2]);
 const httpPort = { 1: 3001, 2: 3002, 3: 3003 }[nodeId];
-const app = Fastify({ logger: { level: 'warn' } });
+// The timeout also applies to preClose, and the last instance to stop may wait longer than the default 10 s for its peers.
+const app = Fastify({ logger: { level: 'warn' }, pluginTimeout: 60_000 });
 
 const broker = await createClusterBroker({
   nodeId,
