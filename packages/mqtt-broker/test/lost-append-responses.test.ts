@@ -213,7 +213,7 @@ describe('Several appends that got no response', () => {
     expect(ends.reduce((sum, end) => sum + end, 0)).toBe(records);
   });
 
-  it('are queried once if the broker closes while storage is unavailable', async () => {
+  it('are queried once if the broker closes while storage is unavailable [alone: counts queries]', async () => {
     await start();
     await subscriber('seen');
     await loseThree('stored, answer lost');

@@ -91,7 +91,7 @@ it('a session that another broker has taken over is not given to its client', as
   clock.advance(SOLE_UNTIL_MS);
   expect(await passBy()).toMatchObject({ reasonCode: 0, sessionPresent: true }); // storage accepts its writes
   await new MemoryShardStorage({ clock, shards }).claim(2);
-  expect(await passBy()).toMatchObject({ reasonCode: 0x80 });
+  await expect(passBy()).rejects.toThrow('the connection was closed'); // without CONNACK, so that the client retries
 });
 
 it('a client is recorded as offline even if it was refused meanwhile', async () => {
@@ -101,7 +101,7 @@ it('a client is recorded as offline even if it was refused meanwhile', async () 
   await passBy();
   clock.advance(SOLE_UNTIL_MS);
   Object.assign(storage, { shards: '', trouble: 'refused' });
-  expect((await passBy()).reasonCode).toBeGreaterThanOrEqual(0x80);
+  await expect(passBy()).rejects.toThrow('the connection was closed');
   storage.trouble = 'none';
   await clock.advanceAndSettle(300_000);
   const kept = await new SessionStore(meta, 'default', { clock, logger: nullLogger }).read('press');

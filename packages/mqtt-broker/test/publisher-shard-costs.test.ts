@@ -80,4 +80,4 @@ it('needs less than 80 bytes of heap per offline session and shard', async () =>
   await heapPerSession(16, 500); // compiles the code
   const [one, sixteen] = [await heapPerSession(1, 3_000), await heapPerSession(16, 3_000)];
   expect((sixteen - one) / 15).toBeLessThan(80);
-}, 60_000);
+});

@@ -79,7 +79,7 @@ it('decodes nothing more from a client whose connection was closed', async () =>
   await new Promise((resolve) => setImmediate(resolve)); // it was read for one iteration
   await new Promise((resolve) => setImmediate(resolve));
   const next = broker.connect({ clientId: 'x' });
-  await new Promise((resolve) => setImmediate(resolve));
+  for (let turn = 0; turn < 3; turn++) await new Promise((resolve) => setImmediate(resolve)); // it polls its socket first
   await broker.clock.advance(1000); // the time that the old connection has to send DISCONNECT
   await next;
   await broker.idle();

@@ -83,7 +83,12 @@ describe('a broker with remote metadata', () => {
   it('and its peer stay ready while the metadata is stalled, and exchange QoS 1 messages', async () => {
     const meta = await start({ app: 'meta-only' });
     const { grpc = '' } = await meta.ready();
-    const set = { roles: 'broker,journal', 'meta.peers.1': grpc, 'mqtt.cluster.bind': '127.0.0.1:0' };
+    const set = {
+      roles: 'broker,journal',
+      'meta.peers.1': grpc,
+      'mqtt.cluster.bind': '127.0.0.1:0',
+      'journal.replication_factor': '2',
+    };
     const brokers = await Promise.all([2, 3].map((node) => start({ set: { ...set, node_id: String(node) } })));
     const addresses = await Promise.all(brokers.map((broker) => broker.ready()));
     const [at2, at3] = addresses.map(({ mqtt: address }) => `mqtt://${address}`);
