@@ -1,8 +1,5 @@
 // Measures how the capacity for stored messages grows from 2 brokers and 3 journal nodes to 8 and 6. All processes share
 // one machine, so capacity is computed: it is the inverse of the busiest process's CPU time per message.
-//
-// The two clusters work at the same time. Otherwise the larger one alone would pay for the context switches and cold
-// caches of an oversubscribed machine, and the machine's speed would drift between the two measurements.
 
 import { at } from '@robustmq/stdx/at';
 import { ClusterNode } from './cluster-node.js';
@@ -20,67 +17,50 @@ const FULL = { devices: 1000, messages: 24_000 };
 const QUICK = { devices: 20, messages: 200 };
 const SERVICES = 8;
 const ROUNDS_MAX = 3;
-/** Each of eight brokers sees few messages, so V8 compiles for a long time. */
-const WARM_UPS = 3;
 const WORKLOADS = ['telemetry', 'commands'] as const;
 
 const ROWS = {
-  small: { title: '2×3: busiest process, CPU µs' },
-  large: { title: '8×6: busiest process, CPU µs' },
-  total: { title: '8×6: all processes, CPU µs' },
-  gain: { title: 'Capacity of 8×6 relative to 2×3' },
+  total: { title: 'All processes, CPU µs' },
+  busiest: { title: 'Busiest process, CPU µs' },
+  gain: { title: 'Capacity relative to 2×3' },
 };
 
-/** With `isDone`, the load continues beyond `messages`, or ends earlier. */
-type Load = typeof FULL & { readonly isDone?: () => boolean };
-type Workload = (typeof WORKLOADS)[number];
 type Cluster = Awaited<ReturnType<typeof startCluster>>;
 
 export async function run(context: BenchContext): Promise<Report> {
   const load = context.quick ? QUICK : FULL;
-  const grown = { devices: (load.devices * LARGE.brokers) / SMALL.brokers, messages: 3 * load.messages };
+  const grown = { devices: (load.devices * LARGE.brokers) / SMALL.brokers, messages: 2 * load.messages };
   const rounds = Math.min(context.rounds, ROUNDS_MAX);
   const samples = new Samples(ROWS, rounds);
   const small = await startCluster(SMALL, load.devices);
   const large = await startCluster(context.quick ? QUICK_LARGE : LARGE, grown.devices);
+  const baseline = { name: '2×3, one shard', cluster: small, load };
   const trials = [
-    { name: 'proportional load', load: grown },
-    { name: 'constant load', load },
+    baseline,
+    { name: `8×6, ${LARGE.shards} shards, proportional load`, cluster: large, load: grown },
+    { name: `8×6, ${LARGE.shards} shards, constant load`, cluster: large, load },
   ];
   for (const workload of WORKLOADS) {
-    const measure = async (largeLoad: typeof FULL) => {
-      let isDone = false;
-      const ofLarge = cpuPerMessage(large, workload, largeLoad).finally(() => {
-        isDone = true;
-      });
-      const ofSmall = cpuPerMessage(small, workload, { ...load, isDone: () => isDone });
-      return await Promise.all([ofSmall, ofLarge] as const);
-    };
-    for (let i = 0; i < WARM_UPS; i++) await attempt('warm-up', () => measure(grown));
+    for (const trial of [baseline, ...trials]) await attempt('warm-up', () => trial.cluster.send(workload, trial.load));
+    const results = [];
     for (const [trial, round] of interleave(trials, rounds)) {
-      const used = await attempt(`${workload}, ${trial.name}`, () => measure(trial.load));
-      if (used === undefined) continue;
+      const processes = trial.cluster.nodes.map(({ process }) => process);
+      const send = () => trial.cluster.send(workload, trial.load);
+      const used = await attempt(`${workload}, ${trial.name}`, () => cpuMicrosecondsEach(processes, send));
+      if (used !== undefined) results.push({ trial, round, us: used.map((us) => us / trial.load.messages) });
+    }
+    for (const { trial, round, us } of results) {
       const record = samples.recorder(`\`${workload}\`, ${trial.name}`, round);
-      const [ofSmall, ofLarge] = used;
-      record('small', ofSmall.busiest);
-      record('large', ofLarge.busiest);
-      record('total', ofLarge.total);
-      record('gain', ofSmall.busiest / ofLarge.busiest);
+      const base = results.find((one) => one.trial === baseline && one.round === round);
+      const total = us.reduce((a, b) => a + b);
+      record('total', total);
+      record('busiest', Math.max(...us));
+      if (base !== undefined && trial !== baseline) record('gain', Math.max(...base.us) / Math.max(...us));
     }
   }
   await stopAll(large.nodes);
   const spare = await attempt('a broker without clients', () => measureSpare(small, load));
-  return { markdown: `${samples.byContender('Workload')}\n\n${spare ?? ''}` };
-}
-
-async function cpuPerMessage(cluster: Cluster, workload: Workload, load: Load) {
-  let messages = 0;
-  const processes = cluster.nodes.map(({ process }) => process);
-  const used = await cpuMicrosecondsEach(processes, async () => {
-    messages = await cluster.send(workload, load);
-  });
-  console.error(`CPU µs by node: ${used.map((us) => format(us / messages)).join(' ')}`);
-  return { busiest: Math.max(...used) / messages, total: used.reduce((a, b) => a + b) / messages };
+  return { markdown: `${samples.byContender('Workload, brokers × journal nodes')}\n\n${spare ?? ''}` };
 }
 
 async function measureSpare(cluster: Cluster, load: typeof FULL): Promise<string> {
@@ -126,26 +106,19 @@ async function startCluster(shape: typeof SMALL, deviceCount: number) {
   const devices = await connect('device', deviceCount, (i) => `commands/${i}/#`);
   const services = await connect('service', SERVICES, () => group);
   let published = 0;
-  const sendOne = async (workload: Workload, load: Load) => {
-    const n = published++;
-    const device = n % load.devices;
-    // Dividing by 9 makes the broker of a service independent of the broker of the device.
-    const [sender, topic, filter] =
-      workload === 'telemetry'
-        ? [at(devices, device), `telemetry/${device}/data`, group]
-        : [at(services, Math.floor(n / 9) % SERVICES), `commands/${device}/set`, `commands/${device}/#`];
-    const delivered = new Promise<void>((resolve) => undelivered.set(n, { filter, resolve }));
-    await Promise.all([sender.publish(topic, n), delivered]);
-    undelivered.delete(n);
-  };
-  /** Resolves with the number of messages when all are acknowledged and delivered. */
-  const send = async (workload: Workload, load: Load) => {
-    const first = published;
-    const { isDone = () => published - first >= load.messages } = load;
-    await concurrently(load.devices, load.devices, async () => {
-      while (!isDone()) await sendOne(workload, load);
+  /** Resolves when all messages are acknowledged and delivered. */
+  const send = (workload: (typeof WORKLOADS)[number], load: typeof FULL) =>
+    concurrently(load.messages, load.devices, async () => {
+      const n = published++;
+      const device = n % load.devices;
+      // Dividing by 9 makes the broker of a service independent of the broker of the device.
+      const [sender, topic, filter] =
+        workload === 'telemetry'
+          ? [at(devices, device), `telemetry/${device}/data`, group]
+          : [at(services, Math.floor(n / 9) % SERVICES), `commands/${device}/set`, `commands/${device}/#`];
+      const delivered = new Promise<void>((resolve) => undelivered.set(n, { filter, resolve }));
+      await Promise.all([sender.publish(topic, n), delivered]);
+      undelivered.delete(n);
     });
-    return published - first;
-  };
   return { nodes, add, send };
 }
