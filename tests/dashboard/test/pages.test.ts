@@ -254,7 +254,7 @@ inBrowser('the everyday jobs', () => {
     await queue.getByText('binary, 4 bytes').click();
     await queue.getByText('ff0010fe').waitFor();
     await queue.getByText('<script>alert(1)</script>').click();
-    expect(await queue.locator('pre').last().textContent()).toBe('<script>alert(1)</script>');
+    await queue.locator('pre').getByText('<script>alert(1)</script>', { exact: true }).waitFor();
     await queue.getByRole('button', { name: 'More messages' }).click();
     await queue.locator('summary').nth(19).waitFor();
     expect(await queue.evaluate((one) => one.scrollWidth)).toBeLessThanOrEqual(360);
