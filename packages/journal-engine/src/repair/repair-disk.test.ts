@@ -176,3 +176,14 @@ describe('a disk with a damaged file', () => {
     expect(new Set(outcomes.map(({ start: how }) => how))).toEqual(new Set(['refused', 'went on']));
   });
 });
+
+describe('an empty disk in place of one with unreplicated records', () => {
+  it.each(['before', 'after'])('is still refused following a repair %s its first start', async (when) => {
+    const disk = await diskWith(new Map([[`${DIRECTORY}/.mounted`, Buffer.from('yes')]]));
+    const meta = await metaAsItWas();
+    const expectRefusal = () => expect(start(disk, meta)).rejects.toMatchObject({ code: 'DISK_REPLACED' });
+    if (when === 'after') await expectRefusal();
+    expect(await repairJournal({ ...IDENTITY, directories: [DIRECTORY], stamp: 'now' }, { disk, meta })).toEqual([]);
+    await expectRefusal();
+  });
+});

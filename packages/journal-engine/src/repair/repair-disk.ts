@@ -14,6 +14,7 @@ import { readHeader } from '../batch/batch-format.js';
 import { IDENTITY, type Identity, readIdentity, writeIdentity } from '../disk/directory-lock-and-identity.js';
 import { batchesBelow } from '../disk/recover-replicas.js';
 import { check } from '../model/errors.js';
+import { disksOf } from '../model/meta-records.js';
 import { checkOptions } from '../model/option-checks.js';
 import { isSameDisk } from '../model/replica-placement.js';
 import { JournalMetadataStore, type LoadedRegistry } from '../registry/journal-metadata-store.js';
@@ -93,12 +94,22 @@ async function surveyAll(
     const incarnation = await readIdentity(disk, directory, identity).catch(() => undefined);
     if (incarnation !== undefined) identities.set(directory, incarnation);
   }
+  const registered = (loaded.node ? disksOf(loaded.node) : []).map(({ incarnation }) => incarnation);
   for (const directory of directories) {
-    if ((await disk.list(directory)).length === 0) continue;
+    const own = identities.get(directory);
+    const isUnregistered =
+      own === undefined ? !(await disk.exists(join(directory, IDENTITY))) : !registered.includes(own);
+    // A new disk is not damaged. Giving it the identity of the disk that it replaces would hide the loss of that disk.
+    if (isUnregistered && !(await hasData(disk, directory))) continue;
     const others = [...identities].filter(([other]) => other !== directory).map(([, incarnation]) => incarnation);
     surveyed.push(await surveyDisk(loaded, { ...identity, directory, others }, { disk }));
   }
   return surveyed;
+}
+
+async function hasData(disk: Disk, directory: string): Promise<boolean> {
+  for (const name of ['wal', 'segments']) if ((await disk.list(join(directory, name))).length > 0) return true;
+  return false;
 }
 
 interface DiskRepair {
