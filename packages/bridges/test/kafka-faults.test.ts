@@ -93,7 +93,7 @@ it('nothing is sent to a server while it throttles the bridge', async () => {
 
 it('a server without version 1 of the metadata request gets version 4', async () => {
   kafka.metadataVersion = 4;
-  expect(await sink.check()).toContain('well has 1 partitions');
+  expect(await sink.check()).toContain('well has 1 partition');
   expect(kafka.closed).toBe(1);
 });
 

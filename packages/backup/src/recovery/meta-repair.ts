@@ -56,7 +56,7 @@ function linesOf(plan: RepairPlan): string[] {
     `node ${node} of "${cluster}" is a ${role}; the voters are ${voters.join(', ')}`,
     `its log ends at index ${last.index}, term ${last.term}; its state is at index ${appliedIndex}, revision ${revision}`,
     unsure > 0
-      ? `the last ${unsure} entries are not known to be committed; they are retained`
+      ? `the last ${unsure === 1 ? 'entry is' : `${unsure} entries are`} retained, although not known to be committed`
       : 'its entire log is known to be committed',
     `lost: writes that other nodes acknowledged after index ${last.index} and did not replicate to this node`,
     `declared lost: ${lost.join(', ')}; these ids cannot be reused, and their nodes are rejected`,

@@ -311,7 +311,7 @@ function describe(
           `the metadata continues with node ${self} as its only voter, instead of ${voters.join(', ')}; its log ends at index ${last.index}, term ${last.term}`,
         ]
       : []),
-    `${shards} shards continue on the remaining disks`,
+    `${shards} ${shards === 1 ? 'shard continues' : 'shards continue'} on the remaining disks`,
   ];
   const shown = ranges.slice(0, RANGES_SHOWN);
   for (const { shard, from, to, end } of shown)

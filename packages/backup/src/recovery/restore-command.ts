@@ -7,6 +7,7 @@ import { fillDataDirectory } from '@robustmq/roles';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { type Disk, directoryHolder, nodeDisk } from '@robustmq/wal';
 import { isBackupSource } from '../backups/backup-location.js';
+import { counted } from '../backups/backup-output.js';
 import type { OfflineTerminal } from '../backups/offline-terminal.js';
 import { restoreCommand } from '../backups/read-commands.js';
 import { nextSteps, type RestoredNode, restoreNode } from '../backups/restore-node.js';
@@ -70,7 +71,7 @@ export async function restoreCluster(
       replicationFactor,
       warnings,
     },
-    [...describe(restored, journal), ...nextSteps(loaded, restored)],
+    [...describeRestore(restored, journal), ...nextSteps(loaded, restored)],
   );
   return EXIT_CODES.ok;
 }
@@ -86,7 +87,7 @@ async function assertLeftOver(disk: Disk, directory: string): Promise<void> {
     throw new RuntimeError('DATA_PATH_IN_USE', `${directory} is in use by process ${holder}: stop that node first`);
 }
 
-function describe({ state, journal: restored }: RestoredNode, from: readonly string[]): string[] {
+export function describeRestore({ state, journal: restored }: RestoredNode, from: readonly string[]): string[] {
   const { keys, revision } = state;
   const { shards, records, lost, unknownShards } = restored;
   const gaps = lost.map(
@@ -95,7 +96,11 @@ function describe({ state, journal: restored }: RestoredNode, from: readonly str
   const messages =
     from.length === 0
       ? ['MESSAGES ARE NOT RESTORED: no --journal was given. Sessions, subscriptions, users and rules are restored']
-      : [`messages: ${records} records of ${shards} shards, from ${from.join(', ')}`, ...gaps];
-  const younger = `${unknownShards} shards were created after the snapshot: their names are unknown, so they are skipped`;
-  return [`metadata: ${keys} keys, as of revision ${revision}`, ...messages, ...(unknownShards > 0 ? [younger] : [])];
+      : [`messages: ${counted(records, 'record')} of ${counted(shards, 'shard')}, from ${from.join(', ')}`, ...gaps];
+  const younger = `skipped: ${counted(unknownShards, 'shard')} created after the snapshot, which is the only source of shard names`;
+  return [
+    `metadata: ${counted(keys, 'key')}, as of revision ${revision}`,
+    ...messages,
+    ...(unknownShards > 0 ? [younger] : []),
+  ];
 }

@@ -49,7 +49,10 @@ export class KafkaSink implements Sink {
         'UNREACHED',
         Array.from(missing, ([topic, code]) => describeTopicError(topic, code)).join(', '),
       );
-    const found = this.#configured.map((topic) => `${topic} has ${this.#topics.leadersOf(topic)?.length} partitions`);
+    const found = this.#configured.map((topic) => {
+      const count = this.#topics.leadersOf(topic)?.length;
+      return `${topic} has ${count} ${count === 1 ? 'partition' : 'partitions'}`;
+    });
     return ['connected to Kafka', ...new Set(found)];
   }
 
