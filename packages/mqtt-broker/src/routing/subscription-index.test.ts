@@ -298,3 +298,13 @@ it('the cache size of a result includes its topic name, which may have 65,535 by
   expect(index.match('x'.repeat(65_000)).weight).toBeGreaterThan(1000);
   expect(index.match('plant/1').weight).toBeLessThan(100);
 });
+
+it.each([900, 60_000])('the match cache holds at most 16 MiB of topic names with %d characters', (length) => {
+  const index = newIndex();
+  let mostTopics = 0;
+  for (let topic = 0; topic * length < 20 * 2 ** 20; topic++) {
+    index.match(`${topic}/`.padEnd(length, 'x'));
+    mostTopics = Math.max(mostTopics, index.cachedTopics);
+  }
+  expect(mostTopics * length).toBeLessThanOrEqual(16 * 2 ** 20);
+});

@@ -48,7 +48,7 @@ export class MatchResult<Session extends Subscriber, Member extends ShareMember 
     this.subscribers = found.subscribers;
     this.groups = found.groups;
     this.#presence = found.presence;
-    this.weight = RESULT_WEIGHT + (topicName.length >> 6) + found.groups.length; // names under 64 characters add 0
+    this.weight = RESULT_WEIGHT + NAME_WEIGHT * (topicName.length >> 6) + found.groups.length;
     for (const { size } of found.subscribers) {
       assert(size > 0, 'an indexed filter must have a subscriber');
       this.weight += size;
@@ -105,6 +105,8 @@ export interface SubscriptionIndexOptions {
 const GENERATIONS = 1024;
 /** The fixed weight of a result, in receivers. A result takes about 250 bytes, and a receiver 16. */
 const RESULT_WEIGHT = 16;
+/** The weight of every 64 characters of a topic name, which the cache keeps alive. */
+const NAME_WEIGHT = 4;
 const NO_GROUPS: readonly never[] = [];
 const NO_SUBSCRIBERS: readonly never[] = [];
 
