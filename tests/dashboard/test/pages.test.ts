@@ -79,7 +79,7 @@ inBrowser('the dashboard', () => {
     const { page, faults } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/#/clients`);
     await page.getByRole('link', { name: 'thermostat <b>' }).click();
-    expect(await page.locator('h1 bdi').textContent()).toBe('thermostat <b>7</b><script>alert(1)</script>');
+    await page.locator('h1 bdi').getByText('thermostat <b>7</b><script>alert(1)</script>', { exact: true }).waitFor();
     await page.goto(`${server.url}/#/topics`);
     await page.getByRole('treeitem', { name: '<img src=x' }).click();
     await page.getByRole('treeitem', { name: '%2F' }).waitFor();
@@ -95,7 +95,7 @@ inBrowser('the dashboard', () => {
     expect(await page.locator('tbody tr').count()).toBeLessThan(100);
     await page.getByRole('link', { name: 'app-9' }).focus();
     for (let row = 0; row < 3; row++) await page.keyboard.press('PageDown');
-    expect(await page.evaluate(() => document.activeElement?.closest('tr')?.dataset['row'])).toBe('45');
+    await page.locator('tr[data-row="45"]:focus-within').waitFor();
     await page.keyboard.press('/');
     await page.keyboard.type('meter-054321');
     await page.getByText('1 client found').waitFor();
@@ -144,9 +144,10 @@ inBrowser('the dashboard', () => {
     server.show('garden');
     const { page, faults } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/#/topics?name=garden%2Fnorth%2Fvalve`);
-    expect(await page.getByRole('region', { name: 'Alarm' }).textContent()).toMatch(
-      /silent for 5 h 12 min.*Last published .+ by \S/s,
-    );
+    await page
+      .getByRole('region', { name: 'Alarm' })
+      .filter({ hasText: /silent for 5 h 12 min.*Last published .+ by \S/s })
+      .waitFor();
     expect(faults).toEqual([]);
     await page.context().close();
   });
@@ -156,9 +157,9 @@ inBrowser('the dashboard', () => {
     const { page, faults } = await open(browser, server.url, { width: 360, theme: 'dark' });
     await page.goto(`${server.url}/#/watch`);
     await page.getByRole('button', { name: 'Forget…' }).nth(1).click();
-    const text = await page.locator('main').textContent();
+    await page.getByText('would be deleted.').waitFor();
     for (const name of ['<script>alert(1)</script>', '<img src=x onerror=alert(1)>', 'invoice\\u202efdp.exe'])
-      expect(text).toContain(name);
+      await page.locator('main', { hasText: name }).waitFor();
     expect(await page.locator('main').evaluate((main) => main.scrollWidth)).toBeLessThanOrEqual(360);
     expect(faults).toEqual([]);
     await page.context().close();
@@ -186,7 +187,7 @@ inBrowser('the dashboard', () => {
     await page.getByRole('button', { name: 'Remove…' }).first().click();
     await effect.waitFor();
     await page.getByRole('button', { name: 'Cancel' }).click();
-    expect(await effect.count()).toBe(0);
+    await effect.waitFor({ state: 'detached' });
     await page.getByLabel('Rule', { exact: true }).fill('deny all garden/#');
     await page.keyboard.press('Enter');
     await effect.waitFor();
@@ -227,6 +228,7 @@ inBrowser('the dashboard', () => {
     await page.goto(`${server.url}/#/topics?name=plant/line-1/press-1/state`);
     await page.getByRole('button', { name: 'pressure.bar' }).press('Enter');
     await page.getByRole('button', { name: 'Pin this chart' }).press('Enter');
+    await page.getByRole('button', { name: 'Pinned' }).waitFor();
     await page.goto(`${server.url}/#/topics`);
     await page.reload();
     await page.getByRole('img', { name: /^pressure.bar: between/ }).waitFor();
@@ -298,7 +300,7 @@ inBrowser('the everyday jobs', () => {
     await page.goto(`${server.url}/#/clients?id=logger`);
     await page.getByRole('button', { name: 'Delete session…' }).click();
     await page.getByText('Node 2 is down.').waitFor();
-    expect(await page.getByRole('button', { name: 'Delete session' }).isDisabled()).toBe(true);
+    await page.getByRole('button', { name: 'Delete session', disabled: true }).waitFor();
     await page.context().close();
   });
 
@@ -307,13 +309,17 @@ inBrowser('the everyday jobs', () => {
     const { page, faults } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/#/streams`);
     await page.getByText('A change is pending on node 1 (add logs)').waitFor();
-    expect(await page.getByRole('row', { name: /^plant/ }).textContent()).toMatch(/about 23.4 KiB.*30 days or 1.0 GiB/);
+    await page
+      .getByRole('row', { name: /^plant/ })
+      .filter({ hasText: /about 23.4 KiB.*30 days or 1.0 GiB/ })
+      .waitFor();
     await page.getByRole('link', { name: 'plant' }).click();
     await page.getByLabel('Start at').selectOption('offset');
     await page.getByRole('spinbutton', { name: 'Offset' }).fill('57');
     await page.keyboard.press('Enter');
+    await page.waitForURL(/#.*57/);
     await page.reload();
-    await page.locator('.messages summary').first().waitFor();
+    await page.locator('.messages summary').nth(2).waitFor();
     expect(await page.locator('.message-label').allTextContents()).toEqual(['57', '58', '59']);
     await page.getByLabel('Start at').selectOption('time');
     await page.getByLabel('Time (Europe/Berlin)').fill('2026-11-24T14:00');
@@ -338,7 +344,10 @@ inBrowser('the everyday jobs', () => {
     await page.getByRole('link', { name: /<b>clickhouse/ }).click();
     await page.getByText('To reset or delete the group, stop its consumers.').waitFor();
     await page.getByRole('link', { name: 'lake' }).click();
-    expect(await page.getByRole('row', { name: /^lake/ }).textContent()).toMatch(/plant01\d min/);
+    await page
+      .getByRole('row', { name: /^lake/ })
+      .filter({ hasText: /plant01\d min/ })
+      .waitFor();
     await page.getByLabel('Reset to').selectOption('offset');
     await page.getByLabel('New offset').fill('7');
     await page.getByRole('button', { name: 'Reset…' }).click();
@@ -358,7 +367,10 @@ inBrowser('the everyday jobs', () => {
     await page.goto(`${server.url}/#/watch`);
     await page.getByLabel('Find a watched topic').fill('valve');
     await page.getByText(/^1 topic, including/).waitFor();
-    expect(await page.locator('.watched tbody tr').textContent()).toMatch(/valvewatched1 h 30 min, configured/);
+    await page
+      .locator('.watched tbody tr')
+      .filter({ hasText: /valvewatched1 h 30 min, configured/ })
+      .waitFor();
     await page.context().close();
   });
 
@@ -382,7 +394,10 @@ inBrowser('the everyday jobs', () => {
     await metadata.getByRole('row', { name: 'node 2 healthy' }).waitFor();
     await page.route('**/cluster/members*', (route) => fault === 'fails' && route.fulfill({ status: 503 }));
     await metadata.getByText('Stale: this is the state at').waitFor();
-    expect(await metadata.getByRole('table').textContent()).not.toMatch(/healthy|Make leader/);
+    await metadata
+      .getByRole('table')
+      .filter({ hasNotText: /healthy|Make leader/ })
+      .waitFor();
     await page.context().close();
   });
 
@@ -445,9 +460,9 @@ inBrowser('a rewind', () => {
     await page.keyboard.press('Enter');
     await confirm.waitFor();
     const preview = page.locator('.rewind .result');
-    expect(await preview.textContent()).toMatch(
-      /invoice\\u202efdp\/<b>.*From 2026-11-24 14:00:00 UTC\+01:00.*<img src=x/,
-    );
+    await preview
+      .filter({ hasText: /invoice\\u202efdp\/<b>.*From 2026-11-24 14:00:00 UTC\+01:00.*<img src=x/ })
+      .waitFor();
     expect(await preview.evaluate((one) => one.scrollWidth <= Math.min(one.clientWidth, innerWidth))).toBe(true);
     expect(await barriers(page)).toEqual([]);
     await page.keyboard.type('30m');
@@ -456,7 +471,7 @@ inBrowser('a rewind', () => {
     await confirm.click();
     await page.getByRole('button', { name: 'Rewind client' }).dblclick();
     await page.getByText('It is rewound.').waitFor();
-    expect(await confirm.count()).toBe(0);
+    await confirm.waitFor({ state: 'detached' });
     expect(sent).toEqual([
       { id, timeZone: 'Europe/Berlin', from: '2h', dryRun: true },
       { id, timeZone: 'Europe/Berlin', from: '2h30m', dryRun: true },
@@ -521,7 +536,7 @@ inBrowser('a page that is not live', () => {
     await page.route('**/api/v2/publish', (route) => route.abort());
     await page.getByRole('button', { name: 'Busiest first' }).click();
     await page.getByText('32 pages are live on this node.').waitFor();
-    expect(await page.getByRole('navigation').textContent()).not.toContain('Live');
+    await page.getByRole('navigation').filter({ hasNotText: /Live/ }).waitFor();
     await page.getByRole('button', { name: 'Publish' }).click();
     await page.locator('form.form').getByRole('button', { name: 'Publish' }).click();
     await page.getByText('Check that it is running.').waitFor();
@@ -537,7 +552,10 @@ inBrowser('a page that is not live', () => {
     await Promise.all([page.waitForRequest(LIVE), page.getByRole('link', { name: 'Overview', exact: true }).click()]);
     await page.clock.fastForward(10_000);
     await page.getByText('The server is not sending updates.').waitFor();
-    expect(await page.locator('body').textContent()).not.toMatch(/Live|No messages are being published|No events/);
+    await page
+      .locator('body')
+      .filter({ hasNotText: /Live|No messages are being published|No events/ })
+      .waitFor();
     await page.context().close();
   });
 });
@@ -577,9 +595,10 @@ inBrowser('the pages', () => {
     await page.getByLabel('Search').fill('sensor');
     await page.getByText('8 clients found').waitFor();
     await page.getByRole('link', { name: 'sensor-3' }).click();
+    await page.waitForURL(/id=sensor-3/);
     await page.reload();
     await page.getByText('8 clients found').waitFor();
-    expect(await page.locator('th[aria-sort]:visible').textContent()).toBe('Published /s');
+    await page.locator('th[aria-sort]:visible').getByText('Published /s', { exact: true }).waitFor();
     await page.context().close();
   });
 
@@ -607,7 +626,7 @@ inBrowser('the pages', () => {
     await page.goto(`${server.url}/#/topics?name=invoice%E2%80%AEfdp.exe`);
     await page.getByText('retained messages match invoice\\u202efdp.exe').waitFor();
     const value = page.locator('.value strong');
-    expect(await value.textContent()).toBe('12345678901234567890');
+    await value.getByText('12345678901234567890', { exact: true }).waitFor();
     expect(await value.evaluate((element) => element.getBoundingClientRect().right)).toBeLessThanOrEqual(360);
     await page.getByRole('banner').getByText('Live').waitFor();
     await page.context().close();
