@@ -80,16 +80,32 @@ describe('a broker with remote metadata', () => {
     expect(await broker.end()).toBe(0);
   }, 60_000);
 
+  it('reads the shards of a standalone journal after a second journal node has joined', async () => {
+    const { grpc = '' } = await (await start({ set: { roles: 'meta,journal' } })).ready();
+    const join = async (node: string, roles: string) => {
+      const set = { node_id: node, roles, 'meta.peers.1': grpc, 'mqtt.cluster.bind': '127.0.0.1:0' };
+      const { mqtt: address } = await (await start({ set })).ready();
+      return await mqtt.connectAsync(`mqtt://${address}`, { reconnectPeriod: 0 });
+    };
+    const early = await join('2', 'broker');
+    await early.publishAsync('state', 'before', { qos: 1, retain: true });
+    const late = await join('3', 'broker,journal');
+    const nextAt = (client: mqtt.MqttClient) =>
+      new Promise((resolve) => client.once('message', (_topic, payload) => resolve(payload.toString())));
+    const [retained] = await Promise.all([nextAt(late), late.subscribeAsync('state', { qos: 1 })]);
+    await early.subscribeAsync('news', { qos: 1 });
+    const [published] = await Promise.all([nextAt(early), late.publishAsync('news', 'after', { qos: 1 })]);
+    expect([retained, published]).toEqual(['before', 'after']);
+    await Promise.all([early.endAsync(), late.endAsync()]);
+  }, 60_000);
+
   it('and its peer stay ready while the metadata is stalled, and exchange QoS 1 messages', async () => {
     const meta = await start({ app: 'meta-only' });
     const { grpc = '' } = await meta.ready();
-    const set = {
-      roles: 'broker,journal',
-      'meta.peers.1': grpc,
-      'mqtt.cluster.bind': '127.0.0.1:0',
-      'journal.replication_factor': '2',
-    };
-    const brokers = await Promise.all([2, 3].map((node) => start({ set: { ...set, node_id: String(node) } })));
+    const set = { roles: 'broker,journal', 'meta.peers.1': grpc, 'mqtt.cluster.bind': '127.0.0.1:0' };
+    const first = await start({ set: { ...set, node_id: '2' } });
+    await first.ready(); // as the only journal node so far
+    const brokers = [first, await start({ set: { ...set, node_id: '3' } })];
     const addresses = await Promise.all(brokers.map((broker) => broker.ready()));
     const [at2, at3] = addresses.map(({ mqtt: address }) => `mqtt://${address}`);
     const kept: IClientOptions = { clientId: 'kept', clean: false, reconnectPeriod: 0 };

@@ -45,6 +45,10 @@ export class JournalNodeCache {
     const { kvs } = await this.#meta.range({ prefix: JOURNAL_KEYS.live });
     const live = new Set(kvs.map(({ key }) => key));
     // A single-node journal writes no liveness key.
-    return live.size === 0 ? found : found.filter(({ node }) => live.has(JOURNAL_KEYS.liveNode(node)));
+    if (live.size === 0) return found;
+    // It still has none after other journal nodes have joined. But it is the only metadata node, and has just responded.
+    const [first, second] = nodes.filter(({ roles }) => roles.includes('meta'));
+    if (first && !second) live.add(JOURNAL_KEYS.liveNode(first.nodeId));
+    return found.filter(({ node }) => live.has(JOURNAL_KEYS.liveNode(node)));
   }
 }

@@ -13,7 +13,7 @@ import type { ShardStorage } from '@robustmq/storage-adapter';
 import { assertNotDecommissioned } from '../departure/decommission-record.js';
 import { checkJournal } from '../health/journal-health.js';
 import { replicationFactorForNewShards } from '../node/actual-replica-count.js';
-import { type Node, pathOf } from '../node/node.js';
+import { type Node, pathOf, runsRole } from '../node/node.js';
 import { readRestoreRecord } from '../node/restore-record.js';
 import { JournalNodeCache } from './journal-node-cache.js';
 import { LostRecords } from './lost-message-report.js';
@@ -119,11 +119,12 @@ export async function startJournalRole(
 }
 
 /**
- * Whether the settings name no other journal node. A recovered node may still have shards of other nodes. This function
- * ignores that case, but JournalRole.isStandalone covers it.
+ * Whether the settings describe a single node. With remote metadata, other journal nodes may start at any time, and no
+ * setting lists them.
  */
-export function isStandalone({ config: { meta, journal } }: Node): boolean {
-  return meta.backend !== 'etcd' && meta.peers.size <= 1 && journal.replication_factor === 1;
+function isStandalone(node: Node): boolean {
+  const { meta, journal } = node.config;
+  return runsRole(node, 'meta') && meta.backend !== 'etcd' && meta.peers.size <= 1 && journal.replication_factor === 1;
 }
 
 async function warnIfOverridden({ log }: Node, meta: MetaClient, configured: number): Promise<void> {
