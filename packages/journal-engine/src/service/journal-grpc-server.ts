@@ -137,7 +137,7 @@ class ServedJournal implements JournalService {
       },
       tail: (call) => {
         if (this.#refuses(call, this.#tails.size)) return;
-        const stream = new TailStream(call, { storage, pages, clock });
+        const stream = new TailStream(call, { storage, pages, clock, subscriberCount: () => this.#tails.size });
         track(this.#tails, stream, call);
         stream.start();
       },

@@ -9,7 +9,7 @@ import { ReadResponseCache } from './read-response-cache.js';
 import { type TailCall, TailStream } from './tail-stream.js';
 
 /** Subscribes to a shard with one record. take() returns what was sent, such as `1-3: 1 2` for a page. */
-async function subscribe(demand: PageDemand | undefined) {
+async function subscribe(demand: PageDemand | undefined, subscribers = 1) {
   const clock = new ManualClock();
   const storage = new MemoryShardStorage({ clock });
   const shard = await storage.createShard('shard', { cleanup: 'keep' });
@@ -29,17 +29,19 @@ async function subscribe(demand: PageDemand | undefined) {
   };
   const call = Object.assign(new EventEmitter(), { write });
   const pages = new ReadResponseCache({ storage, clock });
-  const stream = new TailStream(call as unknown as TailCall, { storage, clock, pages }); // has what the stream calls
+  const deps = { storage, clock, pages, subscriberCount: () => subscribers };
+  const stream = new TailStream(call as unknown as TailCall, deps); // has what the stream calls
   stream.start();
   const request = (body: TailRequest['body']) => call.emit('data', { body });
   const setDemand = (wanted: PageDemand) =>
-    request({ $case: 'demand', value: { subscription: 1, demand: wanted, producer: 'own' } });
+    request({ $case: 'demand', value: { subscription: 1, demand: wanted, producer: 'own', listener: 1 } });
   request({ $case: 'subscribe', value: { subscription: 1, shard, from: undefined, creditBytes: 0 } });
   if (demand) setDemand(demand);
-  const append = async (producer: 'own' | 'peer', sizes = [10]) => {
+  const append = async (producer: 'own' | 'peer', sizes = [10], needed?: number[]) => {
     const records = sizes.map((bytes) => ({ payload: Buffer.alloc(bytes) }));
     const { firstOffset, lastOffset } = await storage.append(shard, records);
-    stream.onStored({ shard, producer, from: firstOffset, to: lastOffset + 1 });
+    const hints = needed && [{ listener: 1, version: 1, from: 0, to: sizes.length, needed }];
+    stream.onStored({ shard, producer, from: firstOffset, to: lastOffset + 1, hints });
   };
   const take = async (afterMs = 0) => {
     await clock.advanceAndSettle(0);
@@ -76,6 +78,21 @@ describe('a subscription to log ends', () => {
     expect(await take(5)).toEqual([]);
     await append('peer');
     expect(await take()).toEqual(['4-5: 4', 'end 5']);
+  });
+
+  it.each([
+    [3, 5],
+    [8, 20],
+    [1000, 100],
+  ])('among %i subscribers, gets progress after %i ms, but a record after 5 ms', async (subscribers, progressMs) => {
+    const { append, take } = await subscribe('batched', subscribers);
+    await append('peer', [10], []);
+    expect(await take()).toEqual(['1-2: ', 'end 2']);
+    await append('peer', [10], []);
+    expect(await take(progressMs - 1)).toEqual([]);
+    expect(await take(1)).toEqual(['2-3: ', 'end 3']);
+    await append('peer', [10, 10], [1]);
+    expect(await take(5)).toEqual(['3-5: 4', 'end 5']);
   });
 
   it('stops batching when the demand rises, or when its own append follows', async () => {

@@ -7,7 +7,9 @@
 //     learns the log end in any case, and reads what is missing.
 //   - The subscriber's own appends are omitted, because their outcomes tell it their offsets. The records before such an
 //     append are sent before its outcome.
-//   - Records wait for a timer only if the demand is `batched` and a page was sent within the last BATCH_MS.
+//   - Records wait for a timer only if the demand is `batched` and a page was sent recently. They wait at most BATCH_MS.
+//   - A page without records only reports progress. It waits longer the more subscribers the node has, so that the rate
+//     of such pages does not grow with the cluster.
 
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -17,8 +19,10 @@ import type { RangeHint } from '../transport/append-frame.js';
 import { encodePage } from '../transport/read-response-codec.js';
 import { boundedRead } from './read-size-limits.js';
 
-/** The interval between pages under a `batched` demand. It also bounds the age of the subscriber's log end. */
+/** The interval between pages under a `batched` demand. */
 const BATCH_MS = 5;
+/** The interval between pages without records. It bounds the age of the subscriber's log end. */
+const PROGRESS_MS = { perSubscriber: 3, max: 100 };
 /** The delay before a log end is reported that only the subscriber's own appends moved, in case an outcome is lost. */
 const OWN_END_MS = 100;
 /** Maximum encoded size of a page. Beyond it, the overhead of a read is negligible. */
@@ -47,7 +51,7 @@ interface StoredHint extends RangeHint {
 /** The subscriber's stream. */
 export interface FeedOutput {
   /** Returns whether the stream accepts pages. */
-  hasRoom(): boolean;
+  hasCapacity(): boolean;
   /** Schedules a write at the end of this event-loop iteration, after the callbacks that are already scheduled. */
   scheduleWrite(): void;
   send(pages: readonly FeedPage[], end: number): void;
@@ -57,6 +61,7 @@ export interface RecordFeedDeps {
   readonly storage: ShardStorage;
   readonly clock: Clock;
   readonly output: FeedOutput;
+  readonly subscriberCount: () => number;
 }
 
 export class RecordFeed {
@@ -72,6 +77,7 @@ export class RecordFeed {
   #hints: StoredHint[] = [];
   #state: 'idle' | 'scheduled' | 'reading' | 'closed' = 'idle';
   #batching: Timer | undefined;
+  #sentMs = 0;
   #ownEnd: Timer | undefined;
 
   constructor(
@@ -150,7 +156,7 @@ export class RecordFeed {
     const { clock, output } = this.#deps;
     this.#state = 'reading';
     const pages: FeedPage[] = [];
-    let maxBytes = output.hasRoom() ? PAGE_BYTES_MAX : 0;
+    let maxBytes = output.hasCapacity() ? PAGE_BYTES_MAX : 0;
     for (const range of ranges) {
       const within = hints.filter(({ from, to }) => range.from <= from && to <= range.to);
       // The subscriber's own read will report the error.
@@ -162,12 +168,22 @@ export class RecordFeed {
     if (this.#state !== 'reading') return;
     this.#state = 'idle';
     output.send(pages, end);
-    if (this.#demand === 'batched')
-      this.#batching ??= clock.setTimer(BATCH_MS, () => {
-        this.#batching = undefined;
-        this.#schedule();
-      });
+    if (this.#demand === 'batched') {
+      this.#sentMs = clock.now();
+      this.#batch();
+    }
     this.#schedule();
+  }
+
+  #batch(): void {
+    const { clock, subscriberCount } = this.#deps;
+    this.#batching ??= clock.setTimer(BATCH_MS, () => {
+      this.#batching = undefined;
+      const dueMs = this.#sentMs + Math.min(subscriberCount() * PROGRESS_MS.perSubscriber, PROGRESS_MS.max);
+      const hasRecords = omittedCount(this.#hints) < this.#end - this.#next;
+      if (hasRecords || clock.now() + BATCH_MS > dueMs) this.#schedule();
+      else this.#batch();
+    });
   }
 
   /** Returns as much of the range as fits, or undefined if its first record is too large. */

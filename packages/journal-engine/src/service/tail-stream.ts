@@ -61,13 +61,13 @@ export interface TailStreamDeps {
   readonly storage: ShardStorage;
   readonly pages: ReadResponseCache;
   readonly clock: Clock;
+  /** Returns the number of Tail streams of this node. */
+  readonly subscriberCount: () => number;
 }
 
 export class TailStream {
   readonly #call: TailCall;
-  readonly #storage: ShardStorage;
-  readonly #pages: ReadResponseCache;
-  readonly #clock: Clock;
+  readonly #deps: TailStreamDeps;
   readonly #subscriptions = new Map<number, Subscription>();
   /** The subscriptions that have a feed, by shard. */
   readonly #fed = new Map<string, Set<Subscription>>();
@@ -80,11 +80,9 @@ export class TailStream {
   #flush: 'idle' | 'scheduled' | 'blocked' = 'idle';
   #state: 'open' | 'over' = 'open';
 
-  constructor(call: TailCall, { storage, pages, clock }: TailStreamDeps) {
+  constructor(call: TailCall, deps: TailStreamDeps) {
     this.#call = call;
-    this.#storage = storage;
-    this.#pages = pages;
-    this.#clock = clock;
+    this.#deps = deps;
   }
 
   start(): void {
@@ -179,9 +177,9 @@ export class TailStream {
       isEndKnown: false,
       feed: undefined,
     };
-    subscription.stop = this.#storage.onEnd(shard, (end) => this.#advance(subscription, end));
+    subscription.stop = this.#deps.storage.onEnd(shard, (end) => this.#advance(subscription, end));
     this.#subscriptions.set(id, subscription);
-    const { end } = await this.#storage.describeShard(shard);
+    const { end } = await this.#deps.storage.describeShard(shard);
     if (this.#subscriptions.get(id) !== subscription) return; // unsubscribed meanwhile
     if (from !== undefined && from > end)
       throw new StorageError('NOT_YET', `offset ${from} of shard ${shard} is beyond the log end ${end} on this node`);
@@ -201,19 +199,19 @@ export class TailStream {
     }
     const from = old?.next ?? end;
     this.#reportEnd(subscription, from); // the old feed may have omitted records without reporting their end yet
-    const deps = { storage: this.#storage, clock: this.#clock, output: this.#outputOf(subscription) };
+    const deps = { ...this.#deps, output: this.#outputOf(subscription) };
     subscription.feed = new RecordFeed({ shard, from, demand }, deps);
     this.#fed.set(shard, (this.#fed.get(shard) ?? new Set()).add(subscription));
     subscription.feed.onEnd(end);
   }
 
   #outputOf(subscription: Subscription): FeedOutput {
-    const hasRoom = () => this.#flush !== 'blocked' && this.#unsentBytes < UNSENT_BYTES_MAX;
+    const hasCapacity = () => this.#flush !== 'blocked' && this.#unsentBytes < UNSENT_BYTES_MAX;
     return {
-      hasRoom,
+      hasCapacity,
       scheduleWrite: () => this.#schedule(),
       send: (pages, end) => {
-        for (const { page, from, next, filter, omittedBytes } of hasRoom() ? pages : []) {
+        for (const { page, from, next, filter, omittedBytes } of hasCapacity() ? pages : []) {
           this.#response.records.push({ subscription: subscription.id, page, from, next, end, filter, omittedBytes });
           this.#responseBytes += page.length;
           this.#unsentBytes += page.length;
@@ -251,7 +249,7 @@ export class TailStream {
     if (next === undefined || next >= end || creditBytes <= 0 || subscription.reading === 'reading') return;
     if (subscription.gathering || this.#flush === 'blocked') return; // batching or backpressure
     subscription.reading = 'reading';
-    this.#pages
+    this.#deps.pages
       .read(subscription.shard, { from: next, maxBytes: Math.min(creditBytes, RPC_LIMITS.tailPageBytes) })
       .then((page) => {
         subscription.reading = 'idle';
@@ -269,7 +267,7 @@ export class TailStream {
 
   #gather(subscription: Subscription): void {
     assert(subscription.gathering === undefined, 'a subscription has one timer');
-    subscription.gathering = this.#clock.setTimer(GATHER_MS, () => {
+    subscription.gathering = this.#deps.clock.setTimer(GATHER_MS, () => {
       subscription.gathering = undefined;
       this.#push(subscription);
     });
@@ -297,7 +295,7 @@ export class TailStream {
   #schedule(): void {
     if (this.#flush !== 'idle') return;
     this.#flush = 'scheduled';
-    this.#clock.setImmediate(() => this.#write());
+    this.#deps.clock.setImmediate(() => this.#write());
   }
 
   #write(): void {

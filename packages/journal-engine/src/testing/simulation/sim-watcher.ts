@@ -138,7 +138,8 @@ export class SimWatcher {
       const { storage, engine } = running;
       const clock = world.clock(node.host);
       const pages = new ReadResponseCache({ storage, clock });
-      const stream = new TailStream(far as TailCall, { storage, clock, pages }); // has what the stream calls
+      const deps = { storage, clock, pages, subscriberCount: () => 8 };
+      const stream = new TailStream(far as TailCall, deps); // has what the stream calls
       engine.replication.left.add((shard) => stream.onShardMoved(shard));
       this.#streams.set(node, stream);
       stream.start();
