@@ -16,13 +16,13 @@ import { root } from '../scripts/run.mjs';
 
 /** The sections in running order, with their time limits in minutes for five rounds: about twice the usual time. */
 const SECTIONS = {
-  tls: 15,
+  tls: 20,
   mqtt: 18,
   sessions: 12,
   startup: 7,
   cluster: 20,
   fleet: 10,
-  'scale-out': 8,
+  'scale-out': 14,
   journal: 4,
   meta: 4,
   bridges: 4,

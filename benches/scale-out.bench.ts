@@ -1,5 +1,7 @@
 // Measures how the capacity for stored messages grows from 2 brokers and 3 journal nodes to 8 and 6. All processes share
 // one machine, so capacity is computed: it is the inverse of the busiest process's CPU time per message.
+//
+// The speed of a shared machine changes within seconds, so the two clusters alternate several times in each round.
 
 import { at } from '@robustmq/stdx/at';
 import { ClusterNode } from './cluster-node.js';
@@ -17,6 +19,9 @@ const FULL = { devices: 1000, messages: 24_000 };
 const QUICK = { devices: 20, messages: 200 };
 const SERVICES = 8;
 const ROUNDS_MAX = 3;
+const PASSES = 3;
+/** Each of eight brokers sees few messages, so V8 compiles for a long time. */
+const WARM_UP_PASSES = 3;
 const WORKLOADS = ['telemetry', 'commands'] as const;
 
 const ROWS = {
@@ -26,6 +31,12 @@ const ROWS = {
 };
 
 type Cluster = Awaited<ReturnType<typeof startCluster>>;
+type Workload = (typeof WORKLOADS)[number];
+
+interface Trial {
+  readonly cluster: Cluster;
+  readonly load: typeof FULL;
+}
 
 export async function run(context: BenchContext): Promise<Report> {
   const load = context.quick ? QUICK : FULL;
@@ -34,33 +45,39 @@ export async function run(context: BenchContext): Promise<Report> {
   const samples = new Samples(ROWS, rounds);
   const small = await startCluster(SMALL, load.devices);
   const large = await startCluster(context.quick ? QUICK_LARGE : LARGE, grown.devices);
-  const baseline = { name: '2×3, one shard', cluster: small, load };
   const trials = [
-    baseline,
+    { name: '2×3, one shard', cluster: small, load },
     { name: `8×6, ${LARGE.shards} shards, proportional load`, cluster: large, load: grown },
     { name: `8×6, ${LARGE.shards} shards, constant load`, cluster: large, load },
   ];
   for (const workload of WORKLOADS) {
-    for (const trial of [baseline, ...trials]) await attempt('warm-up', () => trial.cluster.send(workload, trial.load));
-    const results = [];
-    for (const [trial, round] of interleave(trials, rounds)) {
-      const processes = trial.cluster.nodes.map(({ process }) => process);
-      const send = () => trial.cluster.send(workload, trial.load);
-      const used = await attempt(`${workload}, ${trial.name}`, () => cpuMicrosecondsEach(processes, send));
-      if (used !== undefined) results.push({ trial, round, us: used.map((us) => us / trial.load.messages) });
-    }
-    for (const { trial, round, us } of results) {
-      const record = samples.recorder(`\`${workload}\`, ${trial.name}`, round);
-      const base = results.find((one) => one.trial === baseline && one.round === round);
-      const total = us.reduce((a, b) => a + b);
-      record('total', total);
-      record('busiest', Math.max(...us));
-      if (base !== undefined && trial !== baseline) record('gain', Math.max(...base.us) / Math.max(...us));
+    await attempt('warm-up', () => measure(workload, trials, WARM_UP_PASSES));
+    for (let round = 0; round < rounds; round++) {
+      const costs = (await attempt(workload, () => measure(workload, trials, PASSES))) ?? [];
+      for (const [i, us] of costs.entries()) {
+        const record = samples.recorder(`\`${workload}\`, ${at(trials, i).name}`, round);
+        console.error(`CPU µs by node: ${us.map(format).join(' ')}`);
+        const total = us.reduce((a, b) => a + b);
+        record('total', total);
+        record('busiest', Math.max(...us));
+        if (i > 0) record('gain', Math.max(...at(costs, 0)) / Math.max(...us));
+      }
     }
   }
   await stopAll(large.nodes);
   const spare = await attempt('a broker without clients', () => measureSpare(small, load));
   return { markdown: `${samples.byContender('Workload, brokers × journal nodes')}\n\n${spare ?? ''}` };
+}
+
+/** Returns the CPU µs per message, by trial and node. The sum of the passes evens out each node's garbage collections. */
+async function measure(workload: Workload, trials: readonly Trial[], passes: number): Promise<number[][]> {
+  const costs = trials.map(({ cluster }) => cluster.nodes.map(() => 0));
+  for (const [[i, { cluster, load }]] of interleave([...trials.entries()], passes)) {
+    const processes = cluster.nodes.map(({ process }) => process);
+    const used = await cpuMicrosecondsEach(processes, () => cluster.send(workload, load));
+    costs[i] = at(costs, i).map((sum, node) => sum + at(used, node) / load.messages / passes);
+  }
+  return costs;
 }
 
 async function measureSpare(cluster: Cluster, load: typeof FULL): Promise<string> {
@@ -107,7 +124,7 @@ async function startCluster(shape: typeof SMALL, deviceCount: number) {
   const services = await connect('service', SERVICES, () => group);
   let published = 0;
   /** Resolves when all messages are acknowledged and delivered. */
-  const send = (workload: (typeof WORKLOADS)[number], load: typeof FULL) =>
+  const send = (workload: Workload, load: typeof FULL) =>
     concurrently(load.messages, load.devices, async () => {
       const n = published++;
       const device = n % load.devices;
