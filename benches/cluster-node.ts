@@ -12,22 +12,29 @@ const WAIT = { intervalMs: 200, timeoutMs: 300_000 };
 
 export class ClusterNode {
   readonly ports: Readonly<Record<'mqtt' | 'grpc' | 'http' | 'peer' | 'probe', number>>;
+  readonly #launcher: string;
   readonly #flags: readonly string[];
   #process: ChildProcess | undefined;
 
-  private constructor(ports: ClusterNode['ports'], settings: readonly string[]) {
+  private constructor(ports: ClusterNode['ports'], settings: readonly string[], launcher: string) {
     const binds = { 'mqtt.listeners.tcp': ports.mqtt, grpc: ports.grpc, http: ports.http, 'mqtt.cluster': ports.peer };
     const all = [...Object.entries(binds).map(([name, port]) => `${name}.bind=127.0.0.1:${port}`), ...settings];
     this.ports = ports;
+    this.#launcher = launcher;
     this.#flags = ['--data-path', mkdtempSync(join(tmpdir(), 'node-')), ...setFlags(all)];
   }
 
   /** `voters` are the gRPC ports of the metadata nodes, whose ids start at 1. */
-  static async create(id: number, voters: readonly number[], settings: readonly string[] = []): Promise<ClusterNode> {
+  static async create(
+    id: number,
+    voters: readonly number[],
+    settings: readonly string[] = [],
+    launcher = LAUNCHER,
+  ): Promise<ClusterNode> {
     const [mqtt, http, peer, probe] = [await freePort(), await freePort(), await freePort(), await freePort()];
     const ports = { mqtt, http, peer, probe, grpc: voters[id - 1] ?? (await freePort()) };
     const peers = voters.map((port, i) => `meta.peers.${i + 1}=127.0.0.1:${port}`);
-    return new ClusterNode(ports, [`node_id=${id}`, 'mqtt.listeners.ws.bind=off', ...peers, ...settings]);
+    return new ClusterNode(ports, [`node_id=${id}`, 'mqtt.listeners.ws.bind=off', ...peers, ...settings], launcher);
   }
 
   get process(): ChildProcess {
@@ -39,7 +46,7 @@ export class ClusterNode {
   async start(): Promise<this> {
     const probe = `--require ${JSON.stringify(resolve('benches/process-probe.cjs'))}`;
     const env = { NODE_OPTIONS: probe, BENCH_PROBE_PORT: String(this.ports.probe) };
-    this.#process = launch([LAUNCHER, 'start', ...this.#flags], env);
+    this.#process = launch([this.#launcher, 'start', ...this.#flags], env);
     await this.waitFor('a ready node', async () => (await get(this.ports.http, 'health/ready')).ok);
     return this;
   }
@@ -64,7 +71,7 @@ export class ClusterNode {
 
   /** Returns the standard output. */
   async command(args: readonly string[], input = ''): Promise<string> {
-    const running = promisify(execFile)(LAUNCHER, [...args, ...this.#flags]);
+    const running = promisify(execFile)(this.#launcher, [...args, ...this.#flags]);
     running.child.stdin?.end(input);
     return (await running).stdout;
   }

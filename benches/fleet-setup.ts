@@ -20,10 +20,14 @@ export const stopAll = (nodes: readonly ClusterNode[], signal?: 'SIGTERM') =>
   Promise.all(nodes.map((node) => stop(node.process, signal)));
 
 /** Starts nodes that run all roles. */
-export async function startFleet(size: 1 | 3, settingsOf: (index: number) => string[] = () => []): Promise<Fleet> {
+export async function startFleet(
+  size: 1 | 3,
+  settingsOf: (index: number) => string[] = () => [],
+  launcher?: string,
+): Promise<Fleet> {
   const voters = await Promise.all(Array.from({ length: size }, freePort));
-  const others = await Promise.all(voters.slice(1).map((_, i) => ClusterNode.create(i + 2, voters, settingsOf(i + 1))));
-  const nodes: Fleet = [await ClusterNode.create(1, voters, settingsOf(0)), ...others];
+  const create = (i: number) => ClusterNode.create(i + 1, voters, settingsOf(i), launcher);
+  const nodes: Fleet = await Promise.all([create(0), ...voters.slice(1).map((_, i) => create(i + 1))]);
   await startAll(nodes);
   return nodes;
 }

@@ -27,6 +27,7 @@ export interface TlsServers {
 interface Setup {
   readonly scratch: string;
   readonly devices: number;
+  readonly launcher?: string | undefined;
 }
 
 const namesOf = (length: number): string[] => Array.from({ length }, (_, i) => deviceOf(i));
@@ -35,15 +36,17 @@ export async function startRobustmq(setup: Setup, passwords: 'generated' | 'chos
   const { cert, key, secureContext } = createCertificate(setup.scratch);
   const ports = await Promise.all(Array.from({ length: size }, freePort));
   const backendRules = namesOf(BACKENDS).map((name) => `allow subscribe user=${name} ${TELEMETRY}`);
-  const nodes = await startFleet(size, (i) => [
+  const settingsOf = (i: number) => [
     `mqtt.listeners.tls.bind=127.0.0.1:${ports[i]}`,
     `mqtt.listeners.tls.cert=${cert}`,
     `mqtt.listeners.tls.key=${key}`,
     `mqtt.acl.rules=${[`allow all devices/\${username}/#`, ...backendRules].join(',')}`,
-  ]);
+  ];
+  const nodes = await startFleet(size, settingsOf, setup.launcher);
   const add = ['users', 'add', deviceOf(0)];
   let password = CHOSEN_PASSWORD;
-  if (passwords === 'chosen') await nodes[0].command(add, `${password}\n`);
+  const canGenerate = (await nodes[0].command([...add, '--help'])).includes('--generate'); // an earlier build may not
+  if (passwords === 'chosen' || !canGenerate) await nodes[0].command(add, `${password}\n`);
   else password = (await nodes[0].command([...add, '--generate'])).trim();
   await createSessions(nodes[0].ports.mqtt, 1, password);
   await copyDevice(nodes, ['users', 'sessions', 'subs'], setup.devices);

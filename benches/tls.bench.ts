@@ -7,7 +7,7 @@ import { mosquitto } from './brokers.js';
 import { deviceOf } from './fleet-setup.js';
 import { cpuMicroseconds, elapsedMs, residentMib, stop } from './processes.js';
 import { concurrently, type Device, openDevice } from './raw-clients.js';
-import { OURS, Samples } from './samples.js';
+import { EARLIER, OURS, Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
 import { BACKEND_FILTER, BACKENDS, startMosquitto, startRobustmq, type TlsServers } from './tls-servers.js';
 
@@ -39,28 +39,29 @@ const ROWS = {
 
 type Recorder = (row: keyof typeof ROWS, value: number) => void;
 
-export async function run({ quick, scratch, ...context }: BenchContext): Promise<Report> {
+export async function run({ quick, scratch, earlier, ...context }: BenchContext): Promise<Report> {
   const sizes = quick ? QUICK : FULL;
   const rounds = Math.min(context.rounds, ROUNDS_MAX);
   const samples = new Samples(ROWS, rounds);
   const node = process.env['BENCH_CORES_NODE'] ?? process.execPath;
   process.env['ROBUSTMQ_NODE'] = node;
-  const ours = (devices: number, passwords: 'generated' | 'chosen', size: 1 | 3) => ({
-    name: OURS,
-    devices,
-    start: () => startRobustmq({ scratch, devices }, passwords, size),
-  });
+  const builds = [{ name: OURS, launcher: undefined }, ...(earlier ? [{ name: EARLIER, launcher: earlier }] : [])];
+  const trialsOf = (devices: number, passwords: 'generated' | 'chosen', size: 1 | 3, measure: typeof measureNode) =>
+    builds.map(({ name, launcher }) => {
+      const start = () => startRobustmq({ scratch, devices, launcher }, passwords, size);
+      return { name, devices, start, measure };
+    });
   const { devices } = sizes;
   const trials = [
-    { ...ours(devices, 'generated', 1), measure: measureNode },
-    ...mosquitto(['persistence true', 'max_inflight_messages 1000']).map((kind) => ({
+    ...trialsOf(devices, 'generated', 1, measureNode),
+    ...(earlier ? [] : mosquitto(['persistence true', 'max_inflight_messages 1000'])).map((kind) => ({
       name: kind.name,
       devices,
       start: () => startMosquitto({ scratch, devices }, kind),
       measure: measureNode,
     })),
-    { ...ours(sizes.chosen, 'chosen', 1), measure: measureChosen },
-    { ...ours(sizes.cluster, 'generated', 3), measure: measureCluster },
+    ...trialsOf(sizes.chosen, 'chosen', 1, measureChosen),
+    ...(earlier ? [] : trialsOf(sizes.cluster, 'generated', 3, measureCluster)),
   ];
   for (const [trial, round] of interleave(trials, rounds)) {
     const work = async () => {
@@ -70,7 +71,8 @@ export async function run({ quick, scratch, ...context }: BenchContext): Promise
     };
     await attempt(`${trial.name}, ${trial.devices} devices`, work, TIMEOUT_MS);
   }
-  return { markdown: `${samples.byRow()}\n\nRobustMQ ran on Node ${String(execFileSync(node, ['-v'])).trim()}.` };
+  const markdown = `${samples.byRow()}\n\nRobustMQ ran on Node ${String(execFileSync(node, ['-v'])).trim()}.`;
+  return { markdown, comparison: samples.comparison() };
 }
 
 async function measureStorm(fleet: TlsFleet, record: Recorder, passwords: 'generated' | 'chosen'): Promise<void> {
