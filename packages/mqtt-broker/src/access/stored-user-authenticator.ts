@@ -37,6 +37,8 @@ export class StoredUserAuthenticator implements UserSource, ScramSource {
    * at the same time.
    */
   readonly #records = new Map<string, Buffer>();
+  /** A login reads its user several times in a row. */
+  #lastDecoded: { readonly record: Buffer; readonly user: UserRecord } | undefined;
   #watched: PrefixWatcher | undefined;
   #renewing: 'yes' | 'no' = 'no';
   scramSize = 0;
@@ -82,7 +84,7 @@ export class StoredUserAuthenticator implements UserSource, ScramSource {
     const record = this.#records.get(username);
     if (record === undefined) return;
     const text = password.toString('utf8');
-    const user = decodeUser(record);
+    const user = this.#decode(record);
     if (user.scram === 'not yet') {
       const value = await withScram(record, text).catch(() => undefined); // retried at next login
       if (value !== undefined) void this.#replace(username, { record, value, what: 'a SCRAM-SHA-256 verifier' });
@@ -119,7 +121,12 @@ export class StoredUserAuthenticator implements UserSource, ScramSource {
 
   #userOf(username: string): UserRecord | undefined {
     const record = this.#records.get(username);
-    return record && decodeUser(record);
+    return record && this.#decode(record);
+  }
+
+  #decode(record: Buffer): UserRecord {
+    if (this.#lastDecoded?.record !== record) this.#lastDecoded = { record, user: decodeUser(record) };
+    return this.#lastDecoded.user;
   }
 
   #change(changes: Changes): void {
