@@ -80,6 +80,18 @@ describe('a broker with remote metadata', () => {
     expect(await broker.end()).toBe(0);
   }, 60_000);
 
+  it('stores messages without reaching its own address, if it is the only active broker', async () => {
+    const { grpc = '' } = await (await start({ app: 'meta-only' })).ready();
+    const set = { node_id: '2', roles: 'broker,journal', 'meta.peers.1': grpc, 'mqtt.cluster.brokers': 'one' };
+    const { mqtt: address } = await (await start({ set: { ...set, advertise_host: '127.0.0.2' } })).ready();
+    const client = await mqtt.connectAsync(`mqtt://${address}`, { reconnectPeriod: 0 });
+    await client.publishAsync('state', 'stored', { qos: 1, retain: true });
+    const retained = new Promise((resolve) => client.once('message', (_topic, payload) => resolve(String(payload))));
+    await client.subscribeAsync('state', { qos: 1 });
+    expect(await retained).toBe('stored');
+    await client.endAsync();
+  }, 60_000);
+
   it('reads the shards of a standalone journal after a second journal node has joined', async () => {
     const { grpc = '' } = await (await start({ set: { roles: 'meta,journal' } })).ready();
     const join = async (node: string, roles: string) => {

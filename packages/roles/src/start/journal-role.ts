@@ -120,11 +120,13 @@ export async function startJournalRole(
 
 /**
  * Whether the settings describe a single node. With remote metadata, other journal nodes may start at any time, and no
- * setting lists them.
+ * setting lists them. But the only active broker uses its own journal directly, and needs no reachable address.
  */
 function isStandalone(node: Node): boolean {
-  const { meta, journal } = node.config;
-  return runsRole(node, 'meta') && meta.backend !== 'etcd' && meta.peers.size <= 1 && journal.replication_factor === 1;
+  const { meta, journal, mqtt } = node.config;
+  const brokers = mqtt.cluster.brokers ?? (node.loaded.oneBrokerBecause === undefined ? 'many' : 'one');
+  const isSelfContained = runsRole(node, 'meta') || (runsRole(node, 'broker') && brokers === 'one');
+  return isSelfContained && meta.backend !== 'etcd' && meta.peers.size <= 1 && journal.replication_factor === 1;
 }
 
 async function warnIfOverridden({ log }: Node, meta: MetaClient, configured: number): Promise<void> {
