@@ -19,8 +19,10 @@ import {
   startRegistration,
 } from '@robustmq/roles';
 import { AdminClient } from '../src/client/admin-client.js';
+import { httpTransport } from '../src/client/http-transport.js';
 import { answerQueries, startHttp } from '../src/http-api/http-server.js';
 import { AuditLog } from '../src/operations/audit-log.js';
+import { listBans } from '../src/operations/bans.js';
 import { commandTable, type RunOptions, runCommand } from './command-runner.js';
 
 let directory: string;
@@ -267,6 +269,13 @@ it('a token has only its role, and a wrong target is refused', async () => {
   await expect(run('users list', {}, [...url, ...targets.local])).rejects.toThrow('cannot be combined');
   await expect(run('users list --url node1:8080', {}, [])).rejects.toThrow('--url must be the HTTP address');
 });
+
+it('a remote command waits when its token has reached the rate limit', async () => {
+  const [, url = '', , tokenFile] = targets.remote;
+  const transport = httpTransport({ url, tokenFile }, () => {});
+  const lists = await Promise.all(Array.from({ length: 100 }, () => transport.run(listBans, {}, false)));
+  for (const list of lists) expect(list).toHaveProperty('items');
+}, 30_000);
 
 it('a client on a node that does not respond is banned, and not reported as disconnected', async () => {
   const nodes = node.facts.nodes;

@@ -7,6 +7,7 @@ import { isLoopback, limitedSignal, RuntimeError } from '@robustmq/node-runtime'
 import type { ServerStatus } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { pause } from '@robustmq/stdx/pause';
 import { readTextFileSync } from '@robustmq/stdx/text-file';
 import { httpRequest, type Method, type ProblemDetails } from '../api-schemas/v2/index.js';
 import { Download } from '../operations/operation.js';
@@ -33,6 +34,8 @@ interface Request {
   readonly body?: object | undefined;
 }
 
+/** All commands with one token share its rate limit, so a script can exceed it. */
+const RATE_LIMIT_RETRIES = 5;
 const TOKEN_HINT = 'Give an API token with --token-file, --token or ROBUSTMQ_TOKEN; `tokens create` makes one.';
 
 /** Errors: USAGE; CONFIG_UNREADABLE. */
@@ -98,12 +101,19 @@ async function send(server: Server, { method, url, body }: Request, read: Reader
     ...(token && { authorization: `Bearer ${token}` }),
   };
   const request = base.startsWith('https:') ? httpsRequestTo : httpRequestTo;
-  try {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+  const attempt = (): Promise<IncomingMessage> =>
+    new Promise((resolve, reject) => {
       request(base + url, { method, headers, ca, signal: limit.signal }, resolve)
         .on('error', reject)
         .end(body && JSON.stringify(body));
     });
+  try {
+    let response = await attempt();
+    for (let retries = 0; retries < RATE_LIMIT_RETRIES && isRateLimited(response); retries++) {
+      response.resume();
+      await pause(systemClock, 1000, limit.signal);
+      response = await attempt();
+    }
     return await read(response, server);
   } catch (error) {
     if (error instanceof RuntimeError) throw error;
@@ -114,6 +124,10 @@ async function send(server: Server, { method, url, body }: Request, read: Reader
     limit.end();
   }
 }
+
+/** The server has not run such a request, and its rate limit ends within a second. */
+const isRateLimited = ({ statusCode, headers }: IncomingMessage): boolean =>
+  statusCode === 429 && headers['retry-after'] === '1';
 
 const readDownload: Reader = async (response, server) =>
   response.statusCode === 200 ? { filename: '', content: response } : readJson(response, server);
