@@ -153,13 +153,15 @@ describe('A dead letter', () => {
     expect([await reject(inspector), (await deadLetters()).length]).toEqual([[], 1]);
   });
 
-  it('is truncated, and not resent, if its topic would be too long', async () => {
-    await start();
+  it('is truncated, and recorded as discarded, if its topic would be too long', async () => {
+    const onDiscard = jest.fn(() => {});
+    await start({ hooks: { onDiscard } });
     const worker = await subscriber('worker');
     await publish('jobs/'.padEnd(65_535, 'x'));
     await reject(worker);
     expect((await deadLetters())[0]?.properties?.userProperties?.at(-1)?.[1]).toContain('truncated');
     expect(await resend()).toBe(0);
+    expect(onDiscard.mock.calls).toMatchObject([[{ queue: GROUP, cause: 'tooLarge', messages: 1 }]]);
   });
 
   it('cannot be published by a client, a bridge or the application', async () => {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import mqtt from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD } from '../src/clients.js';
-import { freePort, ServerProcess } from '../src/server-process.js';
+import { freePort, runCommand, ServerProcess } from '../src/server-process.js';
 
 afterEach(cleanUp);
 
@@ -57,6 +57,34 @@ describe('streams with store=memory', () => {
     const wanted = ['plant/1 before', 'plant/2 before', 'plant/3 after', 'sensors/3 after'];
     expect(await messagesUntil(url, wanted)).toEqual(wanted);
   }, 60_000);
+
+  it.each(['m store=memory m/#', 'm m/#', 'other m/#', ''])(
+    'have their lost backlog recorded after a restart with the streams "%s"',
+    async (next) => {
+      const dataPath = await mkdtemp(join(tmpdir(), 'robustmq-e2e-'));
+      cleanups.push(() => rm(dataPath, { recursive: true, force: true }));
+      const start = (streams: string) => {
+        const server = new ServerProcess({ dataPath, set: streams ? { 'mqtt.topics.streams': streams } : {} });
+        cleanups.push(() => server.end('SIGKILL'));
+        return server;
+      };
+      const first = start('m store=memory m/#');
+      const url = `mqtt://${(await first.ready()).mqtt}`;
+      const dashboard = await connect(url, DASHBOARD);
+      await dashboard.subscribeAsync('#', { qos: 1 });
+      await dashboard.endAsync();
+      const device = await connect(url, { reconnectPeriod: 0 });
+      for (let i = 0; i < 3; i++) await device.publishAsync('m/1', 'x', { qos: 1 });
+      await first.end('SIGTERM');
+
+      await start(next).ready();
+      let listed = '';
+      for (const deadlineMs = Date.now() + 40_000; !listed.includes('messages of') && Date.now() < deadlineMs; )
+        listed = (await runCommand(['losses', 'list', '--data-path', dataPath])).stdout;
+      expect(listed).toMatch(/3 messages of "dashboard".*did not survive a restart/);
+    },
+    60_000,
+  );
 
   it('can be removed and moved to or from disk, and the server starts with all messages on disk', async () => {
     const dataPath = await mkdtemp(join(tmpdir(), 'robustmq-e2e-'));

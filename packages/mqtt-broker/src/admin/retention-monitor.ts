@@ -59,6 +59,7 @@ const WAIT_MS_MAX = { trim: 10_000, close: 1_000 } as const;
 /** The queues that a checkpoint names, in all shards together. */
 const NAMED_MAX = 256;
 const WHILE_DOWN = 'the retention limit was reached while a broker was down';
+const NOT_KEPT = 'the stream or storage did not survive a restart';
 
 export class RetentionMonitor {
   readonly #deps: RetentionMonitorDeps;
@@ -228,7 +229,7 @@ export class RetentionMonitor {
     }
   }
 
-  /** Records what retention has deleted since the last checkpoints of the stopped brokers. */
+  /** Records what the queues in the last checkpoints of the stopped brokers have lost since. */
   async #evaluateStopped(): Promise<void> {
     const { log, cluster, checkpoints, discards } = this.#deps;
     const listed = String(cluster.listed.map(({ epoch }) => epoch));
@@ -236,19 +237,22 @@ export class RetentionMonitor {
     // A standalone broker keeps its epoch across restarts.
     const isStopped = (epoch: number) => (epoch === cluster.epoch ? !this.#hasCheckpoint : !cluster.isListed(epoch));
     await checkpoints.takeOver(isStopped, async (spans) => {
-      const starts = await this.#logStarts((shard) => spans.some((span) => span.shard === log.ids[shard]));
-      const startOf = new Map<string, number>(starts.map((start, shard) => [at(log.ids, shard), start]));
+      const described = await Promise.all(
+        log.ids.map(async (id) =>
+          spans.some(({ shard }) => shard === id) ? log.storage.describeShard(id) : undefined,
+        ),
+      );
+      const starts = this.recordedTo.map((known, shard) => Math.max(known, described[shard]?.logStart ?? 0));
       let lost = 0;
-      for (const { shard, queue, cause, from, to = Number.POSITIVE_INFINITY } of spans) {
-        const messages = countOffsets([{ from, to }], { from, to: startOf.get(shard) ?? 0 });
+      for (const { shard: id, queue, cause, from, to } of spans) {
+        const shard = log.ids.map(String).indexOf(id);
+        // A memory stream that is removed leaves no shard, and one that moves to disk starts again at offset 0.
+        const isGone = to !== undefined && to > (described[shard]?.end ?? 0);
+        const lostTo = isGone ? to : Math.min(to ?? Number.POSITIVE_INFINITY, starts[shard] ?? 0);
+        const messages = Math.max(0, lostTo - from);
+        const details = isGone || described[shard]?.config.durability?.kind === 'memory' ? NOT_KEPT : WHILE_DOWN;
         lost += messages;
-        discards.record({
-          queue,
-          cause,
-          messages,
-          isExact: false,
-          ...(cause === 'retention' && { details: WHILE_DOWN }),
-        });
+        discards.record({ queue, cause, messages, isExact: false, ...(cause === 'retention' && { details }) });
       }
       await discards.flush();
       if (lost > 0 && cluster.listed.length === 1 && !this.#hasCheckpoint)

@@ -340,6 +340,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     clock,
     logger,
     events,
+    discards,
     streams,
     sharePolicies,
     publishPath,

@@ -11,21 +11,24 @@ import { isRefusedMessage } from '../access/reserved-topics.js';
 import { shareName } from '../delivery/subscriber-queue.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import type { StreamShards } from '../log/stream-shards.js';
+import type { DiscardRecorder } from '../losses/discard-recorder.js';
 import { MqttError } from '../protocol/errors.js';
 import type { PublishPath } from '../publish/publish-path.js';
 import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
-import { type FailedMessage, GROUP_DEAD_LETTERS, toDeadLetter } from './group-dead-letter.js';
+import { type FailedMessage, GROUP_DEAD_LETTERS, subscriptionOf, toDeadLetter } from './group-dead-letter.js';
 
 export interface DeadLetterStoreDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly events: EventLog;
+  readonly discards: DiscardRecorder;
   readonly streams: StreamShards;
   readonly sharePolicies: ShareGroupPolicies;
   readonly publishPath: Pick<PublishPath, 'publishLocal'>;
 }
 
 const RETRY_MS = 500;
+const TRUNCATED = 'a dead letter was too large to be stored whole';
 
 export class DeadLetterStore {
   /** The dead letters stored since the start, by group name. Only configured groups have any. */
@@ -70,15 +73,20 @@ export class DeadLetterStore {
   }
 
   async #publish(failed: FailedMessage): Promise<void> {
-    const { streams, publishPath } = this.#deps;
+    const { streams, publishPath, discards } = this.#deps;
     // Without the stream, a dead letter would reach only its current subscribers.
     if (streams.coveringThroughout(GROUP_DEAD_LETTERS) === undefined)
       throw new MqttError('STREAM_NOT_KEPT', 'its stream is not active; give all nodes the same share group settings');
+    let letter = toDeadLetter(failed, 'whole');
     try {
-      await publishPath.publishLocal(toDeadLetter(failed, 'whole'));
+      await publishPath.publishLocal(letter);
     } catch (error) {
       if (!(error instanceof StorageError && error.code === 'RECORD_TOO_LARGE')) throw error;
-      await publishPath.publishLocal(toDeadLetter(failed, 'truncated'));
+      letter = toDeadLetter(failed, 'truncated');
+      await publishPath.publishLocal(letter);
     }
+    // A truncated dead letter cannot be resent.
+    if (subscriptionOf(letter) === '')
+      discards.record({ queue: shareName(failed.name), cause: 'tooLarge', details: TRUNCATED });
   }
 }
