@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { declareQueue, deleteQueue } from '../src/operations/queues.js';
-import { listShareGroups } from '../src/operations/share-groups.js';
+import { listShareGroups, resendGroupDeadLetters } from '../src/operations/share-groups.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
 const group = 'workers';
@@ -25,6 +25,30 @@ it('creates, changes and deletes a queue, and previews what that deletes', async
   expect((await call(deleteQueue, { group }, { dryRun: true })).wouldDelete).toEqual({ queues: 1, queuedMessages: 2 });
   await call(deleteQueue, { group });
   expect(await queues()).toEqual([]);
+});
+
+it('warns of the dead letters that a change leaves behind', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const { broker: test } = api;
+  const call = async (...request: Parameters<typeof api.call>) => (await api.call(...request)).body;
+  const worker = await test.broker.work(group, 'jobs/#', () => Promise.reject(new Error('bad')), { deliveriesMax: 1 });
+  await test.broker.publish({ topicName: 'jobs/a', payload: 'x', qos: 1 });
+  await test.advance('5s');
+  await worker.close();
+  for (const [operation, fields, warnings] of [
+    [declareQueue, { maxDeliveries: 5 }, []],
+    [declareQueue, { maxDeliveries: null }, ['without a delivery limit']],
+    [declareQueue, { topicFilter: 'jobs/+' }, ['to another filter']],
+    [deleteQueue, {}, ['without the queue']],
+  ] as const)
+    expect((await call(operation, { group, ...fields }, { dryRun: true })).warnings ?? []).toEqual(
+      warnings.map((end) => `$share/workers/jobs/# has 1 dead letter, which cannot be resent ${end}.`),
+    );
+  await call(declareQueue, { group, topicFilter: 'jobs/+' });
+  expect((await call(resendGroupDeadLetters, { group })).warnings).toEqual([
+    expect.stringContaining('$share/workers/jobs/# has 1 dead letter'),
+  ]);
 });
 
 it.each([false, true])(

@@ -67,15 +67,20 @@ async function planChange(change: Change, { cluster }: Context<'cluster'>): Prom
   if (unchecked !== '') warnings.push(`The configuration of some nodes could not be checked.${unchecked}`);
   for (const { subscription, topicFilter, memberCount, deadLetters = 0 } of (await findGroups({ group }, cluster))
     .groups) {
-    if (topicFilter === filter) continue;
-    if (memberCount > 0)
+    if (topicFilter !== filter && memberCount > 0)
       warnings.push(`${subscription} continues as an ordinary group with ${plural(memberCount, 'member')}.`);
-    if (deadLetters > 0 && fields)
-      warnings.push(
-        `${subscription} has ${plural(deadLetters, 'dead letter')}, which cannot be resent to another filter.`,
-      );
+    const needed = neededToResend(fields, topicFilter === filter);
+    if (deadLetters > 0 && needed)
+      warnings.push(`${subscription} has ${plural(deadLetters, 'dead letter')}, which cannot be resent ${needed}.`);
   }
   return { change, kind: kindOf(storedFilter, filter), node, storedFilter, deleted, warnings };
+}
+
+/** Returns undefined if dead letters can still be resent after the change. */
+function neededToResend(fields: Change['fields'], keepsFilter: boolean): string | undefined {
+  if (fields === undefined) return 'without the queue';
+  if (!keepsFilter) return 'to another filter';
+  return fields.maxDeliveries === null ? 'without a delivery limit' : undefined;
 }
 
 function kindOf(storedFilter: string | undefined, filter: string | undefined): Plan['kind'] {

@@ -90,9 +90,16 @@ export const resendGroupDeadLetters = defineOperation({
       total.deadLetters += count.deadLetters;
       total.isComplete &&= count.isComplete;
     }
-    if (total.deadLetters === 0 && total.isComplete) return { message: `${group} has no dead letters to resend.` };
+    const warnings = all
+      .filter((one) => !groups.includes(one) && (one.deadLetters ?? 0) > 0)
+      .map(
+        ({ subscription, deadLetters = 0 }) =>
+          `${subscription} has ${plural(deadLetters, 'dead letter')}. To resend them, first subscribe a worker to it.`,
+      );
+    if (total.deadLetters === 0 && total.isComplete)
+      return { message: `${group} has no dead letters to resend.`, warnings };
     const count = `${total.isComplete ? '' : 'at least '}${plural(total.deadLetters, 'dead letter')}`;
-    return { message: `Resending ${count} to ${group}.` };
+    return { message: `Resending ${count} to ${group}.`, warnings };
   },
   audit: ({ group }) => `resent the dead letters of the share group ${group}`,
 });
