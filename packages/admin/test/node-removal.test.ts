@@ -213,6 +213,7 @@ describe('brokers remove', () => {
     await journal({ live: [1, 2], shards: [[1, 2, 3]] });
     await expect(remove()).rejects.toThrow('1 replicas remaining');
     expect(await lastChange()).toBe('drained the journal of node 3, to remove that node');
+    expect(await readDecommission(meta.client, 3)).toBe('removed'); // it cannot start again
     await journal({ live: [1, 2], shards: [[1, 2]] });
     await remove();
     expect((await listJournalNodes(meta.client)).map(({ node }) => node)).toEqual([1, 2]);

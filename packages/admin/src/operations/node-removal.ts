@@ -8,7 +8,7 @@ import {
   setJournalNodeMode,
 } from '@robustmq/journal-engine/client';
 import { removeMember } from '@robustmq/meta-raft/client';
-import { forgetNode, isTrackedNode } from '@robustmq/roles';
+import { forgetNode, isTrackedNode, recordDecommission } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId } from '../api-schemas/v2/common-fields.js';
 import { NodeRemoval } from '../api-schemas/v2/index.js';
@@ -53,6 +53,8 @@ export const removeNode = defineOperation({
     const meta = await context.meta();
     const removedFromMetadata = leader !== undefined && (await removeMember(node, leader, context)) === 'removed';
     if (removedFromMetadata) await context.audit(`removed node ${node} from the metadata members`);
+    const isPermanent = leader !== undefined || journal !== undefined;
+    if (isPermanent) await recordDecommission(meta, node, 'removed');
     // A forced removal does not wait for the replicas that cannot be re-created.
     const replicasLeftToMove =
       journal &&
@@ -68,7 +70,7 @@ export const removeNode = defineOperation({
     const losses = await unregisterJournalNode(node, context);
     if (losses === 'is live') throw conflict(`Node ${node} is running in the journal: stop it first.`);
     await forgetNode(meta, node);
-    const message = `Node ${node} is removed. Its id cannot be reused.`;
+    const message = `Node ${node} is removed.${isPermanent ? ' Its id cannot be reused.' : ''}`;
     return { message, done: true, removedFromMetadata, replicasLeftToMove, warnings: [...warnings, ...losses] };
   },
   audit: (input, { done }) => (done ? `removed node ${input.nodeId}${input.force ? ', by force' : ''}` : undefined),
