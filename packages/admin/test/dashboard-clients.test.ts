@@ -157,6 +157,24 @@ it('the "why" route names the reason and a remedy', async () => {
   ]);
 });
 
+it('"why" warns that new rules will delete the queue of an offline client', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const { broker: test } = api;
+  const reader = await test.connect({ clientId: 'reader', ...KEPT });
+  await reader.subscribe('garden/#', { qos: 1 });
+  reader.disconnect();
+  await test.idle();
+  const why = async (topic: string) =>
+    (await api.call(getDiagnosis, { action: 'receive', clientId: 'reader', topic })).body;
+  await test.broker.reconfigure({ rules: ['allow all garden/lamp'], limits: {} });
+  expect((await why('garden/lamp')).message).toBe('Delivery to reader is delayed: it is offline.');
+  expect(await why('garden/valve')).toMatchObject({
+    message: expect.stringMatching(/may not read garden\/valve.*before it reconnects/),
+    recommendations: [{ command: 'robust-server acl list' }, { command: expect.stringContaining('acl set') }],
+  });
+});
+
 it('the "why" route reports a topic without publishers only after the nodes have counted for a while', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();

@@ -303,6 +303,10 @@ async function explainNoMessages(
       checks: [failed('Session', 'No session exists.')],
       recommendations: [
         { message: 'Find out why it does not connect.', command: `robust-server why ${shellQuoted(client)} connect` },
+        {
+          message:
+            'To queue messages for an offline client, connect it with Clean Start (MQTT 3: Clean Session) off, and in MQTT 5 with a Session Expiry Interval.',
+        },
       ],
     };
   const shared = found.subscriptions.map(({ filter }) => filter).filter((filter) => filter.startsWith('$share/'));
@@ -319,8 +323,18 @@ async function explainNoMessages(
   const checks = [passed('Subscription', subscription)];
   const message = reason === undefined ? 'Messages are delivered immediately.' : sentence(reason);
   checks.push({ result: RESULTS[outcome], name: 'Delivery', message });
-  if (fate === 'revoked')
-    checks.push(...permissionChecks(await diagnoseClient(request, 'subscribe', cluster), request, 'subscribe'));
+  // Rules apply to an offline client only when it reconnects. An external authorizer decides by the filter instead.
+  const authorization =
+    (fate === 'revoked' || fate === 'away') && (await diagnoseClient(request, 'subscribe', cluster));
+  if (authorization && (fate === 'revoked' || (authorization.decision === 'deny' && authorization.source)))
+    return {
+      message:
+        fate === 'revoked'
+          ? `${client} does not receive ${topic}: ${reason}.`
+          : `${client} is offline, and may not read ${topic}. Correct that before it reconnects, or its queued messages on this topic are deleted.`,
+      checks: [...checks, ...permissionChecks(authorization, request, 'subscribe')],
+      recommendations: permissionAdvice(authorization, request, 'subscribe'),
+    };
   if (fate === 'got' && published === undefined) {
     if (countedMs >= COUNT_MS || poll === 'second') return explainNoPublisher(request, checks, cluster);
     await pause(clock, COUNT_MS - countedMs);
@@ -358,7 +372,6 @@ const DELIVERY_ADVICE: Readonly<Partial<Record<DeliveryOutcome, Recommendation[]
   'queue full': DROP_ADVICE['queueFull'],
   'too large': DROP_ADVICE['tooLarge'],
   'no local': [{ message: 'Subscribe without the No Local option.' }],
-  revoked: [{ message: 'Review the access rules.', command: 'robust-server acl list' }],
 };
 
 async function explainSubscribers(
@@ -435,6 +448,10 @@ async function explainNoPublisher(
       other
         ? { message: `One of the two names may be misspelled: ${topic} and ${other.text}.` }
         : { message: 'Retry within a minute, while the nodes continue sampling, or publish a test message.' },
+      {
+        message: 'Check that the publisher is allowed.',
+        command: `robust-server why PUBLISHER publish ${shellQuoted(topic)}`,
+      },
     ],
   };
 }
