@@ -11,6 +11,7 @@ function spareAfter(...samples: [number, number, number?][]): number {
 }
 
 it.each([
+  [4, 0.6, 0.5],
   [4, 0.7, 1],
   [64, 0.7, 1],
   [30, 0.8, 4],

@@ -3,7 +3,7 @@
 // Resident memory alone would refuse too much: it includes garbage, and the allocator keeps the pages of closed
 // connections for new ones. So garbage counts only near the limit, and a node may return to the connections it has had.
 
-import { GiB, KiB, MiB } from '@robustmq/stdx/byte-size';
+import { GiB, KiB } from '@robustmq/stdx/byte-size';
 
 /** A TLS connection with its session. Smaller ones are not refused earlier, because the memory is measured again. */
 const CONNECTION_BYTES = 64 * KiB;
@@ -34,14 +34,14 @@ export class ConnectionBudget {
   readonly #limitBytes: number;
   /** The most connections that the resident pages have held. */
   #peak = 0;
-  /** The fraction of the limit below which nothing is refused. The rest is enough for the traffic of any fleet. */
+  /** The fraction of the limit below which nothing is refused. The rest is for traffic, caches and garbage. */
   readonly threshold: number;
   capacity = Number.POSITIVE_INFINITY;
 
   constructor(limitBytes: number) {
     this.#limitBytes = limitBytes;
     if (limitBytes >= 2 * GiB) this.threshold = 0.8;
-    else this.threshold = limitBytes >= 512 * MiB ? 0.7 : 0.6;
+    else this.threshold = limitBytes >= GiB ? 0.7 : 0.6;
   }
 
   update({ residentBytes, garbageBytes, connections }: ResidentSample): void {
