@@ -462,7 +462,8 @@ persistence_location ${location}
     await expect(reader.type(page, real, { own })).rejects.toThrow(/Mosquitto is running/);
   await mosquitto.end();
   expect(await reader.type(page, real, { own })).toContain('1 queued message');
-  expect(await reader.type(page, 'robust-server import config/')).toContain('1 queued message');
+  const inContainer = { 'mosquitto.conf': 'config/mosquitto.conf --map /mosquitto/data=volume' };
+  expect(await reader.type(page, 'robust-server import mosquitto', { own: inContainer })).toContain('1 queued message');
 
   await begin(page, 'robust-server start').until(READY);
   await run(`${subscribe} -t plant/other -C 1`).until(/queued/);
