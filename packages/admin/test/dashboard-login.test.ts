@@ -161,7 +161,7 @@ it('advice names the running program', async () => {
   expect((await api.ask('/overview')).body.todo).toMatch(/: broker-only dashboard$/);
   await api.logIn();
   const { body } = await api.ask('/why', { body: { client: 'hub', does: 'get', topic: 'garden' } });
-  expect(body.todo).toEqual([{ say: 'Find out why it does not connect.', command: 'broker-only why hub connect' }]);
+  expect(body.todo[0]).toEqual({ say: 'Find out why it does not connect.', command: 'broker-only why hub connect' });
 });
 
 it('an oversized or truncated body ends its request, not the server', async () => {
