@@ -3,7 +3,8 @@
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { CurrentPermissions } from '../src/access/policy-permissions.js';
 import { singleNodeCluster } from '../src/cluster/single-node-cluster.js';
-import { type CreateEngineDeps, createEngine } from '../src/composition-root/create-engine.js';
+import { createEngine } from '../src/composition-root/create-engine.js';
+import type { CreateEngineDeps } from '../src/composition-root/engine-context.js';
 import { EventLog } from '../src/diagnostics/event-log.js';
 import { PacketTraces } from '../src/diagnostics/packet-traces.js';
 import type { Engine } from '../src/engine.js';

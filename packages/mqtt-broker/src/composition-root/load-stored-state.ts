@@ -36,7 +36,7 @@ interface StoredStateDeps {
   readonly onProgress: ((text: string) => void) | undefined;
 }
 
-interface StoredState extends JoinedShards {
+export interface StoredState extends JoinedShards {
   readonly losses: DataLossReporter;
   readonly retained: RetainedStore;
   readonly delayedStore: DelayedStore;

@@ -1,0 +1,141 @@
+// The components that serve an operator's queries and changes.
+
+import { DeletionPreview } from '../admin/deletion-preview.js';
+import { disconnectClient } from '../admin/disconnect-client.js';
+import { EngineQueries } from '../admin/engine-queries.js';
+import { OfflineSessions } from '../admin/offline-sessions.js';
+import { rewindClient } from '../admin/rewind-client.js';
+import { ShareGroupAdmin } from '../admin/share-group-admin.js';
+import { DeadLetterCounter } from '../dead-letters/dead-letter-counter.js';
+import { engineStats } from '../engine.js';
+import { StreamChanges } from '../shard-lifecycle/stream-changes.js';
+import type { ConnectComponents } from './connect-components.js';
+import type { DeliveryComponents } from './delivery-components.js';
+import type { EngineContext } from './engine-context.js';
+import type { PublishingComponents } from './publishing-components.js';
+import type { QueueComponents } from './queue-components.js';
+import type { SessionComponents } from './session-components.js';
+
+export interface AdminComponents {
+  readonly streamChanges: StreamChanges;
+  readonly shareGroups: ShareGroupAdmin;
+  readonly queries: EngineQueries;
+  readonly readStats: () => ReturnType<typeof engineStats>;
+}
+
+export function createAdminComponents(
+  deps: EngineContext &
+    DeliveryComponents &
+    PublishingComponents &
+    QueueComponents &
+    SessionComponents &
+    ConnectComponents,
+): AdminComponents {
+  const { options, storage, otherStorages, meta, clock, logger, permissions, traces, events, cluster, losses } = deps;
+  const { retained, delayedStore, shards, layout, plan, dispatched, reader, cursors, knownEndOf, registry } = deps;
+  const { sharePolicies, index, discards, stats, queueBudget, offlineIndex, shares, dispatcher, replays } = deps;
+  const { consumers, liveTopics, publishPath, deadLetters, resender, delayed, silence, follower, writesSettled } = deps;
+  const { catchUp, groups, log, deletions, queues, rewinder, lifecycle, writeTimeout, adoption } = deps;
+  const { streams } = shards;
+
+  // Changes the streams and the number of message shards while the broker runs.
+  const streamChanges = new StreamChanges({
+    options,
+    storage,
+    otherStorages,
+    meta,
+    cluster,
+    clock,
+    logger,
+    shards,
+    layout,
+    plan,
+    index,
+    sharePolicies,
+    offlineIndex,
+    dispatched,
+    cursors,
+    consumers,
+    replays,
+    publishPath,
+    follower,
+    writesSettled,
+    catchUp: () => catchUp.all(),
+    prepareRetention: (policies) => deletions.prepareRetention(policies),
+  });
+  // Reports and configures the share groups.
+  const shareGroups = new ShareGroupAdmin({
+    log,
+    shards,
+    index,
+    shares,
+    sharePolicies,
+    queues,
+    defaultStrategy: options.shareStrategy,
+    deadLetters,
+    deadLetterCounter: new DeadLetterCounter(streams, consumers),
+    resender,
+    streamChanges,
+  });
+  const rewindDeps = {
+    clock,
+    logger,
+    shards,
+    storage,
+    events,
+    permissions,
+    reader,
+    index,
+    registry,
+    lifecycle,
+    rewinder,
+    writeTimeout,
+  };
+  // The operator's queries and actions, as broker.admin.
+  const queries = new EngineQueries({
+    adoption,
+    clock,
+    events,
+    traces,
+    sessions: registry,
+    replays,
+    retained,
+    streams,
+    knownEndOf,
+    counter: reader.counter,
+    liveTopics,
+    silence,
+    dispatcher,
+    discards,
+    log,
+    deletions,
+    shareGroups,
+    deletionPreview: new DeletionPreview({ log, sessions: registry, shares, queues, delayedStore }),
+    offlineSessions: new OfflineSessions({ clock: log.clock, registry, lifecycle, deletions }),
+    disconnectClient: (clientId, what) =>
+      disconnectClient(clientId, what, { registry, lifecycle, deletions, adoption }),
+    rewindClient: (clientId, rewind) => rewindClient(clientId, rewind, rewindDeps),
+  });
+  const readStats = () =>
+    engineStats({
+      adoption,
+      registry,
+      lifecycle,
+      index,
+      groups,
+      replays,
+      retained,
+      delayedStore,
+      delayed,
+      queueBudget,
+      publishPath,
+      stats,
+      cursors,
+      counter: reader.counter,
+      losses,
+      discards,
+      silence,
+    });
+
+  return { streamChanges, shareGroups, queries, readStats };
+}

@@ -1,0 +1,132 @@
+// The components that admit a CONNECT, and migrate sessions between brokers.
+
+import { ConnectCoordinator } from '../session-lifecycle/connect-coordinator.js';
+import { MetadataWriteTimeout } from '../session-lifecycle/metadata-write-timeout.js';
+import { OrphanSessionAdoption } from '../session-lifecycle/migration/orphan-session-adoption.js';
+import { SessionFetcher } from '../session-lifecycle/migration/session-fetcher.js';
+import { SessionReceiver } from '../session-lifecycle/migration/session-receiver.js';
+import { SessionSender } from '../session-lifecycle/migration/session-sender.js';
+import type { SessionPacketHandlerDeps } from '../session-lifecycle/session-packet-handler.js';
+import type { DeliveryComponents } from './delivery-components.js';
+import type { EngineContext } from './engine-context.js';
+import type { PublishingComponents } from './publishing-components.js';
+import type { QueueComponents } from './queue-components.js';
+import type { SessionComponents } from './session-components.js';
+
+export interface ConnectComponents {
+  readonly writeTimeout: MetadataWriteTimeout;
+  readonly sender: SessionSender;
+  readonly adoption: OrphanSessionAdoption;
+  readonly connectCoordinator: ConnectCoordinator;
+}
+
+export function createConnectComponents(
+  deps: EngineContext & DeliveryComponents & PublishingComponents & QueueComponents & SessionComponents,
+): ConnectComponents {
+  const { options, clock, logger, onProgress, permissions, limitReporter, ownership, cluster, sessionStore } = deps;
+  const { sessionLogManager, lowWatermarks, dispatched, cursors, registry, stats, replays, pendingRetained } = deps;
+  const { retainedOnSubscribe, publishPath, delayed, duplicatePublish, hasAbandonedAppend, catchUp } = deps;
+  const { scanBacklog, checkpoints, sessionLog, qos2Tracker, unreleased, subscriptions, pendingWrites, routing } = deps;
+  const { recheck, wills, lifecycle, factory } = deps;
+
+  // Limits waits for the metadata.
+  const writeTimeout = new MetadataWriteTimeout({ clock, cluster, store: sessionStore });
+  // Installs a session from another broker.
+  const receiver = new SessionReceiver({
+    clock,
+    lifecycle,
+    factory,
+    subscriptions,
+    dispatched,
+    replays,
+    pendingRetained,
+    cursors,
+    sessionLog,
+    lowWatermarks,
+    writeTimeout,
+    catchUp,
+    checkpoints,
+  });
+  // Sends a session to the peer that asks for it.
+  const sender = new SessionSender({
+    sameUserOnly: deps.sessionTakeover === 'same-user',
+    clock,
+    logger,
+    wills,
+    registry,
+    lifecycle,
+    pendingWrites,
+    dispatched,
+    cursors,
+    replays,
+    retainedOnSubscribe,
+    hasAbandonedAppend,
+  });
+  // Takes over the sessions of stopped brokers.
+  const adoption = new OrphanSessionAdoption({
+    clock,
+    logger,
+    cluster,
+    registry,
+    receiver,
+    catchUp,
+    checkpoints,
+    store: sessionStore,
+    cursors,
+    consumerOf: (clientId) => factory.consumerOf(clientId),
+    sessionLogs: sessionLogManager,
+    lowWatermarks,
+    onAdopted: scanBacklog,
+    limitReporter,
+    onProgress,
+  });
+  // Gets the session of a CONNECT from another broker.
+  const fetcher = new SessionFetcher({
+    clock,
+    cluster,
+    lifecycle,
+    subscriptions,
+    receiver,
+    adoption,
+    store: sessionStore,
+    dispatched,
+  });
+  // What each SessionPacketHandler calls.
+  const sessionPacketHandlerDeps: SessionPacketHandlerDeps = {
+    clock,
+    stats,
+    logger,
+    wills,
+    limitReporter,
+    options,
+    permissions,
+    ownership,
+    publishPath,
+    duplicatePublish,
+    delayed,
+    subscriptions,
+    unreleased,
+    qos2Tracker,
+    routing,
+    registry,
+    lifecycle,
+  };
+  // Admits a CONNECT, and creates its SessionPacketHandler.
+  const connectCoordinator = new ConnectCoordinator({
+    sameUserOnly: deps.sessionTakeover === 'same-user',
+    sessionsMax: options.sessionsMax,
+    adoption,
+    store: sessionStore,
+    cluster,
+    limitReporter,
+    registry,
+    lifecycle,
+    factory,
+    fetcher,
+    writeTimeout,
+    recheck,
+    sessionPacketHandlerDeps,
+  });
+
+  return { writeTimeout, sender, adoption, connectCoordinator };
+}

@@ -1,0 +1,205 @@
+// The components that match a message to its subscribers and deliver it.
+
+import { createPrng } from '@robustmq/stdx/prng';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { DeletionRecorder } from '../admin/deletion-recorder.js';
+import { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
+import type { DeadLetterStore } from '../dead-letters/dead-letter-store.js';
+import { DeliveryStats } from '../delivery/delivery-stats.js';
+import { LargeMessageBackpressure } from '../delivery/large-message-backpressure.js';
+import { OfflineIndex } from '../delivery/offline-index.js';
+import { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
+import type { GroupMember } from '../delivery/share-group-member.js';
+import { DeletionStore } from '../losses/deletion-store.js';
+import { DiscardRecorder } from '../losses/discard-recorder.js';
+import { Dispatcher } from '../publish/dispatcher.js';
+import { InProcessSubscribers } from '../publish/in-process-subscribers.js';
+import { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
+import { UndeliveredRetainedTracker } from '../retained/undelivered-retained-tracker.js';
+import { ShareGroupPolicies } from '../routing/share-group-policy.js';
+import { createShareStrategy } from '../routing/share-strategy.js';
+import { SubscriptionIndex } from '../routing/subscription-index.js';
+import type { Session } from '../session/session.js';
+import { MemberInboxes } from '../shared-subscriptions/member-inboxes.js';
+import { ShardDelegation } from '../shared-subscriptions/shard-delegation.js';
+import { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
+import { InProcessConsumers } from '../streams/in-process-consumers.js';
+import { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
+import { StreamReader } from '../streams/stream-reader.js';
+import { RetainedOnSubscribe } from '../subscribe/retained-on-subscribe.js';
+import type { EngineContext } from './engine-context.js';
+
+export interface DeliveryComponents {
+  readonly sharePolicies: ShareGroupPolicies;
+  readonly index: SubscriptionIndex<Session, GroupMember>;
+  readonly discards: DiscardRecorder;
+  readonly stats: DeliveryStats;
+  readonly queueBudget: QueueMemoryBudget;
+  readonly offlineIndex: OfflineIndex;
+  readonly inboxes: MemberInboxes;
+  readonly shares: ShareDispatcher;
+  readonly delegation: ShardDelegation;
+  readonly changedSubscriptions: ChangedSubscriptions;
+  readonly largeMessages: LargeMessageBackpressure;
+  readonly dispatcher: Dispatcher;
+  readonly replays: ReplaySubscriptions;
+  readonly consumers: InProcessConsumers;
+  readonly streamReader: StreamReader;
+  readonly pendingRetained: UndeliveredRetainedTracker;
+  readonly retainedReader: PagedRetainedDelivery;
+  readonly retainedOnSubscribe: RetainedOnSubscribe;
+}
+
+/** Components that are created after these, and so are available only in callbacks. */
+interface LaterComponents {
+  readonly deadLetters: () => DeadLetterStore;
+  readonly deletions: () => DeletionRecorder;
+}
+
+export function createDeliveryComponents(deps: EngineContext, later: LaterComponents): DeliveryComponents {
+  const { options, storage, meta, clock, logger, traces, events, limitReporter, outboundMemory, cluster } = deps;
+  const { losses, retained, shards, dispatched, reader, cursors, endOf, knownEndOf, registry } = deps;
+  const { tenant, retainedPageMessages, inflightMax, queuedBytesMax } = options;
+  const { ids, streams } = shards;
+
+  const prng = createPrng(deps.seed ?? 'share');
+  // The settings of individual share groups, which a reload changes.
+  const sharePolicies = new ShareGroupPolicies(options.shareGroups);
+  const pacing = { isEnabled: (): boolean => delegation.isEnabled, now: () => clock.now() };
+  const strategyFor = (group: string, filter: string) =>
+    createShareStrategy(
+      sharePolicies.get(group)?.strategy ?? options.shareStrategy,
+      prng.fork(`${group}/${filter}`),
+      pacing,
+    );
+  // The subscriptions by filter.
+  const index = new SubscriptionIndex<Session, GroupMember>({ strategyFor });
+  // Records the messages that leave a queue undelivered.
+  const discards = new DiscardRecorder({
+    clock,
+    logger,
+    store: new DeletionStore(meta, tenant),
+    epoch: cluster.epoch,
+    isCleanSession: (queue) => registry.get(queue)?.lifetime === 'transient',
+    onDiscard: deps.onDiscard,
+  });
+  // Counts delivered and dropped messages.
+  const stats: DeliveryStats = new DeliveryStats({
+    limitReporter,
+    events,
+    traces,
+    discards,
+    onUnreadable: (client, topicName, at) => later.deletions().onUnreadable(client, topicName, at),
+  });
+  // The memory budget of the queues.
+  const queueBudget = new QueueMemoryBudget(options.queuedNodeBytesMax, cluster.backlogs, outboundMemory);
+  // Where the messages of offline subscribers are in the log.
+  const offlineIndex = new OfflineIndex({ clock, logger }, ids.length);
+  // Queues and monitors the share group messages of each local member.
+  const inboxes = new MemberInboxes({ clock, stats, options: { inflightMax, queuedBytesMax } });
+  // Picks the member of a share group that receives a message.
+  const shares = new ShareDispatcher({
+    options,
+    clock,
+    stats,
+    queueBudget,
+    reader,
+    offlineIndex,
+    cursors,
+    log: { endOf, ends: () => dispatched.ends(), order: shards },
+    storesAll: cluster.admitsPeers,
+    groupsOf: (member) => index.groupsOf(member),
+    inboxes,
+    policies: sharePolicies,
+    strategyFor,
+    deadLetter: (letter): Promise<void> => later.deadLetters().store(letter),
+  });
+  // Spreads the shards of share groups over the brokers.
+  const delegation = new ShardDelegation({
+    clock,
+    cluster,
+    index,
+    shares,
+    shards,
+    cursors,
+    ends: () => dispatched.ends(),
+  });
+  // The listeners of broker.subscribe().
+  const inProcessSubscribers = new InProcessSubscribers(new RateLimitedLog(clock, logger, { level: 'warn' }));
+  // Subscriptions that changed while the messages of peers were in flight.
+  const changedSubscriptions = new ChangedSubscriptions({ clock, announcer: cluster.announcer, dispatched });
+  // Pauses the publisher of a large QoS 0 message.
+  const largeMessages = new LargeMessageBackpressure(queueBudget);
+  // Passes a message to the delivery of each matching Session.
+  const dispatcher = new Dispatcher({
+    index,
+    shares,
+    stats,
+    shards,
+    inProcessSubscribers,
+    offlineIndex,
+    largeMessages,
+    cluster,
+    changedSubscriptions,
+  });
+  // The subscriptions that replay a stream. end() deletes a cursor, and release() keeps it.
+  const replays = new ReplaySubscriptions({
+    storage,
+    reader,
+    clock,
+    logger,
+    stats,
+    tenant,
+    streams,
+    ids,
+    endOf,
+    knownEndOf,
+    cursors,
+  });
+  // The iterators of broker.consume().
+  const consumers = new InProcessConsumers({ storage, clock, reader, streams, ids, endOf, knownEndOf });
+  // Reads streams by offset, as broker.readers.streams.
+  const streamReader = new StreamReader({
+    storage,
+    clock,
+    logger,
+    streams,
+    ids,
+    knownEndOf,
+    waitForGrowth: consumers.waitForGrowth.bind(consumers),
+    onLost: (range) => losses.messagesLost(range),
+  });
+  // The retained messages that a persistent session is still due.
+  const pendingRetained = new UndeliveredRetainedTracker(logger);
+  // Sends retained messages page by page.
+  const retainedReader = new PagedRetainedDelivery({
+    retained,
+    stats,
+    clock,
+    options: { retainedPageMessages },
+    onComplete: pendingRetained.onComplete,
+  });
+  // Decides when a new subscription gets its retained messages.
+  const retainedOnSubscribe = new RetainedOnSubscribe({ retained, retainedReader, logger });
+
+  return {
+    sharePolicies,
+    index,
+    discards,
+    stats,
+    queueBudget,
+    offlineIndex,
+    inboxes,
+    shares,
+    delegation,
+    changedSubscriptions,
+    largeMessages,
+    dispatcher,
+    replays,
+    consumers,
+    streamReader,
+    pendingRetained,
+    retainedReader,
+    retainedOnSubscribe,
+  };
+}

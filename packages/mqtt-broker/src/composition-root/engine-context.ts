@@ -1,0 +1,58 @@
+// What the components of the engine are created from.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import type { ShardStorage } from '@robustmq/storage-adapter';
+import type { AuthOptions } from '../access/auth-options.js';
+import type { CurrentPermissions } from '../access/policy-permissions.js';
+import type { ClusterFacade } from '../cluster/cluster-facade.js';
+import type { OutboundMemoryPool } from '../delivery/outbound-memory-pool.js';
+import type { EventLog } from '../diagnostics/event-log.js';
+import type { PacketTraces } from '../diagnostics/packet-traces.js';
+import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import type { Backlog } from '../limits/backlog.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import type { Discard } from '../losses/discard.js';
+import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
+import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
+import type { StoredState } from './load-stored-state.js';
+
+export interface CreateEngineDeps {
+  readonly storage: ShardStorage;
+  /** Additional storages, by the names used in storageRules and streams. */
+  readonly storages?: Readonly<Record<string, ShardStorage>> | undefined;
+  readonly meta: MetaClient;
+  /** The metadata store for sessions, which share no transaction with other data. */
+  readonly sessionMeta: MetaClient;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly permissions: CurrentPermissions;
+  readonly traces: PacketTraces;
+  readonly events: EventLog;
+  readonly limitReporter: LimitViolationReporter;
+  readonly ownership: ReplacedBrokerCheck;
+  readonly outboundMemory?: OutboundMemoryPool;
+  readonly cluster: ClusterFacade;
+  /** Must not throw. */
+  readonly onDiscard?: ((discard: Discard) => void) | undefined;
+  /** Seeds the random share strategies. */
+  readonly seed?: string | undefined;
+  // See StartBrokerDeps.
+  readonly onProgress?: ((text: string) => void) | undefined;
+  readonly batchSessionWrites?: boolean | undefined;
+  readonly sessionTakeover?: AuthOptions['sessionTakeover'];
+  readonly servesDuringAdoption?: boolean | undefined;
+}
+
+export interface EngineContext extends CreateEngineDeps, Omit<StoredState, 'recoveredState'> {
+  readonly options: ResolvedEngineOptions;
+  /** Routes each shard to the main storage or to one of `storages`. */
+  readonly storage: ShardStorage;
+  readonly otherStorages: readonly string[];
+  readonly newBacklog: () => Backlog;
+  readonly endOf: (shard: number) => number;
+  readonly knownEndOf: (shard: number) => number;
+  /** The sessions by client id, and a lock for each client id. */
+  readonly registry: SessionRegistry;
+}

@@ -1,0 +1,158 @@
+// The components that accept, store and originate messages.
+
+import { DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
+import { DeadLetterStore } from '../dead-letters/dead-letter-store.js';
+import { DelayedPublisher } from '../delayed/delayed-publisher.js';
+import { LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
+import { Presence } from '../presence/presence.js';
+import { DuplicateQos2Publish } from '../publish/duplicate-qos2-publish.js';
+import { PublishPath } from '../publish/publish-path.js';
+import { PeerAppendFollower } from '../shard-lifecycle/peer-append-follower.js';
+import { SilenceWatch } from '../silence/silence-watch.js';
+import type { DeliveryComponents } from './delivery-components.js';
+import type { EngineContext } from './engine-context.js';
+
+export interface PublishingComponents {
+  readonly liveTopics: LiveTopicCounters;
+  readonly publishPath: PublishPath;
+  readonly deadLetters: DeadLetterStore;
+  readonly resender: DeadLetterResender;
+  readonly delayed: DelayedPublisher;
+  readonly silence: SilenceWatch;
+  readonly presence: Presence;
+  readonly duplicatePublish: DuplicateQos2Publish;
+  readonly follower: PeerAppendFollower;
+  readonly writesSettled: () => Promise<unknown>;
+  readonly hasAbandonedAppend: () => boolean;
+  readonly logSize: () => { readonly records: number; readonly bytes: number };
+}
+
+export function createPublishingComponents(deps: EngineContext & DeliveryComponents): PublishingComponents {
+  const { options, storage, meta, clock, logger, permissions, events, ownership, cluster, newBacklog, retained } = deps;
+  const { delayedStore, shards, dispatched, reader, endOf, registry, sharePolicies, index, discards, stats } = deps;
+  const { queueBudget, shares, delegation, dispatcher, replays, consumers } = deps;
+  const { tenant } = options;
+  const { streams } = shards;
+
+  // Counts messages by topic.
+  const liveTopics = new LiveTopicCounters(clock);
+  // Stores, dispatches and acknowledges each message. It works until the storage closes, for a broker.publish() after
+  // close().
+  const publishPath = new PublishPath({
+    clock,
+    logger,
+    dispatcher,
+    stats,
+    retained,
+    storage,
+    commitDelayMs: options.commitDelayMs,
+    newBacklog,
+    queueBudget,
+    ownership,
+    shards,
+    reader,
+    dispatched,
+    liveTopics,
+    filterVersions: cluster.filterVersions,
+    feedFilterOf: (shard) => {
+      // The announced filters cover neither the readers of a stream nor the remote members of share groups.
+      const needsAll = !shards.trimmed.has(shard) || (index.sharedSize > 0 && delegation.dispatches(shard));
+      return needsAll ? undefined : { listener: cluster.epoch, version: cluster.announcer.version };
+    },
+    onDispatched: (message, at) => {
+      if (shards.generationOf(at.shard) !== undefined) return; // not a stream shard
+      replays.onStored(message, at);
+      consumers.onGrown(at.shard);
+    },
+  });
+  // Stores the messages that a share group gives up.
+  const deadLetters: DeadLetterStore = new DeadLetterStore({
+    clock,
+    logger,
+    events,
+    discards,
+    streams,
+    sharePolicies,
+    publishPath,
+  });
+  // Returns them to their group when an operator asks.
+  const resender = new DeadLetterResender({
+    clock,
+    logger,
+    meta,
+    tenant,
+    streams,
+    consumers,
+    sharePolicies,
+    endOf,
+    shares,
+  });
+  // Accepts `$delayed/` messages, and publishes them when they are due.
+  const delayed = new DelayedPublisher({
+    cluster,
+    store: delayedStore,
+    publishPath,
+    retained,
+    permissions,
+    stats,
+    storage,
+    shards,
+    tenant,
+    clock,
+    logger,
+  });
+  // Raises an alarm when a topic stops.
+  const silence = new SilenceWatch(
+    {
+      storage,
+      clock,
+      logger,
+      tenant,
+      retained,
+      events,
+      liveTopics,
+      cluster,
+      publish: publishPath.publishLocal.bind(publishPath),
+      connectMsOf: (clientId) => registry.connectMsOf(clientId),
+    },
+    options.watch,
+  );
+  // Retains the state of each client below `$presence/`.
+  const presence = new Presence({
+    options,
+    storage,
+    clock,
+    logger,
+    cluster,
+    retained,
+    publish: publishPath.publishLocal.bind(publishPath),
+  });
+  // Handles a QoS 2 PUBLISH whose packet id is already in use.
+  const duplicatePublish = new DuplicateQos2Publish({ clock, publishPath, retained, storage });
+  // Waits for the appends of peers.
+  const follower = new PeerAppendFollower({ storage, clock, publishPath, dispatched });
+  // Resolves when all current publishes and retained writes are stored or have failed.
+  const writesSettled = () => Promise.all([publishPath.settled(), retained.settled()]);
+  // Whether an append's outcome is left to the next startup.
+  const hasAbandonedAppend = () => publishPath.log.hasAbandonedAppend || delayedStore.hasAbandonedAppend;
+  // The cumulative growth of the log. `bytes` includes the messages read from peers.
+  const logSize = () => ({
+    records: dispatched.ends().reduce((sum, end) => sum + end, 0),
+    bytes: publishPath.storedBytes + reader.bytesRead + reader.bytesOmitted,
+  });
+
+  return {
+    liveTopics,
+    publishPath,
+    deadLetters,
+    resender,
+    delayed,
+    silence,
+    presence,
+    duplicatePublish,
+    follower,
+    writesSettled,
+    hasAbandonedAppend,
+    logSize,
+  };
+}

@@ -1,0 +1,213 @@
+// The components that track what is queued: the offline index, share groups, declared queues and discards.
+
+import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
+import type { BacklogCounterDeps } from '../admin/backlog-counter.js';
+import type { BacklogSnapshotDeps } from '../admin/backlog-snapshots.js';
+import { DeadLetterIndex } from '../admin/dead-letter-index.js';
+import { DeletionRecorder } from '../admin/deletion-recorder.js';
+import type { QueueQueriesDeps } from '../admin/queue-queries.js';
+import { RetentionMonitor } from '../admin/retention-monitor.js';
+import type { StreamQueriesDeps } from '../admin/stream-queries.js';
+import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
+import { RetentionCheckpoints } from '../losses/retention-checkpoints.js';
+import { DeclaredQueues } from '../queues/declared-queues.js';
+import { QueueReconciler } from '../queues/queue-reconciler.js';
+import { QueueStore } from '../queues/queue-store.js';
+import { BacklogScan } from '../session-lifecycle/backlog-scan.js';
+import { IndexCheckpoints } from '../session-lifecycle/index-checkpoints.js';
+import { LogEndCatchUp } from '../session-lifecycle/migration/log-end-catch-up.js';
+import type { StreamChanges } from '../shard-lifecycle/stream-changes.js';
+import { ForwardedMessageDelivery } from '../shared-subscriptions/forwarded-message-delivery.js';
+import { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
+import type { DeliveryComponents } from './delivery-components.js';
+import type { EngineContext } from './engine-context.js';
+import type { PublishingComponents } from './publishing-components.js';
+
+export interface QueueComponents {
+  readonly catchUp: LogEndCatchUp;
+  readonly backlogScan: BacklogScan;
+  readonly scanBacklog: () => void;
+  readonly checkpoints: IndexCheckpoints;
+  readonly forwarded: ForwardedMessageDelivery;
+  readonly groups: GroupCoordinator;
+  readonly log: BacklogSnapshotDeps & BacklogCounterDeps & QueueQueriesDeps & StreamQueriesDeps;
+  readonly retention: RetentionMonitor;
+  readonly deletions: DeletionRecorder;
+  readonly queueStore: QueueStore;
+  readonly queues: DeclaredQueues;
+}
+
+/** Components that are created after these, and so are available only in callbacks. */
+interface LaterComponents {
+  readonly streamChanges: () => StreamChanges;
+}
+
+export function createQueueComponents(
+  deps: EngineContext & DeliveryComponents & PublishingComponents,
+  later: LaterComponents,
+): QueueComponents {
+  const { options, storage, meta, clock, logger, permissions, cluster, shards, sessionLogManager } = deps;
+  const { lowWatermarks, dispatched, reader, cursors, handoverRecord, groupNames, endOf, registry } = deps;
+  const { sharePolicies, index, discards, stats, offlineIndex, inboxes, shares, delegation, replays } = deps;
+  const { streamReader, publishPath, resender, logSize } = deps;
+  const { tenant, indexCheckpointBytes, queuedBytesMax } = options;
+  const { ids } = shards;
+
+  // Waits until this broker has dispatched up to some log ends.
+  const catchUp = new LogEndCatchUp({ clock, publishPath, dispatched, endsNow: sessionLogManager.endsNow });
+  // Resumes the persistent sessions after a scan, a few at a time.
+  const resumeAfterScan = new TimeSlicedLoop<PersistentSessionDelivery>(clock, {
+    items: () => registry.deliveries(),
+    visit: (delivery) => delivery.onSearched(),
+  });
+  // Rebuilds offlineIndex from the log.
+  const backlogScan = new BacklogScan({
+    clock,
+    logger,
+    reader,
+    index,
+    shares,
+    offlineIndex,
+    shards,
+    onFinished: () => resumeAfterScan.begin(),
+  });
+  const scanBacklog = () => void backlogScan.run(); // logs its own failures
+  // Stores offlineIndex, so that a start scans less of the log.
+  const checkpoints = new IndexCheckpoints({
+    clock,
+    logger,
+    storage,
+    options: { tenant, indexCheckpointBytes },
+    shards,
+    cluster,
+    index,
+    offlineIndex,
+    dispatched,
+    cursors,
+    logSize,
+    sessions: () => registry.values(),
+    groups: () => groups.owners(), // created below
+  });
+  // Delivers what a remote group coordinator sends for a local member.
+  const forwarded = new ForwardedMessageDelivery({
+    cluster,
+    inboxes,
+    clock,
+    stats,
+    lowWatermarks,
+    sessionOf: (clientId) => registry.get(clientId),
+  });
+  // The members of the share groups, across the cluster.
+  const groups: GroupCoordinator = new GroupCoordinator({
+    clock,
+    logger,
+    options: { tenant, queuedBytesMax },
+    cluster,
+    lowWatermarks,
+    index,
+    shares,
+    cursors,
+    groupNames,
+    handoverRecord,
+    checkpoints,
+    forwarded,
+    inboxes,
+    delegation,
+    ends: () => dispatched.ends(),
+    knownEnds: () => dispatched.knownEnds(),
+    catchUp: () => catchUp.all(),
+    onTaken: scanBacklog,
+    queues: {
+      load: () => queueStore.load(), // created below
+      resume: () => queueReconciler.resume(),
+      isRewound: (name, places) => queueReconciler.isRewound(name, places),
+    },
+    onDeleting: (backlog, cause) => deletions.beforeGroupEnds(backlog, cause),
+    onAbandoned: (name, backlog) => deletions.onGroupAbandoned(name, backlog),
+  });
+  const log = {
+    clock,
+    storage,
+    ids,
+    shards,
+    replays,
+    permissions,
+    streamReader,
+    endOf,
+    index,
+    counter: reader.counter,
+  };
+  // Finds the queued messages and dead letters that retention has deleted.
+  const retention: RetentionMonitor = new RetentionMonitor({
+    log,
+    logger,
+    shards,
+    cluster,
+    offlineIndex,
+    discards,
+    sessions: () => registry.values(),
+    groups: () => groups.owners(),
+    deadLetters: new DeadLetterIndex({ ...log, meta, resentByGroup: () => resender.checkpoints() }),
+    checkpoints: new RetentionCheckpoints(cluster.fencedMeta(meta), tenant, cluster.epoch),
+  });
+  reader.onSkipped = (queue, range) => retention.onSkipped(queue, range);
+  // Counts the messages that are discarded with a session, a subscription or a group.
+  const deletions: DeletionRecorder = new DeletionRecorder({
+    retention,
+    sessionExpirySecondsMax: options.sessionExpirySecondsMax,
+    log,
+    sessions: registry,
+    shares,
+    groups,
+    cluster,
+    permissions,
+    discards,
+    ends: () => dispatched.ends(),
+  });
+  // The stored declarations of the queues.
+  const queueStore: QueueStore = new QueueStore({
+    meta: cluster.fencedMeta(meta),
+    tenant,
+    clock,
+    logger,
+    onChange: (previous) => queueReconciler.onChange(previous),
+  });
+  // Keeps a share group for each of them.
+  const queueReconciler: QueueReconciler = new QueueReconciler({
+    clock,
+    logger,
+    store: queueStore,
+    index,
+    announcer: cluster.announcer,
+    sharePolicies,
+    shares,
+    groups,
+    knownEnds: () => dispatched.knownEnds(),
+    updateStreams: () => later.streamChanges().onShareGroupsChanged(),
+    onDeleting: (backlog, keptFilter) => deletions.beforeQueuePurged(backlog, keptFilter),
+  });
+  // Declares and deletes queues, on request and from the configuration.
+  const queues: DeclaredQueues = new DeclaredQueues({
+    clock,
+    logger,
+    cluster,
+    store: queueStore,
+    reconciler: queueReconciler,
+    sharePolicies,
+    checkStreams: (queue) => later.streamChanges().checkShareGroups([queue]),
+  });
+
+  return {
+    catchUp,
+    backlogScan,
+    scanBacklog,
+    checkpoints,
+    forwarded,
+    groups,
+    log,
+    retention,
+    deletions,
+    queueStore,
+    queues,
+  };
+}

@@ -1,0 +1,247 @@
+// The components that hold sessions and their subscriptions, and recover them.
+
+import { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
+import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
+import { Qos2SessionLog } from '../session/qos2-session-log.js';
+import { StaleRecordCleanup } from '../session/stale-record-cleanup.js';
+import { ClientIdTakeover } from '../session-lifecycle/client-id-takeover.js';
+import { PendingWrites } from '../session-lifecycle/migration/pending-writes.js';
+import { Qos2SessionTracker } from '../session-lifecycle/qos2-session-tracker.js';
+import { SessionFactory } from '../session-lifecycle/session-factory.js';
+import { SessionLifecycle } from '../session-lifecycle/session-lifecycle.js';
+import { SessionRecovery } from '../session-lifecycle/session-recovery.js';
+import { SessionRewinder } from '../session-lifecycle/session-rewinder.js';
+import { SessionRouting } from '../session-lifecycle/session-routing.js';
+import { startOffsetsFor } from '../session-lifecycle/subscription-start-offsets.js';
+import { UnreleasedPackets } from '../session-lifecycle/unreleased-packets.js';
+import { hasExclusive } from '../subscribe/exclusive-prefix.js';
+import { SubscribeHandler } from '../subscribe/subscribe-handler.js';
+import { SubscriptionRecheck } from '../subscribe/subscription-recheck.js';
+import { WillPublisher } from '../will/will-publisher.js';
+import type { DeliveryComponents } from './delivery-components.js';
+import type { EngineContext } from './engine-context.js';
+import type { StoredState } from './load-stored-state.js';
+import type { PublishingComponents } from './publishing-components.js';
+import type { QueueComponents } from './queue-components.js';
+
+export interface SessionComponents {
+  readonly sessionLog: Qos2SessionLog;
+  readonly qos2Tracker: Qos2SessionTracker;
+  readonly unreleased: UnreleasedPackets;
+  readonly exclusive: ExclusiveSubscriptionLocks;
+  readonly subscriptions: SubscribeHandler;
+  readonly recordCleanup: StaleRecordCleanup;
+  readonly pendingWrites: PendingWrites;
+  readonly routing: SessionRouting;
+  readonly recheck: SubscriptionRecheck;
+  readonly wills: WillPublisher;
+  readonly rewinder: SessionRewinder;
+  readonly lifecycle: SessionLifecycle;
+  readonly factory: SessionFactory;
+  readonly recovery: SessionRecovery;
+  readonly snapshotIfDue: (entriesMax?: number) => Promise<void>;
+}
+
+/** No callback may refer to `recoveredState`: it would keep every recovered session record in memory. */
+export function createSessionComponents(
+  deps: EngineContext & DeliveryComponents & PublishingComponents & QueueComponents,
+  recoveredState: StoredState['recoveredState'],
+): SessionComponents {
+  const { options, storage, clock, logger, onProgress, permissions, events, limitReporter, cluster, retained } = deps;
+  const { delayedStore, shards, sessionStore, lowWatermarks, dispatched, reader, cursors, registry, index } = deps;
+  const { stats, queueBudget, offlineIndex, inboxes, shares, changedSubscriptions, dispatcher, replays } = deps;
+  const { pendingRetained, retainedReader, retainedOnSubscribe, publishPath, presence, writesSettled } = deps;
+  const { hasAbandonedAppend, logSize, checkpoints, groups, retention, deletions, queues } = deps;
+  const { tenant } = options;
+
+  // The log of QoS 2 handshakes.
+  const sessionLog = new Qos2SessionLog(
+    { storage, clock, logger, entriesMax: options.sessionLogEntriesMax, messageBytes: () => logSize().bytes },
+    recoveredState,
+  );
+  // The sessions that have QoS 2 state.
+  const qos2Tracker = new Qos2SessionTracker();
+  // The QoS 2 packets that await their PUBREL.
+  const unreleased = new UnreleasedPackets(sessionLog, {
+    clock,
+    sessions: () => qos2Tracker.sessions(),
+    starts: shards.starts,
+    endOf: (shard) => (shard === DELAYED_SHARD ? delayedStore.end : publishPath.settledEnds()[shard]),
+  });
+  // The offsets up to which a snapshot of sessionLog is complete.
+  const logEnds = () => ({ ends: publishPath.settledEnds(), delayedEnd: delayedStore.end });
+  // The locks of `$exclusive/` filters. An `owner` is a client id and its session epoch. release() frees a lock, and
+  // leave() keeps it for a session that moves to a peer.
+  const exclusive = new ExclusiveSubscriptionLocks({
+    meta: cluster.meta,
+    tenant,
+    clock,
+    logger,
+    cluster,
+    isStored: async (clientId, filter) => hasExclusive(await sessionStore.readWithSubscriptions(clientId), filter),
+  });
+  // Handles SUBSCRIBE and UNSUBSCRIBE.
+  const subscriptions: SubscribeHandler = new SubscribeHandler({
+    options,
+    clock,
+    logger,
+    limitReporter,
+    index,
+    retained,
+    retainedReader,
+    retainedOnSubscribe,
+    sinceFor: (session, requests) => startOffsetsFor(session, requests, { shards, cursors, dispatched }),
+    groups,
+    queues,
+    replays,
+    announcer: cluster.announcer,
+    changedSubscriptions,
+    exclusive,
+    onInvalid: (session, subscription) => deletions.onInvalidSubscription(session, subscription),
+    onEnding: (session, ended, cause) => deletions.beforeSubscriptionsEnd(session, ended, cause),
+    onGranting: (port) => recheck.granting(port), // created below
+  });
+  // Retries the deletion of an ended session's record.
+  const recordCleanup = new StaleRecordCleanup(clock, logger);
+  // The writes of a client that a handover must await.
+  const pendingWrites = new PendingWrites(clock, logger);
+  // Tells the message path when a session starts, goes offline or ends.
+  const routing = new SessionRouting({
+    index,
+    subscriptions,
+    changedSubscriptions,
+    groups,
+    shares,
+    inboxes,
+    retainedReader,
+    retainedOnSubscribe,
+    pendingRetained,
+    replays,
+    cursors,
+    recordCleanup,
+    pendingWrites,
+    writesSettled,
+  });
+  // Withdraws the subscriptions whose permission was revoked.
+  const recheck = new SubscriptionRecheck({
+    events,
+    clock,
+    logger,
+    permissions,
+    subscriptions,
+    dispatcher,
+    sessions: () => registry.values(),
+    onLoginChanged: (session, previous) => deletions.onLoginChanged(session, previous),
+    onCapacity: (session) => {
+      groups.connected(session); // a previously denied topic may now be allowed
+      routing.onCapacity(session);
+    },
+  });
+  // Publishes wills. `onDone()` is called if a will completes later.
+  const wills = new WillPublisher({
+    clock,
+    logger,
+    tenant,
+    storage,
+    shards,
+    publishPath,
+    retained,
+    permissions,
+    stats,
+    onSent: (clientId, stored) => pendingWrites.add(clientId, stored),
+  });
+  // Applies an operator's rewind, or completes an interrupted one.
+  const rewinder = new SessionRewinder({
+    clock,
+    sessionLog,
+    dispatched,
+    cursors,
+    checkpoints,
+    lowWatermarks,
+    qos2Tracker,
+    hasAbandonedAppend,
+    logEnds,
+  });
+  // Drains and reports the old link of a client id that reconnects.
+  const clientIdTakeover = new ClientIdTakeover({ clock, logger, events });
+  // The state machine of a session. disconnect() takes a session offline, and detach() does so after it takes the lock
+  // of the client id. discard() deletes a session, and release() drops only the local copy, because a peer owns it.
+  const lifecycle = new SessionLifecycle({
+    clock,
+    logger,
+    cluster,
+    registry,
+    routing,
+    wills,
+    presence: presence.reporter,
+    takeover: clientIdTakeover,
+    onDeleting: (session, cause) => deletions.beforeSessionEnds(session, cause),
+    onReleasing: (session, peers) => {
+      if (peers === 'know') retention.beforeHandover(session); // otherwise this copy of the queue may be stale
+      deletions.beforeSessionLeaves(session);
+    },
+    rewinder,
+    cursors,
+    sessionLog,
+    recordCleanup,
+    pendingWrites,
+  });
+  // Creates each Session, with its delivery and SessionRecordWriter.
+  const factory = new SessionFactory({
+    options,
+    clock,
+    stats,
+    queueBudget,
+    store: sessionStore,
+    reader,
+    sessionLog,
+    qos2Tracker,
+    shards,
+    dispatched,
+    index,
+    offlineIndex,
+    permissions,
+    pendingRetained,
+    cursors,
+    shares,
+    onCapacity: (session) => routing.onCapacity(session),
+    onFenced: (session) => lifecycle.fenced(session),
+  });
+  // Restores the sessions at startup.
+  const recovery = new SessionRecovery({
+    registry,
+    lifecycle,
+    factory,
+    subscriptions,
+    groups,
+    checkpoints,
+    cursors,
+    replays,
+    pendingRetained,
+    snapshot: () => sessionLog.snapshot(logEnds(), qos2Tracker.states()),
+    onProgress,
+  });
+  // Writes a snapshot to sessionLog if one is due.
+  const snapshotIfDue = async (entriesMax?: number) => {
+    if (hasAbandonedAppend()) return; // a snapshot would claim that all appends are accounted for
+    await sessionLog.snapshotIfDue(logEnds(), () => qos2Tracker.states(), entriesMax);
+  };
+
+  return {
+    sessionLog,
+    qos2Tracker,
+    unreleased,
+    exclusive,
+    subscriptions,
+    recordCleanup,
+    pendingWrites,
+    routing,
+    recheck,
+    wills,
+    rewinder,
+    lifecycle,
+    factory,
+    recovery,
+    snapshotIfDue,
+  };
+}
