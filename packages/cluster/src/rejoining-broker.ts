@@ -136,7 +136,9 @@ export class RejoiningBroker {
       ...this.#options,
       auth: { ...auth, acl: { ...auth?.acl, rules: [...changes.rules] } },
       limits: Object.fromEntries(merged),
-      ...(changes.shareGroups && { engine: { ...engine, shareGroups: [...changes.shareGroups] } }),
+      ...((changes.shareGroups ?? changes.queues) && {
+        engine: { ...engine, shareGroups: [...(changes.shareGroups ?? [])], queues: { ...changes.queues } },
+      }),
     };
   }
 

@@ -48,7 +48,7 @@ import { connectionLimits, type LimitOptions, type ResolvedBrokerOptions, resolv
 import { requireDelayedTopic } from './protocol/delayed-topic.js';
 import { check, checkStrings, MqttError } from './protocol/errors.js';
 import { ReasonCode } from './protocol/reason-codes.js';
-import type { ShareGroupPolicy } from './routing/share-group-policy.js';
+import type { QueueOptions, ShareGroupPolicy } from './routing/share-group-policy.js';
 import { registerShareGroupMetrics } from './share-group-metrics.js';
 import type { ConsumeOptions, StreamMessage } from './streams/in-process-consumers.js';
 import type { BrokerNumbers } from './sys/broker-stats.js';
@@ -67,7 +67,9 @@ export interface Reconfiguration {
   readonly rules: readonly string[];
   /** Replaces `limits`. */
   readonly limits: LimitOptions;
-  /** Replaces `engine.shareGroups`. Default: unchanged. */
+  /** Replaces `engine.queues`. Default: unchanged, unless `shareGroups` is given. */
+  readonly queues?: Readonly<Record<string, QueueOptions>>;
+  /** Replaces `engine.shareGroups`. Default: unchanged, unless `queues` is given. */
   readonly shareGroups?: readonly (ShareGroupPolicy | string)[];
 }
 
@@ -562,13 +564,14 @@ export class Broker implements AsyncDisposable {
    * INVALID_OPTION, in which case nothing has changed.
    */
   async reconfigure(changes: Reconfiguration): Promise<void> {
-    const { rules, limits = {}, shareGroups } = check.object('changes', changes);
+    const { rules, limits = {}, shareGroups, queues } = check.object('changes', changes);
     checkStrings('rules', rules);
     check.object('limits', limits);
     const { connects, engine } = this.#options;
     const { decoder } = this.#connectionDeps.limits;
     const resolved = resolveLimits(limits);
-    const applyShareGroups = shareGroups === undefined ? undefined : this.admin.shareGroups.prepare(shareGroups);
+    const keepsQueues = shareGroups === undefined && queues === undefined;
+    const applyShareGroups = keepsQueues ? undefined : this.admin.shareGroups.prepare(shareGroups, queues);
     await this.#access.reload(rules);
     this.#connectLimiter = new ConnectLimiter(
       { ...resolved, connectionsMax: connects.connectionsMax },

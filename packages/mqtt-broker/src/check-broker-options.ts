@@ -15,7 +15,7 @@ import { JwtAuthenticator } from './access/jwt-authenticator.js';
 import { configuredUsers } from './access/password-authenticator.js';
 import { readPasswordFile } from './access/password-file.js';
 import { holdersOf, streamSetOf } from './log/message-shards.js';
-import { checkStreamChange, resolveStreamPolicies } from './log/stream-config-parser.js';
+import { checkStreamChange, resolveStreamPolicies, type StreamPolicy } from './log/stream-config-parser.js';
 import { checkStorages } from './log/stream-shard-assignment.js';
 import { type BrokerOptions, type ListenerOptions, resolveBrokerOptions } from './options.js';
 import { TlsCredentials } from './transport/tls-credentials.js';
@@ -28,7 +28,7 @@ export interface CheckBrokerDeps {
   /** The names of the storages other than the default one. */
   readonly storages: readonly string[];
   /** The streams with which the broker started, if the options are meant for a running broker. */
-  readonly runningStreams?: readonly string[];
+  readonly runningStreams?: readonly (StreamPolicy | string)[];
 }
 
 /** Returns one message per error in the options, or an empty list if they are valid. */
@@ -42,7 +42,7 @@ export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps)
     }
   };
   const { rewrite = [], autoSubscribe = [], engine = {}, ...rest } = options;
-  const { streams = [], storageRules = [], watch = [], shareGroups = [], ...engineLimits } = engine;
+  const { streams = [], storageRules = [], watch = [], shareGroups = [], queues = {}, ...engineLimits } = engine;
   await check(() => resolveBrokerOptions({ ...rest, engine: engineLimits }));
   for (const line of rewrite) await check(() => resolveBrokerOptions({ rewrite: [line] }));
   for (const one of autoSubscribe) await check(() => resolveBrokerOptions({ autoSubscribe: [one] }));
@@ -50,6 +50,8 @@ export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps)
   for (const stream of streams) await check(() => checkHolders({ streams: [stream] }, deps));
   for (const entry of watch) await check(() => resolveBrokerOptions({ engine: { watch: [entry] } }));
   for (const entry of shareGroups) await check(() => resolveBrokerOptions({ engine: { shareGroups: [entry] } }));
+  for (const [name, queue] of Object.entries(queues))
+    await check(() => resolveBrokerOptions({ engine: { queues: { [name]: queue } } }));
   // Counts and overlaps can only be checked on the complete options.
   if (problems.length === 0)
     await check(() => {

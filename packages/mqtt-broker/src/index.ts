@@ -138,7 +138,7 @@ export type {
 } from './protocol/packets.js';
 export { ReasonCode } from './protocol/reason-codes.js';
 export type { AckStats } from './publish/ack-latency.js';
-export type { QueueDeclaration, ShareGroupPolicy } from './routing/share-group-policy.js';
+export type { QueueDeclaration, QueueOptions, ShareGroupPolicy } from './routing/share-group-policy.js';
 export type { ShareStrategyName } from './routing/share-strategy.js';
 /** @internal */
 export type { SilenceAlarm, SilenceCounts, SilenceReport, SilentTopic } from './silence/silence-report.js';

@@ -198,6 +198,7 @@ const ENGINE = {
   streams: ENTRIES,
   storageRules: ENTRIES,
   watch: TEXTS,
+  queues: OBJECT,
   shareGroups: ENTRIES,
 };
 

@@ -235,3 +235,32 @@ it('idle queues write no metadata, and their number is limited', async () => {
   await cluster.pass(120_000);
   expect(await revision()).toBe(before);
 }, 60_000);
+
+describe('engine.queues', () => {
+  const configure = (queues: EngineOptions['queues']) => cluster.during(admin().prepare([], queues)());
+  const q = { group: 'q', filter: 't/#' };
+
+  it('gives a new queue retries and a stream for dead letters, once', async () => {
+    await start(2, { queues: { q: { filter: 't/#', ackTimeoutMs: 500 } } });
+    await wait(2);
+    expect(admin().declaration('q')).toEqual({ ...q, ackTimeoutMs: 500, deliveriesMax: 10, retryDelayMs: 1000 });
+    expect(on(0).engine.streams.status.active).toMatchObject([{ name: 'refused' }]);
+    await configure({ q: { filter: 't/#', deliveriesMax: null } });
+    await configure({ q: { filter: 't/#' } });
+    expect(admin().declaration('q')).toEqual({ ...q, retryDelayMs: 1000 });
+    await reload('q filter=t/#');
+    expect(admin().declaration('q')).toEqual(q);
+  });
+
+  it('keeps the options and jobs of a queue that another node still has as a string', async () => {
+    await start(2, {}, ['q filter=t/#']);
+    await publish('t/1');
+    cluster.kill(on(1));
+    lives[1] = await cluster.start(2, { shareGroups: [], queues: { q: { filter: 't/#' } } });
+    await wait(2);
+    expect(admin().declaration('q')).toEqual(q);
+    expect(on(1).engine.streams.status).toEqual({ active: [], previousVersion: [] });
+    expect(await status()).toMatchObject([{ backlog: 1 }]);
+    expect(() => admin().prepare(['q filter=t/#'], { q: {} })).toThrow('queues.q is also in shareGroups');
+  });
+});

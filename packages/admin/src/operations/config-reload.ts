@@ -82,7 +82,7 @@ function shardRaiseEffects(node: Node, next: Config): string[] {
 }
 
 const unappliedFilters = (node: Node, config = node.config): string[] =>
-  runningBroker(node)?.admin.shareGroups.unappliedFilters(config.mqtt.topics.share_groups) ?? [];
+  runningBroker(node)?.admin.shareGroups.unappliedFilters({ shareGroups: config.mqtt.topics.share_groups }) ?? [];
 
 function reloadOf({ facts }: Node): NonNullable<Node['facts']['reload']> {
   if (facts.reload === undefined) throw unavailable('This node is still starting.');

@@ -14,9 +14,12 @@ import { check } from '../protocol/errors.js';
 import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
 import type { DeclaredQueues } from '../queues/declared-queues.js';
 import {
+  type ConfiguredQueues,
+  initialPolicy,
   type QueueDeclaration,
+  type QueueEntry,
   resolveQueue,
-  resolveShareGroups,
+  resolveQueueEntries,
   type ShareGroupPolicies,
   type ShareGroupPolicy,
   shardOrderWarning,
@@ -179,7 +182,7 @@ export class ShareGroupAdmin {
   }
 
   /** @internal Returns this broker's entry for the group. */
-  configured(group: string): ShareGroupPolicy | undefined {
+  configured(group: string): QueueEntry | undefined {
     return this.#deps.sharePolicies.configured.get(group);
   }
 
@@ -192,7 +195,7 @@ export class ShareGroupAdmin {
   checkDeclaration(given: QueueDeclaration): string[] {
     const queue = resolveQueue(given);
     this.#deps.queues.checkDeclaration(queue);
-    return this.#orderWarnings(queue, queue.strategy ?? this.configured(queue.group)?.strategy);
+    return this.#orderWarnings(queue, queue.strategy ?? this.configured(queue.group)?.strategy ?? undefined);
   }
 
   /** @internal Errors: QUEUE_CONFLICT. */
@@ -201,8 +204,8 @@ export class ShareGroupAdmin {
   }
 
   /** @internal Describes the filters of these entries that do not take effect. Errors: INVALID_OPTION. */
-  unappliedFilters(entries: readonly string[]): string[] {
-    return resolveShareGroups(entries).flatMap((entry) => this.#deps.queues.describeUnapplied(entry) ?? []);
+  unappliedFilters(configured: ConfiguredQueues): string[] {
+    return resolveQueueEntries(configured).flatMap((entry) => this.#deps.queues.describeUnapplied(entry) ?? []);
   }
 
   /** @internal Whether this broker knows the backlog of a subscription. None does during a failover. */
@@ -211,12 +214,12 @@ export class ShareGroupAdmin {
   }
 
   /** @internal Validates new policies, and returns a function that applies them. Errors: INVALID_OPTION. */
-  prepare(entries: readonly (ShareGroupPolicy | string)[]): () => Promise<void> {
+  prepare(shareGroups: ConfiguredQueues['shareGroups'], tables?: ConfiguredQueues['queues']): () => Promise<void> {
     const { sharePolicies, streamChanges, queues } = this.#deps;
-    const policies = resolveShareGroups(entries);
-    streamChanges.checkShareGroups(policies);
+    const entries = resolveQueueEntries({ shareGroups, queues: tables });
+    streamChanges.checkShareGroups(entries.map(initialPolicy));
     return async () => {
-      sharePolicies.set(policies);
+      sharePolicies.set(entries);
       await streamChanges.onShareGroupsChanged();
       await queues.applyConfiguration();
     };

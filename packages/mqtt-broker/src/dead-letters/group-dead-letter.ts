@@ -7,7 +7,7 @@ import { MqttError } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';
 import { TEXT_BYTES_MAX } from '../protocol/packet-writer.js';
 import { covers, overlaps } from '../protocol/topic-filter.js';
-import type { ShareGroupPolicy } from '../routing/share-group-policy.js';
+import type { QueueEntry } from '../routing/share-group-policy.js';
 import type { GroupName } from '../shared-subscriptions/share-groups.js';
 
 export interface FailedMessage {
@@ -32,13 +32,13 @@ export const DEAD_LETTER_STREAM: ResolvedStreamPolicy = {
 /** The length to which the payload and the topic are cut if the dead letter cannot be stored whole. */
 const TRUNCATED_LENGTH = 16_384;
 
-export const hasDeliveryLimit = (policies: readonly ShareGroupPolicy[]): boolean =>
-  policies.some(({ deliveriesMax }) => deliveriesMax !== undefined);
+export const hasDeliveryLimit = (policies: readonly QueueEntry[]): boolean =>
+  policies.some(({ deliveriesMax }) => typeof deliveriesMax === 'number');
 
 /** Adds the default stream if dead letters can occur and no stream stores them. Errors: INVALID_OPTION. */
 export function withDeadLetterStream(
   all: readonly ResolvedStreamPolicy[],
-  policies: readonly ShareGroupPolicy[],
+  policies: readonly QueueEntry[],
 ): readonly ResolvedStreamPolicy[] {
   const streams = all.filter((stream) => stream !== DEAD_LETTER_STREAM);
   if (!hasDeliveryLimit(policies) || streams.some((one) => covers(one.topicFilter, GROUP_DEAD_LETTERS))) return streams;

@@ -8,7 +8,14 @@ import { type ResolvedStreamPolicy, resolveStreamPolicies, type StreamPolicy } f
 import type { Warn } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import { covers } from '../protocol/topic-filter.js';
-import { resolveShareGroups, type ShareGroupPolicy, shardOrderWarning } from '../routing/share-group-policy.js';
+import {
+  initialPolicy,
+  type QueueEntry,
+  type QueueOptions,
+  resolveQueueEntries,
+  type ShareGroupPolicy,
+  shardOrderWarning,
+} from '../routing/share-group-policy.js';
 import { resolveWatchRules, type WatchRule } from '../silence/watch-rules.js';
 
 export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
@@ -18,8 +25,8 @@ export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
    */
   readonly tenant?: string;
   /**
-   * Topics whose messages are stored for replay: `sensors keep=30d bytes=50GiB sensors/#`, or the equivalent object
-   * (log/stream-config-parser.ts). Default: none, because streams use disk space.
+   * Topics whose messages are stored for replay, such as `{ name: 'sensors', topicFilter: 'sensors/#' }`.
+   * Default: none, because streams use disk space.
    */
   readonly streams?: readonly (StreamPolicy | string)[];
   /**
@@ -34,9 +41,11 @@ export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
    */
   readonly watch?: readonly string[];
   /**
-   * Settings of individual share groups: `workers filter=jobs/# ack_timeout=30s max_deliveries=5`, or the
-   * equivalent object. A filter declares a queue. Set them on all brokers of a cluster. Default: none.
+   * Queues by name, such as `{ workers: { filter: 'jobs/#' } }`. Without a filter, the options apply to the share group
+   * of that name. Set them on all brokers of a cluster. Default: none.
    */
+  readonly queues?: Readonly<Record<string, QueueOptions>>;
+  /** Like `queues`, but a queue has no retries and no delivery limit unless its entry sets them. Default: none. */
   readonly shareGroups?: readonly (ShareGroupPolicy | string)[];
   /**
    * Whether each client's state is retained at `$presence/<client id>`. Set it on all brokers of a cluster.
@@ -48,10 +57,10 @@ export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
 }
 
 export type ResolvedEngineOptions = Readonly<
-  Required<Omit<EngineOptions, 'streams' | 'storageRules' | 'watch' | 'shareGroups'>>
+  Required<Omit<EngineOptions, 'streams' | 'storageRules' | 'watch' | 'queues' | 'shareGroups'>>
 > & {
   readonly watch: readonly WatchRule[];
-  readonly shareGroups: readonly ShareGroupPolicy[];
+  readonly shareGroups: readonly QueueEntry[];
   readonly storageRules: readonly StorageRule[];
   readonly streams: readonly ResolvedStreamPolicy[];
 };
@@ -61,6 +70,7 @@ const DEFAULTS = {
   streams: [],
   storageRules: [],
   watch: ['#'],
+  queues: {},
   shareGroups: [],
   presence: false,
   presenceExpirySeconds: 86_400,
@@ -76,13 +86,16 @@ export function resolveEngineOptions(given: EngineOptions, warn?: Warn): Resolve
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(tenant)) throw refuse(`tenant "${tenant}": 1 to 64 of A-Z a-z 0-9 _ - are allowed`);
   const { presence = DEFAULTS.presence, presenceExpirySeconds: expiry = DEFAULTS.presenceExpirySeconds } = given;
   if (typeof presence !== 'boolean') throw refuse('presence must be true or false');
-  const shareGroups = resolveShareGroups(given.shareGroups ?? DEFAULTS.shareGroups);
+  const shareGroups = resolveQueueEntries({
+    queues: given.queues ?? DEFAULTS.queues,
+    shareGroups: given.shareGroups ?? DEFAULTS.shareGroups,
+  });
   const resolved = resolveOptions(SESSION_OPTIONS, given, '');
   const { shareStrategy, publisherShards } = resolved;
   const streamPolicies = resolveStreamPolicies(streams, warn);
-  const sharded = shareGroups.filter(
-    ({ filter = '#' }) => !streamPolicies.some((one) => covers(one.topicFilter, filter)),
-  );
+  const policies = shareGroups.map(initialPolicy);
+  withDeadLetterStream(streamPolicies, policies); // a new queue must be able to store its dead letters
+  const sharded = policies.filter(({ filter = '#' }) => !streamPolicies.some((one) => covers(one.topicFilter, filter)));
   const orderWarnings = [
     ...shardOrderWarning('the default share strategy', shareStrategy, publisherShards),
     ...sharded.flatMap((one) => shardOrderWarning(`the share group ${one.group}`, one.strategy, publisherShards)),

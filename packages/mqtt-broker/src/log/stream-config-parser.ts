@@ -1,15 +1,11 @@
 // The configuration of a stream, which retains all messages of its topics, at any QoS, for replay.
 //
-//   <name> [keep=N(s|m|h|d)] [bytes=N[KiB|MiB|GiB|TiB]] [store=strict|relaxed|memory|<storage>] <topic filter>
-//
-//   sensors keep=30d bytes=50GiB sensors/#
-//
 //   - A topic belongs to at most one stream, so the filters of two policies must not overlap.
 //   - A stream cannot be renamed, because its messages and session cursors are stored under its name.
 
-import { parseByteSize } from '@robustmq/stdx/byte-size';
-import { milliseconds, parseDuration } from '@robustmq/stdx/duration';
-import { type EntrySyntax, readEntry, type Warn } from '../protocol/config-entry-parser.js';
+import { parseStreamEntry } from '@robustmq/stdx/config-entry-formats';
+import { milliseconds } from '@robustmq/stdx/duration';
+import type { Warn } from '../protocol/config-entry-parser.js';
 import { checkOption, MqttError } from '../protocol/errors.js';
 import { overlaps, parseTopicFilter } from '../protocol/topic-filter.js';
 
@@ -78,7 +74,7 @@ export function checkStreamChange(from: readonly ResolvedStreamPolicy[], to: rea
   if (name === undefined) return;
   const isMoved = after.includes(name) && from.some((one) => one.name === name);
   const needs = isMoved ? 'a restart, and a new name for a stream that is on disk' : 'a restart';
-  throw new MqttError('INVALID_OPTION', `the stream ${name}: adding or removing store=memory requires ${needs}`);
+  throw new MqttError('INVALID_OPTION', `the stream ${name}: adding or removing a memory stream requires ${needs}`);
 }
 
 function resolvePolicy({
@@ -109,26 +105,7 @@ export function whyInvalid(topicFilter: string): string | undefined {
 }
 
 function parsePolicy(line: string, warn: Warn | undefined): StreamPolicy {
-  const policy = readEntry(line, STREAM, warn);
+  const policy = parseStreamEntry(line, whyInvalid, warn);
   if (typeof policy === 'string') throw new MqttError('INVALID_OPTION', policy);
   return policy;
 }
-
-const FORM =
-  'the format is "<name> [keep=N(s|m|h|d)] [bytes=N[KiB|MiB|GiB|TiB]] [store=strict|relaxed|memory|<storage>] <topic filter>"';
-
-const STREAM: EntrySyntax<StreamPolicy> = {
-  name: 'stream',
-  separator: / \s*/y,
-  parse(tokens) {
-    const [name] = tokens.word(/^([^ ]+)/) ?? [];
-    const options = tokens.options(/^(keep|bytes|store)=(\S+)/);
-    if (name === undefined || /^(keep|bytes|store)=/.test(tokens.rest)) return FORM;
-    const [keep, bytes, store] = [options.get('keep'), options.get('bytes'), options.get('store')];
-    const [retentionMs, retentionBytes] = [parseDuration(keep ?? DEFAULT_RETENTION), parseByteSize(bytes ?? '0')];
-    if (retentionMs === undefined || retentionBytes === undefined) return FORM;
-    const topicFilter = tokens.filter();
-    const policy = { name, topicFilter, retentionMs: Math.ceil(retentionMs), retentionBytes, ...(store && { store }) };
-    return whyInvalid(topicFilter) ?? policy;
-  },
-};

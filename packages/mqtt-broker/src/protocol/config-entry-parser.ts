@@ -1,63 +1,18 @@
-// Tokenizes one-line configuration entries: access rules, streams, storage rules, rewrites, automatic subscriptions and
-// bridge routes. An entry consists of space-separated words followed by one or two topics.
-//
-//   - Almost any text is a valid topic, so a misplaced word or typographic character would silently become part of the
-//     topic. An unquoted topic that looks like such a mistake is used literally, with a warning.
-//   - A quoted topic is used verbatim. Access rules quote with "…" or '…'.
-//   - In other entries, quotes can be part of a topic, because existing configurations must keep their meaning. There,
-//     `"a b"` is a topic of five characters. Quotes therefore delimit a topic only if the line is otherwise invalid, as
-//     with `"a b/#"`. The form `#"a b"`, with JSON escapes, is always a quoted topic. Versions without quoting reject
-//     that form instead of misreading it.
+// One-line configuration entries: their tokenizer, and the warnings that need topic matching.
 
-import { oddCharacterIn } from '@robustmq/stdx/lookalike-characters';
+import type { Warn } from '@robustmq/stdx/config-entry';
 import { covers } from './topic-filter.js';
 
-/** Receives a warning about an entry that is in effect but may not mean what its author intended. */
-export type Warn = (warning: string) => void;
-
-/** `plain`: "…" and '…'. `marked`: #"…" as well. */
-export type Quoting = 'none' | 'plain' | 'marked';
-
-export interface EntrySyntax<Value extends object> {
-  /** The name of the entry type in messages, such as `access rule`. */
-  readonly name: string;
-  /** By default, quotes delimit a topic only if the line is otherwise invalid. */
-  readonly quoting?: 'plain';
-  /** A sticky regular expression for the word separator. Default: spaces. */
-  readonly separator?: RegExp;
-  /** Returns the value, or an error message if the line is invalid. */
-  readonly parse: (tokens: EntryTokens) => Value | string;
-}
-
-type ParsedEntry<Value> =
-  | { readonly kind: 'valid'; readonly value: Value; readonly ambiguity: string | undefined }
-  | { readonly kind: 'invalid'; readonly message: string };
-
-export function parseEntry<Value extends object>(line: string, syntax: EntrySyntax<Value>): ParsedEntry<Value> {
-  let why = '';
-  for (const quoting of syntax.quoting === 'plain' ? (['plain'] as const) : (['none', 'marked'] as const)) {
-    const tokens = new EntryTokens(line, quoting, syntax);
-    const value = syntax.parse(tokens);
-    if (typeof value !== 'string') return { kind: 'valid', value, ambiguity: tokens.ambiguity };
-    why = value;
-  }
-  const odd = oddCharacterIn(line.trim());
-  return { kind: 'invalid', message: invalidEntry(syntax.name, line, odd ? `${why}. The line contains ${odd}` : why) };
-}
-
-/** Parses a configuration entry. Returns an error message if the entry is invalid. */
-export function readEntry<Value extends object>(line: string, syntax: EntrySyntax<Value>, warn?: Warn): Value | string {
-  const parsed = parseEntry(line, syntax);
-  if (parsed.kind === 'invalid') return parsed.message;
-  if (parsed.ambiguity !== undefined) warn?.(ambiguousEntry(syntax.name, line, parsed.ambiguity));
-  return parsed.value;
-}
-
-export const invalidEntry = (name: string, line: string, why: string): string =>
-  `the ${name} ${JSON.stringify(line)} cannot be read: ${why}`;
-
-export const ambiguousEntry = (name: string, line: string, why: string): string =>
-  `the ${name} ${JSON.stringify(line)} is ambiguous, and is taken literally: ${why}`;
+export {
+  ambiguousEntry,
+  type EntrySyntax,
+  EntryTokens,
+  invalidEntry,
+  parseEntry,
+  quoteTopic,
+  readEntry,
+  type Warn,
+} from '@robustmq/stdx/config-entry';
 
 export const shadowedEntry = (name: string, line: string, earlier: string): string =>
   `the ${name} ${JSON.stringify(line)} never applies, because ${JSON.stringify(earlier)} comes before it and covers ` +
@@ -78,160 +33,4 @@ export function warnOfShadowed<Entry extends { readonly line: string; readonly f
     const earlier = entries.slice(0, index).find((one) => covers(one.filter, later.filter) && competes(one, later));
     if (earlier !== undefined) warn(shadowedEntry(name, later.line, earlier.line));
   }
-}
-
-const SPACES = / +/y;
-const ARROW = ' -> ';
-const PLAIN_QUOTED = /^(?:"[^"]*"|'[^']*')/;
-const MARKED_QUOTED = /^#"(?:[^"\\]|\\.)*"/;
-
-export class EntryTokens {
-  /** The text that has not been consumed yet. */
-  rest: string;
-  /** The first reason why the entry may be a mistake. */
-  ambiguity: string | undefined;
-  readonly #quoting: Quoting;
-  readonly #advised: 'plain' | 'marked';
-  readonly #separator: RegExp;
-
-  constructor(line: string, quoting: Quoting, syntax: Pick<EntrySyntax<object>, 'quoting' | 'separator'>) {
-    this.rest = line.trim();
-    this.#quoting = quoting;
-    this.#advised = syntax.quoting ?? 'marked';
-    this.#separator = syntax.separator ?? SPACES;
-  }
-
-  /**
-   * Consumes the next word if it matches `pattern` and is not the last word. `pattern` must start with `^`. Returns the
-   * capture groups.
-   */
-  word(pattern: RegExp): readonly (string | undefined)[] | undefined {
-    const match = pattern.exec(this.rest);
-    if (match === null) return undefined;
-    this.#separator.lastIndex = match[0].length;
-    if (!this.#separator.test(this.rest)) return undefined;
-    this.rest = this.rest.slice(this.#separator.lastIndex);
-    return match.slice(1);
-  }
-
-  /** Consumes options in any order. `pattern` must capture the option's name and value. */
-  options(pattern: RegExp): ReadonlyMap<string, string> {
-    const options = new Map<string, string>();
-    for (let option = this.word(pattern); option !== undefined; option = this.word(pattern)) {
-      const [name = '', value = ''] = option;
-      if (options.has(name)) this.suspect(`${name} is given twice, and the last one counts`);
-      options.set(name, value);
-    }
-    return options;
-  }
-
-  /** Consumes a symbol that need not be followed by a space. */
-  sign(sign: string): boolean {
-    if (!this.rest.startsWith(sign)) return false;
-    this.rest = this.rest.slice(sign.length).trimStart();
-    return true;
-  }
-
-  /** Consumes the rest of the line as a topic filter. */
-  filter(): string {
-    return this.#topic(this.rest, FILTER_MISTAKES);
-  }
-
-  /** Consumes the rest of the line as a topic or a filter with placeholders. */
-  template(): string {
-    return this.#topic(this.rest, MISTAKES);
-  }
-
-  /** Consumes a topic filter and the arrow after it. Returns undefined if there is no arrow. */
-  filterBeforeArrow(): string | undefined {
-    const { rest } = this;
-    const arrow = rest.indexOf(ARROW, this.#quotedAtStart(rest)?.length);
-    if (arrow < 0) return undefined;
-    const filter = this.#topic(rest.slice(0, arrow).trimEnd(), FILTER_MISTAKES);
-    this.rest = rest.slice(arrow + ARROW.length).trimStart();
-    return filter;
-  }
-
-  /** Whether the rest of the line is one quoted topic. */
-  get isQuoted(): boolean {
-    return this.#quotedAtStart(this.rest) === this.rest;
-  }
-
-  suspect(why: string): void {
-    this.ambiguity ??= why;
-  }
-
-  #quotedAtStart(text: string): string | undefined {
-    if (this.#quoting === 'none') return undefined;
-    return (PLAIN_QUOTED.exec(text) ?? (this.#quoting === 'marked' ? MARKED_QUOTED.exec(text) : null))?.[0];
-  }
-
-  #topic(text: string, mistakes: Mistakes): string {
-    this.rest = '';
-    if (this.#quotedAtStart(text) === text) return unquote(text);
-    const mistake = mistakeIn(text, mistakes);
-    if (mistake === undefined) return text;
-    const literally = `If exactly this topic is meant, quote it inside the entry: ${inQuotes(text, this.#advised)}`;
-    if (PLAIN_QUOTED.exec(text)?.[0] === text)
-      this.suspect(`the quotes are part of the topic. Write ${quoteTopic(unquote(text))} for the topic without them`);
-    else this.suspect(`the topic ${JSON.stringify(text)} contains ${mistake}. ${literally}`);
-    return text;
-  }
-}
-
-function unquote(text: string): string {
-  if (!text.startsWith('#')) return text.slice(1, -1);
-  try {
-    return JSON.parse(text.slice(1));
-  } catch {
-    return text; // invalid escape; the leading # makes this an invalid topic
-  }
-}
-
-type Mistakes = readonly (readonly [pattern: RegExp, what: string])[];
-
-const MISTAKES: Mistakes = [
-  [/[-=]>|<-/, 'an arrow; a new name follows " -> ", with a space on each side'],
-  [/[,;]/, 'a comma or semicolon; an entry has one topic'],
-  [/\([^)]*\||^([^/|]+\/).*\|\1/, 'alternatives with |; an entry has one topic'],
-  [/ /, 'a space; options come before the topic, in lower case and without spaces, and an entry has one topic'],
-  [/^["'`]|["'`]$/, 'a quote at its start or end'],
-  [/^(?:topics?|filters?|pattern)[=:]|^(?:mqtt|ws)s?:\/\//i, 'a label or an address; the topic is written alone'],
-  [/^\w+=[^/]*$/, 'what looks like an option; the topic comes last'],
-  [/^(?:!|-)/, 'a symbol at its start; only a route excludes topics, with one "-"'],
-  [/\*/, '*, which is not a wildcard; + matches one level, and # all levels below'],
-  [/[$\\]\d|\$\(\d+\)|(?<!\$)\{\d+\}/, `a placeholder in another syntax; the first wildcard is \${1}`],
-  [
-    /%[cu](?![a-z\d])|(?:\$\(?|(?<!\$)[{<]|(?:^|\/):)(?:client(?:_?id)?|user(?:name)?)\b/i,
-    `a placeholder in another syntax; the names of a client are \${clientid} and \${username}`,
-  ],
-  [/\$\{[^$}]*$/, 'a placeholder that is not closed'],
-  [
-    /(?:^|\/)(?:[<{]+[a-z_]+[>}]+|\.\.\.)(?:\/|$)/i,
-    'a level that looks like a wildcard; + matches one level, and # all levels below',
-  ],
-  [/^[(<[].*[)>\]]$/, 'brackets around it'],
-  [/>/, '>, which is neither a wildcard nor an arrow; write # or " -> "'],
-  [/\\/, 'a backslash; levels are separated by /, and nothing is escaped'],
-];
-const FILTER_MISTAKES: Mistakes = [...MISTAKES, [/\$\{/, 'a placeholder, which is plain text in this filter']];
-
-function mistakeIn(topic: string, mistakes: Mistakes): string | undefined {
-  const text = topic.replace(/^(\$replay\/[^/,]*),acknowledged\//, '$1/');
-  return oddCharacterIn(text) ?? mistakes.find(([pattern]) => pattern.test(text))?.[1];
-}
-
-function inQuotes(text: string, quoting: 'plain' | 'marked'): string {
-  const endsWithWildcard = /^[^"]*[+#]$/.test(text); // with plain quotes it cannot be a literal topic
-  if (quoting === 'marked' && !endsWithWildcard) return `#${JSON.stringify(text)}`;
-  return text.includes('"') ? `'${text}'` : `"${text}"`;
-}
-
-/**
- * Quotes a topic, filter or template if necessary, so that it parses back unchanged and without a warning. `plain` is
- * for access rules, which cannot quote text that contains both kinds of quotes.
- */
-export function quoteTopic(topic: string, quoting: 'plain' | 'marked' = 'marked'): string {
-  const needsQuotes = /^(?:\w+[=:]|\$(?:delayed|queue)\/)/.test(topic) || mistakeIn(topic, MISTAKES) !== undefined;
-  return needsQuotes ? inQuotes(topic, quoting) : topic;
 }

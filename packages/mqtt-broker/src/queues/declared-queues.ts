@@ -13,11 +13,12 @@ import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { MqttError } from '../protocol/errors.js';
 import type { QoS } from '../protocol/packets.js';
 import {
+  initialPolicy,
   isQueueDeclaration,
   QUEUES_MAX,
   type QueueDeclaration,
+  type QueueEntry,
   type ShareGroupPolicies,
-  type ShareGroupPolicy,
 } from '../routing/share-group-policy.js';
 import type { GroupName } from '../shared-subscriptions/share-groups.js';
 import type { QueueReconciler } from './queue-reconciler.js';
@@ -84,7 +85,7 @@ export class DeclaredQueues {
     if (this.#deps.sharePolicies.configured.get(group)?.filter !== undefined)
       throw new MqttError(
         'QUEUE_CONFLICT',
-        `the configuration declares the queue ${group}, and would create it again: remove its share group entry first`,
+        `the configuration declares the queue ${group}, and would create it again: remove it there first`,
       );
   }
 
@@ -104,7 +105,7 @@ export class DeclaredQueues {
   async applyConfiguration(): Promise<void> {
     const { clock, store, sharePolicies } = this.#deps;
     const entries = [...sharePolicies.configured.values()].filter(
-      (entry) => isQueueDeclaration(entry) || store.records.has(entry.group),
+      (entry) => entry.filter !== undefined || store.records.has(entry.group),
     );
     if (entries.length === 0) return;
     const firstAttempt = this.#applyEntries(entries);
@@ -116,10 +117,10 @@ export class DeclaredQueues {
   }
 
   /** Returns the entries that have failed. */
-  async #applyEntries(entries: readonly ShareGroupPolicy[]): Promise<ShareGroupPolicy[]> {
+  async #applyEntries(entries: readonly QueueEntry[]): Promise<QueueEntry[]> {
     const { store, sharePolicies } = this.#deps;
-    const failed: ShareGroupPolicy[] = [];
-    const apply = async (entry: ShareGroupPolicy): Promise<void> => {
+    const failed: QueueEntry[] = [];
+    const apply = async (entry: QueueEntry): Promise<void> => {
       const { group } = entry;
       if (store.closed.aborted || sharePolicies.configured.get(group) !== entry) return;
       await this.#applyEntry(entry).catch((error: unknown) => {
@@ -132,12 +133,13 @@ export class DeclaredQueues {
     return failed;
   }
 
-  async #applyEntry(entry: ShareGroupPolicy): Promise<void> {
+  async #applyEntry(entry: QueueEntry): Promise<void> {
     const { logger } = this.#deps;
     const { group, filter } = entry;
     const before = await this.#request(group, (stored) => {
       if (stored !== undefined) return declaring(stored, withEntry(stored.queue, entry));
-      return isQueueDeclaration(entry) ? declaring(undefined, entry) : undefined;
+      const policy = initialPolicy(entry);
+      return isQueueDeclaration(policy) ? declaring(undefined, policy) : undefined;
     });
     if (before === undefined) return void logger.info({ group, filter }, 'the configuration has declared a queue');
     const changed = differences(before.queue, withEntry(before.queue, entry));
@@ -151,7 +153,7 @@ export class DeclaredQueues {
   }
 
   /** Explains why an entry's filter does not take effect, if that is so. */
-  describeUnapplied({ group, filter }: ShareGroupPolicy): string | undefined {
+  describeUnapplied({ group, filter }: QueueEntry): string | undefined {
     const stored = this.get(group)?.filter;
     if (filter === undefined || stored === undefined || stored === filter) return undefined;
     return `The queue ${group} keeps its filter ${stored}, because a change can delete messages. To apply the configured ${filter}, declare the queue with that filter (groups declare).`;

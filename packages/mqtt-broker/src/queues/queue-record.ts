@@ -7,7 +7,13 @@
 
 import { withoutUndefined } from '@robustmq/stdx/without-undefined';
 import { MqttError } from '../protocol/errors.js';
-import { type QueueDeclaration, SHARE_GROUP_OPTIONS, type ShareGroupPolicy } from '../routing/share-group-policy.js';
+import {
+  type QueueDeclaration,
+  type QueueEntry,
+  SHARE_GROUP_OPTIONS,
+  type ShareGroupPolicy,
+  withOptions,
+} from '../routing/share-group-policy.js';
 import { object, text } from '../session/json-field-validators.js';
 import type { GroupName } from '../shared-subscriptions/share-groups.js';
 
@@ -40,22 +46,21 @@ export function subscriptionsOf(record: QueueRecord | undefined): GroupName[] {
 export const differences = (one: ShareGroupPolicy, other: ShareGroupPolicy): string[] =>
   SHARE_GROUP_OPTIONS.flatMap(({ name, field }) => (one[field] === other[field] ? [] : name));
 
-/** An entry with a filter determines all options of its queue, and an entry without one only those that it names. */
-export const withEntry = (queue: QueueDeclaration, entry: ShareGroupPolicy | undefined): QueueDeclaration => ({
-  ...(entry?.filter === undefined && queue),
-  ...withoutUndefined(entry ?? {}),
+/** Applies an entry, except for its filter. */
+export const withEntry = (queue: QueueDeclaration, entry: QueueEntry | undefined): QueueDeclaration => ({
+  ...withOptions(queue, entry ?? {}),
   group: queue.group,
   filter: queue.filter,
 });
 
 /** Refuses a declaration that the next start or reload would undo. Errors: QUEUE_CONFLICT. */
-export function checkAgainstEntry(queue: QueueDeclaration, entry: ShareGroupPolicy | undefined): void {
+export function checkAgainstEntry(queue: QueueDeclaration, entry: QueueEntry | undefined): void {
   const configured = { ...withEntry(queue, entry), filter: entry?.filter ?? queue.filter };
   const conflicts = differences(configured, { ...configured, ...withoutUndefined(queue) });
   if (conflicts.length > 0)
     throw new MqttError(
       'QUEUE_CONFLICT',
-      `the configuration determines ${conflicts.join(', ')} of the queue ${queue.group}: change or remove its share group entry first`,
+      `the configuration determines ${conflicts.join(', ')} of the queue ${queue.group}: change or remove it there first`,
     );
 }
 

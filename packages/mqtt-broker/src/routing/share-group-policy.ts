@@ -1,12 +1,9 @@
-// The entries of `mqtt.topics.share_groups`:
-//
-//   <group> [filter=FILTER] [strategy=NAME] [ack_timeout=TIME] [max_deliveries=N] [max_inflight=N] [retry_delay=TIME]
-//
-// An entry applies to every shared subscription `$share/<group>/…`, whatever its topic filter. `filter` also declares
-// a queue. It may be a JSON string.
+// The options of share groups and queues. They apply to every shared subscription `$share/<group>/…`, whatever its
+// topic filter. `filter` also declares a queue.
 
-import { parseDuration } from '@robustmq/stdx/duration';
-import { invalidEntry, quoteTopic } from '../protocol/config-entry-parser.js';
+import { parseShareGroupEntry } from '@robustmq/stdx/config-entry-formats';
+import { withoutUndefined } from '@robustmq/stdx/without-undefined';
+import { invalidEntry } from '../protocol/config-entry-parser.js';
 import { checkOption, MqttError } from '../protocol/errors.js';
 import { parseTopicFilter } from '../protocol/topic-filter.js';
 import { SHARE_STRATEGIES, type ShareStrategyName } from './share-strategy.js';
@@ -34,6 +31,26 @@ export interface QueueDeclaration extends ShareGroupPolicy {
   readonly filter: string;
 }
 
+/** The options of a queue. `null` turns an option off. A new queue has `deliveriesMax` 10 and `retryDelayMs` 1,000. */
+export type QueueOptions = {
+  readonly [Field in keyof Omit<ShareGroupPolicy, 'group' | 'filter'>]: ShareGroupPolicy[Field] | null;
+} & Pick<ShareGroupPolicy, 'filter'>;
+
+/** A change of a group's options: `null` removes one, and one that is undefined keeps its value. */
+export type QueueEntry = QueueOptions & Pick<ShareGroupPolicy, 'group'>;
+
+/** The options of a new queue. These retries outlast an outage of a few minutes. */
+export const NEW_QUEUE_DEFAULTS = { deliveriesMax: 10, retryDelayMs: 1000 } as const;
+
+export function withOptions<Policy extends ShareGroupPolicy>(policy: Policy, options: QueueOptions): Policy {
+  const merged = Object.entries({ ...policy, ...withoutUndefined(options) });
+  return Object.fromEntries(merged.filter(([, value]) => value !== null)) as Policy; // only options can be null
+}
+
+/** Returns the policy of an entry whose group has no stored queue. */
+export const initialPolicy = (entry: QueueEntry): ShareGroupPolicy =>
+  withOptions({ group: entry.group, ...(entry.filter !== undefined && NEW_QUEUE_DEFAULTS) }, entry);
+
 export const isQueueDeclaration = (policy: ShareGroupPolicy): policy is QueueDeclaration => policy.filter !== undefined;
 
 export const SHARE_GROUP_OPTIONS = [
@@ -52,18 +69,17 @@ export const QUEUE_INFLIGHT_MAX = 16;
 const FILTER_LIMITS = { bytesMax: 512, levelsMax: 128 };
 const NAME_CHARACTERS_MAX = 256;
 const FIELDS = ['group', ...SHARE_GROUP_OPTIONS.map(({ field }) => field)];
-const OPTION = new RegExp(`^(${SHARE_GROUP_OPTIONS.map(({ name }) => name).join('|')})=(.*)$`);
-const FORMAT =
-  'the format is "<group> [filter=FILTER] [strategy=NAME] [ack_timeout=N(ms|s|m|h)] [max_deliveries=N] [max_inflight=N] [retry_delay=N(ms|s|m|h)]"';
 
 /** The policies in effect on a broker: the stored declaration of a queue, or else the group's configured entry. */
 export class ShareGroupPolicies {
+  #entries: ReadonlyMap<string, QueueEntry> = new Map();
+  /** Without the defaults of a new queue, because its stored declaration may not be loaded yet. */
   #configured: ReadonlyMap<string, ShareGroupPolicy> = new Map();
   readonly #queues = new Map<string, QueueDeclaration>();
   readonly #listeners: ((groups: ReadonlySet<string>) => void)[] = [];
 
-  constructor(policies: readonly ShareGroupPolicy[] = []) {
-    this.set(policies);
+  constructor(entries: readonly QueueEntry[] = []) {
+    this.set(entries);
   }
 
   get all(): readonly ShareGroupPolicy[] {
@@ -73,8 +89,8 @@ export class ShareGroupPolicies {
   }
 
   /** This broker's entries, by group. */
-  get configured(): ReadonlyMap<string, ShareGroupPolicy> {
-    return this.#configured;
+  get configured(): ReadonlyMap<string, QueueEntry> {
+    return this.#entries;
   }
 
   get(group: string): ShareGroupPolicy | undefined {
@@ -90,9 +106,10 @@ export class ShareGroupPolicies {
     return this.queueFilterOf(group) === filter;
   }
 
-  set(policies: readonly ShareGroupPolicy[]): void {
+  set(entries: readonly QueueEntry[]): void {
     const before = this.#configured;
-    this.#configured = new Map(policies.map((policy) => [policy.group, policy]));
+    this.#entries = new Map(entries.map((entry) => [entry.group, entry]));
+    this.#configured = new Map(entries.map((entry) => [entry.group, withOptions({ group: entry.group }, entry)]));
     this.#notify([...before.keys(), ...this.#configured.keys()]);
   }
 
@@ -116,6 +133,34 @@ export class ShareGroupPolicies {
 }
 
 const refuse = (why: string): MqttError => new MqttError('INVALID_OPTION', why);
+
+export interface ConfiguredQueues {
+  readonly queues?: Readonly<Record<string, QueueOptions>> | undefined;
+  readonly shareGroups?: readonly (ShareGroupPolicy | string)[] | undefined;
+}
+
+/**
+ * An entry with a filter turns off the options that it omits. The exception is the retries in `queues`, which get their
+ * defaults when the queue is created, and then keep their value. Errors: INVALID_OPTION.
+ */
+export function resolveQueueEntries({ queues = {}, shareGroups = [] }: ConfiguredQueues): readonly QueueEntry[] {
+  const completed = (entry: QueueEntry, kept: object): QueueEntry => {
+    if (entry.filter === undefined) return entry;
+    const omitted = SHARE_GROUP_OPTIONS.filter(({ field }) => entry[field] === undefined && !(field in kept));
+    return { ...entry, ...Object.fromEntries(omitted.map(({ field }) => [field, null])) };
+  };
+  const entries = new Map(resolveShareGroups(shareGroups).map((one) => [one.group, completed(one, {})]));
+  if (Symbol.iterator in Object(queues))
+    throw refuse("queues must be an object by name, such as { workers: { filter: 'jobs/#' } }");
+  for (const [group, options] of Object.entries(checkOption.object('queues', queues))) {
+    const place = `queues.${group}`;
+    const { filter } = resolvePolicy(place, { ...withOptions({ group }, checkOption.object(place, options)), group });
+    if (entries.has(group)) throw refuse(`${place} is also in shareGroups: remove it there`);
+    entries.set(group, completed({ ...options, group, filter }, NEW_QUEUE_DEFAULTS));
+  }
+  if (entries.size > QUEUES_MAX) throw refuse(`${entries.size} queues: at most ${QUEUES_MAX} are allowed`);
+  return [...entries.values()];
+}
 
 /** Errors: INVALID_OPTION. */
 export function resolveShareGroups(given: readonly (ShareGroupPolicy | string)[]): readonly ShareGroupPolicy[] {
@@ -141,8 +186,9 @@ export function resolveQueue(given: QueueDeclaration | string): QueueDeclaration
 function resolvePolicy(option: string, entry: ShareGroupPolicy | string): ShareGroupPolicy {
   const invalid = (why: string) =>
     refuse(typeof entry === 'string' ? invalidEntry('share group entry', entry, why) : `${option}: ${why}`);
-  const policy = typeof entry === 'string' ? parsePolicy(entry) : { ...checkOption.object(option, entry) };
-  if (typeof policy === 'string') throw invalid(policy);
+  const parsed = typeof entry === 'string' ? parseShareGroupEntry(entry) : { ...checkOption.object(option, entry) };
+  if (typeof parsed === 'string') throw invalid(parsed);
+  const policy = parsed as ShareGroupPolicy; // whyInvalid() checks the strategy
   const why = whyInvalid(policy);
   if (why !== undefined) throw invalid(why);
   return policy;
@@ -154,51 +200,6 @@ export function shardOrderWarning(subject: string, strategy: ShareStrategyName |
   return [
     `${subject} uses hash_topic with ${shards} message shards, so a topic stays in order only while one client id publishes it. Give each device a fixed client id, or store its topics in a stream`,
   ];
-}
-
-/** Returns an error message if the entry is malformed. */
-function parsePolicy(entry: string): ShareGroupPolicy | string {
-  const [, quoted, plain, rest = ''] = /^(?:"([^"]*)"|([^\s"'=]*[^\s"'=,;:]))\s+(.+)$/s.exec(entry.trim()) ?? [];
-  const group = quoted ?? plain;
-  if (group === undefined) return `${FORMAT}, with at least one option`;
-  if (plain !== undefined && /[*,]/.test(plain))
-    return 'an entry names one group, without wildcards; if exactly this name is meant, put it in double quotes';
-  const options = new Map<string, string>();
-  for (const word of rest.match(/filter="(?:[^"\\]|\\.)*"\S*|\S+/g) ?? []) {
-    const [, name, value = ''] = OPTION.exec(word) ?? [];
-    if (name === undefined) return `${JSON.stringify(word)} is not an option; ${FORMAT}`;
-    if (options.has(name)) return `${name} is given twice`;
-    options.set(name, value);
-  }
-  const read = <Value>(name: string, parse: (text: string) => Value): Value | undefined => {
-    const text = options.get(name);
-    return text === undefined ? undefined : parse(text);
-  };
-  const filter = read('filter', parseFilter);
-  if (filter === undefined && options.has('filter'))
-    return 'a queue has one filter, whose wildcards are + and #; if exactly this text is meant, put it in double quotes';
-  return {
-    group,
-    filter,
-    strategy: options.get('strategy') as ShareStrategyName | undefined, // whyInvalid() checks it
-    ackTimeoutMs: read('ack_timeout', parseMs),
-    deliveriesMax: read('max_deliveries', parseCount),
-    inflightMax: read('max_inflight', parseCount),
-    retryDelayMs: read('retry_delay', parseMs),
-  };
-}
-
-const parseMs = (text: string): number => Math.round(parseDuration(text) ?? Number.NaN);
-const parseCount = (text: string): number => Number(/^\d+$/.exec(text)?.[0]);
-
-/** Returns undefined for malformed quotes, or for an unquoted filter that looks like a mistake. */
-function parseFilter(text: string): string | undefined {
-  if (!text.startsWith('"')) return quoteTopic(text) === text ? text : undefined;
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 function whyInvalid(policy: ShareGroupPolicy): string | undefined {
@@ -213,11 +214,9 @@ function whyInvalid(policy: ShareGroupPolicy): string | undefined {
     return `the strategy must be one of ${SHARE_STRATEGIES.join(', ')}`;
   if (isOutside(ackTimeoutMs, 100, 86_400_000))
     return 'the acknowledgement timeout must be a time from 100ms to 24h; omit it for no timeout';
-  if (isOutside(deliveriesMax, 1, 1000))
-    return 'the delivery limit must be an integer from 1 to 1000; omit it for no limit';
+  if (isOutside(deliveriesMax, 1, 1000)) return 'the delivery limit must be an integer from 1 to 1000';
   if (isOutside(inflightMax, 1, 65_535)) return 'the limit of messages in flight must be an integer from 1 to 65535';
-  if (isOutside(retryDelayMs, 10, 3_600_000))
-    return 'the retry delay must be a time from 10ms to 1h; omit it for no delay';
+  if (isOutside(retryDelayMs, 10, 3_600_000)) return 'the retry delay must be a time from 10ms to 1h';
   return filter === undefined ? undefined : whyInvalidFilter(filter);
 }
 

@@ -5,11 +5,13 @@ import { workerClientId } from '../access/bridge-client-id.js';
 import type { ShareGroupAdmin } from '../admin/share-group-admin.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import { QUEUE_INFLIGHT_MAX, type QueueDeclaration } from '../routing/share-group-policy.js';
+import {
+  NEW_QUEUE_DEFAULTS,
+  QUEUE_INFLIGHT_MAX,
+  type QueueDeclaration,
+  withOptions,
+} from '../routing/share-group-policy.js';
 import { type PortOwner, WorkerPort, type WorkerPortDeps } from './worker-port.js';
-
-/** These retries outlast an outage of a few minutes. */
-const DEFAULTS = { deliveriesMax: 10, retryDelayMs: 1000 };
 
 /** Declares the queues of workers, and holds their sessions on one broker instance. */
 export class WorkerHost {
@@ -28,15 +30,15 @@ export class WorkerHost {
   async declare(queue: QueueDeclaration, concurrency: number): Promise<void> {
     const entry = this.#groups.configured(queue.group);
     const stored = this.#groups.declaration(queue.group);
-    if (entry?.filter !== undefined && entry.retryDelayMs === undefined)
+    if (entry?.retryDelayMs === null)
       throw new MqttError(
         'QUEUE_CONFLICT',
-        `engine.shareGroups declares the queue ${queue.group} without the retries that work() needs: add retry_delay=1s max_deliveries=10 to its entry, or remove the entry`,
+        `the configuration declares the queue ${queue.group} without the retries that work() needs: set retryDelayMs and deliveriesMax in its entry, or remove the entry`,
       );
     const window = concurrency > (stored?.inflightMax ?? QUEUE_INFLIGHT_MAX) && { inflightMax: concurrency };
-    const defaults = stored?.retryDelayMs === undefined && DEFAULTS; // a queue may retry without a limit
-    const base = entry?.filter === undefined && { ...defaults, ...withoutUndefined(stored ?? {}), ...window };
-    await this.#groups.declare({ ...base, ...withoutUndefined(entry ?? {}), ...queue });
+    const defaults = stored?.retryDelayMs === undefined && NEW_QUEUE_DEFAULTS; // a queue may retry without a limit
+    const base = { ...queue, ...defaults, ...withoutUndefined(stored ?? {}), ...window };
+    await this.#groups.declare({ ...withOptions(base, entry ?? {}), ...queue });
   }
 
   /**
