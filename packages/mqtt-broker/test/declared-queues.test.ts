@@ -37,6 +37,13 @@ async function crash(...shareGroups: string[]): Promise<void> {
   await wait(2);
 }
 
+async function restart(): Promise<void> {
+  for (const [n, life] of lives.entries()) {
+    await cluster.stop(life);
+    lives[n] = await cluster.start(life.node, base);
+  }
+}
+
 async function wait(seconds: number): Promise<void> {
   for (let n = 0; n < 2 * seconds; n++) await cluster.pass(500);
 }
@@ -91,6 +98,58 @@ describe.each([
     expect((await join('t/#')).payloads).toEqual(['t/1', 't/2', 't/3']);
   });
 
+  it.each([restart, crash])('the backlog of clean sessions survives a %p after the declaration', async (event) => {
+    await start(nodes, options);
+    const busy = await join('t/#', 1, { acks: 'manual', receiveMaximum: 1 });
+    await publish('t/a/1', 't/b/1', 't/a/2');
+    await declare('q filter=t/#');
+    await cluster.during(busy.drop());
+    await publish('t/a/3');
+    await event();
+    await declare('q filter=t/a/#', 't/#');
+    expect(await deletions()).toEqual(['1: the filter of the queue was changed']);
+    await event();
+    expect((await join('t/a/#')).payloads).toEqual(['t/a/1', 't/a/2', 't/a/3']);
+    await wait(3);
+    await event();
+    expect((await join('t/a/#')).payloads).toEqual([]);
+  });
+
+  it('the jobs that a narrower filter has deleted stay deleted, and are recorded once', async () => {
+    await start(nodes, options);
+    await declare('q filter=t/#');
+    await publish('t/a/1', 't/b/1', 't/b/2');
+    for (let round = 0; round < 2; round++) {
+      await declare('q filter=t/a/#', 't/#');
+      await declare('q filter=t/#', 't/a/#');
+    }
+    await publish('t/b/3');
+    await restart();
+    expect((await join('t/#')).payloads).toEqual(['t/a/1', 't/b/3']);
+    expect(await deletions()).toEqual(['2: the filter of the queue was changed']);
+  });
+
+  it.each([restart, crash])('a %p just after a wider filter records no loss', async (event) => {
+    await start(nodes, options);
+    await declare('q filter=t/a/#');
+    await declare('q filter=t/#', 't/a/#');
+    await publish('t/a/1');
+    await event();
+    await wait(10);
+    expect(await deletions()).toEqual([]);
+  });
+
+  it('a restart does not record the backlog of an ended group again', async () => {
+    await start(nodes, options);
+    const { options: member } = await join('t/#', 1, { acks: 'manual', expirySeconds: 3600 });
+    await publish('t/1', 't/2');
+    await cluster.connect(on(-1), { clientId: member.clientId, cleanStart: true });
+    await cluster.pass(50);
+    await restart();
+    await wait(10);
+    expect(await deletions()).toEqual(['2: the client connected with Clean Start']);
+  });
+
   it('a deletion is recorded, and its messages return neither to a member nor to a new queue', async () => {
     await start(nodes, options);
     await declare('q filter=t/#');
@@ -136,6 +195,15 @@ describe.each([
     await crash();
     expect((await join('#')).payloads).toEqual(['t/1']);
   });
+});
+
+it('a persistent member makes the backlog of its group durable', async () => {
+  await start(1);
+  await join('t/#', 1, { acks: 'manual', receiveMaximum: 1 });
+  await publish('t/1', 't/2', 't/3');
+  await join('t/#', 1, { acks: 'manual', receiveMaximum: 1, expirySeconds: 3600 });
+  await crash();
+  expect((await join('t/#')).payloads).toEqual(['t/1', 't/2', 't/3']);
 });
 
 it('grants QoS 1 for 2, and refuses 0', async () => {

@@ -52,19 +52,18 @@ export function below({ stored }: BacklogSnapshot, ends: readonly StoredAt[]): B
 export function groupBacklog(backlog: ShareBacklog): BacklogSnapshot {
   const { unread, assigned, inMemory } = backlog.contents();
   const assignedKeys = new Set(assigned.map(keyOf));
-  const isUnread: Includes = ({ qos, topicName }, at) =>
-    qos > 0 &&
-    topicMatches(backlog.name.filter, topicName) &&
-    !backlog.wasDelivered(at) &&
-    !assignedKeys.has(keyOf(at));
+  const isUnread: Includes = (message, at) => backlog.isQueued(message, at) && !assignedKeys.has(keyOf(at));
   return { inMemory, stored: [...atPositions(assigned), ...inRanges(unread, isUnread)] };
 }
 
 /** What a queue loses when it is deleted, or when it changes to `keptFilter`. */
 export function purgedBacklog(backlog: ShareBacklog, keptFilter: string | undefined): BacklogSnapshot {
-  const whole = groupBacklog(backlog);
-  if (keptFilter === undefined) return whole;
-  return { ...whole, stored: narrowed(whole.stored, ({ topicName }) => !topicMatches(keptFilter, topicName)) };
+  const isLost = ({ topicName }: OutgoingMessage) => keptFilter === undefined || !topicMatches(keptFilter, topicName);
+  // Dead letters that are being resent remain dead letters.
+  return {
+    inMemory: backlog.unloggedMessages().filter(isLost).length,
+    stored: narrowed(groupBacklog(backlog).stored, isLost),
+  };
 }
 
 /** What is lost with a session. A clean session keeps no copy of the messages that it has sent. */

@@ -28,7 +28,6 @@ import {
 import { recordsIn } from './backlog-estimate.js';
 import {
   below,
-  groupBacklog,
   inflightBacklog,
   narrowed,
   purgedBacklog,
@@ -133,7 +132,7 @@ export class DeletionRecorder {
   beforeGroupEnds(backlog: ShareBacklog, reason: Reason): void {
     const { filter } = backlog.name;
     const undispatched = this.#undispatched(matching(filter));
-    this.#add(reason, backlog.shareName, { ...groupBacklog(backlog), filters: [filter], undispatched });
+    this.#add(reason, backlog.shareName, { ...purgedBacklog(backlog, undefined), filters: [filter], undispatched });
   }
 
   beforeQueuePurged(backlog: ShareBacklog, keptFilter: string | undefined): void {
@@ -142,8 +141,13 @@ export class DeletionRecorder {
   }
 
   /** Members may have received some messages after the cursor, and the log may have been trimmed past it. */
-  onGroupAbandoned(name: ShareBacklog['name'], { from, to, cause = 'sessionEnded' }: AbandonedBacklog): void {
-    this.#add(cause, shareName(name), between(name.filter, from, to), { isExact: false, recordedTo: [] });
+  onGroupAbandoned(name: ShareBacklog['name'], { from, to, inMemory, cause = 'sessionEnded' }: AbandonedBacklog): void {
+    this.#add(
+      cause,
+      shareName(name),
+      { ...between(name.filter, from, to), inMemory },
+      { isExact: false, recordedTo: [] },
+    );
   }
 
   onInvalidSubscription({ clientId, durable }: Session, { topicFilter, qos }: SubscriptionRecord): void {

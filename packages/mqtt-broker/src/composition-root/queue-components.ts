@@ -19,6 +19,7 @@ import { LogEndCatchUp } from '../session-lifecycle/migration/log-end-catch-up.j
 import type { StreamChanges } from '../shard-lifecycle/stream-changes.js';
 import { ForwardedMessageDelivery } from '../shared-subscriptions/forwarded-message-delivery.js';
 import { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
+import { MemoryBacklogStore } from '../shared-subscriptions/memory-backlog-store.js';
 import type { DeliveryComponents } from './delivery-components.js';
 import type { EngineContext } from './engine-context.js';
 import type { PublishingComponents } from './publishing-components.js';
@@ -109,6 +110,7 @@ export function createQueueComponents(
     cursors,
     groupNames,
     handoverRecord,
+    memoryBacklogs: new MemoryBacklogStore({ tenant, clock, logger, storage, losses: deps.losses, discards }),
     checkpoints,
     forwarded,
     inboxes,
@@ -121,6 +123,7 @@ export function createQueueComponents(
       load: () => queueStore.load(), // created below
       resume: () => queueReconciler.resume(),
       isRewound: (name, places) => queueReconciler.isRewound(name, places),
+      deletedFrom: (name) => queueReconciler.deletedFrom(name),
     },
     onDeleting: (backlog, cause) => deletions.beforeGroupEnds(backlog, cause),
     onAbandoned: (name, backlog) => deletions.onGroupAbandoned(name, backlog),
@@ -183,6 +186,8 @@ export function createQueueComponents(
     shares,
     groups,
     knownEnds: () => dispatched.knownEnds(),
+    ends: () => dispatched.ends(),
+    catchUp: () => catchUp.all(),
     updateStreams: () => later.streamChanges().onShareGroupsChanged(),
     onDeleting: (backlog, keptFilter) => deletions.beforeQueuePurged(backlog, keptFilter),
   });

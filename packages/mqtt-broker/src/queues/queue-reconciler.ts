@@ -9,12 +9,14 @@ import { retryUntilAborted } from '@robustmq/stdx/retry';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { FilterAnnouncer } from '../cluster/filter-announcer.js';
 import { QUEUE_MEMBER } from '../delivery/share-group-member.js';
+import { topicMatches } from '../protocol/topic-filter.js';
 import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
-import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
+import type { MessagePredicate, ShareBacklog } from '../shared-subscriptions/share-backlog.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 import type { GroupName } from '../shared-subscriptions/share-groups.js';
+import { deletedBy, withNarrowing } from './filter-narrowing.js';
 import { type QueueRecord, subscriptionsOf } from './queue-record.js';
 import type { QueueStore } from './queue-store.js';
 
@@ -29,6 +31,10 @@ interface QueueReconcilerDeps {
   readonly groups: GroupCoordinator;
   /** Returns the highest log end known to this broker, by message shard. */
   readonly knownEnds: () => readonly number[];
+  /** Returns the offset up to which this broker has dispatched, by message shard. */
+  readonly ends: () => readonly number[];
+  /** Resolves when this broker has dispatched up to the current log ends. */
+  readonly catchUp: () => Promise<void>;
   /** Adds or removes the dead-letter stream. */
   readonly updateStreams: () => Promise<void>;
   /** Records the deletion of a backlog, except for the messages that match `keptFilter`. */
@@ -80,6 +86,12 @@ export class QueueReconciler {
     return state === 'changingFilter' || rewoundAt.some((end, shard) => (cursors[shard] ?? 0) < end);
   }
 
+  deletedFrom({ group, filter }: GroupName): MessagePredicate | undefined {
+    const record = this.#deps.store.records.get(group);
+    const isOfQueue = subscriptionsOf(record).some((one) => one.filter === filter);
+    return isOfQueue && record?.narrowings?.length ? deletedBy(record.narrowings) : undefined;
+  }
+
   #replaceMembers(before: readonly GroupName[], after: readonly GroupName[]): void {
     const { index, announcer, groups } = this.#deps;
     for (const name of after)
@@ -106,7 +118,7 @@ export class QueueReconciler {
   }
 
   async #carryOut(record: QueueRecord): Promise<QueueRecord | undefined> {
-    const { announcer, groups, shares, knownEnds } = this.#deps;
+    const { clock, announcer, groups, shares, knownEnds } = this.#deps;
     const { queue } = record;
     for (const name of subscriptionsOf(record)) await groups.ensureCursor(name, 'known');
     if (record.state === 'deleting') return void (await this.#purge(queue));
@@ -115,19 +127,32 @@ export class QueueReconciler {
     if (record.state !== 'changingFilter') return { queue, state: 'active' };
     const previous = { group: queue.group, filter: record.previousFilter };
     await groups.moveCursor(queue, (backlog) => {
-      const carried = shares.find(previous)?.cursors() ?? [];
-      return backlog.cursors().map((offset, shard) => Math.min(offset, carried[shard] ?? offset));
+      const carried = shares.find(previous);
+      const from = carried?.cursors() ?? [];
+      const kept = carried?.unloggedMessages().filter(({ topicName }) => topicMatches(queue.filter, topicName)) ?? [];
+      return {
+        cursors: backlog.cursors().map((offset, shard) => Math.min(offset, from[shard] ?? offset)),
+        unlogged: [...kept, ...backlog.unloggedMessages()],
+      };
     });
-    await this.#purge(previous, queue.filter);
-    return { queue, state: 'active', rewoundAt: knownEnds() };
+    // A crash may return the queue to its committed cursor.
+    const committed = shares.find(queue)?.committedAt ?? [];
+    const ends = await this.#purge(previous, queue.filter);
+    const change = { from: previous.filter, to: queue.filter, ends, atMs: Math.ceil(clock.wallTime()) };
+    const narrowings = withNarrowing(record.narrowings ?? [], change, committed);
+    return { queue, state: 'active', rewoundAt: knownEnds(), narrowings };
   }
 
-  /** Deletes the backlog, also if the group still has members. */
-  #purge(name: GroupName, keptFilter?: string): Promise<void> {
-    const { groups, onDeleting, knownEnds } = this.#deps;
-    return groups.moveCursor(name, (backlog) => {
+  /** Deletes the backlog, also if the group still has members. Returns the offsets at which it ended. */
+  async #purge(name: GroupName, keptFilter?: string): Promise<readonly number[]> {
+    const { groups, onDeleting, ends, catchUp } = this.#deps;
+    await catchUp(); // the backlog must contain what the peers have acknowledged
+    let cursors: readonly number[] = [];
+    await groups.moveCursor(name, (backlog) => {
       onDeleting(backlog, keptFilter);
-      return knownEnds();
+      cursors = [...ends()];
+      return { cursors, unlogged: [] };
     });
+    return cursors;
   }
 }

@@ -16,11 +16,13 @@ import {
 } from '../routing/share-group-policy.js';
 import { object, text } from '../session/json-field-validators.js';
 import type { GroupName } from '../shared-subscriptions/share-groups.js';
+import type { FilterNarrowing } from './filter-narrowing.js';
 
 export type QueueRecord = {
   readonly queue: QueueDeclaration;
   /** The log ends at the last change of the filter, which may have moved the cursor back. */
   readonly rewoundAt?: readonly number[] | undefined;
+  readonly narrowings?: readonly FilterNarrowing[] | undefined;
 } & (
   | { readonly state: 'creating' | 'active' | 'deleting' }
   | { readonly state: 'changingFilter'; readonly previousFilter: string }
@@ -73,7 +75,8 @@ export function declaring(
   if (stored === undefined) return { queue, state: 'creating' };
   const { filter } = stored.queue;
   if (filter === queue.filter) return differences(stored.queue, queue).length === 0 ? stored : { ...stored, queue };
-  if (filter === replacesFilter) return { queue, state: 'changingFilter', previousFilter: filter };
+  if (filter === replacesFilter)
+    return { queue, state: 'changingFilter', previousFilter: filter, narrowings: stored.narrowings };
   throw new MqttError(
     'QUEUE_CONFLICT',
     `the queue ${queue.group} has the filter ${filter}, not ${queue.filter}: use another name, or change the filter explicitly, which deletes the queued messages that the new filter does not match`,

@@ -8,9 +8,9 @@
 //     If shards are delegated, it also reports them to all other brokers.
 //   - SUBACK is delayed until the coordinator has persisted the group's cursor. The group therefore receives every
 //     message that is acknowledged after SUBACK.
-//   - A group's cursor is kept for a while after the last member has left. That member may have migrated to a broker
-//     that has not reported it yet. Members may also return with the sessions of a stopped or unreachable broker. While
-//     that is possible, no group is deleted and the log is not trimmed.
+//   - A group's cursor is deleted with its last member, unless a member may return: it has just migrated to a broker
+//     that has not reported it yet, or its session is on a stopped or unreachable broker. While that is possible, the
+//     cursor is kept, nothing is recorded as discarded, and the log is not trimmed.
 //   - Groups whose last member was on a failed coordinator are found through their stored names
 //     (stored-group-names.ts).
 //   - A group that needs no cursor (ShareDispatcher.needsCursor) queues messages in memory. If a group loses its last
@@ -20,7 +20,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { pause } from '@robustmq/stdx/pause';
+import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import { retryUntilAborted } from '@robustmq/stdx/retry';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { StorageError } from '@robustmq/storage-adapter';
@@ -39,6 +39,7 @@ import {
   type MemberLimits,
 } from '../cluster/share-group-frames.js';
 import { QUEUE_MEMBER } from '../delivery/share-group-member.js';
+import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SharedSubscription } from '../routing/shared-group.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
@@ -46,9 +47,11 @@ import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { ForwardedMessageDelivery } from './forwarded-message-delivery.js';
 import type { HandoverRecord } from './handover-record.js';
 import type { MemberInboxes } from './member-inboxes.js';
+import type { MemoryBacklogStore } from './memory-backlog-store.js';
+import { MigratingMembers } from './migrating-members.js';
 import { RemoteMembers } from './remote-members.js';
 import type { ShardDelegation } from './shard-delegation.js';
-import { consumerOfGroup, type ShareBacklog } from './share-backlog.js';
+import { consumerOfGroup, type MessagePredicate, type ShareBacklog } from './share-backlog.js';
 import type { ShareDispatcher } from './share-dispatcher.js';
 import type { GroupName } from './share-groups.js';
 import type { StoredGroupNames } from './stored-group-names.js';
@@ -64,6 +67,7 @@ export interface GroupCoordinatorDeps {
   readonly cursors: CursorCommitter;
   readonly groupNames: StoredGroupNames;
   readonly handoverRecord: HandoverRecord;
+  readonly memoryBacklogs: MemoryBacklogStore;
   readonly checkpoints: {
     /** Loads the index checkpoints of stopped brokers. Never rejects. */
     loadStopped(): Promise<void>;
@@ -79,6 +83,8 @@ export interface GroupCoordinatorDeps {
     resume(): void;
     /** Returns whether the cursor may have moved back since the group's progress was last recorded. */
     isRewound(name: GroupName, cursors: readonly number[]): boolean;
+    /** Selects the messages that earlier changes of the filter have deleted. */
+    deletedFrom(name: GroupName): MessagePredicate | undefined;
   };
   readonly forwarded: ForwardedMessageDelivery;
   readonly inboxes: MemberInboxes;
@@ -101,8 +107,16 @@ export interface GroupCoordinatorDeps {
 export interface AbandonedBacklog {
   readonly from: readonly number[];
   readonly to: readonly number[];
+  /** The number of messages outside the log. */
+  readonly inMemory: number;
   /** Undefined if the last member vanished with its broker. */
   readonly cause: string | undefined;
+}
+
+/** Where a group restarts, and the messages outside the log that it delivers first. */
+interface GroupRestart {
+  readonly cursors: readonly number[];
+  readonly unlogged: readonly OutgoingMessage[];
 }
 
 /** A member on this broker. */
@@ -119,6 +133,8 @@ interface OwnMember {
 const RETRY_MS = 20;
 /** How long a stopping coordinator waits for acknowledgements. Its successor redelivers the unacknowledged messages. */
 const UNACKNOWLEDGED_MS_MAX = 1_000;
+/** How long a stopping coordinator waits for the deletion of cursors. Its successor deletes the rest. */
+const DELETIONS_MS_MAX = 1_000;
 /** Maximum cursors deleted per review(). The rest are deleted in later reviews. */
 const DELETE_BATCH_SIZE = 256;
 
@@ -133,7 +149,8 @@ export class GroupCoordinator {
   #emptied = new Map<string, GroupName>();
   #emptiedBefore: ReadonlyMap<string, GroupName> = new Map();
   /** The empty groups whose backlog is neither resumed nor recorded as discarded, by consumer name. */
-  readonly #undecided = new Map<string, Omit<AbandonedBacklog, 'from'>>();
+  readonly #undecided = new Map<string, Omit<AbandonedBacklog, 'from' | 'inMemory'>>();
+  readonly #migrating: MigratingMembers;
   #reviewedMs = Number.NEGATIVE_INFINITY;
   /** Number of members that are waiting for their group's cursor to be persisted. */
   #unconfirmed = 0;
@@ -152,6 +169,7 @@ export class GroupCoordinator {
 
   constructor(deps: GroupCoordinatorDeps) {
     this.#deps = deps;
+    this.#migrating = new MigratingMembers(deps.clock);
     deps.shares.isCoordinator = 'elsewhere';
   }
 
@@ -216,20 +234,23 @@ export class GroupCoordinator {
    * Restarts a group at the cursors that `choose` returns, and resolves when they are stored. Messages in flight are
    * forgotten. Rejects if this broker stops first.
    */
-  async moveCursor(name: GroupName, choose: (backlog: ShareBacklog) => readonly number[]): Promise<void> {
-    const { shares, cursors, delegation, checkpoints, onTaken } = this.#deps;
+  async moveCursor(name: GroupName, choose: (backlog: ShareBacklog) => GroupRestart): Promise<void> {
+    const { shares, cursors, delegation, checkpoints, queues, onTaken } = this.#deps;
     this.#ended.signal.throwIfAborted();
     const old = shares.find(name);
     assert(old?.isDurable === true, 'only an existing cursor can be moved');
     cursors.suspend(old);
     await cursors.commit(old); // a commit in flight must not overwrite the new cursor
-    const places = [...choose(old)];
+    const restart = choose(old);
+    const places = [...restart.cursors];
     const revoked = delegation.revoke(old);
     shares.forget(name);
     cursors.release(old);
     const backlog = shares.backlogOf(old.group);
     checkpoints.scanFrom(places);
     backlog.becomeDurable(places);
+    backlog.isDeleted = queues.deletedFrom(name);
+    backlog.queue.restore(restart.unlogged);
     await Promise.all([revoked, this.ensureCursor(name, 'known')]);
     this.#ended.signal.throwIfAborted();
     shares.wake(backlog);
@@ -271,8 +292,10 @@ export class GroupCoordinator {
   }
 
   #resumeAt(backlog: ShareBacklog, places: readonly number[]): void {
-    const { queues, checkpoints, handoverRecord } = this.#deps;
+    const { queues, checkpoints, handoverRecord, memoryBacklogs } = this.#deps;
     this.#undecided.delete(backlog.consumer);
+    backlog.isDeleted = queues.deletedFrom(backlog.name);
+    backlog.queue.restore(memoryBacklogs.messagesOf(backlog.name));
     if (queues.isRewound(backlog.name, places)) {
       checkpoints.scanFrom(places);
       backlog.becomeDurable(places);
@@ -294,6 +317,7 @@ export class GroupCoordinator {
   review(): void {
     const { clock, index, cluster, shares } = this.#deps;
     this.#deps.handoverRecord.writeIfDue(this);
+    void this.#deps.memoryBacklogs.saveAll([...this.owners()].filter(({ committedAt }) => committedAt !== undefined));
     for (const backlog of shares.backlogs()) this.#dropCursor(backlog);
     if (clock.now() - this.#reviewedMs < REACHABLE_MS) return; // gives peers time to report members
     this.#reviewedMs = clock.now();
@@ -360,12 +384,15 @@ export class GroupCoordinator {
 
   /** Stops dispatching. Resolves when members have acknowledged their messages, or after a timeout. */
   async close(): Promise<void> {
-    const { shares, delegation } = this.#deps;
+    const { clock, shares, delegation, memoryBacklogs } = this.#deps;
     this.#ended.abort();
     shares.pause();
     this.#begin(); // pending members must not block the shutdown
     for (const { waiters } of this.#own.values()) for (const resolve of waiters.splice(0)) resolve();
     await delegation.close(this.#awaitAcks());
+    // The next coordinator would take a remaining cursor for an abandoned backlog.
+    await waitAtMost(clock, DELETIONS_MS_MAX, Promise.all(this.#taking.values()));
+    await memoryBacklogs.close([...this.owners()]);
   }
 
   async #awaitAcks(): Promise<void> {
@@ -419,10 +446,11 @@ export class GroupCoordinator {
       });
   }
 
-  /** Reads the state that the previous coordinator left in the metadata. Errors: MetaError. */
+  /** Reads the state that the previous coordinator left. Errors: MetaError, StorageError. */
   async #readHandover(): Promise<void> {
-    const { options, groupNames, handoverRecord } = this.#deps;
+    const { options, groupNames, handoverRecord, memoryBacklogs } = this.#deps;
     await handoverRecord.load(this.#deps.ends());
+    await memoryBacklogs.load();
     for (const name of await groupNames.read()) {
       const consumer = consumerOfGroup(options.tenant, name);
       this.#emptied.set(consumer, name);
@@ -457,11 +485,16 @@ export class GroupCoordinator {
     // A group that has only queued in memory so far needs no earlier messages from the log.
     const isNew = backlog.isDurable || !shares.storesAll || (age === 'new' && this.isSettled);
     if (isNew && !backlog.isDurable) backlog.becomeDurable(knownEnds());
-    const taking = (isNew ? this.#commitCursor(backlog) : this.#loadCursor(backlog, age)).finally(() =>
-      this.#taking.delete(consumer),
-    );
-    this.#taking.set(consumer, taking);
-    await taking;
+    await this.#track(consumer, isNew ? this.#commitCursor(backlog) : this.#loadCursor(backlog, age));
+  }
+
+  /** Makes the members that join a group wait for an operation on its cursor. */
+  #track(consumer: string, operation: Promise<void>): Promise<void> {
+    const tracked = operation.finally(() => {
+      if (this.#taking.get(consumer) === tracked) this.#taking.delete(consumer);
+    });
+    this.#taking.set(consumer, tracked);
+    return tracked;
   }
 
   /** Resumes the group from its stored cursor, if it has one. */
@@ -496,6 +529,7 @@ export class GroupCoordinator {
     for (;;) {
       try {
         await groupNames.add(backlog.name);
+        await this.#deps.memoryBacklogs.save(backlog);
         await cursors.commitAllShards(backlog);
       } catch (error) {
         logger.debug({ ...backlog.name, error: errorMessage(error) }, 'a share group cannot be stored yet');
@@ -509,20 +543,25 @@ export class GroupCoordinator {
     }
   }
 
-  #onMemberRemoved(name: GroupName, cause: string | undefined): void {
+  #onMemberRemoved(membership: GroupMembership, cause: string | undefined): void {
     const { index, shares, knownEnds, onDeleting } = this.#deps;
-    const backlog = index.groupOf(name) === undefined ? shares.find(name) : undefined;
-    if (backlog?.isDelegate === false) {
-      const mayResume = backlog.isDurable && (!this.isSettled || this.#ended.signal.aborted);
-      if (cause !== undefined && !mayResume) onDeleting(backlog, cause);
-      else if (backlog.isDurable) this.#undecided.set(backlog.consumer, { to: knownEnds(), cause });
+    const backlog = shares.find(membership);
+    if (backlog !== undefined) this.#migrating.onRemoved(backlog.group, membership.clientId, cause);
+    if (backlog?.isDelegate === false && index.groupOf(membership) === undefined) {
+      if (this.#mayResume(backlog)) this.#undecided.set(backlog.consumer, { to: knownEnds(), cause });
+      else if (cause !== undefined) onDeleting(backlog, cause);
     }
-    this.#forgetIfEmpty(name);
+    this.#forgetIfEmpty(membership);
+  }
+
+  /** Returns whether a member may return to a group that has no known member left. */
+  #mayResume({ isDurable, group }: ShareBacklog): boolean {
+    return isDurable && (!this.isSettled || this.#ended.signal.aborted || this.#migrating.hasAny(group));
   }
 
   /** Records an undecided backlog before its cursor is deleted or replaced. Never rejects. */
   async #abandon(consumer: string, name: GroupName): Promise<void> {
-    const { clock, cursors, onAbandoned } = this.#deps;
+    const { clock, cursors, memoryBacklogs, onAbandoned } = this.#deps;
     const undecided = this.#undecided.get(consumer);
     if (undecided === undefined) return;
     this.#undecided.delete(consumer);
@@ -531,27 +570,29 @@ export class GroupCoordinator {
       delays: RETRY_MS,
       signal: this.#ended.signal,
     });
-    if (from !== undefined) onAbandoned(name, { ...undecided, from });
+    if (from !== undefined) onAbandoned(name, { ...undecided, from, inMemory: memoryBacklogs.messagesOf(name).length });
   }
 
   #forgetIfEmpty(name: GroupName): void {
-    const { index, shares, delegation } = this.#deps;
+    const { index, shares, cursors, delegation, memoryBacklogs } = this.#deps;
     const backlog = shares.find(name);
     backlog?.queue.onMembersChanged();
     if (backlog === undefined || index.groupOf(name) !== undefined) return;
+    const { consumer } = backlog;
+    const mayResume = !backlog.isDelegate && this.#mayResume(backlog);
+    if (mayResume) void memoryBacklogs.trySave(backlog);
     const revoked = delegation.revoke(backlog);
     shares.forget(name);
     if (backlog.isDelegate || !backlog.isDurable) return;
-    if (revoked === undefined) {
-      void this.#releaseCursor(backlog);
-      return;
-    }
-    // A member that returns meanwhile waits for the final cursor.
-    const { consumer } = backlog;
-    this.#taking.set(
-      consumer,
-      revoked.then(() => this.#releaseCursor(backlog)).finally(() => this.#taking.delete(consumer)),
-    );
+    if (!mayResume) {
+      cursors.release(backlog);
+      this.#deleteCursor(consumer, backlog.name, [revoked, this.#taking.get(consumer), cursors.commit(backlog)]);
+    } else if (revoked === undefined) void this.#releaseCursor(backlog);
+    else
+      void this.#track(
+        consumer,
+        revoked.then(() => this.#releaseCursor(backlog)),
+      );
   }
 
   /**
@@ -576,19 +617,19 @@ export class GroupCoordinator {
     this.#deleteCursor(consumer, name);
   }
 
-  /** Deletes a group's cursor. Members that join meanwhile wait for the deletion. */
-  #deleteCursor(consumer: string, name: GroupName): void {
-    const { logger, cursors, groupNames } = this.#deps;
-    const deleting = this.#abandon(consumer, name)
+  /** Deletes a group's cursor after the `earlier` writes. Members that join meanwhile wait for the deletion. */
+  #deleteCursor(consumer: string, name: GroupName, earlier: readonly (Promise<unknown> | undefined)[] = []): void {
+    const { logger, cursors, groupNames, memoryBacklogs } = this.#deps;
+    const deleting = Promise.all([...earlier, this.#abandon(consumer, name)])
+      .then(() => memoryBacklogs.remove(name))
       .then(() => cursors.remove(consumer))
       .then(() => groupNames.remove(name))
       .catch((error: unknown) => {
         this.#emptied.set(consumer, name);
         const fields = { ...name, error: errorMessage(error) };
         logger.warn(fields, 'the cursor of a share group could not be deleted; retrying');
-      })
-      .finally(() => this.#taking.delete(consumer));
-    this.#taking.set(consumer, deleting);
+      });
+    void this.#track(consumer, deleting);
   }
 
   #onUpdate(update: GroupUpdate, from: PeerConnection): void {

@@ -78,6 +78,8 @@ type SendOutcome = 'taken' | 'refused' | 'excluded';
 export class GroupQueue implements GroupOutcomes {
   /** The number of messages that members have acknowledged. */
   acknowledged = 0;
+  /** The unsettled messages that are not in the log, oldest first. Resent dead letters are not among them. */
+  readonly unlogged = new Set<OutgoingMessage>();
   readonly #source: QueueSource;
   readonly #deps: GroupQueueDeps;
   readonly #node: NodeQueueState;
@@ -165,9 +167,12 @@ export class GroupQueue implements GroupOutcomes {
     if (this.#held.deadLetters + this.#delayed.size > 0 && !this.#canHold(at)) return 'refused';
     const item = new GroupMessage(message, at, this.#sequence++, this);
     this.#source.assign(at);
+    if (at === undefined) this.unlogged.add(message);
     const outcome =
       this.#keys === undefined ? this.#sendToAny(item) : this.#keys.offer(item, this.#canHold(at) && this.hasCapacity);
-    if (outcome === 'refused') this.#source.settle(at);
+    if (outcome === 'taken') return outcome;
+    this.#source.settle(at);
+    this.unlogged.delete(message);
     return outcome;
   }
 
@@ -183,6 +188,15 @@ export class GroupQueue implements GroupOutcomes {
         this.#subscriptionOf(this.#memberFor(message));
       const outcome = member === undefined ? this.#failIfUndeliverable(item) : this.#send(item, member, true);
       if (outcome !== 'excluded') return outcome;
+    }
+  }
+
+  /** Queues the `unlogged` messages of an earlier instance of the group. */
+  restore(messages: Iterable<OutgoingMessage>): void {
+    for (const message of new Set(messages)) {
+      this.unlogged.add(message);
+      this.#source.assign(undefined);
+      this.#requeue(new GroupMessage(message, undefined, this.#sequence++, this));
     }
   }
 
@@ -243,9 +257,10 @@ export class GroupQueue implements GroupOutcomes {
     if (this.#failIfUndeliverable(item) === 'refused') this.#release(item);
   }
 
-  transferred({ at }: GroupMessage): void {
+  transferred({ at, message }: GroupMessage): void {
     this.#source.settle(at);
     if (at !== undefined) this.#source.moved(at.shard);
+    else this.unlogged.delete(message);
   }
 
   /** `member` is the one that acquires the message. */

@@ -23,6 +23,7 @@ import { OffsetSets } from '../log/offset-sets.js';
 import type { ShardReader } from '../log/shard-reader.js';
 import { type LogPositionsDeps, UnreadOffsetTracker, type UnreadRange } from '../log/unread-offset-tracker.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { topicMatches } from '../protocol/topic-filter.js';
 import type { SharedGroup } from '../routing/shared-group.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import { type DeliveredOffsetsByShard, NONE_DELIVERED } from './acked-offset-tracker.js';
@@ -35,6 +36,8 @@ export interface WaitingMessage {
   /** Undefined for a message that was not stored. */
   readonly at: StoredAt | undefined;
 }
+
+export type MessagePredicate = (message: OutgoingMessage, at: StoredAt) => boolean;
 
 export interface ShareBacklogDeps extends SubscriberQueueDeps, GroupQueueDeps {
   readonly cursors: Pick<CursorCommitter, 'moved'>;
@@ -94,6 +97,8 @@ export class ShareBacklog implements CursorOwner {
   #assignedInMemory = 0;
   #role: Role = { kind: 'volatile' };
   #deliveredAhead = NONE_DELIVERED;
+  /** Selects the messages that an earlier change of the queue's filter has deleted. */
+  isDeleted: MessagePredicate | undefined;
   readonly #deps: ShareBacklogDeps;
   /** Created when the group first needs to redispatch a message or read the log. */
   reader: ShardReader | undefined;
@@ -270,9 +275,18 @@ export class ShareBacklog implements CursorOwner {
     return lowest;
   }
 
-  /** Returns whether a member received this message before this broker took over the group. */
-  wasDelivered(at: StoredAt): boolean {
-    return this.#deliveredAhead.has(at);
+  /** Returns whether a record in an unread range is a message that the group has yet to deliver. */
+  isQueued(message: OutgoingMessage, at: StoredAt): boolean {
+    if (message.qos === 0 || !topicMatches(this.name.filter, message.topicName)) return false;
+    return !this.#deliveredAhead.has(at) && this.isDeleted?.(message, at) !== true;
+  }
+
+  /** Returns the unsettled messages that are not in the log, oldest first, without resent dead letters. */
+  unloggedMessages(): OutgoingMessage[] {
+    const messages = [...this.queue.unlogged];
+    for (let i = 0, next = this.waiting.at(0); next !== undefined; next = this.waiting.at(++i))
+      messages.push(next.message);
+    return messages;
   }
 
   /** Returns the messages above the cursor that members have received, or undefined if there are none. */

@@ -267,8 +267,7 @@ export class ShareDispatcher {
       next: () => this.#next(backlog),
       endOfRange: (range) => backlog.endOfRange(range),
       offer: (message, at, nowMs) => {
-        const isWanted = message.qos > 0 && topicMatches(backlog.name.filter, message.topicName);
-        if (!isWanted || backlog.wasDelivered(at)) return 'taken';
+        if (!backlog.isQueued(message, at)) return 'taken';
         if (!checkExpiry(message, nowMs, this.#deps.stats, backlog.shareName)) return 'taken';
         return backlog.queue.offer(message, at);
       },

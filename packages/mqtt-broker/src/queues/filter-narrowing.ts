@@ -1,0 +1,42 @@
+// The jobs that changes of a queue's filter have deleted. They remain in the shared log, where a later, wider filter
+// would find them again, so the queue skips them until its cursor has passed them.
+
+import { covers, topicMatches } from '../protocol/topic-filter.js';
+import type { MessagePredicate } from '../shared-subscriptions/share-backlog.js';
+
+/** Deleted the messages below `ends` that match the filter `from`, but not the filter `to`. */
+export interface FilterNarrowing {
+  readonly from: string;
+  readonly to: string;
+  /** By message shard. */
+  readonly ends: readonly number[];
+  /** Protects later messages if a restart renumbers the shards or reuses offsets. */
+  readonly atMs: number;
+}
+
+/** Beyond this, the oldest is forgotten. */
+const NARROWINGS_MAX = 64;
+/** A peer whose clock is ahead has stamped the last deleted messages with a later time. */
+const CLOCK_SKEW_MS = 250;
+
+/** Returns the narrowings that a queue at these cursors still needs after a change. */
+export function withNarrowing(
+  earlier: readonly FilterNarrowing[],
+  change: FilterNarrowing,
+  cursors: readonly number[],
+): FilterNarrowing[] {
+  return [...earlier.filter(({ from, to }) => from !== change.from || to !== change.to), change]
+    .filter(({ from, to, ends }) => !covers(to, from) && ends.some((end, shard) => (cursors[shard] ?? 0) < end))
+    .slice(-NARROWINGS_MAX);
+}
+
+export const deletedBy =
+  (narrowings: readonly FilterNarrowing[]): MessagePredicate =>
+  ({ topicName, publishedAtMs }, { shard, offset }) =>
+    narrowings.some(
+      ({ from, to, ends, atMs }) =>
+        offset < (ends[shard] ?? 0) &&
+        publishedAtMs <= atMs + CLOCK_SKEW_MS &&
+        topicMatches(from, topicName) &&
+        !topicMatches(to, topicName),
+    );
