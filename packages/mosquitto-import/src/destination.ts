@@ -11,12 +11,12 @@ import {
   rmSync,
   statSync,
 } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { loadConfig, RuntimeError, readEnvironment } from '@robustmq/node-runtime';
-import { type Account, serviceAccountOf, writeRequest } from '@robustmq/roles';
+import { type Account, removeRequest, serviceAccountOf } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { createPrivateFile } from '@robustmq/stdx/private-files';
-import { nodeDisk } from '@robustmq/wal';
+import { nodeDisk, writePrivateFileDurably } from '@robustmq/wal';
 import type { Settings } from './settings.js';
 
 /**
@@ -84,53 +84,49 @@ export class Destination {
     );
   }
 
-  /** Writes the files and calls `fill` for the data directory. The settings file appears last, or not at all. */
+  /**
+   * Writes the files and calls `fill` for the data directory. The settings file appears last, or not at all. Startup
+   * stays blocked until then, because a node without the access rules would serve the messages to any local client.
+   */
   async write(settings: Settings, toml: string, fill: (() => Promise<void>) | undefined): Promise<void> {
-    const temporary = unusedPath(`${this.file}.tmp`);
+    let filling: Promise<void> | undefined;
     try {
-      try {
-        if (settings.files.size > 0) await this.#writeFiles(settings.files);
-        await this.#writeFile(temporary, toml);
-        if (this.backup !== undefined) await this.#writeFile(this.backup, readFileSync(this.file));
-      } catch (error) {
-        const message = `the settings cannot be written next to ${this.file}: ${errorMessage(error)}`;
-        throw new RuntimeError('USAGE', message, { cause: error });
-      }
-      await fill?.();
-      try {
-        await nodeDisk().rename(temporary, this.file);
-      } catch (error) {
-        // Block startup. The messages were imported but the access rules were not, so a node would serve the messages
-        // to any local client.
-        if (fill !== undefined) await writeRequest(nodeDisk(), this.#dataPath, 'restoring');
-        const message = `${this.file} cannot be replaced: ${errorMessage(error)}. Empty ${this.#dataPath} and import again`;
-        throw new RuntimeError('USAGE', message, { cause: error });
-      }
-    } catch (error) {
-      for (const path of [temporary, this.directory, this.backup ?? temporary])
-        rmSync(path, { recursive: true, force: true });
-      throw error;
+      if (settings.files.size > 0) await this.#writeFiles(settings.files);
+      if (this.backup !== undefined)
+        await writePrivateFileDurably(this.backup, (file) => this.#writeShared(file, readFileSync(this.file)));
+      await writePrivateFileDurably(this.file, async (file) => {
+        await this.#writeShared(file, toml);
+        filling = fill?.();
+        await filling;
+      });
+    } catch (cause) {
+      for (const path of [this.directory, this.backup]) if (path) rmSync(path, { recursive: true, force: true });
+      await filling; // its error keeps its own code
+      const message = filling
+        ? `${this.file} cannot be replaced: ${errorMessage(cause)}. Empty ${this.#dataPath} and import again`
+        : `the settings cannot be written next to ${this.file}: ${errorMessage(cause)}`;
+      throw new RuntimeError('USAGE', message, { cause });
     }
+    if (fill !== undefined) await removeRequest(nodeDisk(), this.#dataPath);
   }
 
   async #writeFiles(files: ReadonlyMap<string, Buffer>): Promise<void> {
     mkdirSync(this.directory, { mode: 0o700 });
-    this.#share(this.directory, 0o750);
-    for (const [name, content] of files) await this.#writeFile(join(this.directory, name), content);
+    if (this.#service !== undefined) {
+      chownSync(this.directory, 0, this.#service.gid);
+      chmodSync(this.directory, 0o750);
+    }
+    for (const [name, content] of files)
+      await writePrivateFileDurably(join(this.directory, name), (file) => this.#writeShared(file, content));
   }
 
   /** The files contain secrets, so only their owner and the service can read them. */
-  async #writeFile(path: string, content: Buffer | string): Promise<void> {
-    await using file = await createPrivateFile(path);
+  async #writeShared(file: FileHandle, content: Buffer | string): Promise<void> {
+    if (this.#service !== undefined) {
+      await file.chown(0, this.#service.gid);
+      await file.chmod(0o640);
+    }
     await file.writeFile(content);
-    await file.sync();
-    this.#share(path, 0o640);
-  }
-
-  #share(path: string, mode: number): void {
-    if (this.#service === undefined) return;
-    chownSync(path, 0, this.#service.gid);
-    chmodSync(path, mode);
   }
 }
 

@@ -43,5 +43,5 @@ export function fillStores(config: Config, fill: (stores: ImportStores) => Promi
       await journal.close();
     }
   };
-  return fillDataDirectory(config, fillBoth, { isImported: true });
+  return fillDataDirectory(config, fillBoth, { isImported: true, staysBlocked: true });
 }

@@ -18,6 +18,7 @@ import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { Disk, DiskLock } from '@robustmq/wal';
+import { writeFileDurably } from '@robustmq/wal';
 import * as z from 'zod';
 import { RuntimeError } from './errors.js';
 
@@ -256,18 +257,7 @@ async function createIdentity(
     ...(options.metadata === 'etcd' ? { metadata: options.metadata } : {}),
     created: new Date(clock.wallTime()).toISOString(),
   };
-  const final = join(options.path, IDENTITY_FILE);
-  const draft = `${final}.tmp`;
-  const file = await disk.open(draft, 'read-write');
-  try {
-    await file.truncate(0);
-    await file.write([Buffer.from(`${JSON.stringify(identity, null, 2)}\n`)], 0);
-    await file.datasync();
-  } finally {
-    await file.close();
-  }
-  await disk.rename(draft, final);
-  await disk.syncDirectory(options.path);
+  await writeFileDurably(disk, join(options.path, IDENTITY_FILE), `${JSON.stringify(identity, null, 2)}\n`);
   return identity;
 }
 

@@ -87,7 +87,7 @@ export type { NodeState } from './node-state/node-state.js';
 export { applyRecovery } from './recovery/apply-recovery.js';
 export { checkDataDirectoryEmpty, type EmptyDirectories, fillDataDirectory } from './recovery/fill-data-directory.js';
 export { metaDirectoryError } from './recovery/meta-directory-error.js';
-export { type RecoveryRequest, requestPath, writeRequest } from './recovery/recovery-request.js';
+export { type RecoveryRequest, removeRequest, requestPath, writeRequest } from './recovery/recovery-request.js';
 export { type DirectoryDamage, repairDirectory } from './recovery/repair-directory.js';
 export { openStandalone, type StandaloneMetadata } from './recovery/standalone-metadata.js';
 export { localAddress, reachable } from './rpc-clients/bind-to-connect-address.js';

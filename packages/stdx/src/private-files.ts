@@ -3,7 +3,7 @@
 
 import { constants } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, rm, rmdir } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { errorMessage } from './coded-error.js';
 
@@ -30,15 +30,24 @@ export async function createPrivateFile(path: string): Promise<FileHandle> {
   }
 }
 
-/** Creates a directory and its parents. A directory that already has content keeps its permissions. */
+/** Durably creates a directory and its parents. A directory that already has content keeps its permissions. */
 export async function makePrivateDirectory(path: string, mode: number): Promise<void> {
-  const isNew = (await mkdir(path, { recursive: true, mode })) !== undefined;
-  if (process.platform !== 'win32' || (await readdir(path)).length > 0) return;
+  const first = await mkdir(path, { recursive: true, mode });
+  const isNew = first !== undefined;
+  if (process.platform !== 'win32') return isNew ? await syncParents(resolve(path), resolve(first)) : undefined;
+  if ((await readdir(path)).length > 0) return;
   await restrict(path, '(OI)(CI)F').catch(async (error: unknown) => {
     if (!isNew) return; // another account has prepared it, and chosen its permissions
     await rmdir(path);
     throw error;
   });
+}
+
+async function syncParents(last: string, first: string): Promise<void> {
+  for (let created = last; created.startsWith(first); created = dirname(created)) {
+    const parent = await open(dirname(created), 'r').catch(() => undefined); // it may be writable but not readable
+    await parent?.sync().finally(() => parent.close());
+  }
 }
 
 async function restrict(path: string, rights: string): Promise<void> {

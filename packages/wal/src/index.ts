@@ -6,6 +6,7 @@ export {
   /** @deprecated Use `DiskSpaceReserve`. */
   DiskSpaceReserve as Ballast,
 } from './disk/disk-space-reserve.js';
+export { writeFileDurably, writePrivateFileDurably } from './disk/durable-file.js';
 export { nodeDisk } from './disk/node-disk.js';
 export { nextSpaceLookMs } from './disk/space-check-interval.js';
 export { isDiskFull, isForNow, WAL_ERRORS, WalError, type WalErrorCode } from './errors.js';

@@ -1,14 +1,15 @@
 // `users provision`. The whole list is checked before the first change. The server shows a password only once, so each
 // batch is on disk before the next one is requested.
 
-import { type FileHandle, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { type FileHandle, readFile, rm, stat } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { interrupted, NOTHING_CHANGED, unlessInterrupted } from '@robustmq/roles';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { createPrivateFile } from '@robustmq/stdx/private-files';
 import { decodeText } from '@robustmq/stdx/text-file';
+import { nodeDisk, writePrivateFileDurably } from '@robustmq/wal';
 import { ALL_ITEMS } from '../api-schemas/v2/common-fields.js';
 import { DryRunEnded } from '../client/admin-client.js';
 import { BATCH_USERS_MAX, createUserBatch, describeBatch, listUsers } from '../operations/users.js';
@@ -45,6 +46,7 @@ export async function provisionUsers(flags: ProvisionFlags, context: CommandCont
   });
   let saved = 0;
   try {
+    await nodeDisk().syncDirectory(dirname(path));
     for await (saved of saveBatches(names, file, flags, context))
       if (saved % PROGRESS_USERS === 0) remark(`${int(saved)} of ${int(names.length)} users saved`);
   } catch (error) {
@@ -141,7 +143,8 @@ async function* saveBatches(
 
 /** Returns how to continue. The users of a failed batch may exist, with passwords that nobody has. */
 async function saveRemaining(names: readonly string[], path: string): Promise<string> {
-  const rest = await writeFile(path, ['username', ...names].map((name) => formatCsvRow([name])).join('')).then(
+  const text = ['username', ...names].map((name) => formatCsvRow([name])).join('');
+  const rest = await writePrivateFileDurably(path, (file) => file.writeFile(text)).then(
     () => `the list ${path} with --column username,`,
     () => `the names from ${names[0]} on, except those that were to be skipped, with`,
   );

@@ -1,13 +1,12 @@
 // `meta snapshot`. The file appears only once it is complete and its checksum is verified.
 
 import { createHash } from 'node:crypto';
-import { rm, stat } from 'node:fs/promises';
+import { type FileHandle, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { NOTHING_CHANGED, unlessInterrupted } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { createPrivateFile } from '@robustmq/stdx/private-files';
-import { nodeDisk } from '@robustmq/wal';
+import { writePrivateFileDurably } from '@robustmq/wal';
 import { getSnapshot } from '../operations/members.js';
 import type { CommandContext } from './command-context.js';
 
@@ -20,13 +19,11 @@ export async function saveSnapshot(to: string, { client, confirm, result, stop }
   if (/^(-$|s3:|\w+:\/\/)/.test(to) || existing?.isFile() === false)
     throw new RuntimeError('USAGE', '--to must name a local file, such as metadata.snapshot');
   await confirm(() => existing && `${path} would be replaced.`);
-  const temporary = `${path}.${process.pid}.tmp`;
   const failed = (error: unknown): never => {
     if (error instanceof RuntimeError) throw error;
     throw new RuntimeError('BACKUP_FAILED', `cannot save ${path}: ${errorMessage(error)}`, { cause: error });
   };
-  const file = await createPrivateFile(temporary).catch(failed); // it contains password hashes
-  const download = async () => {
+  const download = async (file: FileHandle): Promise<void> => {
     const hash = createHash('sha256');
     let tail = Buffer.alloc(0);
     for await (const chunk of (await client.call(getSnapshot, {})).content) {
@@ -36,16 +33,11 @@ export async function saveSnapshot(to: string, { client, confirm, result, stop }
       tail = unhashed.subarray(-CHECKSUM_BYTES);
     }
     if (!hash.digest().equals(tail)) failed('the download is incomplete or damaged. Try again');
-    await file.sync();
-    return (await file.stat()).size;
   };
-  try {
-    const sizeBytes = await unlessInterrupted(stop, NOTHING_CHANGED, download).catch(failed);
-    await file.close();
-    await nodeDisk().rename(temporary, path).catch(failed);
-    return result({ file: path, sizeBytes }, `saved ${path} (${sizeBytes.toLocaleString('en-US')} bytes)`);
-  } finally {
-    await file.close();
-    await rm(temporary, { force: true });
-  }
+  // The file is private, because it contains password hashes.
+  await writePrivateFileDurably(path, (file) => unlessInterrupted(stop, NOTHING_CHANGED, () => download(file))).catch(
+    failed,
+  );
+  const { size: sizeBytes } = await stat(path);
+  return result({ file: path, sizeBytes }, `saved ${path} (${sizeBytes.toLocaleString('en-US')} bytes)`);
 }

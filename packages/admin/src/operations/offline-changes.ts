@@ -7,6 +7,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Config } from '@robustmq/node-runtime';
 import { type Node, preserveOwnership } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { nodeDisk } from '@robustmq/wal';
 import { AuditLog, Change } from './audit-log.js';
 
 const fileOf = (config: Config): string => join(config.data_path, 'audit-pending.jsonl');
@@ -14,6 +15,7 @@ const fileOf = (config: Config): string => join(config.data_path, 'audit-pending
 export async function saveOfflineChange(config: Config, change: Change): Promise<void> {
   using _ownership = preserveOwnership(config);
   await appendFile(fileOf(config), `${JSON.stringify(change)}\n`, { flush: true });
+  await nodeDisk().syncDirectory(config.data_path);
 }
 
 /** Never rejects. After a failure, the entries are kept for the next start. */

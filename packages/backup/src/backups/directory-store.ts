@@ -8,8 +8,7 @@ import { ignoreChownError, serviceAccountOf } from '@robustmq/roles';
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { createPrivateFile } from '@robustmq/stdx/private-files';
-import { nodeDisk } from '@robustmq/wal';
+import { nodeDisk, writePrivateFileDurably } from '@robustmq/wal';
 import { type BackupStore, type Chunks, SAFE_NAME, type StoreEntry } from './backup-store.js';
 
 const FILES = 'files';
@@ -29,11 +28,9 @@ export class DirectoryStore implements BackupStore {
 
   async put(name: string, chunks: Chunks): Promise<void> {
     const path = this.#pathOf(name);
-    const temporary = `${path}.tmp`;
     const write = <Result>(step: Promise<Result>) => withPath('write', path, step);
     await write(makeDirectory(dirname(path)));
-    const file = await write(createPrivateFile(temporary));
-    try {
+    const fill = async (file: FileHandle): Promise<void> => {
       await write(this.#inheritOwner(file, dirname(path)));
       let unsynced = 0;
       for await (const chunk of chunks) {
@@ -44,14 +41,12 @@ export class DirectoryStore implements BackupStore {
         await write(file.datasync());
         unsynced = 0;
       }
-      await write(file.datasync());
-      await write(file.close());
-      await write(disk.rename(temporary, path));
-      await write(disk.syncDirectory(dirname(path)));
-    } catch (error) {
-      await file.close().catch(() => {});
-      await rm(temporary, { force: true }).catch(() => {});
-      throw error;
+    };
+    let filling: Promise<void> | undefined;
+    try {
+      await write(writePrivateFileDurably(path, (file) => (filling = fill(file)), `${path}.tmp`));
+    } finally {
+      await filling; // an error of the source keeps its own code
     }
   }
 

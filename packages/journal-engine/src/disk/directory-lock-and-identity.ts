@@ -10,6 +10,7 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import type { Disk, DiskLock } from '@robustmq/wal';
+import { writeFileDurably } from '@robustmq/wal';
 import { JournalError } from '../model/errors.js';
 
 const FORMAT = 1;
@@ -99,16 +100,6 @@ export async function writeIdentity(
   incarnation: string = randomUUID(),
 ): Promise<string> {
   const stored = { format: FORMAT, cluster: identity.clusterName, node: identity.nodeId, incarnation };
-  const temporary = join(directory, `${IDENTITY}.tmp`);
-  const file = await disk.open(temporary, 'read-write');
-  try {
-    await file.truncate(0);
-    await file.write([Buffer.from(`${JSON.stringify(stored)}\n`)], 0);
-    await file.datasync();
-  } finally {
-    await file.close();
-  }
-  await disk.rename(temporary, join(directory, IDENTITY));
-  await disk.syncDirectory(directory);
+  await writeFileDurably(disk, join(directory, IDENTITY), `${JSON.stringify(stored)}\n`);
   return incarnation;
 }

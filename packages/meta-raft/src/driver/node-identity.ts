@@ -21,6 +21,7 @@ import { createHash } from 'node:crypto';
 import type { Prng } from '@robustmq/stdx/prng';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { Disk } from '@robustmq/wal';
+import { writeFileDurably } from '@robustmq/wal';
 import type { Incarnation, NodeId } from '../core/types.js';
 import { MetaError } from '../errors.js';
 import {
@@ -90,17 +91,7 @@ export class IdentityFile {
   }
 
   async #write(identity: NodeIdentity): Promise<void> {
-    const path = `${this.#directory}/${IDENTITY_FILE}`;
-    const file = await this.#disk.open(`${path}.tmp`, 'read-write');
-    try {
-      await file.truncate(0);
-      await file.write([Buffer.from(encodeIdentity(identity))], 0);
-      await file.datasync();
-    } finally {
-      await file.close();
-    }
-    await this.#disk.rename(`${path}.tmp`, path);
-    await this.#disk.syncDirectory(this.#directory);
+    await writeFileDurably(this.#disk, `${this.#directory}/${IDENTITY_FILE}`, encodeIdentity(identity));
   }
 }
 

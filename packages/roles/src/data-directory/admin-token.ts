@@ -4,8 +4,7 @@
 import { randomBytes } from 'node:crypto';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createPrivateFile } from '@robustmq/stdx/private-files';
-import { nodeDisk } from '@robustmq/wal';
+import { writePrivateFileDurably } from '@robustmq/wal';
 
 const FILE = 'admin.token';
 
@@ -14,9 +13,7 @@ export async function writeAdminToken(dataPath: string): Promise<string> {
   const token = randomBytes(32).toString('base64url');
   const file = join(dataPath, FILE);
   await rm(`${file}.tmp`, { force: true });
-  const draft = await createPrivateFile(`${file}.tmp`);
-  await draft.writeFile(`${token}\n`).finally(() => draft.close());
-  await nodeDisk().rename(`${file}.tmp`, file);
+  await writePrivateFileDurably(file, (draft) => draft.writeFile(`${token}\n`), `${file}.tmp`);
   return token;
 }
 

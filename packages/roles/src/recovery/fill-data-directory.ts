@@ -16,13 +16,13 @@ export interface EmptyDirectories {
 
 /**
  * Locks the data directory and runs `fill`, which must close its stores before it returns. If it fails, its output is
- * deleted so that the command can be repeated, and startup remains blocked. Errors: DATA_PATH_MISMATCH if the directory
- * is not empty.
+ * deleted so that the command can be repeated, and startup remains blocked. With `staysBlocked`, the caller unblocks
+ * it with removeRequest(). Errors: DATA_PATH_MISMATCH if the directory is not empty.
  */
 export async function fillDataDirectory<Result>(
   config: Config,
   fill: (directories: EmptyDirectories) => Promise<Result>,
-  { isImported = false, isMetadataOnly = false } = {},
+  { isImported = false, isMetadataOnly = false, staysBlocked = false } = {},
 ): Promise<Result> {
   const { node_id: nodeId, cluster_name: clusterName, data_path: path } = config;
   const disk = nodeDisk();
@@ -44,7 +44,7 @@ export async function fillDataDirectory<Result>(
     for (const directory of filled) await clear(disk, directory).catch(() => {});
     throw error;
   }
-  await removeRequest(disk, path);
+  if (!staysBlocked) await removeRequest(disk, path);
   return result;
 }
 

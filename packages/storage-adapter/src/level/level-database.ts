@@ -7,7 +7,8 @@
 // LevelDB's own lock belongs to the process and compares paths as text, and a refused open releases it. So the
 // directory lock is taken first, and is also held while the database reopens.
 
-import { realpath } from 'node:fs/promises';
+import { readdir, readFile, realpath, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { makePrivateDirectory } from '@robustmq/stdx/private-files';
@@ -59,6 +60,7 @@ export class LevelDatabase {
     try {
       const directory = await realpath(options.directory);
       lock = await nodeDisk().lock(directory);
+      await undoInterruptedCreation(directory);
       const database = new LevelDatabase({ ...options, directory }, clock, chosen, lock); // starts opening immediately
       await database.#open();
       return database;
@@ -121,6 +123,9 @@ export class LevelDatabase {
    */
   async write(operations: readonly LevelOperation[], durability: 'durable' | 'later'): Promise<void> {
     await (durability === 'durable' ? this.#level.batch([...operations], SYNCED) : this.#level.batch([...operations]));
+    // On macOS, LevelDB's fsync leaves the data in the drive's cache. Node uses F_FULLFSYNC, which flushes all of it.
+    if (durability === 'durable' && process.platform === 'darwin')
+      await nodeDisk().syncDirectory(this.#options.directory);
   }
 
   /** Closes and reopens the database. If that fails, a later call or read retries it. */
@@ -160,6 +165,7 @@ export class LevelDatabase {
         writeBufferSize: this.#options.writeBufferBytes,
         compression: true,
       });
+      await nodeDisk().syncDirectory(this.#options.directory); // LevelDB does not sync its rename of CURRENT
     } catch (error) {
       throw storageErrorOf(error, `the database in ${this.#options.directory} cannot be opened`);
     }
@@ -168,6 +174,19 @@ export class LevelDatabase {
   #create(): Level<Buffer, Buffer> {
     return new this.#levelClass<Buffer, Buffer>(this.#options.directory, ENCODINGS);
   }
+}
+
+/**
+ * LevelDB 1.20 does not sync its first manifest, and replaces it before the first open returns. A database that still
+ * names it has never stored anything, and is created anew once CURRENT is gone.
+ */
+async function undoInterruptedCreation(directory: string): Promise<void> {
+  const current = join(directory, 'CURRENT');
+  if ((await readFile(current, 'latin1').catch(() => '')) !== 'MANIFEST-000001\n') return;
+  // LevelDB's repair tool writes the same name.
+  for (const name of await readdir(directory))
+    if (/\.(log|ldb|sst)$/.test(name) && (await stat(join(directory, name))).size > 0) return;
+  await rm(current);
 }
 
 /** Loads LevelDB lazily, because brokers with other storage do not need its native binding. */
