@@ -20,6 +20,7 @@ import { ShareGroupPolicies } from '../routing/share-group-policy.js';
 import { createShareStrategy } from '../routing/share-strategy.js';
 import { SubscriptionIndex } from '../routing/subscription-index.js';
 import type { Session } from '../session/session.js';
+import { JobIds } from '../shared-subscriptions/job-id.js';
 import { MemberInboxes } from '../shared-subscriptions/member-inboxes.js';
 import { ShardDelegation } from '../shared-subscriptions/shard-delegation.js';
 import { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
@@ -97,6 +98,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
   const offlineIndex = new OfflineIndex({ clock, logger }, ids.length);
   // Queues and monitors the share group messages of each local member.
   const inboxes = new MemberInboxes({ clock, stats, options: { inflightMax, queuedBytesMax } });
+  const jobIds = new JobIds(shards.ids);
   // Picks the member of a share group that receives a message.
   const shares = new ShareDispatcher({
     options,
@@ -110,6 +112,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     storesAll: cluster.admitsPeers,
     groupsOf: (member) => index.groupsOf(member),
     inboxes,
+    jobIds,
     policies: sharePolicies,
     strategyFor,
     deadLetter: (letter): Promise<void> => later.deadLetters().store(letter),

@@ -45,6 +45,8 @@ export class GroupMessage implements AssignmentOwner {
   readonly sequence: number;
   readonly #outcomes: GroupOutcomes;
   #state: MessageState = 'available';
+  /** The job id. Most messages need none, so the queue sets it on first use. */
+  id: string | undefined;
   history: DeliveryHistory = NO_FAILURES;
   /** Set while the message is acquired. */
   member: GroupMember | undefined;

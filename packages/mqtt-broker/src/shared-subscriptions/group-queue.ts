@@ -27,6 +27,7 @@ import type { ShareGroupPolicy } from '../routing/share-group-policy.js';
 import type { SharedGroup, SharedSubscription } from '../routing/shared-group.js';
 import { describeFailure, type Failure, judgeFailure, NO_FAILURES } from './delivery-failures.js';
 import { GroupMessage, type GroupOutcomes, type MessageState } from './group-message.js';
+import type { JobIds } from './job-id.js';
 import { KeyOrder } from './key-order.js';
 import type { MemberInboxes } from './member-inboxes.js';
 import type { GroupName } from './share-groups.js';
@@ -35,6 +36,7 @@ export interface GroupQueueDeps {
   readonly clock: Clock;
   readonly stats: DeliveryStats;
   readonly options: { readonly queuedMessagesMax: number; readonly queuedBytesMax: number };
+  readonly jobIds: JobIds;
   readonly inboxes: Pick<MemberInboxes, 'canTake' | 'offer'>;
   /** Resolves when the dead letter is stored. If it rejects, the message is delivered again. */
   readonly deadLetter: (letter: {
@@ -42,6 +44,8 @@ export interface GroupQueueDeps {
     readonly message: OutgoingMessage;
     readonly reason: string;
     readonly attempts: number;
+    /** Undefined for a QoS 2 message that a session owns. */
+    readonly jobId?: string;
   }) => Promise<void>;
 }
 
@@ -97,6 +101,7 @@ export class GroupQueue implements GroupOutcomes {
   #excluded: WeakMap<OutgoingMessage, Map<string, Exclusion>> | undefined;
   #resends: Map<GroupMessage, (isSettled: boolean) => void> | undefined;
   readonly #held = { messages: 0, bytes: 0, deadLetters: 0 };
+  #running = 0;
   #sequence = 0;
   #mustReroute = false;
   #isWaking = false;
@@ -111,6 +116,11 @@ export class GroupQueue implements GroupOutcomes {
 
   get hasWaiting(): boolean {
     return this.#returned.length > 0 || (this.#keys?.size ?? 0) > 0;
+  }
+
+  /** The messages that members have, that wait for a retry, and that are resent dead letters in any state. */
+  get counts(): { readonly running: number; readonly retrying: number; readonly resent: number } {
+    return { running: this.#running, retrying: this.#delayed.size, resent: this.#resends?.size ?? 0 };
   }
 
   get hasCapacity(): boolean {
@@ -201,8 +211,9 @@ export class GroupQueue implements GroupOutcomes {
   }
 
   /** Queues a message that is not in the log. Resolves with true when it is settled, or false if the group ends. */
-  resend(message: OutgoingMessage): Promise<boolean> {
+  resend(message: OutgoingMessage, jobId?: string): Promise<boolean> {
     const item = new GroupMessage(message, undefined, this.#sequence++, this);
+    item.id = jobId;
     message.own();
     this.#source.assign(undefined);
     this.#requeue(item);
@@ -268,7 +279,13 @@ export class GroupQueue implements GroupOutcomes {
     item.transitionTo(state);
     const holder = member ?? item.member;
     if (holder !== undefined) this.#acquired.set(holder, (this.#acquired.get(holder) ?? 0) + (member ? 1 : -1));
+    if (holder !== undefined) this.#running += member ? 1 : -1;
     item.member = member;
+  }
+
+  #idOf(item: GroupMessage): string {
+    item.id ??= this.#deps.jobIds.of(item.message, item.at);
+    return item.id;
   }
 
   #isFull(member: GroupMember): boolean {
@@ -348,6 +365,7 @@ export class GroupQueue implements GroupOutcomes {
         message,
         reason: describeFailure(failure),
         attempts: history.attempts,
+        jobId: this.#idOf(item),
       });
       this.#finish(item);
     } catch {

@@ -1,0 +1,44 @@
+// The id of a job is derived from its record, so that it costs no storage and every broker computes the same.
+//
+//   <hash of the shard id>-<offset>-<publish time>    in base 36; opaque to applications
+//
+// A restart may renumber the shards, so the id uses the shard's name. A log that loses its end reuses offsets, which the
+// publish time tells apart.
+
+import { randomUUID } from 'node:crypto';
+import { at } from '@robustmq/stdx/at';
+import { hash32 } from '@robustmq/stdx/hash32';
+import type { StoredAt } from '../log/message-position.js';
+import type { Message } from '../protocol/message.js';
+
+const RADIX = 36;
+
+export class JobIds {
+  readonly #shardIds: readonly string[];
+  #prefixes: readonly string[] = [];
+
+  /** `shardIds` is by shard number, and may grow. */
+  constructor(shardIds: readonly string[]) {
+    this.#shardIds = shardIds;
+  }
+
+  /** A message that is not in the log gets a new id at each call. */
+  of({ publishedAtMs }: Pick<Message, 'publishedAtMs'>, position: StoredAt | undefined): string {
+    if (position === undefined) return randomUUID();
+    const prefix = at(this.#currentPrefixes(), position.shard);
+    return `${prefix}-${position.offset.toString(RADIX)}-${Math.floor(publishedAtMs).toString(RADIX)}`;
+  }
+
+  /** Returns undefined unless the id names a record of a current shard. */
+  positionOf(id: string): StoredAt | undefined {
+    const [prefix = '', offset = ''] = id.split('-', 2);
+    const shard = this.#currentPrefixes().indexOf(prefix);
+    return shard < 0 ? undefined : { shard, offset: Number.parseInt(offset, RADIX) };
+  }
+
+  #currentPrefixes(): readonly string[] {
+    if (this.#prefixes.length !== this.#shardIds.length)
+      this.#prefixes = this.#shardIds.map((id) => hash32(id).toString(RADIX));
+    return this.#prefixes;
+  }
+}
