@@ -1,6 +1,9 @@
 // `auth.sessionTakeover`: a user's session reserves its client id.
 
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { Acl } from '../src/access/acl.js';
+import { parseConfiguredRule } from '../src/access/acl-rule.js';
+import { PolicyPermissions } from '../src/access/policy-permissions.js';
 import type { Authenticator } from '../src/index.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
 import { TestBroker } from '../src/testing/test-broker.js';
@@ -10,6 +13,7 @@ const REFUSED = { reasonCode: ReasonCode.clientIdentifierNotValid };
 const OTHERS = ['guest', undefined].flatMap((username) =>
   [true, false].map((cleanStart) => ({ clientId: 'billing', username, cleanStart })),
 );
+const RULES = ['allow all user="" meters/#', 'allow all user=backend meters/#', 'allow all user=guest guests/#'];
 const MESSAGE = { topicName: 'meters/1', payload: Buffer.from('7'), qos: 1 } as const;
 
 describe('On one broker', () => {
@@ -62,6 +66,29 @@ describe('On one broker', () => {
     await expectRefusals(test);
   });
 
+  it.each(['meters/#', '#'])('an anonymous session on %s is only for users who may read as much', async (filter) => {
+    await using test = await TestBroker.start({
+      auth: { sessionTakeover: 'same-user', acl: { rules: RULES } },
+      hooks: { authenticators: [anyName] },
+    });
+    await (await test.connect({ ...owner, username: undefined })).subscribe(filter, { qos: 1 });
+    await test.restart();
+    await test.broker.publish(MESSAGE);
+    for (const guest of OTHERS.slice(0, 2)) expect(await test.open().connect(guest)).toMatchObject(REFUSED);
+    expect(await (await test.connect(owner)).receive('publish')).toMatchObject({ topicName: 'meters/1' });
+  });
+
+  it('an assigned id is refused to other users, and an anonymous client cannot keep it from its user', async () => {
+    const auth = { sessionTakeover: 'same-user', clientIds: { guest: 'billing' } } as const;
+    await using test = await TestBroker.start({
+      auth: { ...auth, acl: { rules: RULES } },
+      hooks: { authenticators: [anyName] },
+    });
+    expect(await test.open().connect(owner)).toMatchObject(REFUSED);
+    await (await test.connect({ ...owner, username: undefined })).subscribe('meters/#', { qos: 1 });
+    expect((await test.connect({ ...owner, username: 'guest' })).isOpen).toBe(true);
+  });
+
   it('another user replaces the session by default', async () => {
     await using test = await start();
     await test.connect(owner);
@@ -76,6 +103,7 @@ describe('In a cluster', () => {
 
   async function start(first: Cluster['sessionTakeover'], second: Cluster['sessionTakeover']): Promise<[Life, Life]> {
     cluster = new Cluster();
+    cluster.permissions = new PolicyPermissions(new Acl(RULES.map(parseConfiguredRule), {}), undefined);
     cluster.sessionTakeover = first;
     const one = await cluster.start(1);
     cluster.sessionTakeover = second;
@@ -97,6 +125,19 @@ describe('In a cluster', () => {
     await cluster.connect(two, owner);
     expect(client.closedWith).toBe(ReasonCode.sessionTakenOver);
   });
+
+  it.each([0, 600])(
+    'an anonymous session on a peer is checked before it is closed (expiry %d)',
+    async (expirySeconds) => {
+      const [one, two] = await start('same-user', 'same-user');
+      const client = await cluster.connect(one, { ...owner, username: undefined, expirySeconds });
+      client.subscribe('meters/#', { qos: 1 });
+      await cluster.pass(100);
+      for (const guest of OTHERS.slice(0, 2)) await expect(cluster.connect(two, guest)).rejects.toMatchObject(REFUSED);
+      expect(client.state).toBe('open');
+      expect((await cluster.connect(two, owner)).sessionPresent).toBe(expirySeconds > 0);
+    },
+  );
 
   it('the session of a crashed node is protected', async () => {
     const [one, two] = await start('same-user', 'same-user');

@@ -21,6 +21,10 @@ const NETWORK_ERROR_CODES: ReadonlySet<unknown> = new Set([
   'UND_ERR_HEADERS_TIMEOUT',
   'UND_ERR_SOCKET',
 ]);
+/** PostgreSQL's SQLSTATEs for a lost connection, too many connections, a shutdown and a startup. */
+const DATABASE_OUTAGE = /^(0800[01346]|53300|57P0[123])$/;
+/** A hook that reads a file for each client gets these for an unknown one. For connect(), they are an outage. */
+const FILE_ERROR_CODES: ReadonlySet<unknown> = new Set(['ENOENT', 'ENOTDIR', 'EISDIR', 'ENAMETOOLONG', 'EACCES']);
 const CAUSES_MAX = 8;
 
 /** Returns whether an error or one of its causes has the type of an outage, so that a retry may succeed. */
@@ -28,7 +32,8 @@ export function isOutage(thrown: unknown): boolean {
   for (let error = thrown, depth = 0; error !== undefined && depth <= CAUSES_MAX; depth++) {
     const { name, code, syscall, cause }: Record<string, unknown> = Object(error);
     if (error instanceof CodedError && error.next !== 'never') return true;
-    if (typeof syscall === 'string' || NETWORK_ERROR_CODES.has(code)) return true;
+    if (syscall === 'connect' || (typeof syscall === 'string' && !FILE_ERROR_CODES.has(code))) return true;
+    if (NETWORK_ERROR_CODES.has(code) || (typeof code === 'string' && DATABASE_OUTAGE.test(code))) return true;
     if (name === 'TimeoutError' || name === 'AbortError') return true;
     error = cause;
   }

@@ -2,10 +2,12 @@
 // queries all peers. The owner then closes the old connection and hands over the session. Each CONNECT has a ticket, a
 // logical timestamp that orders competing connections.
 //
-//   question  {"id","clientId","ticket","clean","user","sameUserOnly","closed"}
+//   question  {"id","clientId","ticket","clean","user","sameUserOnly","closed","adopts"}
+//             adopts: the asker can check the subscriptions of an anonymous session, and then asks again without it
 //             closed: the client has closed its socket, so it takes no session from an open connection. 0.4 ignores it
-//   reply     {"id","is":"none"|"later"|"session","session","ticket","age","highest","ends","forbidden"}
+//   reply     {"id","is":"none"|"later"|"session","session","ticket","age","highest","ends","forbidden","anonymous"}
 //             forbidden: the session belongs to another user. Sent with "later", so that version 0.4 also refuses
+//             anonymous: the subscriptions that the asker must check first. Sent with "later"
 //             ticket, age: the ticket of the session's connection, and the milliseconds since its CONNECT
 //             highest: an upper bound for this peer's connection numbers and the epochs of its ended sessions
 //             ends: by message shard, the offset below which this peer may have delivered messages
@@ -27,8 +29,10 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { Decision } from '../access/authorizer.js';
 import { ConnectRefusal } from '../limits/connect-refusal.js';
 import { MqttError } from '../protocol/errors.js';
+import type { SubscriptionRequest } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
 import { type BrokerFrame, FrameType } from './inter-broker-wire-format.js';
@@ -70,9 +74,22 @@ export function overtaken(clientId: string): MqttError {
 }
 
 /** Returns the error for a CONNECT with the client id of another user's session. */
-export function takeoverForbidden(): MqttError {
-  const why = 'its client id belongs to the session of another user (mqtt.auth.session_takeover)';
+export function takeoverForbidden(owner = 'the session of another user'): MqttError {
+  const why = `its client id belongs to ${owner} (mqtt.auth.session_takeover)`;
   return new ConnectRefusal('session_owner', why, ReasonCode.clientIdentifierNotValid);
+}
+
+/** Returns the error for a user who cannot adopt an anonymous session. After `undecided`, the client may retry. */
+export const adoptionRefused = (decision: Exclude<Decision, 'allow'>): MqttError =>
+  decision === 'deny'
+    ? takeoverForbidden('an anonymous session with subscriptions that this user may not keep')
+    : new MqttError('CONNECTION_CLOSED', 'the authorizer failed while it checked the subscriptions of the session', {
+        reasonCode: ReasonCode.serverUnavailable,
+      });
+
+export interface HeldSubscription extends SubscriptionRequest {
+  /** The topic filter without its prefix. */
+  readonly filter: string;
 }
 
 export interface SessionRequest {
@@ -81,12 +98,21 @@ export interface SessionRequest {
   readonly username: string | undefined;
   /** Whether another user's session must be left alone. */
   readonly sameUserOnly?: boolean | undefined;
+  /** Decides whether the client may take an anonymous session. Never rejects. */
+  readonly mayAdopt?: ((subscriptions: readonly HeldSubscription[]) => Promise<Decision>) | undefined;
   /** Returns whether the client has closed its socket. */
   readonly hasClosed?: () => boolean;
 }
 
 /** `asker` is the epoch of the broker to which the client has connected. */
-export type PeerSessionRequest = SessionRequest & { readonly asker: number };
+export type PeerSessionRequest = SessionRequest & { readonly asker: number; readonly checksAdoption?: boolean };
+
+/** With `forbidden` or `anonymous`, nothing has changed. */
+type HandoverAnswer =
+  | TransferredSession
+  | 'forbidden'
+  | { readonly anonymous: readonly HeldSubscription[] }
+  | undefined;
 
 /** The outcome of a session handover. */
 export interface HandoverOutcome {
@@ -100,11 +126,11 @@ export interface HandoverOutcome {
 
 /**
  * Closes the client's connection and calls `hand` with the session, or with undefined if no session continues. Other
- * operations on the client id wait until `hand` resolves. With `forbidden`, nothing has changed.
+ * operations on the client id wait until `hand` resolves.
  */
 export type HandOverSession = (
   question: PeerSessionRequest,
-  hand: (session: TransferredSession | 'forbidden' | undefined) => Promise<HandoverOutcome>,
+  hand: (session: HandoverAnswer) => Promise<HandoverOutcome>,
 ) => Promise<void>;
 
 export interface TakeoverResult {
@@ -136,6 +162,8 @@ export interface SessionTakeoverDeps {
 
 type Reply =
   | { readonly is: 'later' | 'forbidden' | 'silent' }
+  | { readonly is: 'anonymous'; readonly subscriptions: readonly HeldSubscription[] }
+  | { readonly is: 'unadopted'; readonly error: MqttError }
   | { readonly is: 'none'; readonly ends: readonly number[] }
   | {
       readonly is: 'session';
@@ -213,6 +241,15 @@ export class SessionTakeover {
     try {
       const peers = [...this.#deps.peers()];
       const replies = await Promise.all(peers.map((peer) => this.#requestOne(peer, question, ticket)));
+      for (const [i, peer] of peers.entries()) {
+        const reply = replies[i];
+        if (reply?.is !== 'anonymous') continue;
+        const decision = (await question.mayAdopt?.(reply.subscriptions)) ?? 'deny';
+        replies[i] =
+          decision === 'allow'
+            ? await this.#requestOne(peer, { ...question, mayAdopt: undefined }, ticket)
+            : { is: 'unadopted', error: adoptionRefused(decision) };
+      }
       const without = peers.filter((_, i) => replies[i]?.is === 'none').map(({ epoch }) => epoch);
       const ends = highestOf(replies.flatMap((reply) => (reply.is === 'none' ? [reply.ends] : [])));
       return { without, ends, isComplete: without.length === peers.length, ...this.#choose(clientId, replies) };
@@ -281,15 +318,26 @@ export class SessionTakeover {
     const { question, ticket, peer } = waiting;
     const { clientId, cleanStart: clean, username: user, sameUserOnly } = question;
     const closed = question.hasClosed?.() || undefined;
+    const adopts = question.mayAdopt && true;
     const id = ++this.#lastId;
     this.#waiting.set(id, waiting);
-    sendJson(peer, FrameType.question, { id, clientId, ticket: ticket.number, clean, user, sameUserOnly, closed });
+    sendJson(peer, FrameType.question, {
+      id,
+      clientId,
+      ticket: ticket.number,
+      clean,
+      user,
+      sameUserOnly,
+      closed,
+      adopts,
+    });
   }
 
   #choose(clientId: string, replies: readonly Reply[]): Pick<TakeoverResult, 'session' | 'settle'> {
     const sessions = replies.flatMap((reply) => (reply.is === 'session' ? [reply] : []));
     const isForbidden = replies.some(({ is }) => is === 'forbidden');
-    const isRefused = isForbidden || replies.some(({ is }) => is === 'later');
+    const unadopted = replies.find((reply) => reply.is === 'unadopted');
+    const isRefused = isForbidden || unadopted !== undefined || replies.some(({ is }) => is === 'later');
     // After a partition, two brokers may have the session. The one with the most recent connection wins.
     const [newest, ...older] = isRefused
       ? []
@@ -297,6 +345,7 @@ export class SessionTakeover {
     for (const { from, id } of isRefused ? sessions : [])
       sendJson(from, FrameType.outcome, { id, taken: false, epoch: UNWRITTEN });
     if (isForbidden) throw takeoverForbidden();
+    if (unadopted) throw unadopted.error;
     if (isRefused)
       throw new MqttError('SESSION_ELSEWHERE', `client "${clientId}" has a newer connection to another node`);
     let isSettled = false;
@@ -336,7 +385,14 @@ export class SessionTakeover {
     }
     this.#peerRequests.set(clientId, (this.#peerRequests.get(clientId) ?? 0) + 1);
     const sameUserOnly = fields['sameUserOnly'] === true;
-    const question = { clientId, cleanStart: fields['clean'] === true, username, sameUserOnly, asker: from.epoch };
+    const question = {
+      clientId,
+      cleanStart: fields['clean'] === true,
+      username,
+      sameUserOnly,
+      checksAdoption: fields['adopts'] === true,
+      asker: from.epoch,
+    };
     void handOver(question, (session) => this.#handOver(session, { clientId, peer: from, id })).finally(() => {
       const left = (this.#peerRequests.get(clientId) ?? 0) - 1;
       assert(left >= 0, 'the in-flight count must not be negative');
@@ -346,7 +402,7 @@ export class SessionTakeover {
   }
 
   #handOver(
-    session: TransferredSession | 'forbidden' | undefined,
+    session: HandoverAnswer,
     { clientId, peer, id }: { readonly clientId: string; readonly peer: PeerConnection; readonly id: number },
   ): Promise<HandoverOutcome> {
     const { tickets, ends } = this.#deps;
@@ -356,6 +412,10 @@ export class SessionTakeover {
     }
     if (session === undefined) {
       sendJson(peer, FrameType.reply, { id, is: 'none', highest: tickets.highest, ends: ends() });
+      return Promise.resolve({ is: 'returned' });
+    }
+    if ('anonymous' in session) {
+      sendJson(peer, FrameType.reply, { id, is: 'later', anonymous: session.anonymous });
       return Promise.resolve({ is: 'returned' });
     }
     this.given++;
@@ -387,6 +447,8 @@ export class SessionTakeover {
       }
     } else if (is !== 'later') {
       waiting.resolve({ is: 'none', ends: list(fields['ends'] ?? [], 'ends').map((end) => wholeNumber(end, 'ends')) });
+    } else if (Array.isArray(fields['anonymous'])) {
+      waiting.resolve({ is: 'anonymous', subscriptions: fields['anonymous'] });
     } else if (this.#isLater(waiting, fields)) {
       waiting.ticket.number = ++this.#deps.tickets.highest;
       this.#send(waiting);

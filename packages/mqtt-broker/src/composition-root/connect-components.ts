@@ -6,6 +6,7 @@ import { OrphanSessionAdoption } from '../session-lifecycle/migration/orphan-ses
 import { SessionFetcher } from '../session-lifecycle/migration/session-fetcher.js';
 import { SessionReceiver } from '../session-lifecycle/migration/session-receiver.js';
 import { SessionSender } from '../session-lifecycle/migration/session-sender.js';
+import { SessionOwners } from '../session-lifecycle/session-owner.js';
 import type { SessionPacketHandlerDeps } from '../session-lifecycle/session-packet-handler.js';
 import type { DeliveryComponents } from './delivery-components.js';
 import type { EngineContext } from './engine-context.js';
@@ -47,8 +48,10 @@ export function createConnectComponents(
     catchUp,
     checkpoints,
   });
+  const owners = new SessionOwners(permissions, deps.clientIds);
   // Sends a session to the peer that asks for it.
   const sender = new SessionSender({
+    owners,
     sameUserOnly: deps.sessionTakeover === 'same-user',
     clock,
     logger,
@@ -113,6 +116,7 @@ export function createConnectComponents(
   };
   // Admits a CONNECT, and creates its SessionPacketHandler.
   const connectCoordinator = new ConnectCoordinator({
+    owners,
     sameUserOnly: deps.sessionTakeover === 'same-user',
     sessionsMax: options.sessionsMax,
     adoption,

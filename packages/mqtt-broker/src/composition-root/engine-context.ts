@@ -42,6 +42,7 @@ export interface CreateEngineDeps {
   readonly onProgress?: ((text: string) => void) | undefined;
   readonly batchSessionWrites?: boolean | undefined;
   readonly sessionTakeover?: AuthOptions['sessionTakeover'];
+  readonly clientIds?: AuthOptions['clientIds'];
   readonly servesDuringAdoption?: boolean | undefined;
 }
 

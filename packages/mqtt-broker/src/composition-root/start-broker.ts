@@ -310,6 +310,7 @@ async function openBroker(
     cluster,
     batchSessionWrites: deps.batchSessionWrites ?? deps.gathersWrites,
     sessionTakeover: auth.sessionTakeover,
+    clientIds: auth.clientIds,
     servesDuringAdoption: deps.servesDuringAdoption,
     onDiscard: discardHook({ hooks, clock, logger }),
     seed: prng && String(prng.between(0, Number.MAX_SAFE_INTEGER)),

@@ -3,7 +3,7 @@
 
 import { originOf } from '../access/bridge-client-id.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
-import { type ConnectTicket, overtaken, takeoverForbidden } from '../cluster/session-takeover.js';
+import { adoptionRefused, type ConnectTicket, overtaken, takeoverForbidden } from '../cluster/session-takeover.js';
 import { type AttachOutcome, type AttachRequest, CLOSED_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
 import { ConnectRefusal } from '../limits/connect-refusal.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
@@ -21,7 +21,7 @@ import type { MetadataWriteTimeout } from './metadata-write-timeout.js';
 import type { SessionFetcher } from './migration/session-fetcher.js';
 import type { SessionFactory } from './session-factory.js';
 import { isOver, type SessionLifecycle } from './session-lifecycle.js';
-import { isAnotherUser, isReservedForAnother } from './session-owner.js';
+import { ownerOf, type SessionOwners } from './session-owner.js';
 import { SessionPacketHandler, type SessionPacketHandlerDeps } from './session-packet-handler.js';
 import type { SessionRegistry } from './session-registry.js';
 
@@ -30,6 +30,7 @@ interface ConnectCoordinatorDeps {
   readonly sessionsMax: number;
   /** Whether a user's session reserves its client id for that user. */
   readonly sameUserOnly: boolean;
+  readonly owners: SessionOwners;
   readonly adoption: { readonly pending: number };
   readonly cluster: Pick<ClusterFacade, 'takeover' | 'remoteSessions' | 'admitsPeers' | 'allSupport' | 'epoch'>;
   readonly limitReporter: LimitViolationReporter;
@@ -122,10 +123,14 @@ export class ConnectCoordinator {
       this.#deps.limitReporter.wouldRefuse('persistent session', originOf(clientId));
     const stored = needsSize ? await this.#deps.store.readWithSubscriptions(clientId) : undefined;
     const storedSubscriptions = stored?.record.expirySeconds ? stored.subscriptions.length : undefined;
-    const { sameUserOnly, cluster, fetcher } = this.#deps;
+    const { sameUserOnly, cluster, fetcher, owners } = this.#deps;
     if (sameUserOnly && !cluster.allSupport('sessionOwners')) await this.#checkStoredOwner(request);
     const hasClosed = () => request.port.isLeaving;
-    const fetched = await fetcher.fetch({ clientId, cleanStart, username, sameUserOnly, hasClosed }, request.ticket);
+    const mayAdopt = username ? owners.mayAdopt.bind(owners, request.port) : undefined;
+    const fetched = await fetcher.fetch(
+      { clientId, cleanStart, username, sameUserOnly, mayAdopt, hasClosed },
+      request.ticket,
+    );
     let outcome: 'taken' | 'returned' = 'returned';
     try {
       const attached = await this.#attachLocal(request, storedSubscriptions);
@@ -142,6 +147,7 @@ export class ConnectCoordinator {
    */
   async #attachLocal(request: AttachRequest, storedSubscriptions?: number): Promise<AttachOutcome> {
     const { registry, lifecycle, recheck, sessionPacketHandlerDeps } = this.#deps;
+    if (this.#deps.sameUserOnly) await this.#checkAdoption(request);
     if (lifecycle.isClosed) throw new MqttError('ENGINE_CLOSED', 'the broker is closing');
     this.#checkOwner(request);
     const { port, connect, ticket } = request;
@@ -179,16 +185,34 @@ export class ConnectCoordinator {
   }
 
   /** Errors: NOT_AUTHORIZED. */
-  #checkOwner({ connect, port }: AttachRequest): void {
-    const { sameUserOnly, registry } = this.#deps;
-    if (sameUserOnly && isReservedForAnother(registry.get(connect.clientId), port.username)) throw takeoverForbidden();
+  #checkOwner({ connect: { clientId }, port: { username } }: AttachRequest): void {
+    const { sameUserOnly, registry, owners } = this.#deps;
+    if (!sameUserOnly) return;
+    if (owners.isForbidden(clientId, undefined, username))
+      throw new ConnectRefusal(
+        'client_id',
+        'its client id is assigned to another user (mqtt.auth.client_ids)',
+        ReasonCode.clientIdentifierNotValid,
+      );
+    if (owners.isForbidden(clientId, ownerOf(registry.get(clientId)), username)) throw takeoverForbidden();
+  }
+
+  /** Applies to a Clean Start too, which would delete the queue. Errors: NOT_AUTHORIZED, CONNECTION_CLOSED. */
+  async #checkAdoption({ connect, port }: AttachRequest): Promise<void> {
+    const { registry, owners } = this.#deps;
+    const decision = await owners.mayAdopt(
+      port,
+      owners.subscriptionsToAdopt(registry.get(connect.clientId), port.username),
+    );
+    if (decision !== 'allow') throw adoptionRefused(decision);
   }
 
   /** A peer of version 0.4 discards another user's session when asked for it. Errors: NOT_AUTHORIZED, MetaError. */
   async #checkStoredOwner({ connect, port }: AttachRequest): Promise<void> {
     const record = (await this.#deps.store.read(connect.clientId))?.record;
     const isStale = record?.holder?.broker === this.#deps.cluster.epoch;
-    if (!isStale && isAnotherUser(record?.username, port.username)) throw takeoverForbidden();
+    if (!isStale && this.#deps.owners.isForbidden(connect.clientId, record?.username, port.username))
+      throw takeoverForbidden();
   }
 
   /** Errors: QUOTA_EXCEEDED if the cluster has reached its limit on persistent sessions, or is low on memory. */

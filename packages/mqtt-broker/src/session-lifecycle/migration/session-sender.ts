@@ -15,7 +15,7 @@ import type { ReplaySubscriptions } from '../../streams/replay-subscriptions.js'
 import type { RetainedOnSubscribe } from '../../subscribe/retained-on-subscribe.js';
 import type { WillPublisher } from '../../will/will-publisher.js';
 import type { SessionLifecycle, TransferOutcome } from '../session-lifecycle.js';
-import { isReservedForAnother } from '../session-owner.js';
+import { ownerOf, type SessionOwners } from '../session-owner.js';
 import type { SessionRegistry } from '../session-registry.js';
 import { stateOf } from '../unreleased-packets.js';
 import { waitUntil } from './log-end-catch-up.js';
@@ -33,6 +33,7 @@ interface PackDeps {
 
 interface SessionSenderDeps extends PackDeps {
   readonly sameUserOnly: boolean;
+  readonly owners: SessionOwners;
   readonly logger: Logger;
   readonly registry: SessionRegistry;
   readonly lifecycle: SessionLifecycle;
@@ -59,12 +60,16 @@ export class SessionSender {
 
   async #handOver(request: PeerSessionRequest, reply: Reply): Promise<void> {
     const { clientId, cleanStart, username, asker } = request;
-    const { registry, lifecycle, pendingWrites, wills } = this.#deps;
+    const { registry, lifecycle, pendingWrites, wills, owners } = this.#deps;
     if (lifecycle.isClosed) return; // a peer adopts the session after this broker stops
     const known = registry.get(clientId);
-    if ((request.sameUserOnly || this.#deps.sameUserOnly) && isReservedForAnother(known, username)) {
-      await reply('forbidden');
-      return;
+    if (request.sameUserOnly || this.#deps.sameUserOnly) {
+      const isForbidden = owners.isForbidden(clientId, ownerOf(known), username);
+      const anonymous = request.checksAdoption ? owners.subscriptionsToAdopt(known, username) : [];
+      if (isForbidden || anonymous.length > 0) {
+        await reply(isForbidden ? 'forbidden' : { anonymous });
+        return;
+      }
     }
     const session = known && (await lifecycle.takeOver(known, { cleanStart, username, address: 'another node' }));
     if (session === undefined) {
