@@ -44,7 +44,7 @@ export function convertBridge(
   for (const [source, remark] of remarks) {
     if (/^(?:(?:remote_)?password|bridge_capath)$/.test(source.option)) continue;
     const isSkipped = /^is (?:not supported|skipped)/.test(remark);
-    if (restrictsRemote(source)) report.addMoreOpen(source.option, 'not enforced on the remote broker', source);
+    if (restrictsRemote(source)) report.requireAcceptance(source.option, 'not enforced on the remote broker', source);
     else report.add(isSkipped ? 'skipped' : 'differs', `${source.option}${isSkipped ? '' : ':'} ${remark}`, source);
   }
   return {

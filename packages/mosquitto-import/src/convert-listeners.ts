@@ -59,7 +59,7 @@ function convertListener(name: string, listener: Candidate, conversion: Conversi
     if (options.has(option)) report.add('differs', text, options.get(option));
   const versions = options.get('accept_protocol_versions');
   if (versions !== undefined && !['3', '4', '5'].every((one) => versions.value.split(/[\s,]+/).includes(one)))
-    report.addMoreOpen(versions.option, 'not enforced; every MQTT version is accepted', versions);
+    report.requireAcceptance(versions.option, 'not enforced; every MQTT version is accepted', versions);
   if (kind === 'ws' || kind === 'wss') report.add('differs', 'WebSocket clients must use the path / or /mqtt', line);
 }
 

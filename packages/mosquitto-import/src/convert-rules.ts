@@ -102,9 +102,9 @@ function assignRules(all: readonly ListenerAccess[], report: Report): Assignment
       continue;
     }
     if (rivals !== '')
-      report.add(
-        'differs',
-        `on listener ${port}, clients that can also use listener ${rivals} have its access rules`,
+      report.requireAcceptance(
+        'per_listener_settings',
+        `listener ${port} has no access rules, but its clients that can also use listener ${rivals} get the rules of that listener, because rules belong to users. Give those clients users of their own`,
         line,
       );
     for (const name of names) if (ownerOf(name) === undefined) byName.set(name, access);
@@ -137,6 +137,6 @@ function reportDifferences({ listener, users, rules }: ListenerAccess, report: R
   const unverified = 'without a password file, a client that sends a user name gets the rules of anonymous clients';
   const gains = ({ permission, username }: Permission): boolean =>
     permission === 'allow' ? username === ANONYMOUS : Boolean(username);
-  if (rules.permissions.some(gains)) report.addMoreOpen('acl_file', unverified, policy.aclFile);
+  if (rules.permissions.some(gains)) report.requireAcceptance('acl_file', unverified, policy.aclFile);
   else if (rules.permissions.some(({ username, topic }) => username || topic.includes(USERNAME))) differs(unverified);
 }

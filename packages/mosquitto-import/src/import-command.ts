@@ -177,7 +177,7 @@ function openDatabase(
     for (const line of database.report[section]) conversion.report.add(section, line);
   const withheld = checksRetainSource ? database.withheldTopics() : [];
   if (withheld.length > 0)
-    conversion.report.addMoreOpen(
+    conversion.report.requireAcceptance(
       'check_retain_source',
       `Mosquitto withholds ${counted(withheld.length, 'retained message')} (such as ${withheld.slice(0, 3).join(', ')}) whose publisher lacks permission, and RobustMQ delivers them. Delete them in Mosquitto with mosquitto_pub -r -n`,
       undefined,

@@ -30,8 +30,8 @@ export class Report {
     return this.#accepted.has(option);
   }
 
-  /** Adds a difference that allows more than Mosquitto did. It stops the import unless the operator accepts it. */
-  addMoreOpen(option: string, text: string, source: Source | undefined): void {
+  /** Adds a difference in what clients may do. It stops the import unless the operator accepts it. */
+  requireAcceptance(option: string, text: string, source: Source | undefined): void {
     if (this.isAccepted(option)) this.add('differs', `${option}: ${text}`, source);
     else this.add('errors', `${option}: ${text}. To import anyway, add --accept ${option}`, source);
   }
