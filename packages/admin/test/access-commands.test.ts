@@ -163,6 +163,13 @@ describe('generated passwords', () => {
     };
   }
 
+  it('are not needed for a list that has passwords', async () => {
+    const { directory, run } = await prepare(['username,password', 'meter-1,factory-1', 'meter-2,factory-2']);
+    await expect(run('--password-column', 'password')).rejects.toThrow('use either');
+    await type(['users', 'provision', join(directory, 'list'), '--password-column', 'password']);
+    expect(await connectUntil(0, { username: 'meter-2', password: 'factory-2' })).toBe(0);
+  });
+
   it('are printed once, and a list replaces them only on request', async () => {
     const [password] = await type(['users', 'add', 'fan-1', '--generate', '--role', 'view']);
     const fan = { username: 'fan-1', password };

@@ -100,10 +100,10 @@ export const accessCommands: readonly AdminCommand[] = [
       ...PREVIEW_FLAGS,
       output: {
         type: 'string',
-        demandOption: true,
-        describe: 'a new file for the credentials, which only you can read',
+        describe: 'a new file for the generated credentials, which only you can read',
       },
       column: { type: 'string', describe: 'the header of the column that has the user names' },
+      'password-column': { type: 'string', describe: 'use the passwords of this column instead of generating them' },
       existing: {
         type: 'string',
         choices: ['skip', 'replace'] as const,

@@ -12,7 +12,13 @@ import { decodeText } from '@robustmq/stdx/text-file';
 import { nodeDisk, writePrivateFileDurably } from '@robustmq/wal';
 import { ALL_ITEMS } from '../api-schemas/v2/common-fields.js';
 import { DryRunEnded } from '../client/admin-client.js';
-import { BATCH_USERS_MAX, createUserBatch, describeBatch, listUsers } from '../operations/users.js';
+import {
+  BATCH_PASSWORDS_MAX,
+  BATCH_USERS_MAX,
+  createUserBatch,
+  describeBatch,
+  listUsers,
+} from '../operations/users.js';
 import { int, plural } from '../peer-queries/status-descriptions.js';
 import type { CommandContext } from './command-context.js';
 import { formatCsvRow, needsTextMark } from './csv.js';
@@ -20,7 +26,8 @@ import { parseUserList } from './user-list.js';
 
 interface ProvisionFlags {
   readonly list: string;
-  readonly output: string;
+  readonly output?: string | undefined;
+  readonly passwordColumn?: string | undefined;
   readonly column?: string | undefined;
   readonly existing?: 'skip' | 'replace' | undefined;
   readonly keepConnections?: boolean | undefined;
@@ -34,12 +41,17 @@ const refused = (why: string): RuntimeError => new RuntimeError('USAGE', `${why}
 
 export async function provisionUsers(flags: ProvisionFlags, context: CommandContext): Promise<undefined> {
   const { confirm, remark, result, stop } = context;
-  const { names, counts } = await unlessInterrupted(stop, NOTHING_CHANGED, () => plan(flags, context));
+  const { names, passwords, counts } = await unlessInterrupted(stop, NOTHING_CHANGED, () => plan(flags, context));
   const { added, replaced, skipped } = counts;
   const message = describeBatch(added, replaced, flags);
   if (flags.dryRun)
     throw new DryRunEnded({ dryRun: true, message, wouldDelete: replaced > 0 ? { passwords: replaced } : {} });
   await confirm(() => (replaced > 0 ? message : undefined));
+  const summary = `${plural(added, 'user')} added, ${int(replaced)} replaced, ${int(skipped)} skipped`;
+  if (flags.output === undefined) {
+    await saveListedPasswords(names, passwords, flags, context);
+    return result(counts, summary);
+  }
   const path = resolve(flags.output);
   const file = await createPrivateFile(path).catch((error: unknown) => {
     throw refused(`cannot create ${path}: ${errorMessage(error)}`);
@@ -62,17 +74,19 @@ export async function provisionUsers(flags: ProvisionFlags, context: CommandCont
     remark(
       `a spreadsheet would convert ${plural(marked.length, 'name')}, so the file has a leading apostrophe that is not part of the name: '${marked[0]}`,
     );
-  return result(
-    { file: path, ...counts },
-    `${plural(added, 'user')} added, ${int(replaced)} replaced, ${int(skipped)} skipped; the only copy of the passwords is in ${path}`,
-  );
+  return result({ file: path, ...counts }, `${summary}; the only copy of the passwords is in ${path}`);
 }
 
-async function plan({ list, output, column, existing }: ProvisionFlags, { client, remark }: CommandContext) {
+async function plan(
+  { list, output, column, passwordColumn, existing }: ProvisionFlags,
+  { client, remark }: CommandContext,
+) {
+  if ((output === undefined) === (passwordColumn === undefined))
+    throw refused('use either --output FILE to generate passwords, or --password-column HEADER for those of the list');
   if (output === '-' || output === '') throw refused('--output must name a file, such as credentials.csv');
-  if (await stat(output).catch(() => undefined))
+  if (output !== undefined && (await stat(output).catch(() => undefined)))
     throw refused(`${output} exists, and may have the only copy of some passwords: choose another --output`);
-  const { lines, remark: reading } = parseUserList(await readList(list), list, column);
+  const { lines, passwords, remark: reading } = parseUserList(await readList(list), list, column, passwordColumn);
   if (reading !== undefined) remark(reading);
   const users = await storedUsers(client);
   const found = [...lines].filter(([name]) => users.has(name));
@@ -84,7 +98,7 @@ async function plan({ list, output, column, existing }: ProvisionFlags, { client
   }
   const names = [...lines.keys()].filter((name) => existing === 'replace' || !users.has(name));
   const skipped = lines.size - names.length;
-  return { names, counts: { added: lines.size - found.length, replaced: found.length - skipped, skipped } };
+  return { names, passwords, counts: { added: lines.size - found.length, replaced: found.length - skipped, skipped } };
 }
 
 async function storedUsers(client: CommandContext['client']): Promise<Set<string>> {
@@ -107,6 +121,28 @@ async function readList(path: string): Promise<string> {
     return decodeText(bytes, path);
   } catch (error) {
     throw refused(`cannot read the list: ${errorMessage(error)}`);
+  }
+}
+
+async function saveListedPasswords(
+  names: readonly string[],
+  listed: ReadonlyMap<string, string>,
+  { existing, keepConnections }: ProvisionFlags,
+  { client, stop, warn, remark }: CommandContext,
+): Promise<void> {
+  for (let from = 0; from < names.length; from += BATCH_PASSWORDS_MAX) {
+    if (stop.aborted) throw interrupted(`${plural(names.length - from, 'user')} not saved`);
+    if (from > 0 && from % BATCH_USERS_MAX === 0) remark(`${int(from)} of ${int(names.length)} users saved`);
+    const usernames = names.slice(from, from + BATCH_PASSWORDS_MAX);
+    const passwords = usernames.map((name) => listed.get(name) ?? '');
+    warn(
+      await client.callConfirmed(createUserBatch, {
+        usernames,
+        passwords,
+        replace: existing === 'replace',
+        keepConnections,
+      }),
+    );
   }
 }
 

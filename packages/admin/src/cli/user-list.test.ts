@@ -42,3 +42,11 @@ it.each([
   expect(formatCsvRow([name, 'pw1'])).toBe(`${cell},pw1\n`);
   expect(namesOf(`Nr.,password\n${cell},pw1\n`, 'nr')).toEqual([name]);
 });
+
+it('reads passwords exactly, refuses unclear ones, and warns of an unused column', () => {
+  const passwordOf = (cell: string) =>
+    parseUserList(`user,Password\r\na,${cell}\r\n`, 'list', undefined, 'password').passwords.get('a');
+  expect(['x y', '" x,"""', `"'x"`, '="007"'].map(passwordOf)).toEqual(['x y', ' x,"', "'x", '007']);
+  for (const cell of ['', ' x', "'x", '1.2E+11']) expect(() => passwordOf(cell)).toThrow(/list:2: .*password/);
+  expect(parseUserList('user,MQTT password\na,b', 'list').remark).toContain('"MQTT password" is ignored');
+});

@@ -8,6 +8,8 @@ import { type CsvRow, parseCsv } from './csv.js';
 export interface UserList {
   /** The line of each name, in the order of the file. */
   readonly lines: ReadonlyMap<string, number>;
+  /** By name. Empty without a password column. */
+  readonly passwords: ReadonlyMap<string, string>;
   /** Says how the file was understood, unless that is obvious. */
   readonly remark: string | undefined;
 }
@@ -22,10 +24,13 @@ type Refuse = (line: number, why: string) => never;
 
 /** A full batch of such names fits in one request. */
 const NAME_BYTES_MAX = 512;
+const PASSWORD_BYTES_MAX = 4096;
 const TITLE_ROWS_MAX = 10;
 const DELIMITERS = ['\t', ';', ','];
 const USER_HEADER = /^(user(name)?|login)s?$/;
 const DEVICE_HEADER = /^((device|client)(id|name)?|name|id|serial(number|no)?|imei|mac(address)?)s?$/;
+const PASSWORD_HEADER = /passw|passphrase|secret|^(pass|pwd?)$/;
+const ROUNDED_NUMBER = /^\d[.,]?\d*E\+\d+$/i;
 const NAME_COLUMN = 'give the column of the names the header username, or name its header with --column';
 
 const keyOf = (header: string): string =>
@@ -34,8 +39,8 @@ const keyOf = (header: string): string =>
     .toLowerCase()
     .replace(/[\s_.:-]/g, '');
 
-/** `column` is a header. Errors: USAGE, with the first line that cannot be understood. */
-export function parseUserList(text: string, file: string, column?: string): UserList {
+/** The columns are given by their headers. Errors: USAGE, with the first line that cannot be understood. */
+export function parseUserList(text: string, file: string, column?: string, passwordColumn?: string): UserList {
   const refuse: Refuse = (line, why) => {
     throw new RuntimeError('USAGE', `${file}:${line}: ${why}; ${NOTHING_CHANGED}`);
   };
@@ -54,7 +59,34 @@ export function parseUserList(text: string, file: string, column?: string): User
     lines.set(name, row.line);
   }
   if (lines.size === 0) refuse(1, 'the list has no names');
-  return { lines, remark: remarkOn(table) };
+  const remark = remarkOn(table);
+  if (passwordColumn !== undefined) return { lines, passwords: passwordsOf(table, passwordColumn, refuse), remark };
+  const ignored = table.header?.cells.find((cell) => PASSWORD_HEADER.test(keyOf(cell)));
+  const warning = `warning: the column "${ignored}" is ignored, and passwords are generated; to use it, replace --output with --password-column`;
+  return { lines, passwords: new Map(), remark: ignored === undefined ? remark : `${remark}; ${warning}` };
+}
+
+/** Errors never quote a password. */
+function passwordsOf({ header, column, rows }: Table, wanted: string, refuse: Refuse): Map<string, string> {
+  const [at, other] = header ? nameColumnsOf(header, wanted) : [];
+  if (at === undefined || other !== undefined || at === column)
+    refuse(header?.line ?? 1, `the header needs one column "${wanted}" beside that of the names`);
+  return new Map(
+    rows.map(({ line, cells, exact }) => {
+      const password = exact[at];
+      if (!cells[at]) refuse(line, 'the password is empty');
+      if (password === undefined)
+        refuse(
+          line,
+          'the password has a space at one end or a leading apostrophe: remove it, or put the password in double quotes',
+        );
+      if (ROUNDED_NUMBER.test(password))
+        refuse(line, 'a spreadsheet has rounded the password: format its column as text, and enter it again');
+      if (Buffer.byteLength(password) > PASSWORD_BYTES_MAX)
+        refuse(line, `the password is longer than ${PASSWORD_BYTES_MAX} bytes`);
+      return [cells[column] ?? '', password];
+    }),
+  );
 }
 
 function findTable(text: string, wanted: string | undefined, refuse: Refuse): Table {
@@ -100,7 +132,7 @@ function mistakeInRow({ cells, isMalformed }: CsvRow, { header, column }: Table)
 function mistakeInName(name: string): string | undefined {
   if (name === '') return 'the name is empty';
   if (Buffer.byteLength(name) > NAME_BYTES_MAX) return `the name is longer than ${NAME_BYTES_MAX} bytes`;
-  if (/^\d[.,]?\d*E\+\d+$/i.test(name))
+  if (ROUNDED_NUMBER.test(name))
     return `a spreadsheet has rounded the name to ${name}: format its column as text, and enter the names again`;
   if (/^(#[A-Z/0]+[!?]|#N\/A|total:?( \d.*)?|\(\d+ rows?\))$/i.test(name))
     return `"${name}" is a result of a spreadsheet, not a name`;

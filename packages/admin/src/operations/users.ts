@@ -147,9 +147,16 @@ export const generatePassword = defineOperation({
 });
 
 export const BATCH_USERS_MAX = 1000;
+/** A chosen password needs a slow hash. */
+export const BATCH_PASSWORDS_MAX = 25;
 
 const BatchSettings = z.strictObject({
   usernames: z.array(z.string()).min(1).max(BATCH_USERS_MAX),
+  passwords: z
+    .array(password.min(1))
+    .max(BATCH_PASSWORDS_MAX)
+    .optional()
+    .describe('One password for each user, instead of generated ones. The response then has no credentials.'),
   replace: z
     .boolean()
     .default(false)
@@ -171,18 +178,21 @@ export const createUserBatch = defineOperation({
     return { message, wouldDelete: { passwords: length } };
   },
   run: async (input, context) => {
-    const { usernames } = input;
+    const { usernames, passwords } = input;
     await checkBatch(input, context);
     const warnings = presentWarnings(await warningsAbout(usernames, context));
     // A SCRAM verifier takes 10 ms, which is a quarter of an hour for 100,000 devices.
-    const credentials = await (await storeOf(context)).generatePasswords(
-      usernames,
-      optionsOf({ ...input, scram: false }),
-    );
+    const options = optionsOf({ ...input, scram: false });
+    const store = await storeOf(context);
+    if (passwords)
+      await Promise.all(usernames.map((name, i) => store.saveUser(name, passwords[i] ?? '', options))).catch(
+        asInvalidField('passwords'),
+      );
+    const credentials = passwords ? [] : await store.generatePasswords(usernames, options);
     return { message: `${plural(usernames.length, 'user')} saved on all nodes.`, credentials, warnings };
   },
-  audit: ({ usernames }) =>
-    `generated passwords for ${plural(usernames.length, 'user')}, from ${usernames[0]} to ${usernames.at(-1)}`,
+  audit: ({ usernames, passwords }) =>
+    `${passwords ? 'set' : 'generated'} passwords for ${plural(usernames.length, 'user')}, from ${usernames[0]} to ${usernames.at(-1)}`,
 });
 
 export function describeBatch(
@@ -197,9 +207,11 @@ export function describeBatch(
 
 /** Returns the users that would be replaced. Errors: INVALID_REQUEST, CONFLICT. */
 async function checkBatch(
-  { usernames, replace }: z.output<typeof BatchSettings>,
+  { usernames, passwords, replace }: z.output<typeof BatchSettings>,
   context: Context<'metadata'>,
 ): Promise<string[]> {
+  if (passwords && passwords.length !== usernames.length)
+    throw invalidField('passwords', 'must have one for each user');
   const repeated = usernames.toSorted().find((name, i, sorted) => name === sorted[i + 1]);
   if (repeated !== undefined) throw invalidField('usernames', `${repeated} is listed twice`);
   const existing = await (await storeOf(context)).existingUsers(usernames).catch(asInvalidField('usernames'));
