@@ -257,3 +257,16 @@ it('the audience is in client_id only if that claim is configured', async () => 
   await expect(admitted({ audienceClaim: 'client_id' })).rejects.toThrow('needs jwt.audience');
   await expect(admitted({ listClaims: ['org'] })).rejects.toThrow('add it to jwt.claims');
 });
+
+it('uses a nested claim unless a top-level claim has its name, and accepts each listed audience', async () => {
+  const claims = ['realm_access.roles'];
+  const jwt = { ...JWT, claims, listClaims: claims, audience: ['web', 'mobile'] };
+  await using test = await TestBroker.start({
+    auth: { jwt, acl: { rules: ['allow all ${claim.realm_access.roles}'] } },
+  });
+  const nested = { realm_access: { roles: ['ops'] } };
+  expect(await publish(await logIn(test, { ...nested, aud: 'web' }), 'ops', 'dev')).toEqual(['ops']);
+  const both = await logIn(test, { ...nested, aud: 'mobile', 'realm_access.roles': ['dev'] });
+  expect(await publish(both, 'ops', 'dev')).toEqual(['dev']);
+  await expect(logIn(test, { aud: 'other' })).rejects.toThrow();
+});

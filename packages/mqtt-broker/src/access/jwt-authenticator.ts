@@ -18,7 +18,7 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
 import { loadKeyFile } from './jwt-key-file.js';
 import { type JwtKey, type VerifiedToken, verifyToken } from './jwt-keys.js';
-import { withPermissions } from './login-permissions.js';
+import { claimOf, withPermissions } from './login-permissions.js';
 import { RemoteKeySet } from './remote-key-set.js';
 
 export interface JwtOptions {
@@ -30,8 +30,8 @@ export interface JwtOptions {
   readonly algorithms: readonly string[];
   /** The required `iss` claim. Default: not checked, which suits only an issuer dedicated to this broker. */
   readonly issuer?: string | undefined;
-  /** The required `aud` claim. Default: any. */
-  readonly audience?: string | undefined;
+  /** The required `aud` claim, or a list of which one must match. Default: any. */
+  readonly audience?: string | string[] | undefined;
   /** The claim that `audience` applies to, such as `client_id` for Amazon Cognito. Default `aud`. */
   readonly audienceClaim?: string | undefined;
   /** The claim that holds the user name. Default `sub`. */
@@ -130,9 +130,9 @@ export class JwtAuthenticator implements Authenticator {
       return { kind: 'refused', reasonCode: ReasonCode.serverUnavailable, why: errorMessage(error) };
     }
     const { payload, keyId } = verified;
-    if (audienceClaim !== 'aud' && !hasAudience(payload[audienceClaim], audience))
+    if (audienceClaim !== 'aud' && !hasAudience(claimOf(payload, audienceClaim), audience))
       return refused(`its token is invalid: its "${audienceClaim}" claim is missing, or is not the audience`);
-    const claim = payload[usernameClaim];
+    const claim = claimOf(payload, usernameClaim);
     if (claim === undefined) return refused(`its token has no ${usernameClaim}`);
     const name = Number.isSafeInteger(claim) ? String(claim) : claim; // a larger number may have been rounded
     if (typeof name !== 'string' || name === '')

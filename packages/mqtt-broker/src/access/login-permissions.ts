@@ -53,24 +53,32 @@ export interface LoginFields {
 export function withPermissions(result: Authentication, document: unknown, fields: LoginFields): Authentication {
   if (result.kind !== 'accepted' || (fields.acl === undefined && !fields.claims?.length)) return result;
   try {
-    return { ...result, loginPermissions: encode(new Map(Object.entries(Object(document))), fields) };
+    return { ...result, loginPermissions: encode(document, fields) };
   } catch (error) {
     const why = `the permissions in ${LOGIN_SOURCES[fields.source]} are invalid: ${errorMessage(error)}`;
     return { kind: 'refused', reasonCode: ReasonCode.notAuthorized, why };
   }
 }
 
-function encode(
-  document: ReadonlyMap<string, unknown>,
-  { source, acl, claims: names = [], listClaims = [] }: LoginFields,
-): string {
+/** Returns a claim. Dots select a nested one, unless a claim has that literal name, as a URL does. */
+export function claimOf(document: unknown, name: string): unknown {
+  if (typeof document !== 'object' || document === null || Array.isArray(document)) return undefined;
+  if (Object.hasOwn(document, name)) return Reflect.get(document, name);
+  for (let dot = name.lastIndexOf('.'); dot > 0; dot = name.lastIndexOf('.', dot - 1)) {
+    const parent = name.slice(0, dot);
+    if (Object.hasOwn(document, parent)) return claimOf(Reflect.get(document, parent), name.slice(dot + 1));
+  }
+  return undefined;
+}
+
+function encode(document: unknown, { source, acl, claims: names = [], listClaims = [] }: LoginFields): string {
   // A missing list grants nothing, like an empty one.
-  const rules = acl === undefined ? undefined : (document.get(acl) ?? []);
+  const rules = acl === undefined ? undefined : (claimOf(document, acl) ?? []);
   if (rules !== undefined && !(Array.isArray(rules) && rules.every((rule) => typeof rule === 'string')))
     throw invalid(`${acl} must be a list of rules, such as ["allow publish sensors/#"]`);
   if (rules !== undefined && rules.length > RULES_MAX)
     throw invalid(`${acl} has ${rules.length} rules, and the limit is ${RULES_MAX}. Use wildcards or stored rules`);
-  const claims = Object.fromEntries(names.map((name) => [name, claimText(document.get(name))]));
+  const claims = Object.fromEntries(names.map((name) => [name, claimText(claimOf(document, name))]));
   const text = JSON.stringify({ source, rules, claims, lists: listsIn(document, listClaims) });
   const bytes = Buffer.byteLength(text);
   if (bytes > BYTES_MAX) throw invalid(`the rules and claims have ${bytes} bytes, and the limit is ${BYTES_MAX}`);
@@ -79,9 +87,9 @@ function encode(
 }
 
 /** An empty list is left out, so that it restricts like a missing claim. */
-function listsIn(document: ReadonlyMap<string, unknown>, names: readonly string[]): PlainNames['lists'] {
+function listsIn(document: unknown, names: readonly string[]): PlainNames['lists'] {
   const lists = names.flatMap((name) => {
-    const values = document.get(name);
+    const values = claimOf(document, name);
     return Array.isArray(values) && values.length > 0
       ? [[name, values.map((one) => claimText(one) ?? null)] as const]
       : [];

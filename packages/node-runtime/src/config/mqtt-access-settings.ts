@@ -27,7 +27,10 @@ const jwt = z
       'The allowed signature algorithms, such as RS256 or ES256. Required with jwks_url or key_file.',
     ),
     issuer: setting(text, 'The required value of the iss claim.'),
-    audience: setting(text, 'A value that the aud claim must equal or contain.'),
+    audience: setting(
+      z.union([text.unwrap(), z.array(text.unwrap()).min(1, 'must not be empty')]).optional(),
+      'A value that the aud claim must equal or contain, or a list of which one must match.',
+    ),
     audience_claim: setting(
       z.string().min(1).prefault('aud'),
       'The claim that audience applies to. Access tokens of Amazon Cognito need client_id.',
