@@ -1,7 +1,9 @@
 import { pbkdf2Sync, scryptSync } from 'node:crypto';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
+import { systemClock } from '@robustmq/stdx/clock';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Credentials } from './authenticator.js';
+import { LoginQueue } from './login-queue.js';
 import { configuredUsers, PasswordAuthenticator, type UserSource } from './password-authenticator.js';
 import { hashPassword, type PasswordHash } from './password-hash.js';
 
@@ -26,6 +28,20 @@ describe('PasswordAuthenticator', () => {
     // another authenticator may accept it
     expect(await users.authenticate(credentials('bob', 'secret'))).toEqual({ kind: 'unknown' });
     expect(await users.authenticate(credentials(undefined, ''))).toEqual({ kind: 'unknown' });
+  });
+
+  it('hashes a repeated wrong login once, for known and unknown users, until it becomes right', async () => {
+    const [old, renewed] = await Promise.all([hashPassword('old'), hashPassword('new')]);
+    const sources = [configuredUsers({ ann: old })];
+    const queue = new LoginQueue(systemClock);
+    const hashes = jest.spyOn(queue, 'run');
+    const users = new PasswordAuthenticator(sources, queue);
+    const attempt = () =>
+      Promise.all(['ann', 'bob'].map(async (name) => (await users.authenticate(credentials(name, 'new'))).kind));
+    for (const _ of [1, 2]) expect(await attempt()).toEqual(['refused', 'unknown']);
+    expect(hashes).toHaveBeenCalledTimes(2);
+    sources[0] = configuredUsers({ ann: renewed, bob: renewed });
+    expect(await attempt()).toEqual(['accepted', 'accepted']);
   });
 
   it('responds with "server busy" to a flood, and serves the queued logins', async () => {

@@ -27,7 +27,7 @@ export interface UserSource {
  *   - Refusing an unknown user takes as long as refusing a wrong password, so that timing does not reveal user names.
  *   - Checks run in the login queue. If it is full, the client is refused with "server busy".
  *   - Two fast paths bypass the queue, so that a fleet connects quickly: a previously verified password
- *     (password-cache.ts), and a password that matches a cheap Mosquitto hash. A wrong password always costs a full
+ *     (password-cache.ts), and a password that matches a cheap Mosquitto hash. Each new wrong password costs a full
  *     hash. If a user is refused because the queue is full, the fast paths are disabled for that user. Otherwise an
  *     attacker could guess faster than the queue allows.
  *   - A stored SCRAM verifier is tried first, which admits a fleet ten times faster after a restart. This does not
@@ -75,7 +75,13 @@ export class PasswordAuthenticator implements Authenticator {
       return { kind: 'accepted', username };
     }
     const scram = source?.scramOf?.(username);
-    const outcome = this.#queue.isFull ? 'late' : await this.#queue.run(() => matchesEither(given, known, scram));
+    const attempt = this.#passwordCache.attemptOf(
+      username,
+      given,
+      known ?? DUMMY_HASH,
+      (scram ?? DUMMY_VERIFIER).storedKey,
+    );
+    const outcome = await this.#queue.check(attempt, () => matchesEither(given, known, scram));
     if (outcome === 'late') {
       this.#passwordCache.forget(username);
       if (known !== undefined) this.#guessed.add(username);

@@ -41,6 +41,12 @@ export class PasswordCache {
     assert(this.#digests.size <= this.#digestsMax, 'the password cache must stay bounded');
   }
 
+  /** Returns a digest that changes with the user, the password or the stored credentials. */
+  attemptOf(username: string, password: Buffer, hash: PasswordHash, scramKey: Buffer): string {
+    const digest = createHmac('sha256', this.#key).update(this.#digestOf(password, hash));
+    return digest.update(scramKey).update(username).digest('base64');
+  }
+
   forget(username: string): void {
     this.#digests.delete(username);
   }
