@@ -1,10 +1,13 @@
 // Logging of failed TLS handshakes. The log identifies the device, also behind a proxy.
 
+import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { connect as connectTcp } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
+import { systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { readTlsFiles } from '@robustmq/stdx/tls-files';
 import { createBroker, type ListenerOptions } from '../src/index.js';
 import { OpensslAuthority } from './openssl-authority.js';
 import { newAuthority, toFiles } from './test-certificates.js';
@@ -121,4 +124,29 @@ it('A key that is too short for the security level is not blamed on the CA', asy
   await at.nextLine();
   socket.destroy();
   expect(at.lines).toEqual([expect.stringMatching(/short key.*@SECLEVEL=1/)]);
+});
+
+it('A key of another type than its certificate is not loaded', async () => {
+  const other = await toFiles({
+    key: generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' }),
+  });
+  const pair = { cert, key: other.key };
+  await expect(logging({ kind: 'tls', port: 0, tls: { certificates: [pair] } })).rejects.toThrow(
+    'matches no certificate',
+  );
+  await expect(readTlsFiles(pair)).rejects.toThrow('matches no certificate');
+});
+
+it('A TLS session does not resume after the certificate of its client has expired', async () => {
+  await using at = await logging({ kind: 'tls', port: 0, tls: { ...tls, ca, clientCertificate: 'required' } });
+  const options = { ...device, ...at.address, rejectUnauthorized: false };
+  const first = connectTls(options).resume();
+  const [session] = await once(first, 'session');
+  using _later = jest.spyOn(systemClock, 'wallTime').mockReturnValue(Date.now() + 48 * 3_600_000);
+  const second = connectTls({ ...options, session })
+    .on('error', () => {})
+    .resume();
+  await at.nextLine();
+  for (const socket of [first, second]) socket.destroy();
+  expect(at.lines).toEqual([expect.stringMatching(/its TLS certificate has expired/)]);
 });

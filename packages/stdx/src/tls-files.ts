@@ -1,6 +1,7 @@
 // Reads and validates the certificate, key and CA files of a TLS client or server.
 
-import { createSecureContext } from 'node:tls';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { errorMessage } from './coded-error.js';
 import { mistakeInCertificates, mistakeInPair, type NamedPem } from './pem-mistakes.js';
 import { readPemFile } from './text-file.js';
@@ -38,15 +39,18 @@ export async function readTlsFiles(files: TlsFiles, table?: string): Promise<Tls
     }
   };
   const [cert, key, ca] = [await read('cert'), await read('key'), await read('ca')];
-  const mistake = (cert && key && whyUnusable(cert, key)) ?? (ca && mistakeInCertificates(ca));
+  const mistake = (cert && key && whyUnusablePair(cert, key)) ?? (ca && mistakeInCertificates(ca));
   if (mistake !== undefined) throw new TlsFileError('invalid', table === undefined ? mistake : `${table}: ${mistake}`);
   return { ...(ca && { ca: ca.pem }), ...(cert && { cert: cert.pem }), ...(key && { key: key.pem }) };
 }
 
-function whyUnusable(cert: NamedPem, key: NamedPem): string | undefined {
+/** Explains why a certificate and a key cannot be used together. Returns undefined if they can. */
+export function whyUnusablePair(cert: NamedPem, key: NamedPem, options?: SecureContextOptions): string | undefined {
   try {
-    createSecureContext({ cert: cert.pem, key: key.pem });
-    return undefined;
+    createSecureContext({ ...options, cert: cert.pem, key: key.pem });
+    // OpenSSL keeps one pair for each key type, so it does not compare an ECDSA certificate with an RSA key.
+    if (new X509Certificate(cert.pem).checkPrivateKey(createPrivateKey(key.pem))) return undefined;
+    return mistakeInPair(cert, key) ?? `the private key ${key.file} does not match ${cert.file}`;
   } catch (error) {
     return mistakeInPair(cert, key) ?? `${cert.file} and ${key.file} cannot be used together: ${errorMessage(error)}`;
   }

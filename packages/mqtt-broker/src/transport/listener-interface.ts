@@ -39,7 +39,7 @@ export interface OpenListenerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly refusals: RefusalLog;
-  /** Timeout in milliseconds for each of the PROXY header, the TLS handshake and the WebSocket request. */
+  /** Timeout in milliseconds for each of the PROXY header, the ClientHello and the WebSocket request. */
   readonly connectTimeoutMs: number;
   /** The open sockets of all listeners of the broker. */
   readonly sockets: OpenSocketLimiter;
@@ -63,8 +63,8 @@ export interface ListenDeps extends Address {
   /** The length of the kernel's accept queue. */
   readonly backlog: number;
   readonly reusePort: boolean;
-  /** Timeout in milliseconds for the TLS handshake and for the WebSocket request. */
-  readonly handshakeTimeoutMs: number;
+  readonly connectTimeoutMs: number;
+  readonly clock: Clock;
   /** Undefined without TLS. */
   readonly credentials: TlsCredentials | undefined;
   readonly refusals: RefusalLog;

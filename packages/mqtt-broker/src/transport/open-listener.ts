@@ -27,7 +27,8 @@ export async function openListener(options: ResolvedListener, deps: OpenListener
     port,
     backlog: BACKLOG,
     reusePort: deps.reusePort ?? false,
-    handshakeTimeoutMs: connectTimeoutMs,
+    connectTimeoutMs,
+    clock,
     credentials,
     refusals,
     acceptorFor: (behind, allowHalfOpen) =>
@@ -48,7 +49,7 @@ export async function openListener(options: ResolvedListener, deps: OpenListener
     const path = (options.path ?? '/mqtt').replace(/^(?!\/)/, '/');
     const origins = options.origins && [options.origins].flat(); // JavaScript callers may pass a string
     const trustedProxies = new TrustedAddressSet(options.trustedProxies ?? []);
-    const webSocket = { path, origins, trustedProxies, clock, ...messageLimits(deps) };
+    const webSocket = { path, origins, trustedProxies, ...messageLimits(deps) };
     return { ...(await listenWebSocket({ ...common, ...webSocket }, accept)), ...renewing };
   } catch (error) {
     credentials?.close(); // stops watching the certificate files

@@ -19,6 +19,7 @@ import { acceptQuickly } from './fast-accept.js';
 import { HandshakeQueue, ignoreError } from './handshake-queue.js';
 import { acceptDirectly } from './libuv-tcp-transport.js';
 import { type ProxyHeader, parseProxyHeader, type Source } from './proxy-header.js';
+import { SlowHandshakes } from './slow-handshakes.js';
 import { type ClientTransport, type PeerAddress, plainAddress, scopeOf } from './transport.js';
 import type { TrustedAddressSet } from './trusted-address-set.js';
 
@@ -53,7 +54,7 @@ export class SocketAcceptor {
     assert(!inner.listening, 'the inner server must not listen');
     this.#options = options;
     const connect = (socket: Socket): void => void inner.emit('connection', socket);
-    this.#handOver = inner instanceof TlsServer ? this.#throughHandshakeQueue(connect) : connect;
+    this.#handOver = inner instanceof TlsServer ? this.#throughHandshakeQueue(inner) : connect;
     const { sockets, trusted } = options;
     inner.emit('listening'); // starts an HTTP server's request timeouts
     const allowHalfOpen = options.allowHalfOpen === 'yes';
@@ -93,9 +94,15 @@ export class SocketAcceptor {
     return this.#peers.get(accepted) ?? peerOfSocket(accepted);
   }
 
-  #throughHandshakeQueue(startHandshake: (socket: Socket) => void): (socket: Socket) => void {
+  #throughHandshakeQueue(inner: TlsServer): (socket: Socket) => void {
     const { clock, timeoutMs, backpressure, refusals } = this.#options;
     const onRefused = (socket: Socket, why: string) => refusals.log({ address: this.peerOf(socket).address }, why);
+    const slow = new SlowHandshakes({ clock, timeoutMs, onRefused });
+    inner.on('secureConnection', (socket) => slow.onFinished(acceptedSocketOf(socket) ?? socket));
+    const startHandshake = (socket: Socket): void => {
+      slow.onStarted(socket);
+      inner.emit('connection', socket);
+    };
     const queue = new HandshakeQueue({ clock, timeoutMs, backpressure, startHandshake, onRefused });
     return (socket) => queue.add(socket);
   }

@@ -1,9 +1,11 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
 import { subjectAltNameOf } from './certificate-selection.js';
 import { type Accept, type Address, bindError, type ListenDeps, type Listener } from './listener-interface.js';
 import { pskIdentityOf } from './pre-shared-keys.js';
+import { handshakeTimeoutMs } from './slow-handshakes.js';
 import type { SocketAcceptor } from './socket-acceptor.js';
 import { StreamTransport } from './stream-transport.js';
 import { logHandshakeFailure, logUntrusted } from './tls-handshake-errors.js';
@@ -41,10 +43,11 @@ function plainServer({ accept, peerOf }: Clients): Server {
 }
 
 function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients): Server {
-  const { credentials, handshakeTimeoutMs: handshakeTimeout, refusals } = deps;
+  const { credentials, refusals, clock } = deps;
+  const handshakeTimeout = handshakeTimeoutMs(deps.connectTimeoutMs);
   assert(credentials !== undefined, 'a TLS server must have credentials');
   const server = createTlsServer({ ...credentials.serverOptions, handshakeTimeout }, (socket) => {
-    const peer = withCertificate(peerOf(socket), socket);
+    const peer = withCertificate(peerOf(socket), socket, clock);
     if (peer !== undefined) accept(new StreamTransport(socket, 'tls', peer));
     else {
       logUntrusted(refusals, { socket, peer: peerOf(socket) });
@@ -60,10 +63,10 @@ function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients): Server {
 }
 
 /** Returns the peer with its certificate or PSK identity, or undefined if its certificate is untrusted. */
-export function withCertificate(peer: PeerAddress, socket: TLSSocket): PeerAddress | undefined {
+export function withCertificate(peer: PeerAddress, socket: TLSSocket, clock: Clock): PeerAddress | undefined {
   const pskIdentity = pskIdentityOf(socket);
   if (pskIdentity !== undefined) return { ...peer, pskIdentity };
-  const certificate = peerCertificateOf(socket);
+  const certificate = peerCertificateOf(socket, clock);
   if (certificate === undefined) return peer;
   return certificate === 'untrusted' ? undefined : { ...peer, certificate };
 }
@@ -128,9 +131,12 @@ export function hostOfUrl(host: string): string {
  * Returns the names in the client's certificate, or undefined if it presented none. Returns `untrusted` if the
  * certificate is expired, revoked, or not signed by a configured CA.
  */
-function peerCertificateOf(socket: TLSSocket): PeerCertificate | 'untrusted' | undefined {
+function peerCertificateOf(socket: TLSSocket, clock: Clock): PeerCertificate | 'untrusted' | undefined {
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) return undefined;
+  // OpenSSL does not verify the certificate of a resumed session.
+  if (socket.isSessionReused() && Date.parse(certificate.validTo) < clock.wallTime())
+    Object.assign(socket, { authorized: false, authorizationError: 'CERT_HAS_EXPIRED' });
   if (!socket.authorized) return 'untrusted';
   const names = socket.getPeerCertificate();
   const commonName: unknown = names.subject?.CN; // an array if there are several; then none is used

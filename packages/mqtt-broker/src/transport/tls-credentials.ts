@@ -14,9 +14,10 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { CertificateExpiryWarnings, describeExpiry } from '@robustmq/stdx/expiry-report';
 import type { Logger } from '@robustmq/stdx/logger';
-import { mistakeInCertificates, mistakeInPair } from '@robustmq/stdx/pem-mistakes';
+import { mistakeInCertificates } from '@robustmq/stdx/pem-mistakes';
 import { partsOfPem } from '@robustmq/stdx/pem-validity';
 import { readPemFile, readTextFile } from '@robustmq/stdx/text-file';
+import { whyUnusablePair } from '@robustmq/stdx/tls-files';
 import { type FileContents, type FileStatus, type ReloadOutcome, WatchedFiles } from '@robustmq/stdx/watched-files';
 import { MqttError } from '../protocol/errors.js';
 import { defaultCertificates, type ServerCertificate, selectionWarnings } from './certificate-selection.js';
@@ -251,18 +252,14 @@ function build(given: TlsOptions, contents: FileContents, ticketKeys: Buffer | u
   };
   const each = certificates.map(({ cert, key }) => {
     const options = { ...common, cert: bytesOf(cert), key: bytesOf(key) };
-    try {
-      return {
-        file: cert,
-        options,
-        certificate: new X509Certificate(options.cert),
-        context: createSecureContext(options),
-      };
-    } catch (error) {
-      const mistake = mistakeInPair({ file: cert, pem: options.cert }, { file: key, pem: options.key });
-      const why = mistake ?? `${cert} and ${key} are not a matching certificate and key: ${errorMessage(error)}`;
-      throw new MqttError('INVALID_OPTION', why, { cause: error });
-    }
+    const why = whyUnusablePair({ file: cert, pem: options.cert }, { file: key, pem: options.key }, common);
+    if (why !== undefined) throw new MqttError('INVALID_OPTION', why);
+    return {
+      file: cert,
+      options,
+      certificate: new X509Certificate(options.cert),
+      context: createSecureContext(options),
+    };
   });
   const keys = pskFile === undefined ? new Map() : parsePskFile(String(bytesOf(pskFile)), pskFile);
   const defaults = defaultCertificates(each).map(({ options }) => options);

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { connectTimedOut } from '../limits/refused-connection-log.js';
 import { foreignProtocolOf } from '../protocol/detect-protocol.js';
 import type { Accept, ListenDeps, Listener, OpenListenerDeps } from './listener-interface.js';
+import { handshakeTimeoutMs } from './slow-handshakes.js';
 import { boundHost, boundPort, closed, hostOfUrl, listenAt } from './tcp-listener.js';
 import { logHandshakeFailure } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
@@ -85,16 +86,20 @@ function mistakeIn(bytes: Buffer): string | undefined {
   return foreign?.kind === 'proxy' ? foreign.why : undefined;
 }
 
-function httpServer({ credentials, handshakeTimeoutMs }: WebSocketListenerOptions): Server {
+function httpServer({ credentials, connectTimeoutMs }: WebSocketListenerOptions): Server {
   const limits = {
-    headersTimeout: handshakeTimeoutMs,
-    requestTimeout: handshakeTimeoutMs,
-    connectionsCheckingInterval: Math.min(handshakeTimeoutMs, LATE_REQUESTS_INTERVAL_MS),
+    headersTimeout: connectTimeoutMs,
+    requestTimeout: connectTimeoutMs,
+    connectionsCheckingInterval: Math.min(connectTimeoutMs, LATE_REQUESTS_INTERVAL_MS),
   };
   const server =
     credentials === undefined
       ? createServer(limits)
-      : createTlsServer({ ...limits, ...credentials.serverOptions, handshakeTimeout: handshakeTimeoutMs });
+      : createTlsServer({
+          ...limits,
+          ...credentials.serverOptions,
+          handshakeTimeout: handshakeTimeoutMs(connectTimeoutMs),
+        });
   if ('setSecureContext' in server) credentials?.watch((standard) => server.setSecureContext(standard));
   server.on('request', (_request, response) => {
     response

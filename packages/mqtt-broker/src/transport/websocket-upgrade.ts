@@ -88,7 +88,7 @@ export function upgradesTo(
     const named: PeerAddress = isOfPage
       ? { ...client, scope: 'remote', through: 'a web page of another machine' }
       : client;
-    const peer = isTls ? withCertificate(named, socket) : named;
+    const peer = isTls ? withCertificate(named, socket, clock) : named;
     if (peer === undefined) {
       logUntrusted(refusals, { socket, peer: named });
       refuse(stream, UNTRUSTED);

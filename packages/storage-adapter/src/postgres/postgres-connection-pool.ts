@@ -2,6 +2,7 @@
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { readTlsFiles } from '@robustmq/stdx/tls-files';
 import type { Pool, PoolClient } from 'pg';
 import { invalidArgument, StorageError } from '../contract/errors.js';
 import { STORAGE_LIMITS } from '../contract/shard-storage.js';
@@ -57,6 +58,8 @@ export class PostgresConnectionPool {
     const { Client, Pool } = await loadClient({ name: 'pg', range: '^8.11' }, () => import('pg'));
     try {
       new Client({ connectionString: options.url }); // validates the files that the URL names
+      const query = new URLSearchParams(options.url.split('?')[1]);
+      await readTlsFiles({ cert: query.get('sslcert') || undefined, key: query.get('sslkey') || undefined });
     } catch (cause) {
       throw invalidArgument(`the url cannot be used: ${errorMessage(cause)}`);
     }
