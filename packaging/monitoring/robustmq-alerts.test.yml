@@ -114,16 +114,33 @@ tests:
               description: "Run robust-server losses list."
   - interval: 1m
     input_series:
-      - { series: 'mqtt_limits_reached_total{job="robustmq",instance="a",limit="retention"}', values: 0x19 1x30 }
+      - { series: 'mqtt_messages_discarded_total{job="robustmq",instance="a",cause="retention"}', values: 0x19 1x30 }
+      - { series: 'mqtt_messages_discarded_total{job="robustmq",instance="a",cause="cleanStart"}', values: 0+1x50 }
     alert_rule_test:
       - { alertname: RobustMQUnreadMessagesDeleted, eval_time: 40m }
       - alertname: RobustMQUnreadMessagesDeleted
         eval_time: 21m
         exp_alerts:
-          - exp_labels: { job: robustmq, instance: a, limit: retention, severity: warning }
+          - exp_labels: { job: robustmq, instance: a, cause: retention, severity: warning }
             exp_annotations:
-              summary: "Retention deleted messages before a subscriber read them"
-              description: "The log names the subscriber. Raise the retention (docs/disks.md#retention)."
+              summary: "A limit of the server deleted messages before a subscriber read them"
+              description: "Run robust-server losses list, and raise the limit (docs/deleted-messages.md#causes)."
+  - interval: 1m
+    input_series:
+      - {
+          series: 'mqtt_messages_discarded_total{job="robustmq",instance="a",cause="sessionExpiryLimit"}',
+          values: _x20 5000x30,
+        }
+      - { series: 'process_start_time_seconds{job="robustmq",instance="a"}', values: _x20 1190x30 }
+    alert_rule_test:
+      - { alertname: RobustMQUnreadMessagesDeleted, eval_time: 40m }
+      - alertname: RobustMQUnreadMessagesDeleted
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { job: robustmq, instance: a, cause: sessionExpiryLimit, severity: warning }
+            exp_annotations:
+              summary: "A limit of the server deleted messages before a subscriber read them"
+              description: "Run robust-server losses list, and raise the limit (docs/deleted-messages.md#causes)."
   - interval: 1m
     input_series:
       - { series: 'mqtt_messages_dropped_total{job="robustmq",instance="a",reason="congested"}', values: 0+60x20 }

@@ -85,11 +85,15 @@ groups:
           summary: "Stored messages were lost"
           description: "Run robust-server losses list."
       - alert: RobustMQUnreadMessagesDeleted
-        expr: increase(mqtt_limits_reached_total{job="robustmq",limit="retention"}[15m]) > 0
+        # increase() misses what a node deletes at startup, before its first scrape.
+        expr: >-
+          increase(mqtt_messages_discarded_total{job="robustmq",cause=~"retention|sessionExpiryLimit|deadLetterDeleted"}[15m]) > 0
+          or (mqtt_messages_discarded_total{job="robustmq",cause=~"retention|sessionExpiryLimit|deadLetterDeleted"} > 0
+          and on (instance) time() - process_start_time_seconds{job="robustmq"} < 900)
         labels: { severity: warning }
         annotations:
-          summary: "Retention deleted messages before a subscriber read them"
-          description: "The log names the subscriber. Raise the retention (docs/disks.md#retention)."
+          summary: "A limit of the server deleted messages before a subscriber read them"
+          description: "Run robust-server losses list, and raise the limit (docs/deleted-messages.md#causes)."
       - alert: RobustMQSlowConsumers
         expr: sum(rate(mqtt_messages_dropped_total{job="robustmq",reason=~"congested|queueFull"}[5m])) > 0
         for: 10m

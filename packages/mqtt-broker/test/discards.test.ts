@@ -188,6 +188,32 @@ describe.each([
     },
   );
 
+  it('retention, and does not deliver the messages from a cached page', async () => {
+    await start({ engine });
+    await offline('c', filter);
+    await offline('other', 'jobs/#');
+    await publish(6, ['jobs/1']);
+    await respond(await resume('other'));
+    await emptyLog();
+    expect(await recorded()).toEqual([`${queue} ~6 retention!`]);
+    expect(test.broker.admin.events({ kind: 'limit', limit: 1 })).toMatchObject([{ reason: 'retention' }]);
+    expect(await respond(await resume('c'))).toBe(0);
+  });
+
+  it('a lower retention of its stream, which deletes at once [alone: changes a stream]', async () => {
+    await start({ engine: { streams: ['jobs jobs/#'] } });
+    await offline('c', filter);
+    await publish(6, ['jobs/1']);
+    await pass(30);
+    await publish(1, ['jobs/1']);
+    const createShard = test.storage.createShard.bind(test.storage);
+    test.storage.createShard = (name, { retentionMs: _ms, ...config } = {}) => createShard(name, config); // the journal deletes much later
+    await Promise.all([test.broker.streams.set(['jobs keep=20s jobs/#']), pass(1)]);
+    await test.restart();
+    expect(await respond(await resume('c'))).toBe(1);
+    expect(await recorded()).toEqual([`${queue} 6 operator!`, 'jobs 6 operator!']);
+  });
+
   it('nothing for messages that were delivered and then deleted', async () => {
     await start({ engine: { ...engine, trimIntervalMs: 2000 } });
     await offline('c', filter);
@@ -209,6 +235,35 @@ it('a declared queue records retention without a member, and expiry', async () =
   expect(await recorded()).toEqual([`${GROUP} ~6 retention!`]);
   expect(await respond(await online('c', GROUP))).toBe(0);
   expect(await recorded()).toEqual([`${GROUP} 2 expired!`, `${GROUP} ~6 retention!`]);
+});
+
+it.each([
+  ['delivers', 3, []],
+  ['loses in a restart', 0, [`${GROUP} ~3 retention!`]],
+  ['is deleted with', 0, [`${GROUP} 3 operator!`]],
+])('a queue %s the returned jobs that retention has deleted from the log', async (what, delivered, records) => {
+  await start();
+  await Promise.all([test.broker.admin.shareGroups.declare('g filter=jobs/#'), pass(1)]);
+  const worker = await online('c', GROUP, expiring(0));
+  await publish(3, ['jobs/1']);
+  worker.disconnect();
+  await emptyLog();
+  expect(await recorded()).toEqual([]);
+  if (what === 'loses in a restart') await test.restart();
+  if (what === 'is deleted with') await Promise.all([test.broker.admin.shareGroups.delete('g'), pass(1)]);
+  expect(await respond(await online('c', GROUP))).toBe(delivered);
+  await test.restart();
+  expect(await recorded()).toEqual(records);
+});
+
+it('a stream that starts again at offset 0 is recorded, even if it grows at once [alone: reuses offsets]', async () => {
+  await start({ engine: { streams: ['jobs jobs/#'] } });
+  await offline('c', 'jobs/#');
+  await publish(3, ['jobs/1']);
+  await restartAfter('1s', () => test.storage.deleteShard('mqtt/default/streams/0-jobs'));
+  await publish(5, ['jobs/1']);
+  expect(await recorded()).toEqual(['c ~3 retention!']);
+  expect(await respond(await resume('c'))).toBe(5);
 });
 
 it('UNSUBSCRIBE records the unsent messages that no other filter keeps', async () => {

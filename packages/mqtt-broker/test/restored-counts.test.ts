@@ -19,6 +19,40 @@ function addGaps(storage: ShardStorage): void {
   };
 }
 
+it.each([
+  ['runs', 3],
+  ['runs', 0],
+  ['is down', 3],
+])(
+  'Retention across a restore, while the broker %s, records %i messages [alone: counts records]',
+  async (when, queued) => {
+    await using broker = await TestBroker.start({ engine: { streams: ['logs logs/#'] } });
+    const publish = () => broker.broker.publish({ topicName: 'logs/1', payload: Buffer.from('x'), qos: 1 });
+    const pass = async () => {
+      for (let second = 0; second < 12; second++) await broker.advance('1s');
+    };
+    await publish();
+    const client = await broker.connect({ clientId: 'offline', properties: { sessionExpiryInterval: 3600 } });
+    await client.subscribe('$replay/latest/logs/#', { qos: 1 });
+    client.disconnect();
+    await broker.idle();
+    for (let n = 0; n < queued; n++) await publish();
+    await broker.close();
+    addGaps(broker.storage);
+    await broker.restart();
+    await pass();
+    if (when === 'is down') await broker.close();
+    const describeShard = broker.storage.describeShard.bind(broker.storage);
+    broker.storage.describeShard = async (shard) => {
+      const found = await describeShard(shard);
+      return found.end === RESTORED_END ? { ...found, logStart: RESTORED_END } : found;
+    };
+    if (when === 'is down') await broker.restart();
+    await pass();
+    expect(broker.broker.stats.messagesDiscarded.retention).toBe(queued);
+  },
+);
+
 it('Message counts exclude the offsets that a restore skipped [alone: counts records]', async () => {
   await using broker = await TestBroker.start({ sysIntervalMs: 10_000, engine: { streams: ['logs logs/#'] } });
   const session = { clientId: 'offline', cleanStart: false, properties: { sessionExpiryInterval: 3600 } };

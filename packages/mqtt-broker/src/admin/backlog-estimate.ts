@@ -2,7 +2,7 @@
 // other subscribers, so the first pages are counted, and the rest is extrapolated from evenly spaced pages.
 
 import { nextTurn } from '@robustmq/stdx/pause';
-import type { OffsetRange } from '../log/offset-ranges.js';
+import { countOffsets, type OffsetRange } from '../log/offset-ranges.js';
 import { expiryNow } from '../protocol/outgoing-message.js';
 import type { BacklogCounterDeps, MessageCount, StoredBacklog } from './backlog-counter.js';
 import { inspectRecords } from './message-inspection.js';
@@ -41,7 +41,10 @@ export async function estimateBacklog(part: StoredBacklog, deps: BacklogCounterD
   return { messages, oldestAtMs, isExact: false };
 }
 
-/** Returns the number of the page's records within the ranges, and the publish times of those that are queued. */
+/**
+ * Returns the publish times of the page's queued messages, and the part of recordsIn() that it covers. That is more than
+ * its records where compaction has deleted some.
+ */
 async function readFirstPage({ shard, ranges, includes }: StoredBacklog, deps: BacklogCounterDeps) {
   const [first, end] = [ranges[0]?.from ?? 0, ranges.at(-1)?.to ?? 0];
   const { records, next } = await inspectRecords(deps, { shard, offset: first }, end - first);
@@ -53,7 +56,7 @@ async function readFirstPage({ shard, ranges, includes }: StoredBacklog, deps: B
       ? message.publishedAtMs
       : [],
   );
-  return { times, records: inside.length, next };
+  return { times, records: countOffsets(near, { from: first, to: next }, deps.counter.gapsOf(shard)), next };
 }
 
 const startingAt = (part: StoredBacklog, offset: number): StoredBacklog => ({

@@ -50,10 +50,17 @@ export function below({ stored }: BacklogSnapshot, ends: readonly StoredAt[]): B
 
 /** The messages that no member has acknowledged. Only the group coordinator has them. */
 export function groupBacklog(backlog: ShareBacklog): BacklogSnapshot {
-  const { unread, assigned, inMemory } = backlog.contents();
+  const contents = backlog.contents();
+  return {
+    inMemory: contents.inMemory,
+    stored: [...atPositions(contents.assigned), ...unreadGroupBacklog(backlog, contents)],
+  };
+}
+
+/** The messages that a group has yet to read from the log. */
+export function unreadGroupBacklog(backlog: ShareBacklog, { unread, assigned } = backlog.contents()): StoredBacklog[] {
   const assignedKeys = new Set(assigned.map(keyOf));
-  const isUnread: Includes = (message, at) => backlog.isQueued(message, at) && !assignedKeys.has(keyOf(at));
-  return { inMemory, stored: [...atPositions(assigned), ...inRanges(unread, isUnread)] };
+  return inRanges(unread, (message, at) => backlog.isQueued(message, at) && !assignedKeys.has(keyOf(at)));
 }
 
 /** What a queue loses when it is deleted, or when it changes to `keptFilter`. */

@@ -8,8 +8,8 @@ import type { StoredAt } from '../log/message-position.js';
 import { containsOffset, countOffsets, type OffsetRange } from '../log/offset-ranges.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import { TopicTrie } from '../routing/topic-trie.js';
-import type { BacklogSnapshot, StoredBacklog } from './backlog-counter.js';
-import { inspectRecords, type LogInspectionDeps, READ_RECORDS_MAX } from './message-inspection.js';
+import type { BacklogCounterDeps, BacklogSnapshot, StoredBacklog } from './backlog-counter.js';
+import { inspectRecords, READ_RECORDS_MAX } from './message-inspection.js';
 
 export interface DeletedBacklog extends BacklogSnapshot {
   /** Each message matches one of these. Undefined if any topic may occur. */
@@ -34,7 +34,7 @@ export interface QueueTally {
 const BUDGET = { ms: 5_000, pages: 1_000 } as const;
 
 export class DeletedQueueCounter {
-  readonly #deps: LogInspectionDeps;
+  readonly #deps: BacklogCounterDeps;
   readonly #tallies: readonly QueueTally[];
   readonly #byFilter = new TopicTrie<QueueTally[]>();
   readonly #unfiltered: QueueTally[] = [];
@@ -48,7 +48,7 @@ export class DeletedQueueCounter {
   #pagesLeft: number;
 
   /** `tallies` are in the order of their deletion. */
-  constructor(deps: LogInspectionDeps, tallies: readonly QueueTally[]) {
+  constructor(deps: BacklogCounterDeps, tallies: readonly QueueTally[]) {
     this.#deps = deps;
     this.#tallies = tallies;
     this.#slice = new SharedTimeSlice(deps.clock);
@@ -135,7 +135,8 @@ export class DeletedQueueCounter {
   #estimate(tally: QueueTally): void {
     for (const { shard, ranges } of tally.backlog.stored)
       for (const { from, to } of at(this.#unread, shard)) {
-        const messages = countOffsets(ranges, { from: Math.max(from, tally.recordedTo[shard] ?? 0), to });
+        const window = { from: Math.max(from, tally.recordedTo[shard] ?? 0), to };
+        const messages = countOffsets(ranges, window, this.#deps.counter.gapsOf(shard));
         tally.messages += messages;
         tally.isExact &&= messages === 0;
       }

@@ -235,7 +235,7 @@ export class DeletionPreview {
 }
 
 /** Yields every queue of this broker with its name. */
-export function* allBacklogs({
+function* allBacklogs({
   sessions,
   shares,
   log,

@@ -10,7 +10,6 @@ import { type CurrentPermissions, identityOf } from '../access/policy-permission
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { shareName } from '../delivery/subscriber-queue.js';
 import type { StoredAt } from '../log/message-position.js';
-import type { ResolvedStreamPolicy } from '../log/stream-config-parser.js';
 import { DISCARD_CAUSES, type DiscardCause, isDiscardCause } from '../losses/discard.js';
 import type { DiscardRecorder } from '../losses/discard-recorder.js';
 import { topicMatches } from '../protocol/topic-filter.js';
@@ -18,16 +17,9 @@ import type { ActiveSubscription, Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
 import type { AbandonedBacklog, GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
-import {
-  BacklogCounter,
-  type BacklogSnapshot,
-  isEmptyBacklog,
-  type MessageCount,
-  type StoredBacklog,
-} from './backlog-counter.js';
+import { type BacklogSnapshot, isEmptyBacklog, type MessageCount, type StoredBacklog } from './backlog-counter.js';
 import { recordsIn } from './backlog-estimate.js';
 import {
-  below,
   inflightBacklog,
   narrowed,
   purgedBacklog,
@@ -37,14 +29,13 @@ import {
   unreadBacklog,
 } from './backlog-snapshots.js';
 import { type DeletedBacklog, DeletedQueueCounter, type QueueTally } from './deleted-queue-counter.js';
-import { allBacklogs, type DeletionPreviewDeps, endsWithConnection } from './deletion-preview.js';
-import { findExpiring } from './retention-change.js';
+import { type DeletionPreviewDeps, endsWithConnection } from './deletion-preview.js';
 import type { RetentionMonitor } from './retention-monitor.js';
 
 interface DeletionRecorderDeps extends Omit<DeletionPreviewDeps, 'delayedStore'> {
   readonly discards: DiscardRecorder;
-  readonly cluster: Pick<ClusterFacade, 'epoch' | 'firstListed' | 'listed' | 'isSettled'>;
-  readonly retention: Pick<RetentionMonitor, 'recordedTo' | 'markRecorded'>;
+  readonly cluster: Pick<ClusterFacade, 'listed' | 'isSettled'>;
+  readonly retention: Pick<RetentionMonitor, 'recordedTo' | 'heldBy'>;
   readonly sessionExpirySecondsMax: number;
   readonly groups: Pick<GroupCoordinator, 'explainRemoval'>;
   readonly permissions: Pick<CurrentPermissions, 'snapshot'>;
@@ -67,7 +58,7 @@ interface DeletedQueue extends QueueTally {
 const UNCOUNTED = { rangesMax: 1_500_000, perQueue: 15 } as const;
 /** An UNSUBSCRIBE copies at most this many of the remaining subscriptions. */
 const COPIED_SUBSCRIPTIONS_MAX = 100;
-/** The longest delay of a response, a stream change or the shutdown. */
+/** The longest delay of a response or the shutdown. */
 const WAIT_MS_MAX = 1_000;
 /** A peer's clock may be this far ahead. The log end, which is read just after a deletion, is the closer bound. */
 const CLOCK_SKEW_MS = 250;
@@ -132,12 +123,20 @@ export class DeletionRecorder {
   beforeGroupEnds(backlog: ShareBacklog, reason: Reason): void {
     const { filter } = backlog.name;
     const undispatched = this.#undispatched(matching(filter));
-    this.#add(reason, backlog.shareName, { ...purgedBacklog(backlog, undefined), filters: [filter], undispatched });
+    this.#add(reason, backlog.shareName, { ...this.#lostWith(backlog, undefined), filters: [filter], undispatched });
   }
 
   beforeQueuePurged(backlog: ShareBacklog, keptFilter: string | undefined): void {
     const cause = keptFilter === undefined ? 'the queue was deleted' : 'the filter of the queue was changed';
-    this.#add(cause, backlog.shareName, purgedBacklog(backlog, keptFilter));
+    this.#add(cause, backlog.shareName, this.#lostWith(backlog, keptFilter));
+  }
+
+  /** Includes the messages that retention has deleted, but that the group would still have delivered from memory. */
+  #lostWith(backlog: ShareBacklog, keptFilter: string | undefined): BacklogSnapshot {
+    const { retention } = this.#deps;
+    const { inMemory, stored } = purgedBacklog(backlog, keptFilter);
+    const held = retention.heldBy(backlog).filter(({ shard, offset }) => offset < (retention.recordedTo[shard] ?? 0));
+    return { inMemory: inMemory + held.length, stored };
   }
 
   /** Members may have received some messages after the cursor, and the log may have been trimmed past it. */
@@ -208,29 +207,6 @@ export class DeletionRecorder {
     this.#rules = permissions.snapshot?.();
     if (rules === undefined) return;
     this.#earlierRules = [...this.#earlierRules, { rules, ends: [...ends()] }].slice(-RULE_VERSIONS_MAX);
-  }
-
-  /** Counts what these streams would delete. The returned function records it. Errors: StorageError. */
-  async prepareRetention(streams: readonly ResolvedStreamPolicy[]): Promise<() => void> {
-    const { log, cluster, retention, discards } = this.#deps;
-    const expiring = (await findExpiring(streams, log)).filter(({ messages }) => messages > 0);
-    if (expiring.length === 0) return () => {};
-    const backlogs: [string, BacklogSnapshot][] = [];
-    await forEachTimeSliced(log.clock, allBacklogs(this.#deps), ([name, whole]) => {
-      const backlog = below(whole, expiring);
-      if (!isEmptyBacklog(backlog)) backlogs.push([name, backlog]);
-    });
-    const counter = new BacklogCounter(log, WAIT_MS_MAX);
-    const counts = new Map<string, MessageCount>();
-    for (const [name, backlog] of backlogs) counts.set(name, await counter.count(backlog));
-    return () => {
-      if (cluster.firstListed === cluster.epoch)
-        for (const one of expiring) this.#record('the retention of the stream was lowered', one.stream, one);
-      for (const [name, count] of counts)
-        this.#record('they were queued in a stream whose retention was lowered', name, count);
-      for (const one of expiring) retention.markRecorded(one);
-      void discards.flush();
-    };
   }
 
   /** Resolves when all deletions so far are recorded, or after a second. */

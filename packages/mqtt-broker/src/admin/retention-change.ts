@@ -33,8 +33,7 @@ export async function findExpiring(
     if (!isShorter && !isSmaller) continue;
     const id = at(ids, shard);
     const { logStart, end } = await storage.describeShard(id);
-    counter.count(shard, logStart, end); // starts the search for offset gaps
-    await counter.settled();
+    await counter.locateGaps(shard, { from: logStart, to: end });
     const byAge = isShorter ? await storage.offsetAtTime(id, clock.wallTime() - next.retentionMs) : logStart;
     const size = isSmaller ? (await new StreamQueries(deps).list()).find((one) => one.name === name) : undefined;
     const { messages = 0, bytes = Number.POSITIVE_INFINITY } = size ?? { bytes: 0 };

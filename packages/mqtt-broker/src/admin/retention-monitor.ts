@@ -5,6 +5,7 @@
 // Invariants:
 //   - What any queue of this broker has lost below `recordedTo` is recorded. Above it, a reader that skips deleted
 //     records reports them itself, because they then leave its ranges.
+//     The exception are the messages that a group holds in memory (heldBy()), because it still delivers them.
 //   - This broker's checkpoint (losses/retention-checkpoints.ts) is updated before the log is trimmed, and that of a
 //     stopped broker is evaluated. Otherwise a trim would pass for retention.
 
@@ -17,23 +18,32 @@ import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
+import { QUEUE_MEMBER } from '../delivery/share-group-member.js';
 import { TopK } from '../diagnostics/top-k.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { MessageShards } from '../log/message-shards.js';
 import { countOffsets, type OffsetRange } from '../log/offset-ranges.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
-import type { DiscardRecorder } from '../losses/discard-recorder.js';
+import type { DiscardRecorder, DiscardReport } from '../losses/discard-recorder.js';
 import type { QueuedSpan, RetentionCheckpoints } from '../losses/retention-checkpoints.js';
 import type { Session } from '../session/session.js';
 import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
-import { type BacklogSnapshotDeps, groupBacklog, sessionBacklog } from './backlog-snapshots.js';
+import type { BacklogCounterDeps, StoredBacklog } from './backlog-counter.js';
+import { type BacklogSnapshotDeps, groupBacklog, sessionBacklog, unreadGroupBacklog } from './backlog-snapshots.js';
 import type { DeadLetterIndex } from './dead-letter-index.js';
 
 interface RetentionMonitorDeps {
-  readonly log: BacklogSnapshotDeps;
+  readonly log: BacklogSnapshotDeps & BacklogCounterDeps;
+  readonly reader: Pick<CachedPageReader, 'forgetBelow'>;
+  readonly limitReporter: Pick<LimitViolationReporter, 'report'>;
   readonly logger: Logger;
-  readonly shards: Pick<MessageShards, 'starts' | 'trimmed'>;
-  readonly cluster: Pick<ClusterFacade, 'epoch' | 'firstListed' | 'listed' | 'isListed' | 'isSettled' | 'allSupport'>;
+  readonly shards: Pick<MessageShards, 'starts' | 'ends' | 'trimmed'>;
+  readonly cluster: Pick<
+    ClusterFacade,
+    'epoch' | 'firstListed' | 'listed' | 'isListed' | 'isSettled' | 'allSupport' | 'admitsPeers'
+  >;
   readonly sessions: () => Iterable<Session>;
   /** The groups that have a cursor. */
   readonly groups: () => Iterable<ShareBacklog>;
@@ -49,6 +59,12 @@ interface WatchedQueue extends Pick<QueuedSpan, 'queue' | 'cause'> {
   /** By shard, an offset below which the queue has no message. It is cheaper than parts(). */
   readonly lowest: readonly number[];
   parts(): Parts;
+  held?(): readonly StoredAt[];
+}
+
+/** A session or a share group. */
+interface MessageQueue extends WatchedQueue {
+  parts(): readonly StoredBacklog[];
 }
 
 const POLL_MS = 5_000;
@@ -58,6 +74,8 @@ const PAUSE = { factor: 50, msMax: 60_000 } as const;
 const WAIT_MS_MAX = { trim: 10_000, close: 1_000 } as const;
 /** The queues that a checkpoint names, in all shards together. */
 const NAMED_MAX = 256;
+/** Bounds the size of a checkpoint. The longest gaps are kept. */
+const SPAN_GAPS_MAX = 8;
 const WHILE_DOWN = 'the retention limit was reached while a broker was down';
 const NOT_KEPT = 'the stream or storage did not survive a restart';
 
@@ -73,12 +91,18 @@ export class RetentionMonitor {
   readonly #departed: { readonly queue: string; readonly parts: Parts; readonly recordedTo: readonly number[] }[] = [];
   /** The broker list when the checkpoints of stopped brokers were last evaluated. */
   #evaluatedFor: string | undefined;
+  /** By shard. */
+  readonly #endsAtStartup: readonly number[];
   #hasCheckpoint = false;
+  /** Whether the checkpoint names deleted messages, which the next broker would record. */
+  #isOutdated = false;
   #pending = 0;
   #nextPollMs = 0;
 
   constructor(deps: RetentionMonitorDeps) {
     this.#deps = deps;
+    this.#endsAtStartup = [...deps.shards.ends];
+    void this.#locateGaps();
   }
 
   /** By shard. */
@@ -89,16 +113,68 @@ export class RetentionMonitor {
     return this.#recordedTo;
   }
 
-  /** Notes that what the queues lose below this position is recorded. */
-  markRecorded({ shard, offset }: StoredAt): void {
-    if (offset > at(this.recordedTo, shard)) this.#recordedTo = this.recordedTo.with(shard, offset);
+  /**
+   * Records a deletion that this broker has made below `starts`, which are by shard. `record` gets each queue that has
+   * lost messages, and the result of countBelow() for it.
+   */
+  recordTrim(starts: readonly number[], record: (queue: string, offsets: number) => void): Promise<void> {
+    return this.#run(async () => {
+      this.#forgetBelow(starts);
+      await forEachTimeSliced(this.#deps.log.clock, this.queues(), ({ queue, parts }) => {
+        const offsets = this.countBelow(parts(), starts);
+        if (offsets > 0) record(queue, offsets);
+      });
+      this.#markRecorded(starts);
+      this.#isOutdated = true;
+    });
+  }
+
+  /** Returns an upper bound of the messages below `starts` that are not recorded yet. */
+  countBelow(parts: Parts, starts: readonly number[], recordedTo = this.recordedTo): number {
+    const { counter } = this.#deps.log;
+    return parts.reduce((sum, { shard, ranges }) => {
+      const window = { from: recordedTo[shard] ?? 0, to: starts[shard] ?? 0 };
+      return sum + countOffsets(ranges, window, counter.gapsOf(shard));
+    }, 0);
+  }
+
+  /** Returns the messages that a group delivers from memory, even if the log loses them. */
+  heldBy(backlog: ShareBacklog): readonly StoredAt[] {
+    return this.#keepsAssigned(backlog) ? backlog.contents().assigned : [];
+  }
+
+  /** Other groups read their assigned messages again when a shard or their last member moves to another broker. */
+  #keepsAssigned({ group }: ShareBacklog): boolean {
+    return !this.#deps.cluster.admitsPeers || group.members.some(({ session }) => session === QUEUE_MEMBER);
+  }
+
+  #forgetBelow(starts: readonly number[]): void {
+    for (const [shard, offset] of starts.entries()) this.#deps.reader.forgetBelow({ shard, offset });
+  }
+
+  #markRecorded(starts: readonly number[]): void {
+    this.#recordedTo = this.recordedTo.map((offset, shard) => Math.max(offset, starts[shard] ?? 0));
+  }
+
+  /** Records a loss that no reader has noticed. */
+  #record(loss: DiscardReport): void {
+    const { queue: consumer, cause, messages: records } = loss;
+    if (records === 0) return;
+    this.#deps.discards.record({ ...loss, isExact: false });
+    if (cause === 'retention') this.#deps.limitReporter.report('retention', { consumer, records });
+  }
+
+  /** A gap must be located while the records around it exist. Never rejects. */
+  async #locateGaps(): Promise<void> {
+    const { counter, endOf } = this.#deps.log;
+    await Promise.all(this.recordedTo.map((from, shard) => counter.locateGaps(shard, { from, to: endOf(shard) })));
   }
 
   /** Without a queue, this broker lagged so far that it never matched the messages. */
   onSkipped(queue: string | undefined, { shard, offset: from, to }: UnreadRange): void {
     const { discards, log, shards } = this.#deps;
     if (queue === undefined && !shards.trimmed.has(shard)) return; // most messages of a stream are in no queue
-    const messages = countOffsets([{ from, to }], { from: at(this.recordedTo, shard), to });
+    const messages = countOffsets([{ from, to }], { from: at(this.recordedTo, shard), to }, log.counter.gapsOf(shard));
     discards.record({ queue: queue ?? at(log.ids, shard), cause: 'retention', messages, isExact: false });
   }
 
@@ -143,18 +219,19 @@ export class RetentionMonitor {
   }
 
   async #checkDeparted(): Promise<void> {
-    const { log, discards } = this.#deps;
+    const { log } = this.#deps;
     const departed = this.#departed.splice(0);
     const starts = await this.#logStarts((shard) =>
       departed.some(({ parts }) => parts.some((one) => one.shard === shard)),
     );
     await forEachTimeSliced(log.clock, departed, ({ queue, parts, recordedTo }) =>
-      discards.record({ queue, cause: 'retention', messages: countBetween(parts, recordedTo, starts), isExact: false }),
+      this.#record({ queue, cause: 'retention', messages: this.countBelow(parts, starts, recordedTo) }),
     );
   }
 
   async #check(purpose: 'poll' | 'checkpoint'): Promise<void> {
     const { log, cluster, offlineIndex, deadLetters, checkpoints } = this.#deps;
+    await this.#locateGaps();
     if (offlineIndex.isScanning) return; // until then, every restored queue seems to hold the whole log
     const isFirst = cluster.firstListed === cluster.epoch;
     if (isFirst && cluster.isSettled) await this.#evaluateStopped();
@@ -162,61 +239,93 @@ export class RetentionMonitor {
     const needed = purpose === 'poll' ? this.#needed : [];
     const lowest = (shard: number) => Math.max(needed[shard] ?? 0, at(this.recordedTo, shard));
     const isWatched = (shard: number) => lowest(shard) < log.endOf(shard);
-    if (!log.ids.some((_, shard) => isWatched(shard))) return;
+    if (!this.#isOutdated && !log.ids.some((_, shard) => isWatched(shard))) return;
     if (isFirst) await deadLetters.update(this.#closed.signal);
     const starts = (await this.#logStarts(isWatched)).map((start, shard) => Math.min(start, log.endOf(shard)));
-    if (purpose === 'poll' && this.#hasCheckpoint && starts.every((start, shard) => start <= lowest(shard))) return;
+    const isCurrent = this.#hasCheckpoint && !this.#isOutdated;
+    if (purpose === 'poll' && isCurrent && starts.every((start, shard) => start <= lowest(shard))) return;
     const letters = (await deadLetters.pending(this.recordedTo)).map(({ queue, ...part }): WatchedQueue => {
       const lowest = Object.assign([], { [part.shard]: at(part.ranges, 0).from });
       return { queue, cause: 'deadLetterDeleted', lowest, parts: () => [part] };
     });
-    const spans = await this.#pass(this.#queues(letters), starts);
+    const { spans, held } = await this.#pass(this.#watched(letters), starts);
+    this.#isOutdated = true; // until it is written
     // A broker of release 0.4 would trim the log without evaluating the checkpoint.
-    await checkpoints.write(cluster.allSupport('retentionCheckpoints') ? spans : []);
+    await checkpoints.write(cluster.allSupport('retentionCheckpoints') ? [...held, ...spans] : []);
+    this.#isOutdated = held.length > 0;
     this.#hasCheckpoint = true;
   }
 
-  /** Records what the queues have lost below `starts`, and returns the next checkpoint. */
-  async #pass(queues: Iterable<WatchedQueue>, starts: readonly number[]): Promise<QueuedSpan[]> {
-    const { log, discards, shards } = this.#deps;
+  /** Records what the queues have lost below `starts`, and returns the parts of the next checkpoint. */
+  async #pass(
+    queues: Iterable<WatchedQueue>,
+    starts: readonly number[],
+  ): Promise<Record<'spans' | 'held', QueuedSpan[]>> {
+    const { log, shards } = this.#deps;
     const beganMs = log.clock.now();
     const ends = starts.map((_, shard) => log.endOf(shard));
     const namedMax = Math.ceil(NAMED_MAX / starts.length);
     const oldest = starts.map(() => new TopK<QueuedSpan>(namedMax + 1, (one, other) => one.from - other.from));
     let hasQueues = false;
-    await forEachTimeSliced(log.clock, queues, ({ queue, cause, lowest, parts }) => {
+    const held: QueuedSpan[] = [];
+    this.#forgetBelow(starts);
+    await forEachTimeSliced(log.clock, queues, (watched) => {
+      const { queue, cause, lowest, parts } = watched;
       hasQueues = true;
       const { recordedTo } = this;
       if (starts.some((start, shard) => Math.max(lowest[shard] ?? start, at(recordedTo, shard)) < start))
-        discards.record({ queue, cause, messages: countBetween(parts(), recordedTo, starts), isExact: false });
+        this.#record({ queue, cause, messages: this.countBelow(parts(), starts) });
+      if (held.length < NAMED_MAX) held.push(...this.#heldSpans(watched, starts));
       for (const [shard, to] of ends.entries()) {
         const from = Math.max(lowest[shard] ?? to, at(starts, shard));
         if (from < to) at(oldest, shard).offer({ shard: at(log.ids, shard), queue: shortText(queue), cause, from, to });
       }
     });
-    for (const [shard, offset] of starts.entries()) this.markRecorded({ shard, offset });
+    this.#markRecorded(starts);
     this.#needed = ends.map((end, shard) => at(oldest, shard).items[0]?.from ?? end);
     this.#nextPollMs = Math.max(
       this.#nextPollMs,
       beganMs + Math.min(PAUSE.msMax, PAUSE.factor * (log.clock.now() - beganMs)),
     );
-    return oldest.flatMap(({ items }, shard): QueuedSpan[] => {
+    const spans = oldest.flatMap(({ items }, shard): QueuedSpan[] => {
       const [id, from] = [at(log.ids, shard), items[namedMax]?.from ?? at(ends, shard)];
       // Most messages of a stream are in no queue.
       const hasOthers = items.length > namedMax || (hasQueues && shards.trimmed.has(shard));
       return [
         ...items.slice(0, namedMax),
         ...(hasOthers ? [{ shard: id, queue: id, cause: 'retention', from } as const] : []),
-      ];
+      ].map((span) => withGaps(span, log.counter.gapsOf(shard)));
+    });
+    return { spans, held };
+  }
+
+  /** A restart loses the deleted messages that a group holds. A span of their number, below the log start, says so. */
+  #heldSpans({ queue, cause, lowest, held }: WatchedQueue, starts: readonly number[]): QueuedSpan[] {
+    if (held === undefined || starts.every((start, shard) => (lowest[shard] ?? start) >= start)) return [];
+    const positions = held();
+    return starts.flatMap((to, shard) => {
+      const from = to - positions.filter((one) => one.shard === shard && one.offset < to).length;
+      return from < to ? { shard: at(this.#deps.log.ids, shard), queue: shortText(queue), cause, from, to } : [];
     });
   }
 
-  *#queues(letters: readonly WatchedQueue[]): Generator<WatchedQueue> {
+  *#watched(letters: readonly WatchedQueue[]): Generator<WatchedQueue> {
+    yield* letters;
+    yield* this.queues();
+  }
+
+  /** Yields the queues of this broker, with the messages that they can lose to retention. */
+  *queues(): Generator<MessageQueue> {
     const { sessions, groups, log, cluster } = this.#deps;
     const cause = 'retention';
-    yield* letters;
     for (const backlog of cluster.firstListed === cluster.epoch ? groups() : [])
-      yield { queue: backlog.shareName, cause, lowest: backlog.cursors(), parts: () => groupBacklog(backlog).stored };
+      yield {
+        queue: backlog.shareName,
+        cause,
+        lowest: backlog.cursors(),
+        parts: () => (this.#keepsAssigned(backlog) ? unreadGroupBacklog(backlog) : groupBacklog(backlog).stored),
+        held: () => this.heldBy(backlog),
+      };
     for (const session of sessions()) {
       const replays = log.replays.allOf(session);
       if (session.durable === undefined && replays.length === 0) continue;
@@ -243,20 +352,23 @@ export class RetentionMonitor {
         ),
       );
       const starts = this.recordedTo.map((known, shard) => Math.max(known, described[shard]?.logStart ?? 0));
+      this.#forgetBelow(starts.map((start, shard) => Math.min(start, log.endOf(shard))));
       let lost = 0;
-      for (const { shard: id, queue, cause, from, to } of spans) {
+      for (const { shard: id, queue, cause, from, to, gaps } of spans) {
         const shard = log.ids.map(String).indexOf(id);
         // A memory stream that is removed leaves no shard, and one that moves to disk starts again at offset 0.
-        const isGone = to !== undefined && to > (described[shard]?.end ?? 0);
+        // New messages may have passed its old end by now. Only a peer can have written after this broker's startup.
+        const end = cluster.admitsPeers ? described[shard]?.end : this.#endsAtStartup[shard];
+        const isGone = to !== undefined && to > (end ?? 0);
         const lostTo = isGone ? to : Math.min(to ?? Number.POSITIVE_INFINITY, starts[shard] ?? 0);
-        const messages = Math.max(0, lostTo - from);
+        const range = { from, to: lostTo };
+        const messages = countOffsets([range], range, gaps ?? log.counter.gapsOf(shard));
         const details = isGone || described[shard]?.config.durability?.kind === 'memory' ? NOT_KEPT : WHILE_DOWN;
         lost += messages;
-        discards.record({ queue, cause, messages, isExact: false, ...(cause === 'retention' && { details }) });
+        this.#record({ queue, cause, messages, ...(cause === 'retention' && { details }) });
       }
       await discards.flush();
-      if (lost > 0 && cluster.listed.length === 1 && !this.#hasCheckpoint)
-        for (const [shard, offset] of starts.entries()) this.markRecorded({ shard, offset });
+      if (lost > 0 && cluster.listed.length === 1 && !this.#hasCheckpoint) this.#markRecorded(starts);
       return lost;
     });
     this.#evaluatedFor = listed;
@@ -273,8 +385,7 @@ export class RetentionMonitor {
   }
 }
 
-const countBetween = (parts: Parts, from: readonly number[], to: readonly number[]): number =>
-  parts.reduce(
-    (sum, { shard, ranges }) => sum + countOffsets(ranges, { from: from[shard] ?? 0, to: to[shard] ?? 0 }),
-    0,
-  );
+function withGaps(span: QueuedSpan, known: readonly OffsetRange[]): QueuedSpan {
+  const gaps = known.filter(({ to }) => to > span.from).sort((a, b) => b.to - b.from - (a.to - a.from));
+  return gaps.length === 0 ? span : { ...span, gaps: gaps.slice(0, SPAN_GAPS_MAX) };
+}

@@ -3,6 +3,7 @@
 import { DeletionPreview } from '../admin/deletion-preview.js';
 import { disconnectClient } from '../admin/disconnect-client.js';
 import { EngineQueries } from '../admin/engine-queries.js';
+import { prepareLowerRetention } from '../admin/lower-retention.js';
 import { OfflineSessions } from '../admin/offline-sessions.js';
 import { rewindClient } from '../admin/rewind-client.js';
 import { ShareGroupAdmin } from '../admin/share-group-admin.js';
@@ -61,7 +62,7 @@ export function createAdminComponents(
     follower,
     writesSettled,
     catchUp: () => catchUp.all(),
-    prepareRetention: (policies) => deletions.prepareRetention(policies),
+    prepareRetention: (policies) => prepareLowerRetention(policies, deps),
   });
   // Reports and configures the share groups.
   const shareGroups = new ShareGroupAdmin({

@@ -143,6 +143,8 @@ export function createQueueComponents(
   // Finds the queued messages and dead letters that retention has deleted.
   const retention: RetentionMonitor = new RetentionMonitor({
     log,
+    reader,
+    limitReporter: deps.limitReporter,
     logger,
     shards,
     cluster,

@@ -59,6 +59,8 @@ export class CachedPageReader {
   /** By shard and consumer. */
   readonly #kept = new LRUCache<string, CachedPage & { readonly untilMs: number }>({ max: KEPT_PAGES.max });
   readonly #reads: ReadCoalescer[] = [];
+  /** By shard. See forgetBelow(). */
+  readonly #logStarts: number[] = [];
   readonly #failures: RateLimitedLog;
   readonly counter: RecordCounter;
   bytesRead = 0;
@@ -95,10 +97,27 @@ export class CachedPageReader {
    */
   async read(shard: number, range: MessageRange): Promise<MessagePage> {
     const { from } = range;
+    if (from < this.#logStartOf(shard)) return this.#skipDeleted(shard, range, this.#logStartOf(shard));
     const cached = this.#takeKept(shard, range) ?? this.#cachedPage(shard, from);
     if (cached !== undefined) return pageFrom(cached, from);
     this.#reads[shard] ??= new ReadCoalescer((wanted) => this.#readPage(shard, wanted));
-    return await this.#reads[shard].read(range);
+    const page = await this.#reads[shard].read(range);
+    const logStart = this.#logStartOf(shard);
+    return from < logStart && !page.isDeleted ? this.#skipDeleted(shard, range, logStart) : page;
+  }
+
+  /** Stops returning the cached messages below a log start, so that none is both recorded as deleted and delivered. */
+  forgetBelow({ shard, offset }: StoredAt): void {
+    this.#logStarts[shard] = Math.max(offset, this.#logStartOf(shard));
+  }
+
+  #logStartOf(shard: number): number {
+    return this.#logStarts[shard] ?? 0;
+  }
+
+  #skipDeleted(shard: number, { from, consumer }: MessageRange, logStart: number): MessagePage {
+    this.#limitReporter.report('retention', { consumer, shard: at(this.#shards, shard), records: logStart - from });
+    return { messages: [], next: logStart, isDeleted: true };
   }
 
   /**
@@ -109,7 +128,7 @@ export class CachedPageReader {
     consumer: string,
   ): Promise<OutgoingMessage | undefined> {
     const cached = this.#cache[shard]?.page.messages.find((message) => message.offset === offset);
-    if (cached) return cached.message;
+    if (cached && offset >= this.#logStartOf(shard)) return cached.message;
     const page = await this.read(shard, { from: offset, maxRecords: RESEND_PAGE_RECORDS, consumer });
     const [first] = page.messages;
     return first?.offset === offset ? first.message : undefined;
@@ -160,7 +179,7 @@ export class CachedPageReader {
   }
 
   async #readPage(shard: number, range: MessageRange): Promise<MessagePage> {
-    const { from, maxRecords, maxBytes = PAGE_BYTES, consumer } = range;
+    const { from, maxRecords, maxBytes = PAGE_BYTES } = range;
     const id = at(this.#shards, shard);
     const limits = maxRecords === 1 && this.#followsSmallPage(shard, from) ? READ_AHEAD : { maxRecords, maxBytes };
     try {
@@ -182,8 +201,7 @@ export class CachedPageReader {
       if (error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
       const { logStart, end } = await this.#storage.describeShard(id);
       if (from > end) throw error; // the shard was truncated; cannot resume
-      this.#limitReporter.report('retention', { consumer, shard: id, records: logStart - from });
-      return { messages: [], next: logStart, isDeleted: true };
+      return this.#skipDeleted(shard, range, logStart);
     }
   }
 

@@ -150,12 +150,22 @@ export function containsOffset(ranges: readonly OffsetRange[], offset: number): 
   return false;
 }
 
-/** Counts the offsets of the ranges within a window. The size of a range across a gap is unknown, and counts as 1. */
-export function countOffsets(ranges: readonly OffsetRange[], window: OffsetRange): number {
+/**
+ * Counts the offsets of the ranges within a window, without those in `gaps`, which must not overlap. The size of a range
+ * across an unknown gap cannot be told, and counts as 1.
+ */
+export function countOffsets(
+  ranges: readonly OffsetRange[],
+  window: OffsetRange,
+  gaps: readonly OffsetRange[],
+): number {
   let count = 0;
   for (const range of ranges) {
     const [from, to] = [Math.max(range.from, window.from), Math.min(range.to, window.to)];
-    if (from < to) count += spansGap(from, to) ? 1 : to - from;
+    if (from >= to) continue;
+    let offsets = to - from;
+    for (const gap of gaps) offsets -= Math.max(0, Math.min(to, gap.to) - Math.max(from, gap.from));
+    count += spansGap(0, offsets) ? 1 : offsets;
   }
   return count;
 }

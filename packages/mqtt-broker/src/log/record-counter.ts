@@ -1,6 +1,6 @@
 // Counts the records between two offsets of a message shard, for statistics. The difference of the offsets would
 // include the gap that a restore or a recovery leaves (offset-gaps.ts). Storage does not list gaps, so a background
-// search reads single records to locate them.
+// search reads single records to locate them. It misses short gaps, so a count is an upper bound.
 
 import { at } from '@robustmq/stdx/at';
 import { type Offset, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
@@ -9,6 +9,9 @@ import type { OffsetRange } from './offset-ranges.js';
 
 /** Shorter ranges are not searched. A restore skips this many offsets in four seconds. */
 const SEARCH_OFFSETS_MIN = 2 ** 22;
+
+/** The gaps below the log start that are remembered, because deleted records are counted too. */
+const DELETED_GAPS_MAX = 16;
 
 interface SearchResult {
   readonly logStart: number;
@@ -54,6 +57,17 @@ export class RecordCounter {
     return records;
   }
 
+  /** Returns the gaps that have been located, in ascending order. */
+  gapsOf(shard: number): readonly OffsetRange[] {
+    return (this.#results.get(shard) ?? UNSEARCHED).gaps;
+  }
+
+  /** Resolves when the gaps of a range are located, or the search has failed. */
+  async locateGaps(shard: number, { from, to }: OffsetRange): Promise<void> {
+    this.count(shard, from, to);
+    await this.#searches.get(shard);
+  }
+
   /** Resolves when the running searches have ended. */
   async settled(): Promise<void> {
     await Promise.all(this.#searches.values());
@@ -64,7 +78,9 @@ export class RecordCounter {
     const known = this.#results.get(shard) ?? UNSEARCHED;
     const { logStart, end } = await this.#deps.storage.describeShard(id);
     const found = await this.#gapsIn(id, Math.max(logStart, known.end), end);
-    this.#results.set(shard, { logStart, end, gaps: [...known.gaps.filter(({ to }) => to > logStart), ...found] });
+    const deleted = known.gaps.filter(({ to }) => to <= logStart).length;
+    const kept = known.gaps.slice(Math.max(0, deleted - DELETED_GAPS_MAX));
+    this.#results.set(shard, { logStart, end, gaps: [...kept, ...found] });
   }
 
   /** Gaps are far longer than the records between them, so the middle of a range with gaps is in a gap. */

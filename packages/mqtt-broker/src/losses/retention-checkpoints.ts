@@ -6,6 +6,7 @@
 // An entry without `to` stands for all other queues of its shard, and for messages after the checkpoint.
 
 import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import type { OffsetRange } from '../log/offset-ranges.js';
 
 export interface QueuedSpan {
   readonly shard: string;
@@ -13,6 +14,8 @@ export interface QueuedSpan {
   readonly cause: 'retention' | 'deadLetterDeleted';
   readonly from: number;
   readonly to?: number;
+  /** The offsets after `from` that a restore has skipped. They cannot be located once retention has passed them. */
+  readonly gaps?: readonly OffsetRange[];
 }
 
 /** All methods reject with MetaError. */

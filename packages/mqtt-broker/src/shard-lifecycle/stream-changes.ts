@@ -57,8 +57,8 @@ export interface StreamChangesDeps extends JoinedShards {
   readonly writesSettled: () => Promise<unknown>;
   /** Resolves when this broker has dispatched up to the current log ends. */
   readonly catchUp: () => Promise<void>;
-  /** Counts the messages that the retention of these streams deletes, and returns a function that records them. */
-  readonly prepareRetention: (streams: StreamSet['streams']) => Promise<() => void>;
+  /** Counts the messages that are too old for these streams, and returns a function that deletes and records them. */
+  readonly prepareRetention: (streams: StreamSet['streams']) => Promise<() => Promise<void>>;
 }
 
 const RETRY_MS = 500;
@@ -85,7 +85,7 @@ export class StreamChanges implements StreamControl {
   #state: 'new' | 'open' | 'closed' = 'new';
   readonly #checks = new SerialQueue();
   #isQueued = false;
-  #recordDeletion: (() => void) | undefined;
+  #deleteExpired: (() => Promise<void>) | undefined;
   #retry: Timer | undefined;
   #watch: PrefixWatcher | undefined;
 
@@ -278,10 +278,10 @@ export class StreamChanges implements StreamControl {
     }
     // No broker lowers a retention until all have prepared, so the messages can still be read.
     if (plan.change?.stage === 'prepare')
-      this.#recordDeletion = await this.#deps.prepareRetention(plan.change.to.streams);
+      this.#deleteExpired = await this.#deps.prepareRetention(plan.change.to.streams);
+    if (plan.change?.stage === 'switch') await this.#deleteExpired?.();
+    if (plan.change?.stage !== 'prepare') this.#deleteExpired = undefined;
     await this.#openShards(plan);
-    if (plan.change?.stage === 'switch') this.#recordDeletion?.();
-    if (plan.change?.stage !== 'prepare') this.#recordDeletion = undefined;
     if (this.#state !== 'open') return;
     shards.route(plan);
     index.forgetMatches('#');
