@@ -9,8 +9,15 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
-import type { Claim, ShardConfig, ShardId } from '@robustmq/storage-adapter';
-import { configChange, StorageError } from '@robustmq/storage-adapter';
+import {
+  type Claim,
+  configChange,
+  type ReclaimRequest,
+  type ShardConfig,
+  type ShardId,
+  type ShardSpace,
+  StorageError,
+} from '@robustmq/storage-adapter';
 import { StoredProducers } from './batch/producer-table.js';
 import { NodeReplication } from './cluster/replication-wiring.js';
 import { JournalDisk } from './disk/journal-disk.js';
@@ -29,6 +36,7 @@ import { RetentionScheduler } from './retention/retention-scheduler.js';
 import { Scrubber } from './retention/scrubber.js';
 import { SegmentRepair } from './retention/segment-repair.js';
 import { ShardTrimmer } from './retention/shard-trimmer.js';
+import { SpaceReclaimer } from './retention/space-reclaimer.js';
 import { KeyTagIndexCache } from './secondary-index/key-tag-index-cache.js';
 import { KeyTagReader } from './secondary-index/key-tag-reader.js';
 import { IndexCache } from './segment/index-cache.js';
@@ -103,6 +111,7 @@ export class JournalEngine {
   readonly tiered: TieredSegmentReader;
   /** Undefined without an object store. */
   readonly tierer: TieringScheduler | undefined;
+  readonly #reclaimer: SpaceReclaimer;
   readonly #deps: JournalEngineDeps;
   readonly #objects: AbortableStore | undefined;
 
@@ -136,6 +145,7 @@ export class JournalEngine {
     // Retention, compaction and tiering.
     this.trimmer = new ShardTrimmer({ clock, logger, disks, files, indexes, registry, reader, tier });
     this.compactor = this.#newCompactor();
+    this.#reclaimer = this.#newReclaimer();
     const { roller, trimmer, compactor } = this;
     this.retentionRounds = new RetentionScheduler(options, { clock, logger, shards, roller, trimmer, compactor });
     this.tierer = this.#objects && this.#newTierer(this.#objects, indexes);
@@ -243,6 +253,24 @@ export class JournalEngine {
       spreader,
       roller,
       trimmer,
+    });
+  }
+
+  #newReclaimer(): SpaceReclaimer {
+    const { options, clock, files } = this.#deps;
+    const { disks, roller, trimmer, compactor } = this;
+    const { remote, directory } = this.replication;
+    return new SpaceReclaimer({
+      clock,
+      files,
+      remote,
+      directory,
+      disks,
+      roller,
+      trimmer,
+      compactor,
+      diskReserveBytes: options.diskReserveBytes,
+      segmentBytesOf: ({ config }) => segmentBytesOf(config, options),
     });
   }
 
@@ -444,6 +472,24 @@ export class JournalEngine {
     if (before > committedEnd)
       throw new StorageError('OFFSET_OUT_OF_RANGE', `cannot trim shard ${id} to ${before}, it ends at ${committedEnd}`);
     await storageErrors(() => this.trimmer.trim(handle, before, by));
+  }
+
+  async describeSpace(id: ShardId): Promise<ShardSpace | undefined> {
+    const handle = await this.present(id);
+    return this.#isReclaimable(handle) ? this.#reclaimer.describe(handle) : undefined;
+  }
+
+  async reclaim(id: ShardId, request: ReclaimRequest, by: Claim | undefined): Promise<void> {
+    const handle = await this.present(id);
+    assertClaim(handle.registration.current.record, by);
+    if (!this.#isReclaimable(handle)) return;
+    await storageErrors(() => this.#reclaimer.reclaim(handle, request));
+    this.retentionRounds.checkSize(handle);
+  }
+
+  /** With an object store, tiering frees the local disk instead. */
+  #isReclaimable({ log }: ShardHandle): boolean {
+    return log.config.cleanup === 'delete' && this.tierer === undefined;
   }
 
   /** Applies a claim (writer-fencing.ts) to one shard, or to the node and all its shards. */

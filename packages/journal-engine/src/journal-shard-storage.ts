@@ -14,9 +14,11 @@ import {
   type Offset,
   type ReadOptions,
   type ReadResult,
+  type ReclaimRequest,
   type ShardConfig,
   type ShardDescription,
   type ShardId,
+  type ShardSpace,
   ShardStorage,
   StorageError,
   type StoredRecord,
@@ -135,6 +137,16 @@ export class JournalShardStorage extends ShardStorage {
     const { listeners } = this.#engine.shards.get(shard).log;
     listeners.add(listener);
     return () => listeners.delete(listener);
+  }
+
+  /** @internal */
+  protected override async _describeSpace(shard: ShardId): Promise<ShardSpace | undefined> {
+    return await this.#engine.describeSpace(shard);
+  }
+
+  /** @internal */
+  protected override async _reclaimRecords(shard: ShardId, request: ReclaimRequest): Promise<void> {
+    await this.#engine.reclaim(shard, request, this.#own);
   }
 
   protected override _trim(shard: ShardId, before: Offset): Promise<void> {

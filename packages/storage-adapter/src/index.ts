@@ -14,6 +14,7 @@ export {
 } from './contract/idempotent-producer-table.js';
 export { EndListeners, type EndListenersOptions } from './contract/log-end-listeners.js';
 export type { AppendedPage, AppendListener, FeedFilter, PageDemand } from './contract/read-types.js';
+export { countReclaimable, type ReclaimRequest, type ShardSpace, SizeRetentionDelay } from './contract/reclaim.js';
 export type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './contract/record.js';
 export {
   configChange,

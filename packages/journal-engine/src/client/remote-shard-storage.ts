@@ -36,9 +36,11 @@ import {
   parseShardId,
   type ReadOptions,
   type ReadResult,
+  type ReclaimRequest,
   type ShardConfig,
   type ShardDescription,
   type ShardId,
+  type ShardSpace,
   ShardStorage,
   StorageError,
   type StoredRecord,
@@ -83,6 +85,8 @@ const RECORDS_MAX = 0xffff_ffff;
  * Without this timeout, a node that cannot reach the metadata service would block the call.
  */
 const ANY_NODE_TIMEOUT_MS = 1_000;
+/** Reclaiming may rewrite gigabytes. */
+const RECLAIM_TIMEOUT_MS = 600_000;
 
 export interface RemoteStorageDeps {
   /**
@@ -413,6 +417,24 @@ export class RemoteShardStorage extends ShardStorage {
     return () => follower.end();
   }
 
+  /** @internal */
+  protected override async _describeSpace(shard: ShardId): Promise<ShardSpace | undefined> {
+    const { isReclaimable, ...space } = await this.#callOnce(
+      shard,
+      'describeSpace',
+      { shard },
+      this.#options.attemptTimeoutMs,
+    );
+    return isReclaimable ? space : undefined;
+  }
+
+  /** @internal */
+  protected override async _reclaimRecords(shard: ShardId, request: ReclaimRequest): Promise<void> {
+    const { bounds, examinedTo, urgency } = request;
+    const message = { shard, bounds: [...bounds], examinedTo, isUrgent: urgency === 'urgent' };
+    await this.#callOnce(shard, 'reclaim', message, RECLAIM_TIMEOUT_MS);
+  }
+
   protected override async _trim(shard: ShardId, before: Offset): Promise<void> {
     await this.#callWriter(shard, 'trim', { shard, before });
   }
@@ -475,6 +497,23 @@ export class RemoteShardStorage extends ShardStorage {
         }),
       () => this.#writers.forget(shard),
     );
+  }
+
+  /** Calls the shard's writer without retries, because a node of an earlier release may lack the method. */
+  async #callOnce<Method extends UnaryMethod>(
+    shard: ShardId,
+    method: Method,
+    request: RequestOf<Method>,
+    timeoutMs: number,
+  ): Promise<ResponseOf<Method>> {
+    const connection = await this.#findWriter(shard);
+    const watch = { clock: this.#clock, hasMoved: () => this.#writers.hasMoved(shard, connection.node) };
+    try {
+      return await this.#calls.once(() => rejectIfMoved(connection.call(method, request, timeoutMs), watch));
+    } catch (error) {
+      this.#writers.forget(shard);
+      throw error;
+    }
   }
 
   #callAny<Method extends UnaryMethod>(method: Method, request: RequestOf<Method>): Promise<ResponseOf<Method>> {

@@ -73,17 +73,28 @@ export class Compactor {
     if (log.config.cleanup !== 'compact' || this.#running.has(log.uid) || this.#stopped) return;
     const run = this.#runOf(handle);
     if (!run) return;
-    const running = this.#compact(handle, run)
-      .catch((error: unknown) => this.#failures.log({ shard: log.id }, `compaction failed: ${errorMessage(error)}`))
-      .finally(() => this.#running.delete(log.uid));
-    this.#running.set(log.uid, running);
+    await this.exclusively(log, () => this.merge(handle, run)).catch((error: unknown) =>
+      this.#failures.log({ shard: log.id }, `compaction failed: ${errorMessage(error)}`),
+    );
+  }
+
+  /** Runs work that merges segments of the shard. Throws JournalError UNAVAILABLE if such work is already running. */
+  async exclusively({ uid, id }: ShardLog, work: () => Promise<void>): Promise<void> {
+    if (this.#stopped) throw new JournalError('UNAVAILABLE', 'the journal is closing');
+    if (this.#running.has(uid)) throw new JournalError('UNAVAILABLE', `shard ${id} is already being compacted`);
+    const running = work().finally(() => this.#running.delete(uid));
+    this.#running.set(uid, running);
     await running;
+  }
+
+  get isStopped(): boolean {
+    return this.#stopped;
   }
 
   /** Aborts the running compactions and waits for them. */
   async stop(): Promise<void> {
     this.#stopped = true;
-    await Promise.all(this.#running.values());
+    await Promise.allSettled(this.#running.values());
   }
 
   #runOf({ log, registration }: ShardHandle): MergeInput | undefined {
@@ -100,21 +111,24 @@ export class Compactor {
     return { segments: all.slice(0, atOnce), expiredBeforeMs: run.from === 0 ? nowMs - tombstoneMs : 0 };
   }
 
-  /**
-   * Returns the leading closed segments that can be read. A hole counts as readable. Batches that a failed disk never
-   * wrote are read from memory.
-   */
   #compactable({ segments }: ShardLog): readonly Segment[] {
-    const stop = segments.findIndex((segment) => {
-      const { state, tier, isLocal, corrupt, holders, bytes } = segment;
-      const isHere = (isLocal && corrupt.length === 0) || bytes === 0;
-      const isSettled = state === 'closed' && this.#deps.disks.isDoneWith(segment);
-      return !isSettled || tier !== undefined || !(isHere || holders.length > 0);
-    });
+    const stop = segments.findIndex((segment) => !this.canMerge(segment));
     return segments.slice(0, stop < 0 ? segments.length : stop);
   }
 
-  async #compact(handle: ShardHandle, run: MergeInput): Promise<void> {
+  /**
+   * Returns whether the segment is closed and can be read. A hole counts as readable. Batches that a failed disk never
+   * wrote are read from memory.
+   */
+  canMerge(segment: Segment): boolean {
+    const { state, tier, isLocal, corrupt, holders, bytes } = segment;
+    const isHere = (isLocal && corrupt.length === 0) || bytes === 0;
+    const isSettled = state === 'closed' && this.#deps.disks.isDoneWith(segment);
+    return isSettled && tier === undefined && (isHere || holders.length > 0);
+  }
+
+  /** Replaces the segments with their merge, unless they change meanwhile. Must be called within exclusively(). */
+  async merge(handle: ShardHandle, run: MergeInput): Promise<void> {
     const name = await this.#newName(handle, at(run.segments, run.segments.length - 1));
     if (!name) return;
     const disk = this.#deps.disks.next;

@@ -1,7 +1,8 @@
-// Merges closed segments into one new segment file that holds the latest record of each key.
+// Merges closed segments into one new segment file that holds the latest record of each key, or else the records that
+// the shard's user still needs.
 //
 // Invariants:
-//   - A record is dropped only if the same segments hold a newer record with its key, so the latest value of a key
+//   - By key, a record is dropped only if the same segments hold a newer one, so the latest value of a key
 //     never changes. An expired tombstone is dropped only together with all records that it deletes.
 //   - Offsets and timestamps are preserved. Dropped records leave gaps.
 //   - The file is written under a temporary name, so a file with a segment name is complete even after a crash.
@@ -38,11 +39,16 @@ export interface MergeInput {
   readonly segments: readonly Segment[];
   /** Tombstones older than this are dropped. Nonzero only if `segments` starts at the beginning of the shard. */
   readonly expiredBeforeMs: number;
+  /** Selects the records to drop by offset instead of by key. The last record is always kept. */
+  readonly isUnneeded?: (offset: number) => boolean;
+  /** Segments without a needed record, which are not read. */
+  readonly skipped?: readonly Segment[];
 }
 
 interface Survey {
   /** The offset of the latest record of each key. */
   readonly newest: ReadonlyMap<string, number>;
+  readonly lastOffset: number;
   readonly producers: Buffer;
 }
 
@@ -57,27 +63,31 @@ export class SegmentMerger {
    * Merges segments from any disks into a synced, closed segment on one disk. After a failure, the caller deletes the
    * leftover files, including the temporary one.
    */
-  async merge({ name, files }: MergedFile, { segments, expiredBeforeMs }: MergeInput): Promise<Segment> {
+  async merge({ name, files }: MergedFile, input: MergeInput): Promise<Segment> {
+    const { segments, isUnneeded, skipped = [] } = input;
     const { indexIntervalBytes } = this.#deps;
     const [first, last] = [at(segments, 0), at(segments, segments.length - 1)];
     const isNext = (segment: Segment, i: number) => i === 0 || segment.baseOffset >= at(segments, i - 1).endOffset;
     assert(segments.every(isNext), 'segments are merged in order');
-    const { newest, producers } = await this.#survey(segments);
+    const survey = await this.#survey(isUnneeded ? [last] : segments);
+    const { producers } = survey;
+    const isKept = recordFilter(input, survey);
     const merged = new Segment(name, first.baseOffset);
     merged.startIndex(indexIntervalBytes);
     const output = new SegmentOutput(files, merged);
     // Save the producer table in the opening batch, because the merge may drop the batches from which it was built.
     await output.begin(producers);
-    for (const segment of segments)
+    for (const segment of segments.filter((one) => one === last || !skipped.includes(one)))
       for await (const { header, batch } of this.#batchesOf(segment))
-        if (header.kind === 'records')
-          await output.add(header, liveRecords(header, batch, { newest, expiredBeforeMs }));
+        if (header.kind === 'records') await output.add(header, liveRecords(header, batch, isKept));
     await output.finish();
     await files.syncAll();
     await files.move(tempFileName(merged.fileName), merged.fileName);
     assert(merged.writtenBytes === merged.bytes, 'a merged segment is fully written before it is used');
     assert(merged.endOffset <= last.endOffset, 'a merged segment ends no later than its last source');
-    const lastTimestampMs = Math.max(...segments.map((segment) => segment.lastTimestampMs));
+    const lastTimestampMs = isUnneeded
+      ? merged.lastTimestampMs
+      : Math.max(...segments.map((segment) => segment.lastTimestampMs));
     merged.close({ end: last.endOffset, lastTimestampMs });
     await writeSidecar(files, merged, producers);
     await files.syncAll();
@@ -86,15 +96,18 @@ export class SegmentMerger {
 
   async #survey(segments: readonly Segment[]): Promise<Survey> {
     const newest = new Map<string, number>();
+    let lastOffset = -1;
     const producers = new StoredProducers(this.#deps.producersMax);
     for (const segment of segments) {
       for await (const { header, batch } of this.#batchesOf(segment)) {
         producers.take(header, batch);
-        for (const cursor = new BatchCursor(batch); !cursor.done; cursor.advance())
+        for (const cursor = new BatchCursor(batch); !cursor.done; cursor.advance()) {
           if (cursor.key !== undefined) newest.set(cursor.key, cursor.offset);
+          lastOffset = cursor.offset;
+        }
       }
     }
-    return { newest, producers: producers.encode() };
+    return { newest, lastOffset, producers: producers.encode() };
   }
 
   async *#batchesOf(segment: Segment): ReturnType<typeof readWholeSegment> {
@@ -110,18 +123,20 @@ interface LiveRecords {
   readonly hasTombstone: boolean;
 }
 
-/** Returns the batch's records that are neither superseded nor expired tombstones. */
-function liveRecords(
-  { timestampMs }: BatchHeader,
-  batch: Buffer,
-  { newest, expiredBeforeMs }: Pick<Survey, 'newest'> & Pick<MergeInput, 'expiredBeforeMs'>,
-): LiveRecords {
+type RecordFilter = (record: BatchCursor, timestampMs: number) => boolean;
+
+function recordFilter({ isUnneeded, expiredBeforeMs }: MergeInput, { newest, lastOffset }: Survey): RecordFilter {
+  if (isUnneeded) return ({ offset }) => offset === lastOffset || !isUnneeded(offset);
+  return ({ key, offset, isTombstone }, timestampMs) =>
+    !(isTombstone && timestampMs < expiredBeforeMs) && (key === undefined || newest.get(key) === offset);
+}
+
+function liveRecords({ timestampMs }: BatchHeader, batch: Buffer, isKept: RecordFilter): LiveRecords {
   const records: Buffer[] = [];
   let hasTombstone = false;
   for (const cursor = new BatchCursor(batch); !cursor.done; cursor.advance()) {
-    const { key, view, isTombstone } = cursor;
-    if (isTombstone && timestampMs < expiredBeforeMs) continue;
-    if (key !== undefined && newest.get(key) !== view.offset) continue;
+    if (!isKept(cursor, timestampMs)) continue;
+    const { view, isTombstone } = cursor;
     records.push(batch.subarray(view.start, view.end));
     hasTombstone ||= isTombstone;
   }

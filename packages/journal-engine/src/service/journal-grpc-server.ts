@@ -23,7 +23,7 @@ import {
   type ShardStorage,
   StorageError,
 } from '@robustmq/storage-adapter';
-import type { ClaimWriterRequest, JournalServiceServer } from '../gen/robustmq/journal/v1/journal.js';
+import type { ClaimWriterRequest, JournalServiceServer, ReclaimRequest } from '../gen/robustmq/journal/v1/journal.js';
 import { check } from '../model/errors.js';
 import { checkOptions } from '../model/option-checks.js';
 import { checkCall, claimOf } from '../transport/call-metadata.js';
@@ -128,6 +128,7 @@ class ServedJournal implements JournalService {
     this.implementation = {
       ...this.#shardCalls(),
       ...this.#readCalls(),
+      ...this.#spaceCalls(),
       append: (call) => {
         if (this.#refuses(call, this.#appends.size)) return;
         const deps = { storage: this.#storageFor(call.metadata), clock, windowBytes, onStored };
@@ -200,6 +201,19 @@ class ServedJournal implements JournalService {
       }),
       trim: this.#unary(async ({ shard, before }: { shard: string; before: number }, storage) => {
         await storage.trim(parseShardId(shard), parseOffset(before));
+        return {};
+      }),
+    } satisfies Partial<JournalServiceServer>;
+  }
+
+  #spaceCalls() {
+    return {
+      describeSpace: this.#unary(async ({ shard }: { shard: string }, storage) => {
+        const space = await storage.describeSpace(shard);
+        return { isReclaimable: space !== undefined, bytes: 0, ...space };
+      }),
+      reclaim: this.#unary(async ({ shard, bounds, examinedTo, isUrgent }: ReclaimRequest, storage) => {
+        await storage.reclaimRecords(shard, { bounds, examinedTo, urgency: isUrgent ? 'urgent' : 'routine' });
         return {};
       }),
     } satisfies Partial<JournalServiceServer>;

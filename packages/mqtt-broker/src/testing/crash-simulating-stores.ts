@@ -15,9 +15,11 @@ import {
   type Offset,
   type ReadOptions,
   type ReadResult,
+  type ReclaimRequest,
   type ShardConfig,
   type ShardDescription,
   type ShardId,
+  type ShardSpace,
   ShardStorage,
   StorageError,
   type StoredRecord,
@@ -126,6 +128,16 @@ export class KillableStorage extends ShardStorage {
       else void this.endsWaitFor.then(() => listener(end));
     });
   }
+  /** @internal */
+  protected override async _describeSpace(shard: ShardId): Promise<ShardSpace | undefined> {
+    return await this.#pass(() => this.#inner.describeSpace(shard));
+  }
+
+  /** @internal */
+  protected override async _reclaimRecords(shard: ShardId, request: ReclaimRequest): Promise<void> {
+    await this.#pass(() => this.#inner.reclaimRecords(shard, request));
+  }
+
   protected override _trim(shard: ShardId, before: Offset): Promise<void> {
     return this.#pass(() => this.#inner.trim(shard, before));
   }

@@ -39,6 +39,7 @@ import { StorageError } from './errors.js';
 import { type FeedHint, parseFeedHints } from './feed-hint.js';
 import { guarded, guardedAppendListener } from './listener-guard.js';
 import type { AppendListener, EndListener, ReadOptions, ReadResult } from './read-types.js';
+import { parseReclaimRequest, type ReclaimRequest, type ShardSpace } from './reclaim.js';
 import type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './record.js';
 import { parseConfig, SHARD_LIMIT_FIELDS, type ShardConfig } from './shard-config.js';
 import { type FollowHandler, type FollowListener, ShardTailer, toFollowHandler } from './shard-tailer.js';
@@ -475,6 +476,26 @@ export abstract class ShardStorage implements AsyncDisposable {
   }
 
   /**
+   * Returns the space of a shard, or undefined if reclaimRecords() has no effect on it. From then on, a driver may delay
+   * the shard's size retention in expectation of that call. Errors: SHARD_NOT_FOUND.
+   *
+   * @internal
+   */
+  async describeSpace(shard: string): Promise<ShardSpace | undefined> {
+    return await this._describeSpace(this.#target(shard));
+  }
+
+  /**
+   * Lets the driver delete any of the given records of a shard with the cleanup policy `delete`. The log start and the
+   * offsets of the other records do not change. Idempotent. Errors: SHARD_NOT_FOUND.
+   *
+   * @internal
+   */
+  async reclaimRecords(shard: string, request: ReclaimRequest): Promise<void> {
+    await this.#write(() => this._reclaimRecords(parseExistingShard(shard), parseReclaimRequest(request)));
+  }
+
+  /**
    * Commits a consumer group's offsets. The last commit wins, and offsets may decrease. A commit without offsets just
    * takes over the group. After that, only this generation or a later one can change the group's offsets. Errors:
    * GENERATION_FENCED, NOT_SUPPORTED.
@@ -574,6 +595,14 @@ export abstract class ShardStorage implements AsyncDisposable {
   protected async _fence(_claim: WriterClaim): Promise<void> {
     throw unsupported('multiple concurrent writers');
   }
+
+  /** @internal */
+  protected async _describeSpace(_shard: ShardId): Promise<ShardSpace | undefined> {
+    return undefined;
+  }
+
+  /** @internal */
+  protected async _reclaimRecords(_shard: ShardId, _request: ReclaimRequest): Promise<void> {}
 
   /** Override it to pass new records to the listener. By default, it reports only log ends. */
   protected _watch(shard: ShardId, listener: AppendListener): () => void {

@@ -113,6 +113,19 @@ export class LevelDatabase {
     return await this.#reading((level) => level.keys({ ...range, limit }).all());
   }
 
+  /** Frees the space of deleted keys. LevelDB by itself may never revisit a range that gets no more writes. */
+  async compact({ gte, lt }: KeyRange): Promise<void> {
+    type Compactable = { compactRange?(start: Buffer, end: Buffer): Promise<void> }; // the type of `level` omits it
+    await this.#reading(async (level) => (level as Compactable).compactRange?.(gte, lt));
+  }
+
+  /** Returns undefined if the file system does not report its free space. */
+  freeBytes(): Promise<number | undefined> {
+    return nodeDisk()
+      .freeBytes(this.#options.directory)
+      .catch(() => undefined);
+  }
+
   async clear(range: KeyRange): Promise<void> {
     await this.#level.clear(range);
   }

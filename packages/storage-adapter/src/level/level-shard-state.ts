@@ -1,4 +1,5 @@
 import { assert } from '@robustmq/stdx/assert';
+import type { SizeRetentionDelay } from '../contract/reclaim.js';
 import type { ShardId } from '../contract/record.js';
 import type { EndListener, ShardConfig } from '../contract/shard-storage.js';
 import type { ShardHead } from './level-values.js';
@@ -13,6 +14,8 @@ export interface LevelShard {
   head: ShardHead;
   /** The offset below which all records are deleted. */
   cleanFrom: number;
+  /** Set once the shard's user is known to reclaim records. */
+  sizeDelay?: SizeRetentionDelay;
   state: 'live' | 'deleted';
 }
 

@@ -13,6 +13,7 @@ import { check } from '../contract/argument-validation.js';
 import type { Capabilities } from '../contract/capabilities.js';
 import { type DriverOptions, resolveDriverOptions } from '../contract/driver-options.js';
 import { StorageError, shardNotFound } from '../contract/errors.js';
+import { type ReclaimRequest, type ShardSpace, SizeRetentionDelay } from '../contract/reclaim.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
 import {
   type AppendOptions,
@@ -192,6 +193,21 @@ export class LevelShardStorage extends ShardStorage {
     const { listeners } = this.#shard(shard);
     listeners.add(listener);
     return () => listeners.delete(listener);
+  }
+
+  /** @internal */
+  protected override async _describeSpace(shard: ShardId): Promise<ShardSpace | undefined> {
+    const target = this.#shard(shard);
+    const { config, head } = target;
+    if (config.cleanup !== 'delete') return undefined;
+    target.sizeDelay ??= new SizeRetentionDelay();
+    return { bytes: head.payloadBytes, limitBytes: config.retentionBytes, freeBytes: await this.#database.freeBytes() };
+  }
+
+  /** @internal */
+  protected override async _reclaimRecords(shard: ShardId, request: ReclaimRequest): Promise<void> {
+    const target = this.#shard(shard);
+    if (target.config.cleanup === 'delete') await this.#trimming.reclaim(target, request);
   }
 
   protected override async _trim(shard: ShardId, before: Offset): Promise<void> {

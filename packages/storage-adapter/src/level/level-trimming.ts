@@ -1,5 +1,6 @@
 import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
+import { countReclaimable, type ReclaimRequest } from '../contract/reclaim.js';
 import { TOMBSTONE_MS } from '../contract/shard-storage.js';
 import type { LevelCommitQueue } from './level-commit-queue.js';
 import type { LevelDatabase, LevelEntry, LevelOperation } from './level-database.js';
@@ -68,6 +69,36 @@ export class LevelTrimming {
     }
   }
 
+  /** Deletes the requested records, in steps. */
+  reclaim(shard: LevelShard, request: ReclaimRequest): Promise<void> {
+    const reclaimed = this.#reclaim(shard, request);
+    const settled: Promise<void> = reclaimed.catch(() => {}).then(() => void this.#sweeps.delete(settled));
+    this.#sweeps.add(settled);
+    return reclaimed;
+  }
+
+  async #reclaim(shard: LevelShard, request: ReclaimRequest): Promise<void> {
+    const { bounds, examinedTo } = request;
+    const isActive = () => this.#state === 'running' && shard.state === 'live';
+    let [next, keptBytes] = [shard.head.logStart, 0];
+    const step = async (): Promise<void> => {
+      const entries = isActive() ? await this.#database.entries(recordRange(shard.number, next, examinedTo), STEP) : [];
+      const unneeded: LevelEntry[] = [];
+      next = examinedTo;
+      for (const entry of entries) {
+        const offset = offsetOfRecordKey(entry[0]);
+        if (countReclaimable(request, offset) > 0) unneeded.push(entry);
+        else keptBytes += decodeRecord(offset, entry[1]).payload.length;
+        next = offset + 1;
+      }
+      if (unneeded.length > 0) await this.#delete(shard, unneeded);
+    };
+    while (next < examinedTo) await this.#queue.runExclusive(step);
+    if (!isActive()) return;
+    shard.sizeDelay?.onReclaimed(examinedTo, keptBytes - (shard.config.retentionBytes ?? Number.POSITIVE_INFINITY));
+    if (bounds[0] !== undefined) await this.#database.compact(recordRange(shard.number, bounds[0], examinedTo));
+  }
+
   /** Applies a shard's retention policy. */
   async enforce(shard: LevelShard, clock: Clock): Promise<void> {
     const { cleanup, retentionMs, retentionBytes } = shard.config;
@@ -110,17 +141,18 @@ export class LevelTrimming {
   }
 
   /** Returns the offset after one step of expired records, or logStart if none has expired. */
-  async #expired({ number, head, config }: LevelShard, clock: Clock): Promise<number> {
+  async #expired({ number, head, config, sizeDelay }: LevelShard, clock: Clock): Promise<number> {
     const { logStart, end, payloadBytes } = head;
     const { retentionMs, retentionBytes = Number.POSITIVE_INFINITY } = config;
     const oldestMs = retentionMs === undefined ? 0 : timeAgo(clock, retentionMs);
+    const bytesMax = sizeDelay?.defers(payloadBytes - retentionBytes, clock.now()) ? payloadBytes : retentionBytes;
     let keepFrom = logStart;
     let bytes = payloadBytes;
     // Check the first record alone at first, because usually nothing has expired.
     for (const step of [{ limit: 1, bytesMax: 1 }, STEP]) {
       for (const [key, value] of await this.#database.entries(recordRange(number, keepFrom, end), step)) {
         const record = decodeRecord(offsetOfRecordKey(key), value);
-        if (record.timestampMs >= oldestMs && bytes <= retentionBytes) return keepFrom;
+        if (record.timestampMs >= oldestMs && bytes <= bytesMax) return keepFrom;
         bytes -= record.payload.length;
         keepFrom = record.offset + 1;
       }
@@ -135,12 +167,18 @@ export class LevelTrimming {
       shard.cleanFrom = head.logStart;
       return;
     }
+    shard.cleanFrom = await this.#delete(shard, entries);
+  }
+
+  /** Returns the offset after the last entry. */
+  async #delete(shard: LevelShard, entries: readonly LevelEntry[]): Promise<number> {
+    const { head } = shard;
     const { operations, payloadBytes, next } = await this.#deletionOf(shard, entries);
     // The bytes may already have been subtracted: LevelDB syncs only its current log file, so a power loss can undo one
     // step and keep later ones.
     const left = Math.max(0, head.payloadBytes - payloadBytes);
     await this.#storeHead(shard, { ...head, payloadBytes: left }, operations);
-    shard.cleanFrom = next;
+    return next;
   }
 
   async #deletionOf({ number }: LevelShard, entries: readonly LevelEntry[]) {

@@ -12,6 +12,7 @@ import { assertEnd, assertGeneration } from '../contract/conflict-errors.js';
 import { DRIVER_OPTIONS, type DriverOptions, resolveDriverOptions } from '../contract/driver-options.js';
 import { StorageError, shardDeleted, shardNotFound } from '../contract/errors.js';
 import { ProducerTable } from '../contract/idempotent-producer-table.js';
+import { countReclaimable, type ReclaimRequest, type ShardSpace } from '../contract/reclaim.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
 import { configChange } from '../contract/shard-config.js';
 import {
@@ -297,6 +298,27 @@ export class MemoryShardStorage extends ShardStorage {
     };
     listeners.add(notify);
     return () => listeners.delete(notify);
+  }
+
+  /** @internal */
+  protected override async _describeSpace(shard: ShardId): Promise<ShardSpace | undefined> {
+    const { config, payloadBytes } = this.#shard(shard);
+    return config.cleanup === 'delete' ? { bytes: payloadBytes, limitBytes: config.retentionBytes } : undefined;
+  }
+
+  /** @internal */
+  protected override async _reclaimRecords(shard: ShardId, request: ReclaimRequest): Promise<void> {
+    this.#assertMayWrite();
+    const target = this.#shard(shard);
+    if (target.config.cleanup !== 'delete' || request.bounds.length === 0) return;
+    target.records = target.records.flatMap((record) => {
+      const { offset, key, payload } = record;
+      // Without the copy, a remaining record would retain the slab that it shares with deleted ones.
+      if (countReclaimable(request, offset) === 0) return { ...record, payload: target.packed.copy(payload) };
+      target.payloadBytes -= payload.length;
+      if (key !== undefined && target.newestByKey.get(key) === offset) this.#forgetKey(target, key);
+      return [];
+    });
   }
 
   protected override async _trim(shard: ShardId, before: Offset): Promise<void> {

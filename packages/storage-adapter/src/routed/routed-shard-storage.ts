@@ -7,6 +7,7 @@ import { check } from '../contract/argument-validation.js';
 import type { Capabilities } from '../contract/capabilities.js';
 import { StorageError } from '../contract/errors.js';
 import type { AppendListener } from '../contract/read-types.js';
+import type { ReclaimRequest, ShardSpace } from '../contract/reclaim.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
 import {
   type AppendOptions,
@@ -159,6 +160,16 @@ export class RoutedShardStorage extends ShardStorage {
 
   protected override _follow(shard: ShardId, from: Offset, listener: FollowHandler | FollowListener): () => void {
     return this.#of(shard).follow(shard, from, listener);
+  }
+
+  /** @internal */
+  protected override async _describeSpace(shard: ShardId): Promise<ShardSpace | undefined> {
+    return await this.#of(shard).describeSpace(shard);
+  }
+
+  /** @internal */
+  protected override async _reclaimRecords(shard: ShardId, request: ReclaimRequest): Promise<void> {
+    await this.#of(shard).reclaimRecords(shard, request);
   }
 
   protected override _trim(shard: ShardId, before: Offset): Promise<void> {

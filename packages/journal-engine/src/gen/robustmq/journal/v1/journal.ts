@@ -280,6 +280,33 @@ export interface TrimRequest {
 export interface TrimResponse {
 }
 
+export interface DescribeSpaceRequest {
+  shard: string;
+}
+
+export interface DescribeSpaceResponse {
+  /** If false, Reclaim has no effect on the shard, and the other fields are unset. */
+  isReclaimable: boolean;
+  bytes: number;
+  limitBytes?:
+    | number
+    | undefined;
+  /** The bytes that can be written before the fullest disk rejects appends. */
+  freeBytes?: number | undefined;
+}
+
+export interface ReclaimRequest {
+  shard: string;
+  /** The offset ranges that may be deleted, as ascending pairs of an inclusive start and an exclusive end. */
+  bounds: number[];
+  /** The client needs all other records below this offset. */
+  examinedTo: number;
+  isUrgent: boolean;
+}
+
+export interface ReclaimResponse {
+}
+
 function createBaseDescribeRequest(): DescribeRequest {
   return {};
 }
@@ -2564,6 +2591,259 @@ export const TrimResponse: MessageFns<TrimResponse> = {
   },
 };
 
+function createBaseDescribeSpaceRequest(): DescribeSpaceRequest {
+  return { shard: "" };
+}
+
+export const DescribeSpaceRequest: MessageFns<DescribeSpaceRequest> = {
+  encode(message: DescribeSpaceRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.shard !== "") {
+      writer.uint32(10).string(message.shard);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DescribeSpaceRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDescribeSpaceRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.shard = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDescribeSpaceResponse(): DescribeSpaceResponse {
+  return { isReclaimable: false, bytes: 0, limitBytes: undefined, freeBytes: undefined };
+}
+
+export const DescribeSpaceResponse: MessageFns<DescribeSpaceResponse> = {
+  encode(message: DescribeSpaceResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.isReclaimable !== false) {
+      writer.uint32(8).bool(message.isReclaimable);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(16).uint64(message.bytes);
+    }
+    if (message.limitBytes !== undefined) {
+      writer.uint32(24).uint64(message.limitBytes);
+    }
+    if (message.freeBytes !== undefined) {
+      writer.uint32(32).uint64(message.freeBytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DescribeSpaceResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDescribeSpaceResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.isReclaimable = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.limitBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.freeBytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReclaimRequest(): ReclaimRequest {
+  return { shard: "", bounds: [], examinedTo: 0, isUrgent: false };
+}
+
+export const ReclaimRequest: MessageFns<ReclaimRequest> = {
+  encode(message: ReclaimRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.shard !== "") {
+      writer.uint32(10).string(message.shard);
+    }
+    if (message.bounds.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.bounds) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.examinedTo !== 0) {
+      writer.uint32(24).uint64(message.examinedTo);
+    }
+    if (message.isUrgent !== false) {
+      writer.uint32(32).bool(message.isUrgent);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReclaimRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReclaimRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.shard = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.bounds.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.bounds.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.examinedTo = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.isUrgent = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReclaimResponse(): ReclaimResponse {
+  return {};
+}
+
+export const ReclaimResponse: MessageFns<ReclaimResponse> = {
+  encode(_: ReclaimResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReclaimResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReclaimResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 export type JournalServiceService = typeof JournalServiceService;
 export const JournalServiceService = {
   /** Returns the journal's capabilities. */
@@ -2705,6 +2985,26 @@ export const JournalServiceService = {
     responseSerialize: (value: TrimResponse): Buffer => Buffer.from(TrimResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): TrimResponse => TrimResponse.decode(value),
   },
+  describeSpace: {
+    path: "/robustmq.journal.v1.JournalService/DescribeSpace" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: DescribeSpaceRequest): Buffer => Buffer.from(DescribeSpaceRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): DescribeSpaceRequest => DescribeSpaceRequest.decode(value),
+    responseSerialize: (value: DescribeSpaceResponse): Buffer =>
+      Buffer.from(DescribeSpaceResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): DescribeSpaceResponse => DescribeSpaceResponse.decode(value),
+  },
+  /** Deletes unneeded records in the middle of a shard, where that frees enough space. */
+  reclaim: {
+    path: "/robustmq.journal.v1.JournalService/Reclaim" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ReclaimRequest): Buffer => Buffer.from(ReclaimRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ReclaimRequest => ReclaimRequest.decode(value),
+    responseSerialize: (value: ReclaimResponse): Buffer => Buffer.from(ReclaimResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ReclaimResponse => ReclaimResponse.decode(value),
+  },
 } as const;
 
 export interface JournalServiceServer extends UntypedServiceImplementation {
@@ -2734,6 +3034,9 @@ export interface JournalServiceServer extends UntypedServiceImplementation {
    */
   tail: handleBidiStreamingCall<TailRequest, TailResponse>;
   trim: handleUnaryCall<TrimRequest, TrimResponse>;
+  describeSpace: handleUnaryCall<DescribeSpaceRequest, DescribeSpaceResponse>;
+  /** Deletes unneeded records in the middle of a shard, where that frees enough space. */
+  reclaim: handleUnaryCall<ReclaimRequest, ReclaimResponse>;
 }
 
 export interface JournalServiceClient extends Client {
@@ -2928,6 +3231,37 @@ export interface JournalServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: TrimResponse) => void,
+  ): ClientUnaryCall;
+  describeSpace(
+    request: DescribeSpaceRequest,
+    callback: (error: ServiceError | null, response: DescribeSpaceResponse) => void,
+  ): ClientUnaryCall;
+  describeSpace(
+    request: DescribeSpaceRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: DescribeSpaceResponse) => void,
+  ): ClientUnaryCall;
+  describeSpace(
+    request: DescribeSpaceRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: DescribeSpaceResponse) => void,
+  ): ClientUnaryCall;
+  /** Deletes unneeded records in the middle of a shard, where that frees enough space. */
+  reclaim(
+    request: ReclaimRequest,
+    callback: (error: ServiceError | null, response: ReclaimResponse) => void,
+  ): ClientUnaryCall;
+  reclaim(
+    request: ReclaimRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ReclaimResponse) => void,
+  ): ClientUnaryCall;
+  reclaim(
+    request: ReclaimRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ReclaimResponse) => void,
   ): ClientUnaryCall;
 }
 

@@ -1,0 +1,152 @@
+// Deletes the records that a shard's user has declared unneeded, by merging the segments that mostly consist of them.
+//
+// Invariants:
+//   - Only requested records and those below the log start are deleted.
+//   - A merged segment keeps its last record. A search by time, also that of earlier releases, expects a record at a
+//     segment's last timestamp. Without one it would skip the later segments, and retention would delete them.
+//   - A merge takes at most half of the free space of the fullest disk.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import { countReclaimable, type ReclaimRequest, type ShardSpace, StorageError } from '@robustmq/storage-adapter';
+import { BatchCursor } from '../batch/batch-decoder.js';
+import { BATCH_HEADER_BYTES } from '../batch/batch-format.js';
+import type { NodeDiskSet } from '../disk/node-disk-set.js';
+import type { NodeListCache } from '../registry/node-list-cache.js';
+import { countPerTransaction } from '../registry/transaction-builders.js';
+import { readWholeSegment, type WholeSegmentDeps } from '../replica/read-whole-segment.js';
+import type { Segment } from '../segment/segment.js';
+import type { ShardHandle } from '../shard/open-shard-handles.js';
+import type { SegmentRoller } from '../shard/segment-roller.js';
+import type { ShardLog } from '../shard/shard-log.js';
+import type { Compactor } from './compactor.js';
+import { reclaimRuns, type SurveyedSegment } from './reclaim-plan.js';
+import type { ShardTrimmer } from './shard-trimmer.js';
+
+interface SpaceReclaimerDeps extends WholeSegmentDeps {
+  readonly clock: Clock;
+  readonly disks: NodeDiskSet;
+  readonly directory: Pick<NodeListCache, 'known'>;
+  readonly roller: SegmentRoller;
+  readonly trimmer: ShardTrimmer;
+  readonly compactor: Compactor;
+  readonly diskReserveBytes: number;
+  readonly segmentBytesOf: (log: ShardLog) => number;
+}
+
+type Surveyed = SurveyedSegment & { readonly segment: Segment };
+
+const LIVE_RATIO_MAX = { routine: 1 / 2, urgent: 7 / 8 } as const;
+/** The wait for a rolled segment to be closed in the metadata. A later request gets a segment that takes longer. */
+const CLOSE_WAIT = { attempts: 100, pauseMs: 20 } as const;
+
+export class SpaceReclaimer {
+  readonly #deps: SpaceReclaimerDeps;
+
+  constructor(deps: SpaceReclaimerDeps) {
+    this.#deps = deps;
+  }
+
+  describe({ log }: ShardHandle): ShardSpace {
+    const { trimmer, diskReserveBytes } = this.#deps;
+    trimmer.sizeDelayOf(log);
+    return {
+      bytes: sizeOf(log.segments),
+      limitBytes: log.config.retentionBytes,
+      freeBytes: Math.max(0, this.#freeBytes(log) - diskReserveBytes),
+    };
+  }
+
+  /** A segment that cannot be read or merged is kept, and its error is thrown after the others are done. */
+  reclaim(handle: ShardHandle, request: ReclaimRequest): Promise<void> {
+    const { log } = handle;
+    return this.#deps.compactor.exclusively(log, async () => {
+      const errors: unknown[] = [];
+      await this.#closeActive(log, request);
+      await this.#mergeSparse(handle, request, (error) => void errors.push(error));
+      if (errors.length > 0) throw errors[0];
+      const { examinedTo } = request;
+      const { retentionBytes = Number.POSITIVE_INFINITY } = log.config;
+      const examinedBytes = sizeOf(log.segments.filter(({ endOffset }) => endOffset <= examinedTo));
+      this.#deps.trimmer.sizeDelayOf(log).onReclaimed(examinedTo, examinedBytes - retentionBytes);
+    });
+  }
+
+  async #closeActive(log: ShardLog, request: ReclaimRequest): Promise<void> {
+    const { roller, clock, disks, compactor } = this.#deps;
+    const { active } = log;
+    const offsets = active.endOffset - active.baseOffset;
+    const unneeded = countUnneeded(log, request, active);
+    if (unneeded > (request.urgency === 'urgent' ? 0 : offsets * LIVE_RATIO_MAX.routine)) {
+      await roller.prepare(log);
+      if (log.active === active) log.roll();
+      const isClosing = () => log.active !== active && active.state !== 'closed' && !compactor.isStopped;
+      for (let left = CLOSE_WAIT.attempts; left > 0 && isClosing(); left--) await pause(clock, CLOSE_WAIT.pauseMs);
+    }
+    await disks.flush();
+  }
+
+  async #mergeSparse(handle: ShardHandle, request: ReclaimRequest, onError: (error: unknown) => void): Promise<void> {
+    const { compactor, segmentBytesOf } = this.#deps;
+    const { log, registration } = handle;
+    const { replication = 1 } = registration.current.record;
+    const isUnneeded = (offset: number) => offset < log.logStart || countReclaimable(request, offset) > 0;
+    const surveyed: Surveyed[] = [];
+    for (const segment of log.segments)
+      if (segment.bytes > 0 && !segment.isEmpty && compactor.canMerge(segment))
+        await this.#survey(segment, countUnneeded(log, request, segment), isUnneeded).then(
+          (found) => surveyed.push(found),
+          onError,
+        );
+    const copies = surveyed.reduce((most, { segment }) => Math.max(most, segment.holders.length + 1), replication);
+    const runs = reclaimRuns(surveyed, {
+      liveRatioMax: LIVE_RATIO_MAX[request.urgency],
+      outputBytesMax: Math.min(segmentBytesOf(log), this.#freeBytes(log) / 2),
+      segmentsMax: countPerTransaction(surveyed.map(() => copies)),
+    });
+    for (const run of runs) {
+      const segments = run.segments.map(({ segment }) => segment);
+      const isTrimmed = segments.some((segment) => !log.segments.includes(segment));
+      if (isTrimmed || compactor.isStopped || run.liveBytes > this.#freeBytes(log) / 2) continue;
+      const skipped = segments.filter((one) => countUnneeded(log, request, one) === one.endOffset - one.baseOffset);
+      await compactor.merge(handle, { segments, expiredBeforeMs: 0, isUnneeded, skipped }).catch(onError);
+    }
+  }
+
+  async #survey(segment: Segment, unneeded: number, isUnneeded: (offset: number) => boolean): Promise<Surveyed> {
+    const { baseOffset, endOffset, bytes, generation } = segment;
+    const found = { segment, baseOffset, endOffset, bytes, liveBytes: bytes, lastRecordBytes: 0 };
+    if (unneeded === 0) return found;
+    if (unneeded === endOffset - baseOffset && generation === 0) return { ...found, liveBytes: 0 };
+    for await (const { header, batch } of readWholeSegment(segment, this.#deps)) {
+      if (this.#deps.compactor.isStopped) throw new StorageError('UNAVAILABLE', 'the journal is closing');
+      if (header.kind !== 'records') continue;
+      let keptBytes = 0;
+      for (const cursor = new BatchCursor(batch); !cursor.done; cursor.advance()) {
+        const { offset, start, end } = cursor.view;
+        const isKept = !isUnneeded(offset);
+        if (isKept) keptBytes += end - start;
+        found.lastRecordBytes = isKept ? 0 : BATCH_HEADER_BYTES + end - start;
+      }
+      found.liveBytes -= batch.length - (keptBytes > 0 ? BATCH_HEADER_BYTES + keptBytes : 0);
+    }
+    return found;
+  }
+
+  /** Returns the least free space among the nodes that may hold the shard, each of which uses its emptiest disk. */
+  #freeBytes({ isReplicated }: ShardLog): number {
+    const { disks, directory } = this.#deps;
+    const byNode = new Map<number, number>();
+    // A full peer gets no new segments, and must not prevent the merges that would free its disk.
+    for (const { replica, standing, full, freeBytes } of isReplicated ? directory.known : [])
+      if (standing === 'live' && !full) byNode.set(replica.node, Math.max(freeBytes, byNode.get(replica.node) ?? 0));
+    return Math.min(disks.next?.freeBytes ?? 0, ...byNode.values());
+  }
+}
+
+const sizeOf = (segments: readonly Segment[]): number => segments.reduce((sum, { bytes }) => sum + bytes, 0);
+
+function countUnneeded({ logStart }: ShardLog, request: ReclaimRequest, { baseOffset, endOffset }: Segment): number {
+  const from = Math.min(Math.max(logStart, baseOffset), endOffset);
+  return from - baseOffset + countReclaimable(request, from, endOffset);
+}
