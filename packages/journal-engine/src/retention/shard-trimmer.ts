@@ -11,7 +11,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { type Claim, type Offset, SizeRetentionDelay } from '@robustmq/storage-adapter';
+import { type Claim, SizeRetentionDelay } from '@robustmq/storage-adapter';
 import type { NodeDiskSet } from '../disk/node-disk-set.js';
 import { OFFSETS_OF_SEGMENT_MAX } from '../lost-nodes/node-loss-plan.js';
 import { JournalError } from '../model/errors.js';
@@ -41,7 +41,6 @@ export interface ShardTrimmerDeps {
 
 /** A full stream is trimmed all the time to stay at its size limit, so trims by size are logged only this often. */
 const SIZE_LOG_INTERVAL_MS = 3_600_000;
-const PAGE = { maxRecords: 4096, maxBytes: 1024 * 1024 } as const;
 
 interface Trim {
   readonly before: number;
@@ -118,7 +117,7 @@ export class ShardTrimmer {
     await this.enforceSize(handle);
     const { cleanup, retentionMs } = handle.log.config;
     if (cleanup === 'delete' && retentionMs !== undefined)
-      await this.trim(handle, await this.#afterLastRecord(handle.log, await this.#youngerThan(handle, retentionMs)));
+      await this.trim(handle, beforeGap(handle.log, await this.#youngerThan(handle, retentionMs)));
   }
 
   /** Removes the oldest segments that exceed the shard's size limit, if it has one. */
@@ -148,19 +147,6 @@ export class ShardTrimmer {
     const { clock, reader } = this.#deps;
     const { pauses } = registration.current.record;
     return await reader.offsetAtTime(log, retentionCutoff(clock.wallTime(), retentionMs, pauses, clock.steps?.all));
-  }
-
-  /** Like beforeGap(), but also for the gaps within a merged segment. */
-  async #afterLastRecord(log: ShardLog, before: number): Promise<number> {
-    const segment = log.segments.findLast(({ baseOffset }) => baseOffset < before);
-    if (!segment || segment.generation === 0 || before >= segment.endOffset) return beforeGap(log, before);
-    let after = Math.max(log.logStart, segment.baseOffset);
-    for (let from = after as Offset; from < before; ) {
-      const { records, next } = await this.#deps.reader.read(log, { from, ...PAGE }, { to: before });
-      after = (records.findLast(({ offset }) => offset < before)?.offset ?? after - 1) + 1;
-      from = next;
-    }
-    return after;
   }
 
   /** Deletes files that have a tombstone. On failure they remain until the next startup. */

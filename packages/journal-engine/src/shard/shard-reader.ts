@@ -105,7 +105,11 @@ export class ShardReader {
       if (recordCount > 0 && appendedMs >= timestampMs)
         return this.#clamp(log, Math.min(end, firstOffset(step.batch, baseOffset)));
     }
-    return this.#clamp(log, timeInTail(log, timestampMs, end));
+    // The records are corrupt or were compacted. Retention deletes what precedes the result, so it must skip no segment.
+    return this.#clamp(
+      log,
+      segment.state === 'closed' ? Math.min(end, segment.endOffset) : timeInTail(log, timestampMs, end),
+    );
   }
 
   #clamp(log: ShardLog, offset: number): number {
