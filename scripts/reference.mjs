@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 // Generates files from the source code:
-//   - docs/reference/errors.md and metrics.md, below their markers
+//   - docs/reference/errors.md, metrics.md and earlier-forms.md, below their markers
+//   - config/robust-server.schema.json
 //   - docs/reference/configuration.md, commands.md and http-api.md
 //   - broker-options.ts, which exposes the broker's options as settings
 //   - option-docs.ts, which shows their descriptions in editors
@@ -43,7 +44,7 @@ try {
   const options = Object.values(await load(OPTION_TABLES)).flatMap(Object.entries);
   await settle('packages/node-runtime/src/config/broker-options.ts', () => brokerOptions(options));
   await settle('packages/mqtt-broker/src/limits/option-docs.ts', () => optionDocs(options));
-  await settle('docs/reference/configuration.md', configurationReference);
+  await settleSettings();
   await settle('docs/reference/commands.md', programsReference);
   await settle('docs/reference/http-api.md', routesReference);
 } finally {
@@ -115,16 +116,25 @@ function optionDocs(options) {
 }
 
 function generatedSource(code) {
-  return execFileSync(join(root, 'node_modules/.bin/biome'), ['format', '--stdin-file-path=generated.ts'], {
+  return formatted('ts', `// Written by scripts/reference.mjs from ${OPTION_TABLES}. Do not edit.\n\n${code}`);
+}
+
+function formatted(extension, input) {
+  return execFileSync(join(root, 'node_modules/.bin/biome'), ['format', `--stdin-file-path=generated.${extension}`], {
     cwd: root,
-    input: `// Written by scripts/reference.mjs from ${OPTION_TABLES}. Do not edit.\n\n${code}`,
+    input,
     encoding: 'utf8',
   });
 }
 
-async function configurationReference() {
-  const { configurationReference: text } = await load('packages/node-runtime/src/config/generate-reference.ts');
-  return text();
+async function settleSettings() {
+  const source = 'packages/node-runtime/src/config';
+  const { configurationReference, earlierNamesReference } = await load(`${source}/generate-reference.ts`);
+  const { configurationJsonSchema } = await load(`${source}/json-schema.ts`);
+  const released = JSON.parse(readFileSync(join(root, 'tools/tidy/test/promised-names.json'), 'utf8')).settings;
+  await settle('docs/reference/configuration.md', configurationReference);
+  await settle('docs/reference/earlier-forms.md', (written) => belowMarker(written, earlierNamesReference(released)));
+  await settle('config/robust-server.schema.json', () => formatted('json', JSON.stringify(configurationJsonSchema())));
 }
 
 async function programsReference() {

@@ -5,8 +5,11 @@ export { configurationReference } from './config/generate-reference.js';
 export { type Config, type ConfigSources, type LoadedConfig, loadConfig } from './config/load-config.js';
 export { enabledListeners } from './config/mqtt-listener-settings.js';
 export { brokersBind, collidingListeners } from './config/port-conflicts.js';
-export { allSettings, type GivenSetting, givenSettings, printConfig } from './config/print-config.js';
+export { allSettings, type GivenSetting, givenSettings, inCurrentForm, printConfig } from './config/print-config.js';
+export type { SettingForm } from './config/setting-assignment.js';
+export { settingKey } from './config/setting-forms.js';
 export { otherStorages } from './config/storage-settings.js';
+export { publicName, publicValue } from './config/units.js';
 export {
   checkDataDirectory,
   type DataDirectory,

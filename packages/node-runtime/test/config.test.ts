@@ -342,7 +342,7 @@ describe('mistakes', () => {
     [{ set: ['listeners.tcp.bind=:1'] }, 'did you mean mqtt.listeners.tcp.bind?'],
     [{ set: ['mqtt.port=1884'] }, 'did you mean mqtt.listeners.tcp.bind, or mqtt.listeners.tls.bind, or '],
     [{ set: ['http.port=1884'] }, 'did you mean http.bind?'],
-    [{ set: ['max_packet_bytes=5'] }, 'did you mean mqtt.limits.max_packet_bytes?'],
+    [{ set: ['max_packet_bytes=5'] }, 'did you mean mqtt.limits.max_packet_size?'],
     [
       { variables: { ROBUSTMQ_STORAGE__TYP: 'level' } },
       'environment ROBUSTMQ_STORAGE__TYP: unknown setting storage.typ; did you mean storage.type?',
@@ -401,7 +401,7 @@ describe('mistakes', () => {
     [{ set: ['meta.peers.one=a:1'] }, 'must be node ids: whole numbers from 1 up'],
     [{ set: ['cluster_name=a b'] }, 'cluster_name must be 1 to 64 letters'],
     [{ set: ['roles=king'] }, 'roles.0 must be one of'],
-    [{ set: ['meta.election_ms=300'] }, 'meta.election_ms must be at least four times meta.heartbeat_ms (100)'],
+    [{ set: ['meta.election_ms=300'] }, 'meta.election_ms must be at least four times meta.heartbeat (100ms)'],
     [{ set: ['meta.peers.2=a:1'] }, 'does not list this node (node_id 1), which has the meta role'],
     [{ program: { roles: ['broker'] } }, 'meta.peers is required without the meta role'],
     [{ set: [...ETCD, 'roles=meta,broker'] }, 'roles contains meta, but meta.backend is etcd'],
@@ -436,9 +436,9 @@ describe('mistakes', () => {
     ['data_path = /var/lib/x', '13', 'text needs quotes: write data_path = "/var/lib/x"'],
     ['data_path = “/var/lib/x”', '13', 'text needs straight quotes: write data_path = "/var/lib/x"'],
     ['bind = 0.0.0.0:1883', '11', 'text needs quotes: write bind = "0.0.0.0:1883"'],
-    ['retention_ms = 5m # minutes', '17', 'a number cannot have a unit: write retention_ms = 300000'],
-    ['drain_seconds = 2 min', '19', 'a number cannot have a unit: write drain_seconds = 120'],
-    ['max_packet_bytes = 10MB', '22', 'a number cannot have a unit: write max_packet_bytes = 10485760'],
+    ['retention_ms = 5m # minutes', '17', 'a value with a unit needs quotes: write retention = "5m"'],
+    ['drain_seconds = 2 min', '19', 'a value with a unit needs quotes: write drain = "2m"'],
+    ['max_packet_bytes = 10MB', '22', 'a value with a unit needs quotes: write max_packet_size = "10MiB"'],
     ['max_inflight = 1,000', '17', 'a number cannot contain a comma: write max_inflight = 1000'],
     ['election_ms = 1,5', '16', 'the decimal separator is a point: write election_ms = 1.5'],
     [
@@ -480,9 +480,9 @@ describe('mistakes', () => {
     expect(error.message).toMatch(/:2:10: not TOML: text needs quotes: write secret = …$/);
   });
 
-  it('with a unit suggest the plain number', () => {
+  it('with a unit suggest the name that takes one', () => {
     const error = refusal({ set: ['journal.segment_bytes=10MB'] });
-    expect(error.message).toContain('must be a number, not "10MB": write 10485760 (bytes)');
+    expect(error.message).toContain('must be a number, not "10MB": write segment_size = "10MiB"');
   });
 
   it('default to all roles except meta with etcd', () => {

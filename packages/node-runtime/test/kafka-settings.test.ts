@@ -9,8 +9,8 @@ it('the Kafka listeners are off by default', () => {
 });
 
 it.each([
-  ['partitions=sensors=65', 'a count from 1 to 64'],
-  ['partitions=sensors=2,sensors=4', 'lists the stream sensors twice'],
+  ['partitions=sensors=65', 'kafka.topics.sensors.partitions must be at most 64'],
+  ['partitions=sensors=2,sensors=4', 'lists sensors twice'],
   ['advertise=0.0.0.0:9092', 'an address that clients can connect to'],
   ['tls.bind=[::]:9093', 'kafka.tls.advertise is required'],
   ['tls.bind=[::]:9093', 'kafka.tls.cert is required'],

@@ -57,7 +57,7 @@ it.each([
 });
 
 it.each([
-  [['kafka.bind=127.0.0.1:9092'], [expect.stringMatching(/Kafka consumers see no topic.*mqtt.topics.streams/)]],
+  [['kafka.bind=127.0.0.1:9092'], [expect.stringMatching(/Kafka consumers see no topic.*streams.sensors.filter/)]],
   [['kafka.bind=127.0.0.1:9092', 'mqtt.topics.streams=["s a/#"]', 'kafka.partitions=s=2'], []],
   [[], []],
 ])('warns about a Kafka listener only if it has no stream: %j', async (settings, expected) => {

@@ -63,7 +63,10 @@ const matches = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].m
 const missing = (names: string[], today: string[] = []) => names.filter((name) => !today.includes(name));
 
 const configuration = read('docs/reference/configuration.md');
-const settings = matches(configuration, /^\| `([^`]+)`/gm);
+const settings = [
+  ...matches(configuration, /^\| `([^`]+)`/gm),
+  ...matches(read('docs/reference/earlier-forms.md'), /^\| `(\w+\.[\w.]+)`/gm),
+];
 const addresses = Object.fromEntries(
   [...configuration.matchAll(/^\| `([\w.]+\.bind)` .*\| `"(.*)"` \|$/gm)].map(([, name, address]) => [name, address]),
 );

@@ -26,10 +26,11 @@ import { clientCommands } from './client-commands.js';
 import { commandContext } from './command-context.js';
 import { type AdminCommand, localCommand, type Outcome, serverCommand } from './command-definition.js';
 import { GROUPS, sectionsOf } from './command-sections.js';
-import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, START_FLAGS } from './config-flags.js';
+import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, type RemoteFlags, START_FLAGS } from './config-flags.js';
 import { dashboardCommand } from './dashboard-login-command.js';
 import { lossCommands } from './data-loss-commands.js';
 import { diagnosticCommands } from './diagnostic-commands.js';
+import { ignoredFileNotice } from './ignored-config-file.js';
 import { importCommand } from './import-command-line.js';
 import { journalCommands } from './journal-commands.js';
 import { kafkaCommand } from './kafka-commands.js';
@@ -97,10 +98,14 @@ interface Invocation {
 
 async function run(
   command: AdminCommand,
-  given: TerminalFlags & ConfigFlags,
+  given: TerminalFlags & ConfigFlags & RemoteFlags,
   { app, context: runContext, streams }: Invocation,
 ): Outcome {
-  const flags = command.prefersJson ? { ...given, json: given.json ?? !streams.isOutputTerminal } : given;
+  const flags = {
+    ...given,
+    ...(command.prefersJson && { json: given.json ?? !streams.isOutputTerminal }),
+    ...(given.url === undefined && { config: given.config ?? runContext.environment.configFile }),
+  };
   const terminal = createTerminal(flags, {
     writeOutput: (line) => streams.writeOutput(asText(commandOf(app.name, line))),
     writeError: (line) => streams.writeError(asText(line)),
@@ -132,7 +137,7 @@ const serverCommands = [
     run: async (_, { app, runContext: context, load }) => {
       const loaded = load();
       const { runNode } = await import('@robustmq/roles');
-      return runNode({ app, context, loaded, load });
+      return runNode({ app, context, loaded, load, ignoredFile: ignoredFileNotice(loaded) });
     },
   }),
   localCommand({
@@ -179,8 +184,10 @@ const configCommands = [
     about: 'validate the configuration without starting the server',
     flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
     examples: [{ typed: 'config check --config robust-server.toml', does: 'report all errors in the file' }],
-    run: async (flags, { app, runContext: context, load, print: report, result }) => {
+    run: async (flags, { app, runContext: context, load, print: report, remark, result }) => {
       const loaded = load();
+      const ignored = ignoredFileNotice(loaded);
+      if (ignored !== undefined) remark(ignored);
       const { checkConfig } = await import('@robustmq/roles');
       const warnings: string[] = [];
       await checkConfig({ app, loaded, context }, (line) => (flags.json ? warnings.push(line) : report(line)));
@@ -201,7 +208,8 @@ const configCommands = [
       const loaded = load();
       if (flags.json) return print(JSON.stringify({ items: allSettings(loaded) }, undefined, 2));
       const isNewFile = fstatSync(process.stdout.fd).isFile();
-      return print(printConfig(loaded, isNewFile ? 'comments' : 'settings').trimEnd());
+      const form = isNewFile || process.stdout.isTTY ? 'current' : loaded.form; // a script may read a pipe
+      return print(printConfig({ ...loaded, form }, isNewFile ? 'comments' : 'settings').trimEnd());
     },
   }),
 ];

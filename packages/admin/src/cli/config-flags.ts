@@ -9,7 +9,7 @@ export interface ConfigFlags {
 
 /** The flags of every command that concerns a server. */
 export const CONFIG_FLAGS = {
-  config: { type: 'string', alias: 'c', describe: 'the TOML configuration file' },
+  config: { type: 'string', alias: 'c', describe: 'the TOML configuration file; default: ROBUSTMQ_CONFIG' },
   'data-path': { type: 'string', describe: 'the data directory of this node (data_path)' },
   set: {
     type: 'string',

@@ -1,7 +1,7 @@
 // The reload of the node that receives the request.
 
 import type { Config } from '@robustmq/node-runtime';
-import { effectiveStreams, type Node, runningBroker } from '@robustmq/roles';
+import { configuredQueues, effectiveStreams, type Node, runningBroker } from '@robustmq/roles';
 import { formatByteSize } from '@robustmq/stdx/byte-size';
 import type { z } from 'zod';
 import { Preview, ReloadResult } from '../api-schemas/v2/index.js';
@@ -82,7 +82,7 @@ function shardRaiseEffects(node: Node, next: Config): string[] {
 }
 
 const unappliedFilters = (node: Node, config = node.config): string[] =>
-  runningBroker(node)?.admin.shareGroups.unappliedFilters({ shareGroups: config.mqtt.topics.share_groups }) ?? [];
+  runningBroker(node)?.admin.shareGroups.unappliedFilters({ queues: configuredQueues(config) }) ?? [];
 
 function reloadOf({ facts }: Node): NonNullable<Node['facts']['reload']> {
   if (facts.reload === undefined) throw unavailable('This node is still starting.');

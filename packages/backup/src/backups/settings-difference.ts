@@ -1,6 +1,6 @@
 // Compares two outputs of printConfig(), in which secrets are already masked. Pure.
 
-import { withVisibleMarks } from '@robustmq/node-runtime';
+import { inCurrentForm, withVisibleMarks } from '@robustmq/node-runtime';
 
 interface PrintedSetting {
   readonly value: string;
@@ -33,7 +33,9 @@ function parse(printed: string): ReadonlyMap<string, PrintedSetting> {
     const table = TABLE.exec(line)?.[1];
     if (table !== undefined) prefix = `${table}.`;
     const [, name, value, origin] = SETTING.exec(line) ?? [];
-    if (value !== undefined) settings.set(prefix + name, { value, isDefault: origin === 'default' });
+    if (value === undefined) continue;
+    for (const [key, toml] of inCurrentForm(prefix + name, value))
+      settings.set(key, { value: toml, isDefault: origin === 'default' });
   }
   return settings;
 }

@@ -6,10 +6,12 @@ import { setting, TABLE_NAME } from './setting-declaration.js';
 
 /** A list of strings. A single string is accepted as a list of one. */
 const stringList = () =>
-  z.preprocess(
-    (given) => (typeof given === 'string' ? [given] : given),
-    z.array(z.string().min(1, 'must not be empty')).max(256).prefault([]),
-  );
+  z
+    .preprocess(
+      (given) => (typeof given === 'string' ? [given] : given),
+      z.array(z.string().min(1, 'must not be empty')).max(256).prefault([]),
+    )
+    .meta({ acceptsOne: true });
 
 /** A list of node ids. Environment variables and flags supply them as strings. */
 const nodes = () =>

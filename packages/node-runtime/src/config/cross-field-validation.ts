@@ -31,7 +31,8 @@ interface DependentSettings {
     readonly postgres: { readonly url?: string | undefined };
     readonly s3: BucketSettings;
   };
-  readonly mqtt: Parameters<typeof otherStorages>[0]['mqtt'] & {
+  readonly streams: Parameters<typeof otherStorages>[0]['streams'];
+  readonly mqtt: {
     readonly limits: { readonly bytes_per_second: number };
     readonly cluster: { readonly brokers?: 'one' | 'many' | undefined; readonly bind?: Address | undefined };
     readonly auth: {
@@ -90,7 +91,7 @@ export function* settingConflicts(config: DependentSettings): Iterable<Conflict>
   if (meta.election_ms < 4 * meta.heartbeat_ms) {
     yield {
       path: ['meta', 'election_ms'],
-      message: `must be at least four times meta.heartbeat_ms (${meta.heartbeat_ms}), so that one lost heartbeat does not start an election`,
+      message: `must be at least four times meta.heartbeat (${meta.heartbeat_ms}ms), so that one lost heartbeat does not start an election`,
     };
   }
   if (meta.join && meta.bootstrap) {

@@ -19,6 +19,8 @@ export interface Environment {
   readonly path?: string;
   /** SUDO_USER: the user who ran this process with sudo. */
   readonly sudoUser?: string;
+  /** ROBUSTMQ_CONFIG: the configuration file of commands without `--config`. */
+  readonly configFile?: string;
   /** ROBUSTMQ_TOKEN: the API token of commands with `--url`. */
   readonly token?: string;
   /** ROBUSTMQ_MEMORY_LIMIT_MIB: the memory limit from which the launcher derived the heap limit. */
@@ -34,6 +36,7 @@ const NOT_SETTINGS = new Set([
   'ROBUSTMQ_NODE',
   'ROBUSTMQ_NODE_OPTIONS',
   'ROBUSTMQ_MEMORY_LIMIT_MIB',
+  'ROBUSTMQ_CONFIG',
   'ROBUSTMQ_DEBUG',
   'ROBUSTMQ_TOKEN',
 ]);
@@ -54,8 +57,10 @@ export function readEnvironment(variables: NodeJS.ProcessEnv = process.env): Env
   const debug = variables['ROBUSTMQ_DEBUG'] ?? '';
   const { SUDO_USER: sudoUser, ROBUSTMQ_TOKEN: token } = variables;
   const memoryLimitMiB = Number(variables['ROBUSTMQ_MEMORY_LIMIT_MIB']);
+  const configFile = variables['ROBUSTMQ_CONFIG']?.replace(/[\r\n]+$/, '');
   return {
     settings,
+    ...(configFile && { configFile }),
     ...(sudoUser && { sudoUser }),
     ...(token && { token }),
     ...(memoryLimitMiB > 0 && { memoryLimitMiB }),

@@ -5,18 +5,19 @@ import { isWildcard } from './address.js';
 import type { Conflict } from './cross-field-validation.js';
 import { certificateConflicts, proxyCertificates, proxyProtocol, tlsSettings } from './mqtt-listener-settings.js';
 import { address, listenerAddress, setting } from './setting-declaration.js';
+import { streamName } from './stream-settings.js';
 
 const advertised = address.refine(
   ({ host, port }) => !isWildcard(host) && port !== 0,
   'must be an address that clients can connect to, such as mq.example.net:9092',
 );
 
-const partitionCount = z
-  .string()
-  .regex(
-    /^[A-Za-z0-9_-]{1,64}=([1-9]|[1-5]\d|6[0-4])$/,
-    'must be STREAM=COUNT with a count from 1 to 64, such as sensors=4',
-  );
+const topic = z.strictObject({
+  partitions: setting(
+    z.int().min(1).max(64).prefault(1),
+    'The number of partitions of the stream NAME. At most this many members of a group share the work. The messages of one MQTT topic are in one partition.',
+  ),
+});
 
 export const kafka = z
   .strictObject({
@@ -31,14 +32,12 @@ export const kafka = z
     }),
     proxy_protocol: proxyProtocol,
     proxy_certificates: proxyCertificates,
-    partitions: setting(
-      z.array(partitionCount).prefault([]),
-      'The number of partitions of each stream that has more than one, such as "sensors=4". At most this many members of a group share the work. The messages of one MQTT topic are in one partition.',
-    ),
+    partitions: setting(z.array(z.string()).prefault([]), 'The earlier form of kafka.topics.'),
     max_connections: setting(
       z.int().min(1).max(100_000).prefault(1000),
       'The maximum number of Kafka connections on this node. They do not count towards mqtt.limits.max_connections.',
     ),
+    topics: z.record(streamName, topic).prefault({}),
     tls: z
       .strictObject({
         bind: setting(
@@ -57,10 +56,7 @@ export const kafka = z
   })
   .prefault({});
 
-export function* kafkaConflicts({ tls, partitions }: z.output<typeof kafka>): Iterable<Conflict> {
-  const names = partitions.map((entry) => entry.split('=')[0]);
-  const repeated = names.find((name, index) => names.indexOf(name) !== index);
-  if (repeated !== undefined) yield { path: ['kafka', 'partitions'], message: `lists the stream ${repeated} twice` };
+export function* kafkaConflicts({ tls }: z.output<typeof kafka>): Iterable<Conflict> {
   if (tls.bind === 'off') return;
   yield* certificateConflicts(['kafka', 'tls'], tls);
   if (tls.advertise === undefined)

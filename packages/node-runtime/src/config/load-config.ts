@@ -13,8 +13,9 @@ import { type Environment, readEnvironment, settingOfVariable } from './environm
 import { withLocalSecret } from './local-secret.js';
 import { expandPaths } from './path-expansion.js';
 import { configSchema, ROLES, type Settings } from './schema.js';
-import { allSettings, isTable, namedAs, settingAt, settingsOfKeysIn, valueAt } from './schema-key-tree.js';
-import type { Assignment } from './setting-assignment.js';
+import { allSettings, isTable, namedAs, settingsOfKeysIn, valueAt } from './schema-key-tree.js';
+import type { Assignment, SettingForm } from './setting-assignment.js';
+import { existsInForm, isSetting, toDeclaredForm } from './setting-forms.js';
 import {
   environmentAssignments,
   fileAssignments,
@@ -24,9 +25,13 @@ import {
 } from './sources.js';
 import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning } from './suspicious-value-warnings.js';
+import { publicName } from './units.js';
 import { explainIssue } from './validation-messages.js';
 
-/** The validated settings of a node, including machine-dependent defaults. Keys match the configuration file. */
+/**
+ * The validated settings of a node, including machine-dependent defaults. Keys match the configuration file, except
+ * that a duration or size is a number whose name ends with its unit, such as `retention_ms`.
+ */
 export interface Config extends Settings {
   readonly advertise_host: string;
   /** An absolute path. */
@@ -57,6 +62,11 @@ export interface LoadedConfig {
   readonly origins: ReadonlyMap<string, string>;
   /** The explicit values, by dotted key. */
   readonly given: ReadonlyMap<string, unknown>;
+  /**
+   * `current` if any setting with two forms is written that way, and undefined if none is set. Output for scripts
+   * names settings in the earlier form until then.
+   */
+  readonly form?: SettingForm | undefined;
   /** The absolute path of the TOML file; undefined without one. */
   readonly file?: string | undefined;
   /** The reason why mqtt.cluster.brokers defaults to a single active broker; undefined if it defaults to several. */
@@ -79,21 +89,25 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
     ),
   ];
   const warn = (warning: string): void => void warnings.push(warning);
-  const assignments = [
-    ...(sources.file === undefined ? [] : fileAssignments(sources.file, warn)),
-    ...environmentAssignments(variables, warn),
-    ...flagAssignments(sources.set ?? [], sources.dataPath),
-    ...programAssignments(sources.program ?? {}),
-  ].map((assignment) => expandPaths(assignment, warn));
-  throwIfAny(unknownKeys(assignments));
+  const written = [
+    sources.file === undefined ? [] : fileAssignments(sources.file, warn),
+    environmentAssignments(variables, warn),
+    flagAssignments(sources.set ?? [], sources.dataPath),
+    programAssignments(sources.program ?? {}),
+  ].map((source) => source.map((assignment) => expandPaths(assignment, warn)));
+  throwIfAny(unknownKeys(written.flat()));
+  const { assignments, problems } = toDeclaredForm(written, warn);
   warnings.push(...assignments.flatMap((assignment) => literalValueWarning(assignment) ?? []));
 
   const { tree, given, origins } = merge(assignments);
   // runs only once
   const checked = configSchema.safeParse(withDefaultRoles(tree), { reportInput: true, jitless: true });
-  if (!checked.success) {
-    throwIfAny(checked.error.issues.map((issue) => explainIssue(issue, (path) => originOf(origins, path))));
-  }
+  const issues = (checked.error?.issues ?? []).map((issue) => {
+    const key = issue.path.join('.');
+    const isAsDeclared = assignments.some(({ path, form }) => form !== 'current' && path.join('.') === key);
+    return explainIssue(issue, isAsDeclared ? key : publicName(key), originOf(origins, issue.path.map(String)));
+  });
+  throwIfAny([...problems, ...issues]);
   const settings = checked.data as Settings; // validation succeeded, otherwise the call above has thrown
   const configuredHost = settings.advertise_host ?? derivedHost(settings);
   const hostName = sources.hostName ?? hostname();
@@ -109,7 +123,8 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   const file = sources.file === undefined ? undefined : resolve(sources.file);
   const assumedHost = configuredHost === undefined && hasOtherMachines(settings) ? hostName : undefined;
   const loaded = { config, given, origins, file, oneBrokerBecause: oneBrokerBecause(config), assumedHost, warnings };
-  return withLocalSecret(loaded);
+  const form = (['current', 'earlier'] as const).find((one) => assignments.some((each) => each.form === one));
+  return withLocalSecret({ ...loaded, form });
 }
 
 /** Returns the source location of the setting, or of its nearest enclosing table. */
@@ -123,7 +138,7 @@ export function originOf(origins: ReadonlyMap<string, string>, path: readonly st
 
 function unknownKeys(assignments: readonly Omit<Assignment, 'value'>[]): readonly string[] {
   return assignments.flatMap(({ path, origin }) => {
-    if (settingAt(path)) return [];
+    if (isSetting(path)) return [];
     const key = path.join('.');
     if (isTable(path)) return [`${origin}: ${key} is a table of settings and cannot have a value`];
     const suggestions = suggestKeys(path, candidatesFor(path));
@@ -136,11 +151,13 @@ function unknownKeys(assignments: readonly Omit<Assignment, 'value'>[]): readonl
 /** Returns the settings that an unknown key may mean. Those of named listeners and overrides need `listeners` in it. */
 function candidatesFor(path: readonly string[]): string[] {
   const isInListener = path[1] === 'listeners' && path.length > 3;
-  return allSettings().flatMap(({ path: own, reserved }) => {
-    const isSpecific = reserved !== undefined || (own[1] === 'listeners' && own[3] === 'auth');
-    if (isSpecific && (!isInListener || reserved?.includes(path[2] ?? ''))) return [];
-    return namedAs(own, path).join('.');
-  });
+  return allSettings()
+    .filter((setting) => existsInForm(setting, 'current'))
+    .flatMap(({ path: own, reserved }) => {
+      const isSpecific = reserved !== undefined || (own[1] === 'listeners' && own[3] === 'auth');
+      if (isSpecific && (!isInListener || reserved?.includes(path[2] ?? ''))) return [];
+      return publicName(namedAs(own, path).join('.'));
+    });
 }
 
 /** The maximum number of suggestions for an unknown key. */
@@ -154,10 +171,10 @@ const BIND_SYNONYMS = new Set(['port', 'host', 'address', 'listen', 'listener'])
  */
 function suggestKeys(path: readonly string[], keys: readonly string[]): readonly string[] {
   const last = path.at(-1) ?? '';
-  const names = BIND_SYNONYMS.has(last) ? [...path.slice(0, -1), 'bind'] : path;
+  const names = [...path.slice(0, -1), BIND_SYNONYMS.has(last) ? 'bind' : publicName(last)];
   const found = keys.filter((key) => hasInOrder(key.split('.'), names));
   if (found.length > 0) return found.slice(0, SUGGESTIONS_MAX);
-  const nearest = nearestKey(path.join('.'), keys);
+  const nearest = nearestKey(publicName(path.join('.')), keys);
   return nearest === undefined ? [] : [nearest];
 }
 
@@ -191,6 +208,7 @@ function merge(assignments: readonly Assignment[]): MergedSettings {
   for (const { path, value, origin } of assignments) {
     let table = tree;
     for (const part of path.slice(0, -1)) {
+      if (part === '__proto__') throwIfAny([`${origin}: __proto__ cannot be the name of a table`]);
       const below = table[part];
       const next = isTomlTable(below) ? below : {};
       table[part] = next;

@@ -1,7 +1,11 @@
 import { maskUrl, maskWebhookUrl } from '@robustmq/stdx/url-secrets';
 import { formatAddress } from './address.js';
+import { EARLIER_LISTS } from './earlier-lists.js';
 import { type LoadedConfig, originOf } from './load-config.js';
 import { type Setting, settingsIn } from './schema-key-tree.js';
+import { parseTomlValue, type SettingForm } from './setting-assignment.js';
+import { existsInForm, expandList } from './setting-forms.js';
+import { publicName, publicValue } from './units.js';
 
 const MASK = '********';
 /** Defaults that are computed at each startup. Written to a file, they would wrongly apply to other machines too. */
@@ -22,8 +26,8 @@ const COMPUTED_DEFAULTS = new Set([
 export function printConfig(loaded: LoadedConfig, defaults: 'settings' | 'comments' = 'settings'): string {
   const lines = (loaded.warnings ?? []).map((warning) => `# warning: ${warning.replace(/\p{Cc}/gu, ' ')}`);
   let table = '';
-  for (const setting of settingsIn(loaded.config)) {
-    const above = setting.path.slice(0, -1).join('.');
+  for (const setting of shownSettings(loaded)) {
+    const above = tomlKey(setting.path.slice(0, -1));
     if (above !== table) lines.push('', `[${above}]`);
     table = above;
     lines.push(printSetting(setting, loaded, defaults));
@@ -31,8 +35,27 @@ export function printConfig(loaded: LoadedConfig, defaults: 'settings' | 'commen
   return `${lines.join('\n')}\n`;
 }
 
+const shownSettings = ({ config, form = 'earlier' }: LoadedConfig): Setting[] =>
+  settingsIn(config).filter((setting) => existsInForm(setting, form));
+
+const shownName = (name: string, form: SettingForm | undefined): string =>
+  form === 'current' ? publicName(name) : name;
+
+const tomlKey = (path: readonly string[]): string =>
+  path.map((part) => (/^[\w-]+$/.test(part) ? part : printToml(part))).join('.');
+
+/** Translates a setting that was printed in either form, with its value as TOML, to the current form. */
+export function inCurrentForm(key: string, toml: string): (readonly [key: string, toml: string])[] {
+  const value = parseTomlValue(toml);
+  if (!EARLIER_LISTS.has(key))
+    return [[publicName(key), typeof value === 'number' ? printToml(publicValue(key, value)) : toml]];
+  const ignore = (): void => {}; // the list was valid when it was printed
+  const tables = expandList({ path: key.split('.'), value, origin: '' }, { warn: ignore, refuse: ignore });
+  return tables.map((one) => [tomlKey(one.path), printToml(one.value)]);
+}
+
 function printSetting(setting: Setting, loaded: LoadedConfig, defaults: 'settings' | 'comments'): string {
-  const name = setting.path[setting.path.length - 1] ?? '';
+  const name = shownName(setting.path.at(-1) ?? '', loaded.form);
   const { value, origin = 'default' } = printable(setting, loaded);
   if (value === undefined) return `# ${name} is not set`;
   const line = `${name} = ${value}  # ${origin}`;
@@ -51,14 +74,19 @@ export interface GivenSetting {
 
 /** Returns the settings that were set explicitly. */
 export function givenSettings(loaded: LoadedConfig): GivenSetting[] {
-  return allSettings(loaded).filter(({ origin }) => origin !== 'default');
+  return settingsWithValue(loaded).filter(({ origin }) => origin !== 'default');
 }
 
-/** Returns the settings that have a value. The origin of those that were not set is `default`. */
+/** Returns the settings that have a value, in both forms. The origin of those that were not set is `default`. */
 export function allSettings(loaded: LoadedConfig): GivenSetting[] {
-  return settingsIn(loaded.config).flatMap((setting) => {
+  const all = (['earlier', 'current'] as const).flatMap((form) => settingsWithValue({ ...loaded, form }));
+  return [...new Map(all.map((setting) => [setting.key, setting])).values()];
+}
+
+function settingsWithValue(loaded: LoadedConfig): GivenSetting[] {
+  return shownSettings(loaded).flatMap((setting) => {
     const { value, origin = 'default' } = printable(setting, loaded);
-    return value === undefined ? [] : [{ key: setting.path.join('.'), value, origin }];
+    return value === undefined ? [] : [{ key: shownName(tomlKey(setting.path), loaded.form), value, origin }];
   });
 }
 
@@ -67,7 +95,8 @@ function printable(
   setting: Setting,
   loaded: LoadedConfig,
 ): { readonly value: string | undefined; readonly origin: string | undefined } {
-  const value = effectiveValue(setting, loaded);
+  const effective = effectiveValue(setting, loaded);
+  const value = loaded.form === 'current' ? publicValue(setting.path.join('.'), effective) : effective;
   return {
     value: value === undefined ? undefined : printToml(setting.secret ? masked(value) : withMaskedUrls(setting, value)),
     origin: originOf(loaded.origins, setting.path) ?? originBelow(setting, loaded),

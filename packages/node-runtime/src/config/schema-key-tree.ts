@@ -4,9 +4,10 @@
 import { assert } from '@robustmq/stdx/assert';
 import * as z from 'zod';
 import { configSchema } from './schema.js';
+import { declaredNames, type Unit, unitOf } from './units.js';
 
-/** The subset of JSON Schema that this file reads. */
-interface JsonSchema {
+/** The subset of JSON Schema that is read. */
+export interface JsonSchema {
   readonly type?: string;
   readonly description?: string;
   readonly default?: unknown;
@@ -19,9 +20,12 @@ interface JsonSchema {
   readonly items?: JsonSchema;
   readonly properties?: Readonly<Record<string, JsonSchema>>;
   readonly additionalProperties?: JsonSchema | false;
+  readonly required?: readonly string[];
   // Custom metadata from setting(), which zod passes through.
   readonly secret?: boolean;
   readonly defaultText?: string;
+  /** A list for which a single string is accepted too. */
+  readonly acceptsOne?: boolean;
 }
 
 export type SettingKind = 'text' | 'number' | 'boolean' | 'list' | 'map';
@@ -70,6 +74,16 @@ export function settingAt(path: readonly string[]): Setting | undefined {
     const covers = own.every((part, depth) => segmentMatches(part, path[depth], reserved));
     return covers && (path.length === own.length || (kind === 'map' && path.length === own.length + 1));
   });
+}
+
+/** Finds a duration or size by the path that users write. The result has its declared path. */
+export function quantityAt(written: readonly string[]): { setting: Setting; path: string[]; unit: Unit } | undefined {
+  for (const name of declaredNames(written.at(-1) ?? '')) {
+    const path = [...written.slice(0, -1), name];
+    const [setting, unit] = [settingAt(path), unitOf(name)];
+    if (setting?.kind === 'number' && unit) return { setting, path, unit };
+  }
+  return undefined;
 }
 
 /** Whether the path names a table, such as `mqtt.listeners`. */
@@ -147,7 +161,7 @@ function* settingsBelow(schema: JsonSchema, path: readonly string[]): Iterable<S
   if (number !== undefined) {
     const { description, default: defaultValue } = schema;
     for (const one of settingsBelow({ ...number, description, default: defaultValue }, path))
-      yield { ...one, word: word?.const };
+      yield { ...one, word: word?.const, defaultText: schema.defaultText };
     return;
   }
   yield {

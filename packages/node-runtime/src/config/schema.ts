@@ -3,7 +3,8 @@
 // environment variables and flags.
 //
 // To add a setting, add it here or to the broker's option tables (see broker-options.ts). Then run `node
-// scripts/reference.mjs` in the repository root.
+// scripts/reference.mjs` in the repository root. Declare a duration or size as an integer whose name ends with `_ms`,
+// `_seconds` or `_bytes`; units.ts derives the form that users write.
 
 import { GiB, MiB } from '@robustmq/stdx/byte-size';
 import * as z from 'zod';
@@ -14,8 +15,10 @@ import { kafka, kafkaConflicts } from './kafka-settings.js';
 import { meta } from './meta-settings.js';
 import { listenerConflicts } from './mqtt-listener-settings.js';
 import { mqtt } from './mqtt-settings.js';
+import { queues } from './queue-settings.js';
 import { address, DAY_MS, HOUR_MS, listenerAddress, objectStore, setting, settingsOf } from './setting-declaration.js';
 import { storage } from './storage-settings.js';
+import { streams } from './stream-settings.js';
 import { tier } from './tier-settings.js';
 
 export const ROLES = ['meta', 'broker', 'journal'] as const;
@@ -256,6 +259,8 @@ const settings = z.strictObject({
   storage,
   journal,
   mqtt,
+  queues,
+  streams,
   kafka,
   bridges,
   backup,

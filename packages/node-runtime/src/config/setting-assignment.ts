@@ -4,6 +4,9 @@ import type { Setting } from './schema-key-tree.js';
 /** Receives a warning about a setting that is probably a mistake but does not prevent startup. */
 export type Warn = (warning: string) => void;
 
+/** `earlier`: a name with a unit, or a list of one-line entries in place of tables (setting-forms.ts). */
+export type SettingForm = 'current' | 'earlier';
+
 /** A value for one setting, from one source (file, environment or flag). */
 export interface Assignment {
   readonly path: readonly string[];
@@ -11,6 +14,8 @@ export interface Assignment {
   readonly value: unknown;
   /** The source location, for messages and `config print`: `robust.toml:12`, `environment ROBUSTMQ_…`. */
   readonly origin: string;
+  /** How the source wrote it, if the setting has two forms. */
+  readonly form?: SettingForm | undefined;
 }
 
 /**
@@ -35,7 +40,7 @@ export function parseSettingText(text: string, setting: Setting, path: readonly 
 const IPV6_ADDRESS = /^\[[\da-f]*:[\w:.%]+\](:\d+)?\s*(,|$)/i;
 
 /** Accepts quotes, because `config print` writes them and env files pass them through. */
-const parseText = (text: string): unknown => (/^".*"$/.test(text) ? parseTomlValue(text) : text);
+export const parseText = (text: string): unknown => (/^".*"$/.test(text) ? parseTomlValue(text) : text);
 
 /** Accepts every TOML number, leading zeros, and a quoted keyword such as "auto". */
 function parseNumber(text: string): unknown {

@@ -7,8 +7,8 @@ import { parse as parseToml, TomlError } from 'smol-toml';
 import { RuntimeError } from '../errors.js';
 import { settingOfVariable } from './environment.js';
 import { isPathSetting } from './path-expansion.js';
-import { isTable, settingAt } from './schema-key-tree.js';
-import { type Assignment, parseSettingText, parseTomlValue, type Warn } from './setting-assignment.js';
+import { isTable, quantityAt, settingAt } from './schema-key-tree.js';
+import { type Assignment, parseSettingText, parseText, parseTomlValue, type Warn } from './setting-assignment.js';
 import { findTomlLines, lineOf } from './toml-line-numbers.js';
 import { explainTomlMistake } from './toml-syntax-errors.js';
 
@@ -54,7 +54,7 @@ function readConfigFile(file: string): string {
     if (error instanceof TextError) throw new RuntimeError('CONFIG_UNREADABLE', error.message, { cause: error });
     throw new RuntimeError(
       'CONFIG_UNREADABLE',
-      `cannot read the configuration file ${file}: ${errorMessage(error)}. Check the path given with --config and the file's permissions`,
+      `cannot read the configuration file ${file}: ${errorMessage(error)}. Check the path given with --config or ROBUSTMQ_CONFIG, and the file's permissions`,
       { cause: error },
     );
   }
@@ -62,6 +62,9 @@ function readConfigFile(file: string): string {
 
 /** Flattens tables to settings. Unknown keys are yielded too, and reported later. */
 function* leaves(table: Record<string, unknown>, above: readonly string[]): Iterable<Omit<Assignment, 'origin'>> {
+  // An empty queue or stream must reach validation, or it would be ignored.
+  const filter = [...above, 'filter'];
+  if (Object.keys(table).length === 0 && settingAt(filter)) yield { path: filter, value: undefined };
   for (const [key, value] of Object.entries(table)) {
     const path = [...above, key];
     if (isTomlTable(value) && !settingAt(path)) yield* leaves(value, path);
@@ -125,6 +128,7 @@ function splitKey(key: string): readonly string[] {
 function textAssignments(path: readonly string[], text: string, origin: string): readonly Assignment[] {
   const setting = settingAt(path);
   if (setting) return [{ path, value: parseSettingText(text, setting, path), origin }];
+  if (quantityAt(path)) return [{ path, value: parseText(text), origin }];
   const table = isTable(path) ? parseTomlValue(text) : undefined;
   if (!isTomlTable(table)) return [{ path, value: text, origin }];
   return Array.from(leaves(table, path), (leaf) => ({ ...leaf, origin }));

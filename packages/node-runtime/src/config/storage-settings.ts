@@ -86,13 +86,13 @@ const MANY_WRITERS: readonly StorageType[] = ['journal', 'postgres', 'redis'];
 
 interface StoragePlaces {
   readonly storage: { readonly type: StorageType; readonly rules: readonly string[] };
-  readonly mqtt: { readonly topics: { readonly streams: readonly string[] } };
+  readonly streams: Readonly<Record<string, { readonly store: string }>>;
 }
 
 /** Returns the backends other than `storage.type` that storage rules and streams refer to. */
-export function otherStorages({ storage: { type, rules }, mqtt }: StoragePlaces): ReadonlySet<StorageType> {
+export function otherStorages({ storage: { type, rules }, streams }: StoragePlaces): ReadonlySet<StorageType> {
   const inRules = rules.flatMap((rule) => /^-?(\w+)/.exec(rule)?.[1] ?? []);
-  const inStreams = mqtt.topics.streams.flatMap((line) => / store=(\S+) /.exec(line)?.[1] ?? []);
+  const inStreams = Object.values(streams).map(({ store }) => store);
   const named = [...inRules, ...inStreams.filter((store) => store !== 'memory')]; // not a separate backend
   return new Set(TYPES.filter((one) => one !== type && named.includes(one)));
 }
@@ -107,10 +107,8 @@ export function singleWriterReason(settings: StoragePlaces): string | undefined 
     return `the storage ${single.join(', ')} supports only one writer, and some topics are stored there`;
   const abandoned = others.filter((one) => rules.includes(`-${one}`)); // nodes use empty stand-ins
   if (abandoned.length > 0) return `the data in the storage ${abandoned.join(', ')} is being discarded (storage.rules)`;
-  const hasMemoryStream = settings.mqtt.topics.streams.some((line) => / store=memory /.test(line));
-  return hasMemoryStream
-    ? 'a stream is stored in the memory of one node (mqtt.topics.streams, store=memory)'
-    : undefined;
+  const [inMemory] = Object.entries(settings.streams).find(([, { store }]) => store === 'memory') ?? [];
+  return inMemory && `a stream is stored in the memory of one node (streams.${inMemory}.store)`;
 }
 
 /**

@@ -2,9 +2,9 @@
 // guessed from the offending line. Each explanation is a single line, because it is also logged.
 
 import { oddCharacterIn } from '@robustmq/stdx/lookalike-characters';
-import { settingAt } from './schema-key-tree.js';
+import { quantityAt, settingAt } from './schema-key-tree.js';
 import { findTomlLines, pathAtLine, type TomlLines } from './toml-line-numbers.js';
-import { plainNumber } from './unit-hints.js';
+import { publicName, suggestQuantity, unitOf } from './units.js';
 
 export interface TomlMistake {
   /** The 1-based line number. */
@@ -29,8 +29,10 @@ export function explainTomlMistake(text: string, mistake: TomlMistake): string {
   if (odd !== undefined) return `the line contains ${odd}: retype it`;
   if (value === undefined) return noAssignment(written) ?? mistake.reason;
   const suggest = (better: string) => `write ${key} = ${isSecret ? '…' : better}`;
-  const name = path.at(-1) ?? '';
-  return valueMistake(value, { name, suggest }) ?? `${mistake.reason}${isSecret ? '' : ` in ${written.trim()}`}`;
+  const unit = quantityAt(path)?.unit ?? unitOf(key);
+  const quantity = unit && !isSecret && suggestQuantity(value.replace(/\s+#.*$/, ''), unit);
+  if (quantity) return `a value with a unit needs quotes: write ${publicName(key)} = "${quantity}"`;
+  return valueMistake(value, suggest) ?? `${mistake.reason}${isSecret ? '' : ` in ${written.trim()}`}`;
 }
 
 /** Explains a table or key that is defined twice. */
@@ -56,26 +58,20 @@ function noAssignment(written: string): string | undefined {
   return `a setting must be key = value, but ${key} is followed by a space. For a mosquitto.conf see docs/mosquitto.md`;
 }
 
-interface LineContext {
-  /** The last segment of the setting's key. */
-  readonly name: string;
-  /** Formats the suggested line with a corrected value. Omits the value if it is a secret. */
-  readonly suggest: (better: string) => string;
-}
+/** Formats the suggested line with a corrected value. Omits the value if it is a secret. */
+type Suggest = (better: string) => string;
 
 const EMPTY_VALUE = /^(#.*)?$/;
 /** Matches a value in typographic quotes, as inserted by word processors. */
 const CURLY = /^[\u2018-\u201e\u00ab\u00bb]\s*(.*?)\s*[\u2018-\u201e\u00ab\u00bb]?$/;
 
-function valueMistake(value: string, { name, suggest }: LineContext): string | undefined {
+function valueMistake(value: string, suggest: Suggest): string | undefined {
   if (EMPTY_VALUE.test(value)) return 'there is no value after =';
   const curly = CURLY.exec(value)?.[1];
   if (curly !== undefined) return `text needs straight quotes: ${suggest(quoted(curly))}`;
   if (/^["']/.test(value)) return textMistake(value, suggest);
   if (/^[[{]/.test(value)) return undefined;
   const plain = value.replace(/\s+#.*$/, '');
-  const number = plainNumber(plain, name);
-  if (number !== undefined) return `a number cannot have a unit: ${suggest(number.replace(/ .*/, ''))}`;
   if (/^\d{1,3}(,\d{3})+$/.test(plain)) return `a number cannot contain a comma: ${suggest(plain.replaceAll(',', ''))}`;
   if (/^\d+,\d+$/.test(plain)) return `the decimal separator is a point: ${suggest(plain.replace(',', '.'))}`;
   if (/^(true|yes|on)$/i.test(plain)) return suggest('true');
@@ -83,7 +79,7 @@ function valueMistake(value: string, { name, suggest }: LineContext): string | u
   return /^[+-]?\d[\d_.]*$/.test(plain) ? undefined : `text needs quotes: ${suggest(quoted(plain))}`;
 }
 
-function textMistake(value: string, suggest: LineContext['suggest']): string {
+function textMistake(value: string, suggest: Suggest): string {
   const quote = value.charAt(0);
   const end = value.indexOf(quote, 1);
   if (end === -1) return `the closing quote is missing: ${suggest(`${quote}…${quote}`)}`;

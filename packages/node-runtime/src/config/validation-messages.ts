@@ -1,22 +1,20 @@
 import { maskUrl } from '@robustmq/stdx/url-secrets';
 import type { z } from 'zod';
 import { settingAt } from './schema-key-tree.js';
-import { plainNumber } from './unit-hints.js';
+import { publicName, suggestQuantity, unitOf } from './units.js';
 
 type Issue = z.core.$ZodIssue;
 
-/** Formats a zod validation issue as an error message that includes the setting's source location. */
-export function explainIssue(issue: Issue, originAt: (path: readonly string[]) => string | undefined): string {
-  const path = issue.path.map(String);
-  const origin = originAt(path);
-  const key = path.join('.');
-  return `${origin === undefined ? '' : `${origin}: `}${key} ${describeIssue(issue, path)}`;
+/** Formats a zod validation issue as an error message. `origin` is the setting's source location. */
+export function explainIssue(issue: Issue, key: string, origin: string | undefined): string {
+  return `${origin === undefined ? '' : `${origin}: `}${key} ${describeIssue(issue, issue.path.map(String))}`;
 }
 
 function describeIssue(issue: Issue, path: readonly string[]): string {
   const given = quoteInput(issue.input, path) + unitHint(issue.input, path);
   switch (issue.code) {
     case 'invalid_type':
+      if (issue.input === undefined) return 'is required';
       if (issue.expected === 'string' && typeof issue.input === 'number')
         return `must be text${given}: put it in quotes`;
       return issue.expected === 'int'
@@ -40,10 +38,12 @@ function describeIssue(issue: Issue, path: readonly string[]): string {
   }
 }
 
-/** Suggests the plain number for a value with a unit, such as `10MB`. */
+/** Suggests the name without a unit for a value that has one. */
 function unitHint(input: unknown, path: readonly string[]): string {
-  const number = typeof input === 'string' ? plainNumber(input, path.at(-1) ?? '') : undefined;
-  return number === undefined ? '' : `: write ${number}`;
+  const name = path.at(-1) ?? '';
+  const unit = unitOf(name);
+  const value = unit && typeof input === 'string' && suggestQuantity(input, unit);
+  return value ? `: write ${publicName(name)} = "${value}"` : '';
 }
 
 const KINDS: Readonly<Record<string, string>> = {
@@ -56,7 +56,7 @@ const KINDS: Readonly<Record<string, string>> = {
 };
 
 /** Quotes the rejected value, unless it is a secret or too long to be useful. */
-function quoteInput(input: unknown, path: readonly string[]): string {
+export function quoteInput(input: unknown, path: readonly string[]): string {
   const isTable = typeof input === 'object' && JSON.stringify(input).includes('{'); // it may contain secrets
   if (input === undefined || isTable || settingAt(path)?.secret) return '';
   const text = JSON.stringify(input, (_key, value) => (typeof value === 'string' ? maskUrl(value) : value));

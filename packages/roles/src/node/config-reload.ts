@@ -10,13 +10,14 @@ import {
   type LoadedConfig,
   type NodeLogger,
   type RunContext,
+  type SettingForm,
+  settingKey,
 } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import { describePending } from './status-descriptions.js';
 
-const STREAMS = 'mqtt.topics.streams';
 const SHARDS = 'mqtt.cluster.message_shards';
 
 /** A component that applies new settings at runtime. */
@@ -38,6 +39,7 @@ export interface Reloadable {
 
 interface ReloadingNode {
   readonly config: Config;
+  readonly loaded?: Pick<LoadedConfig, 'form'>;
   readonly log: NodeLogger;
   readonly health: Pick<Health, 'bind'>;
   readonly context: Pick<Required<RunContext>, 'onHangUp'>;
@@ -82,6 +84,8 @@ export interface Reload {
 export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): Reload {
   const reloads = new SerialQueue();
   let refusal: string | undefined;
+  // A file whose last table was removed has no form of its own.
+  let lastForm = node.loaded?.form ?? 'earlier';
   node.health.bind('reload', () => {
     const [failure, ...more] = fileFailures(node);
     if (failure !== undefined)
@@ -92,22 +96,26 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
     if (expiring === '') return { ok: true };
     return { ok: true, degraded: true, detail: `${expiring}. Renew it. A gRPC certificate also requires a restart` };
   });
-  const preview: Reload['preview'] = async () => {
-    const { config } = load();
+  const preview = async () => {
+    const { config, form = lastForm, warnings = [] } = load();
     for (const { validate } of componentsOf(node)) await validate?.(config);
-    const applied = changedSettings(node.reread.config ?? node.config, config).filter((key) => isReloadable(node, key));
-    const waiting = changedSettings(node.config, config).filter((key) => !isReloadable(node, key));
-    return { config, applied, waiting };
+    const applied = changedSettings(node.reread.config ?? node.config, config, form).filter((key) =>
+      isReloadable(node, key),
+    );
+    const waiting = changedSettings(node.config, config, form).filter((key) => !isReloadable(node, key));
+    return { config, form, warnings, applied, waiting };
   };
   const readOnce = async (cause: string): Promise<Reloaded> => {
-    const { config, ...changed } = await preview(); // throws before anything has changed
+    const { config, form, warnings, ...changed } = await preview(); // throws before anything has changed
     for (const { apply } of componentsOf(node)) await apply?.(config);
-    const changes = pendingChanges(node.facts.brokerInstance?.serving?.broker);
+    const changes = pendingChanges(node.facts.brokerInstance?.serving?.broker, form);
     const pending = changes.map(({ setting }) => setting);
-    const applied = changed.applied.filter((key) => !pending.includes(key));
+    const applied = changed.applied.filter((key) => !pending.some((one) => isWithin(key, one)));
     const waiting = [...changed.waiting, ...componentsOf(node).flatMap((one) => one.waiting?.() ?? [])];
     node.reread.config = config;
     refusal = undefined;
+    lastForm = form;
+    for (const warning of warnings) node.log.warn(warning);
     const files = [...new Set(filesOf(node).flatMap((one) => one.takeReloaded()))];
     const failures = fileFailures(node);
     const say = describe({ applied, waiting, failures }, files, changes);
@@ -133,11 +141,12 @@ const componentsOf = ({ reloadable, facts }: ReloadingNode): Reloadable[] => [
   ...(facts.brokerInstance?.reloadable ?? []),
 ];
 
+/** Whether the key is this setting, or a part of this table, in either form. */
+const isWithin = (key: string, setting: string): boolean =>
+  `${settingKey(key, 'current')}.`.startsWith(`${settingKey(setting, 'current')}.`);
+
 function isReloadable(node: ReloadingNode, key: string): boolean {
-  return (
-    key === 'log.level' ||
-    componentsOf(node).some(({ settings }) => settings.some((one) => key === one || key.startsWith(`${one}.`)))
-  );
+  return key === 'log.level' || componentsOf(node).some(({ settings }) => settings.some((one) => isWithin(key, one)));
 }
 
 const filesOf = (node: ReloadingNode): FileStatus[] => componentsOf(node).flatMap(({ files }) => files?.() ?? []);
@@ -152,11 +161,11 @@ interface PendingChange {
   readonly detail: string;
 }
 
-function pendingChanges(broker: ChangingBroker | undefined): PendingChange[] {
+function pendingChanges(broker: ChangingBroker | undefined, form: SettingForm): PendingChange[] {
   const streams = broker?.streams.status.pending;
   const shards = broker?.publisherShards.status().reason;
   return [
-    ...(streams === undefined ? [] : [{ setting: STREAMS, detail: describePending(streams) }]),
+    ...(streams === undefined ? [] : [{ setting: settingKey('streams', form), detail: describePending(streams) }]),
     ...(shards === undefined ? [] : [{ setting: SHARDS, detail: `: ${shards}` }]),
   ];
 }

@@ -150,6 +150,8 @@ export interface NodeFacts {
 }
 
 export interface RunNodeOptions {
+  /** Says that a configuration file is not used. Unlike a warning, `status` does not count it. */
+  readonly ignoredFile?: string | undefined;
   readonly app: AppIdentity & { readonly serve: (node: Node) => Promise<void> };
   readonly context: Required<RunContext>;
   readonly loaded: LoadedConfig;
@@ -199,6 +201,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
     `${app.name} ${app.version} starts node ${config.node_id} of ${config.cluster_name}`,
   );
   for (const warning of loaded.warnings ?? []) log.warn(warning);
+  if (options.ignoredFile !== undefined) log[loaded.file === undefined ? 'warn' : 'info'](options.ignoredFile);
   if (loaded.assumedHost !== undefined)
     log.warn(
       `this node advertises the host name ${loaded.assumedHost}: if other nodes cannot resolve it, set advertise_host to a name or address that they can reach`,

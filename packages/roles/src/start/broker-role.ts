@@ -28,13 +28,13 @@ import { type BrokerLifecycleDeps, type BrokerRoleDeps, runBrokers } from './bro
 import { processCount, thisMachine } from './choose-process-count.js';
 import { addClusterControls } from './cluster-controls.js';
 import { reportWarnings } from './configuration-warnings.js';
-import { effectiveStreams, hasDeliveryLimit } from './dead-letter-stream.js';
 import { startClaimedBroker } from './fenced-broker-start.js';
 import { startKafkaRole } from './kafka-role.js';
 import { listenerOptions } from './listener-options.js';
 import { monitorClients, startListenerProcesses } from './listener-processes.js';
 import { startPlugins } from './plugins.js';
 import { withAllTakenPorts } from './port-conflicts.js';
+import { configuredQueues, effectiveStreams, mayHaveDeliveryLimit } from './queues-and-streams.js';
 
 /** Runs the broker that the settings describe, and resolves when it serves clients. */
 export function serveClients(
@@ -173,8 +173,8 @@ function reconfigurer(node: Node, broker: RunningBroker, { claim, meta }: Pick<B
     [current, hadQueues] = [reloaded, undefined];
     broker.admin.silence.configure(topics.watch);
     // A limit without its configured stream would briefly get the default one, whose retention may be lower.
-    if (hasDeliveryLimit(reloaded)) await setStreams();
-    await broker.admin.shareGroups.prepare(topics.share_groups)();
+    if (mayHaveDeliveryLimit(reloaded)) await setStreams();
+    await broker.admin.shareGroups.prepare([], configuredQueues(reloaded))();
     await setStreams();
     await broker.publisherShards.set(reloaded.mqtt.cluster.message_shards);
   };
@@ -239,7 +239,7 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
       streams: effectiveStreams(node.config, hasQueues),
       storageRules: rulesOf(node.config),
       watch: topics.watch,
-      shareGroups: topics.share_groups,
+      queues: configuredQueues(node.config),
       presence: mqtt.presence.enabled,
       presenceExpirySeconds: mqtt.presence.offline_expiry_seconds,
     },
@@ -249,26 +249,23 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
 const RELOADABLE = [
   'mqtt.acl.rules',
   'mqtt.cluster.message_shards',
-  'mqtt.topics.share_groups',
-  'mqtt.topics.streams',
+  'queues',
+  'streams',
   'mqtt.topics.watch',
   ...CHANGEABLE_SETTINGS,
 ];
 
 /** Applies the RELOADABLE settings of a reloaded file; the others take effect at the next start. */
-function withReloaded(config: Config, { mqtt: next }: Config): Config {
+function withReloaded(config: Config, { mqtt: next, queues, streams }: Config): Config {
   const changed = Object.entries(next.limits).filter(([name]) => RELOADABLE.includes(`mqtt.limits.${name}`));
   const { mqtt } = config;
   const acl = { ...mqtt.acl, rules: next.acl.rules };
-  const topics = {
-    ...mqtt.topics,
-    streams: next.topics.streams,
-    watch: next.topics.watch,
-    share_groups: next.topics.share_groups,
-  };
+  const topics = { ...mqtt.topics, watch: next.topics.watch };
   const cluster = { ...mqtt.cluster, message_shards: next.cluster.message_shards };
   return {
     ...config,
+    queues,
+    streams,
     mqtt: { ...mqtt, acl, cluster, topics, limits: { ...mqtt.limits, ...Object.fromEntries(changed) } },
   };
 }
@@ -284,18 +281,20 @@ async function validateReloaded(node: Node, next: Config): Promise<void> {
     config: withReloaded(node.config, next),
     log: nullLogger,
   });
-  const { auth: { acl = {} } = {}, limits = {}, engine: { streams = [], watch = [], shareGroups = [] } = {} } = options;
+  const { auth: { acl = {} } = {}, limits = {}, engine: { streams = [], watch = [], queues = {} } = {} } = options;
   const problems = await checkBroker(
-    { auth: { acl }, limits, engine: { streams, watch, shareGroups } },
+    { auth: { acl }, limits, engine: { streams, watch, queues } },
     {
       clock: node.clock,
       logger: nullLogger,
-      runningStreams: node.config.mqtt.topics.streams,
+      runningStreams: effectiveStreams(node.config),
       storages: [...otherStorages(node.config)],
     },
   );
   if (problems.length > 0) throw new RuntimeError('CONFIG_INVALID', problems.join('; '));
-  const name = [...otherStorages({ ...next, mqtt: node.config.mqtt })].find((one) => !otherStorages(next).has(one));
+  const name = [...otherStorages({ ...next, streams: node.config.streams })].find(
+    (one) => !otherStorages(next).has(one),
+  );
   if (name !== undefined)
     throw new RuntimeError('CONFIG_INVALID', `${name} may hold queued messages: add "${name}" to storage.rules`);
 }

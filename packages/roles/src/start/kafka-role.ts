@@ -31,16 +31,16 @@ export function kafkaListeners({ kafka }: Pick<Config, 'kafka'>): KafkaListener[
 
 /** Returns the configured partition counts by stream name. */
 const kafkaPartitions = ({ kafka }: Pick<Config, 'kafka'>): ReadonlyMap<string, number> =>
-  new Map(kafka.partitions.map((entry) => entry.split('=')).map(([name = '', count]) => [name, Number(count)]));
+  new Map(Object.entries(kafka.topics).map(([name, { partitions }]) => [name, partitions]));
 
 /** Warns about a listener or a partition count that has no effect. */
 export function kafkaWarnings(config: Config): string[] {
-  const streams = config.mqtt.topics.streams.map((line) => line.trim().split(' ')[0]);
+  const streams = Object.keys(config.streams);
   if (streams.length === 0 && kafkaListeners(config).length > 0)
-    return ['Kafka consumers see no topic without a stream: set mqtt.topics.streams, such as ["sensors sensors/#"]'];
+    return ['Kafka consumers see no topic without a stream: add one, such as streams.sensors.filter = "sensors/#"'];
   return [...kafkaPartitions(config).keys()]
     .filter((name) => !streams.includes(name))
-    .map((name) => `kafka.partitions names ${name}, which is not a stream in mqtt.topics.streams`);
+    .map((name) => `kafka.topics names ${name}, which is not a stream`);
 }
 
 /** The lease of this node's entry in the list of nodes that serve Kafka. */

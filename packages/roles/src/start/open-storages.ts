@@ -105,7 +105,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
         cachedProbe(async () => asDegraded(await health.check()), node.clock),
       );
     }
-    const hasMemoryStreams = config.mqtt.topics.streams.some((line) => / store=memory /.test(line));
+    const hasMemoryStreams = Object.values(config.streams).some(({ store }) => store === 'memory');
     const storage = hasMemoryStreams ? new RoutedShardStorage({ fallback: main, memory: await open('memory') }) : main;
     return { storage, others, [Symbol.asyncDispose]: close };
   } catch (error) {

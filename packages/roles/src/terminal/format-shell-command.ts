@@ -2,7 +2,7 @@
 
 import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, isAbsolute, join, relative, sep } from 'node:path';
-import { type LoadedConfig, readEnvironment } from '@robustmq/node-runtime';
+import { type LoadedConfig, publicName, publicValue, readEnvironment } from '@robustmq/node-runtime';
 
 /**
  * Settings that a command needs to connect to the metadata. On metadata nodes, the address comes from the data
@@ -78,9 +78,11 @@ export function programOnPath(name: string): string | undefined {
     .find((path) => existsSync(path));
 }
 
+const originOf = (origins: LoadedConfig['origins'], key: string): string =>
+  origins.get(key) ?? [...origins].find(([at]) => at.startsWith(`${key}.`))?.[1] ?? '';
+
 function flagsOf({ config, given, origins, file }: LoadedConfig): string[] {
-  const originOf = (key: string) => [...origins].find(([at]) => at === key || at.startsWith(`${key}.`))?.[1] ?? '';
-  const typed = [...given.keys()].filter((key) => originOf(key) !== 'this program');
+  const typed = [...given.keys()].filter((key) => originOf(origins, key) !== 'this program');
   if (config.roles.includes('meta') && !typed.some((key) => NEEDED.test(key)))
     return given.has('grpc.bind') ? [`--data-path ${shellQuoted(config.data_path)}`] : [];
   return settingsOf({ given, origins, file });
@@ -91,9 +93,10 @@ function flagsOf({ config, given, origins, file }: LoadedConfig): string[] {
  * `more` selects additional settings.
  */
 function settingsOf({ given, origins, file }: Pick<LoadedConfig, 'given' | 'origins' | 'file'>, more = /^$/): string[] {
-  const originOf = (key: string) => [...origins].find(([at]) => at === key || at.startsWith(`${key}.`))?.[1] ?? '';
   const isMeant = (key: string) => RELATED.test(key) || more.test(key);
-  const notInFile = [...given.keys()].filter((key) => isMeant(key) && /^(flag|environment) /.test(originOf(key)));
+  const notInFile = [...given.keys()].filter(
+    (key) => isMeant(key) && /^(flag|environment) /.test(originOf(origins, key)),
+  );
   return [
     ...(file === undefined ? [] : [`--config ${shellQuoted(file)}`]),
     ...notInFile.flatMap((key) => assignmentsOf(key, given.get(key))).map((one) => `--set ${shellQuoted(one)}`),
@@ -103,7 +106,7 @@ function settingsOf({ given, origins, file }: Pick<LoadedConfig, 'given' | 'orig
 function assignmentsOf(key: string, value: unknown): string[] {
   if (/secret|password/.test(key)) return [`${key}=SECRET`];
   if (Array.isArray(value)) return [`${key}=${value.join(',')}`];
-  if (typeof value !== 'object' || value === null) return [`${key}=${value}`];
+  if (typeof value !== 'object' || value === null) return [`${publicName(key)}=${publicValue(key, value)}`];
   return Object.entries(value).map(([name, one]) => `${key}.${name}=${one}`);
 }
 

@@ -1,0 +1,63 @@
+// The lists of one-line entries that named tables have replaced, and the table for each entry.
+
+import { invalidEntry } from '@robustmq/stdx/config-entry';
+import { parseShareGroupEntry, parseStreamEntry } from '@robustmq/stdx/config-entry-formats';
+import type { Warn } from './setting-assignment.js';
+import { publicName } from './units.js';
+
+interface NamedTable {
+  readonly name: string;
+  /** By declared name. */
+  readonly values: Readonly<Record<string, unknown>>;
+}
+
+interface EarlierList {
+  /** The dotted key of the tables that replace the list. */
+  readonly tables: string;
+  /** Returns an error message if the line is malformed. */
+  readonly parse: (line: string, warn: Warn) => NamedTable | string;
+}
+
+export const EARLIER_LISTS: ReadonlyMap<string, EarlierList> = new Map([
+  ['mqtt.topics.share_groups', { tables: 'queues', parse: queueTable }],
+  ['mqtt.topics.streams', { tables: 'streams', parse: streamTable }],
+  ['kafka.partitions', { tables: 'kafka.topics', parse: kafkaTable }],
+]);
+
+/** Returns the key of the list that the table with this setting replaces. */
+export const earlierListOf = (key: string): string | undefined =>
+  [...EARLIER_LISTS].find(([, { tables }]) => `${key}.`.startsWith(`${tables}.`))?.[0];
+
+function queueTable(line: string): NamedTable | string {
+  const entry = parseShareGroupEntry(line);
+  if (typeof entry === 'string') return invalidEntry('share group entry', line, entry);
+  const omitted = entry.filter === undefined ? undefined : 'off'; // an entry's queue has no default retries
+  const values = {
+    filter: entry.filter,
+    strategy: entry.strategy,
+    max_deliveries: entry.deliveriesMax ?? omitted,
+    retry_delay_ms: entry.retryDelayMs ?? omitted,
+    ack_timeout_ms: entry.ackTimeoutMs,
+    max_inflight: entry.inflightMax,
+  };
+  const [malformed] = Object.entries(values).find(([, value]) => Number.isNaN(value)) ?? [];
+  if (malformed === undefined) return { name: entry.group, values };
+  const expected = malformed.endsWith('_ms') ? 'a duration such as 30s' : 'a whole number';
+  return invalidEntry('share group entry', line, `${publicName(malformed)} must be ${expected}`);
+}
+
+function streamTable(line: string, warn: Warn): NamedTable | string {
+  // This is enough to tell whether quotes can be part of the filter. The broker checks the rest.
+  const whyInvalid = (filter: string) =>
+    /[^/][+#]|\+[^/]|#./s.test(filter) ? 'a wildcard must fill a whole level, and # must be the last one' : undefined;
+  const entry = parseStreamEntry(line, whyInvalid, warn);
+  if (typeof entry === 'string') return entry;
+  const { name, topicFilter, retentionMs, retentionBytes, store } = entry;
+  return { name, values: { filter: topicFilter, retention_ms: retentionMs, max_bytes: retentionBytes, store } };
+}
+
+function kafkaTable(line: string): NamedTable | string {
+  const [, name, count] = /^([\w-]+)=([1-9]\d*)$/.exec(line) ?? [];
+  if (name === undefined) return invalidEntry('partition count', line, 'it must be STREAM=COUNT, such as sensors=4');
+  return { name, values: { partitions: Number(count) } };
+}

@@ -1,0 +1,49 @@
+// The JSON Schema of the configuration file, with which editors complete and check it.
+
+import * as z from 'zod';
+import { EARLIER_LISTS, earlierListOf } from './earlier-lists.js';
+import { configSchema } from './schema.js';
+import type { JsonSchema } from './schema-key-tree.js';
+import { publicDescription, publicName, publicValue, QUANTITIES, unitOf } from './units.js';
+
+/** Draft 7 is the newest that Taplo supports. */
+export function configurationJsonSchema(): object {
+  const declared = z.toJSONSchema(configSchema, { io: 'input', target: 'draft-7' }) as JsonSchema; // a subset of it
+  return { title: 'RobustMQ server configuration', ...publicSchema(declared, []) };
+}
+
+/** Nothing is required, because the environment or a flag may supply it. */
+function publicSchema({ secret: _, required: __, ...declared }: JsonSchema, path: readonly string[]): object {
+  const { properties, additionalProperties: named } = declared;
+  if (declared.description !== undefined) return settingSchema(declared, path.join('.'));
+  const current: Record<string, object> = {};
+  const earlier: Record<string, object> = {};
+  for (const [name, child] of Object.entries(properties ?? {})) {
+    const key = [...path, name].join('.');
+    if (!EARLIER_LISTS.has(key)) current[publicName(name)] = publicSchema(child, [...path, name]);
+    // Editors accept a key that matches a pattern, but do not offer it.
+    if (EARLIER_LISTS.has(key) || (unitOf(name) && earlierListOf(key) === undefined))
+      earlier[`^${name}$`] = { type: child.type, minimum: child.minimum, maximum: child.maximum };
+  }
+  return {
+    ...declared,
+    default: undefined,
+    ...(properties && { properties: current }),
+    ...(Object.keys(earlier).length > 0 && { patternProperties: earlier }),
+    ...(named && { additionalProperties: publicSchema(named, [...path, 'NAME']) }),
+  };
+}
+
+function settingSchema({ defaultText, acceptsOne, ...declared }: JsonSchema, key: string): object {
+  const text = publicDescription(key, declared.description ?? '');
+  const description = defaultText === undefined ? text : `${text} Default: ${defaultText}.`;
+  const unit = unitOf(key);
+  if (unit === undefined) return { ...declared, description, ...(acceptsOne && { type: ['array', 'string'] }) };
+  const quantity = { type: 'string', pattern: QUANTITIES[unit.quantity].pattern.source };
+  const word = declared.anyOf?.[1];
+  return {
+    description,
+    default: publicValue(key, declared.default),
+    ...(word ? { anyOf: [quantity, word] } : quantity),
+  };
+}

@@ -1,0 +1,92 @@
+// Durations and sizes. The schema declares each as a number whose name ends with its unit, such as `retention_ms`, and
+// the code reads that. Users write the name without the unit and the value with one: `retention = "30d"`.
+
+import { GiB, KiB, MiB, parseByteSize } from '@robustmq/stdx/byte-size';
+import { DURATION, parseDuration } from '@robustmq/stdx/duration';
+import { DAY_MS, HOUR_MS } from './setting-declaration.js';
+
+export interface Unit {
+  readonly quantity: 'duration' | 'size';
+  /** The end of the declared name. */
+  readonly suffix: string;
+  /** The end of the name that users write. */
+  readonly publicSuffix: string;
+  /** The size of the unit in milliseconds or bytes. */
+  readonly scale: number;
+}
+
+const UNITS: readonly Unit[] = [
+  { quantity: 'duration', suffix: '_ms', publicSuffix: '', scale: 1 },
+  { quantity: 'duration', suffix: '_seconds', publicSuffix: '', scale: 1000 },
+  { quantity: 'size', suffix: '_bytes', publicSuffix: '_size', scale: 1 },
+];
+
+export const QUANTITIES = {
+  duration: {
+    pattern: DURATION,
+    symbols: { d: DAY_MS, h: HOUR_MS, m: 60_000, s: 1000, ms: 1 },
+    zero: '0s',
+    example: '30s',
+    parse: parseDuration,
+  },
+  size: {
+    pattern: /^(\d+B|\d+(\.\d\d?)?[KMGT]iB)$/,
+    symbols: { TiB: 1024 * GiB, GiB, MiB, KiB, B: 1 },
+    zero: '0B',
+    example: '64MiB',
+    parse: (text: string) => parseByteSize(text.replace(/(?<=\d)B$/, '')),
+  },
+} as const;
+
+export const unitOf = (declaredName: string): Unit | undefined =>
+  UNITS.find(({ suffix }) => declaredName.endsWith(suffix));
+
+/** Returns the name or dotted key that users write. */
+export function publicName(declaredName: string): string {
+  const unit = unitOf(declaredName);
+  return unit === undefined ? declaredName : declaredName.slice(0, -unit.suffix.length) + unit.publicSuffix;
+}
+
+/** Returns each name with a unit for which publicName() gives this one. */
+export const declaredNames = (name: string): string[] =>
+  UNITS.filter(({ publicSuffix }) => name.endsWith(publicSuffix)).map(
+    ({ suffix, publicSuffix }) => name.slice(0, name.length - publicSuffix.length) + suffix,
+  );
+
+/** Returns the value that users write, in the largest unit that is exact. Other settings keep their value. */
+export function publicValue(declaredName: string, value: unknown): unknown {
+  const unit = unitOf(declaredName);
+  if (unit === undefined || typeof value !== 'number') return value;
+  const { symbols, zero } = QUANTITIES[unit.quantity];
+  const amount = value * unit.scale;
+  const [symbol, size] = Object.entries(symbols).find(([, one]) => amount % one === 0) ?? ['', 1];
+  return amount === 0 ? zero : `${amount / size}${symbol}`;
+}
+
+/** Returns the number of units, which may be fractional, or undefined if the value is not such a quantity. */
+export function parseQuantity(value: unknown, { quantity, scale }: Unit): number | undefined {
+  const { pattern, parse } = QUANTITIES[quantity];
+  const amount = typeof value === 'string' && pattern.test(value) ? parse(value) : undefined;
+  // In floating point, 1.1h is 3960000.0000000005 ms.
+  return amount === undefined ? undefined : Number(amount.toFixed(3)) / scale;
+}
+
+/** Returns the valid spelling of a value such as `10 MB` or `5min`. */
+export function suggestQuantity(value: unknown, unit: Unit): string | undefined {
+  if (String(value) === '0') return QUANTITIES[unit.quantity].zero;
+  const [, amount, word = ''] = /^([\d.]+) *([a-z]+)$/.exec(String(value).trim().toLowerCase()) ?? [];
+  const symbol =
+    unit.quantity === 'size'
+      ? word.toUpperCase().replace(/^([KMGT])(?:I?B)?$/, '$1iB')
+      : word.replace(/^(?:sec|second|min|minute|hour|day)s?$/, word.charAt(0));
+  return parseQuantity(`${amount}${symbol}`, unit) === undefined ? undefined : `${amount}${symbol}`;
+}
+
+/** Removes the unit from a description, which the broker's numeric option shares. */
+export function publicDescription(declaredName: string, description: string): string {
+  const unit = unitOf(declaredName);
+  if (unit === undefined) return description;
+  return description
+    .replace(/, in (?:milliseconds|seconds|bytes),(?= )|,? in (?:milliseconds|seconds|bytes)/, '')
+    .replace(/(?<=[.;] )0(?= )/g, `"${QUANTITIES[unit.quantity].zero}"`);
+}

@@ -1,0 +1,52 @@
+// Converts the `queues` and `streams` settings to the broker's options.
+
+import type { QueueOptions, StreamPolicy } from '@robustmq/mqtt-broker';
+import type { Config } from '@robustmq/node-runtime';
+import { MiB } from '@robustmq/stdx/byte-size';
+import { milliseconds } from '@robustmq/stdx/duration';
+import { hasBridges } from './bridge-role.js';
+
+const DEAD_LETTERS: StreamPolicy = {
+  name: 'refused',
+  topicFilter: '$refused/#',
+  retentionMs: milliseconds('30d'),
+  retentionBytes: 64 * MiB,
+};
+
+const nullIfOff = (value: number | 'off' | undefined) => (value === 'off' ? null : value);
+
+export function configuredQueues({ queues }: Config): Record<string, QueueOptions> {
+  const optionsOf = (queue: Config['queues'][string]): QueueOptions => ({
+    filter: queue.filter,
+    strategy: queue.strategy,
+    deliveriesMax: nullIfOff(queue.max_deliveries),
+    retryDelayMs: nullIfOff(queue.retry_delay_ms),
+    ackTimeoutMs: nullIfOff(queue.ack_timeout_ms),
+    inflightMax: queue.max_inflight,
+  });
+  return Object.fromEntries(Object.entries(queues).map(([name, queue]) => [name, optionsOf(queue)]));
+}
+
+/** A queue that sets no limit has the default one, or the one that is stored. */
+export const mayHaveDeliveryLimit = ({ queues }: Config): boolean =>
+  Object.values(queues).some(({ filter, max_deliveries: limit }) =>
+    limit === undefined ? filter !== undefined : limit !== 'off',
+  );
+
+/** Adds the dead-letter stream to the configured ones while a bridge, a bridge queue or a share group needs it. */
+export function effectiveStreams(config: Config, hasQueues = false): readonly StreamPolicy[] {
+  const streams = Object.entries(config.streams).map(([name, stream]) => ({
+    name,
+    topicFilter: stream.filter,
+    retentionMs: stream.retention_ms,
+    retentionBytes: stream.max_bytes,
+    store: stream.store,
+  }));
+  const filters = streams.map(({ topicFilter }) => topicFilter);
+  const hasLimit = Object.values(config.queues).some((queue) => typeof queue.max_deliveries === 'number');
+  const isMissing =
+    hasQueues || hasBridges(config)
+      ? !filters.includes(DEAD_LETTERS.topicFilter)
+      : hasLimit && !filters.some((one) => one.startsWith('$refused/')); // the broker checks that such a stream is enough
+  return isMissing ? [...streams, DEAD_LETTERS] : streams;
+}
