@@ -1,7 +1,7 @@
 #!/usr/bin/env node
-// pnpm simulate [--journal | --one-broker | --brokers | --many-brokers | --bridges | --backups | --silence] --seeds N
-// [--from SEED] [--seconds S] [--jobs J] [--plant FAULT] [--until violation] [--json FILE] [--programs FOLDER]
-// [--story] [--timings T,T,…]
+// pnpm simulate [--journal | --one-broker | --brokers | --many-brokers | --bridges | --backups | --ledger | --silence]
+// [--seeds N | --minutes M] [--from SEED] [--seconds S] [--jobs J] [--plant FAULT] [--until violation] [--json FILE]
+// [--programs FOLDER] [--story] [--timings T,T,…]
 //
 // Runs a simulation for a range of seeds, in J processes. Prints each seed with its trace hash, and a summary line. On
 // a violation, prints the command that replays it and exits with 1. FOLDER caches the bundles for other runs of the
@@ -16,7 +16,7 @@ import { secondsOf, startSimulator } from './src/simulator.mjs';
 
 const { values } = parseArgs({
   options: {
-    seeds: { type: 'string', default: '20' },
+    seeds: { type: 'string' },
     from: { type: 'string', default: '1' },
     journal: { type: 'boolean', default: false },
     'one-broker': { type: 'boolean', default: false },
@@ -24,6 +24,8 @@ const { values } = parseArgs({
     'many-brokers': { type: 'boolean', default: false },
     bridges: { type: 'boolean', default: false },
     backups: { type: 'boolean', default: false },
+    ledger: { type: 'boolean', default: false },
+    minutes: { type: 'string' },
     silence: { type: 'boolean', default: false },
     story: { type: 'boolean', default: false },
     seconds: { type: 'string' },
@@ -37,11 +39,15 @@ const { values } = parseArgs({
 });
 
 const simulation =
-  ['journal', 'one-broker', 'brokers', 'many-brokers', 'bridges', 'backups', 'silence'].find((name) => values[name]) ??
-  'meta';
+  ['journal', 'one-broker', 'brokers', 'many-brokers', 'bridges', 'backups', 'ledger', 'silence'].find(
+    (name) => values[name],
+  ) ?? 'meta';
 values.seconds ??= secondsOf(simulation);
 
-const [seeds, from, seconds, jobs] = ['seeds', 'from', 'seconds', 'jobs'].map((name) => {
+values.seeds ??= values.minutes === undefined ? '20' : undefined;
+
+const [seeds, minutes, from, seconds, jobs] = ['seeds', 'minutes', 'from', 'seconds', 'jobs'].map((name) => {
+  if (values[name] === undefined) return Number.POSITIVE_INFINITY;
   const value = Number(values[name]);
   if (!Number.isInteger(value) || value < 1) {
     process.stderr.write(`--${name} is ${values[name]}. It must be a whole number of 1 or more.\n`);
@@ -69,6 +75,7 @@ const total = { seeds: 0, simulatedMs: 0, faults: 0, violations: 0 };
 const counts = {};
 const PER_SEED = ['seed', 'timing', 'trace', 'simulatedMs', 'nodes', 'disks', 'replication'];
 const started = process.hrtime.bigint();
+const elapsedSeconds = () => Number(process.hrtime.bigint() - started) / 1e9;
 const simulators = Array.from({ length: Math.min(jobs, seeds) }, () =>
   startSimulator(program, { stacks: values.story }),
 );
@@ -98,20 +105,20 @@ function take(report) {
 /** Runs every J-th seed. */
 async function run(simulator, job) {
   const { plant, until, story } = values;
-  const share = { from: from + job, seeds: Math.ceil((seeds - job) / jobs), stride: jobs };
-  for await (const report of simulator.run({ ...share, seconds, timings, plant, until, story })) take(report);
+  for (let seed = from + job; seed < from + seeds && elapsedSeconds() < minutes * 60; seed += jobs) {
+    if (until === 'violation' && total.violations > 0) break;
+    for await (const report of simulator.run({ from: seed, seeds: 1, seconds, timings, plant, until, story }))
+      take(report);
+  }
   simulator.stop();
 }
 
 const failures = (await Promise.allSettled(simulators.map(run))).flatMap(({ reason }) => reason?.message ?? []);
 if (!values.programs) rmSync(folder, { recursive: true });
 const isWhole = failures.length === 0 || (values.until === 'violation' && total.violations > 0);
-if (!isWhole)
-  process.stdout.write(
-    `NOT WHOLE: ${seeds * timings.length - total.seeds} seeds were not run, ${failures.join(', ')}\n`,
-  );
+if (!isWhole) process.stdout.write(`NOT WHOLE: only ${total.seeds} seeds were run, ${failures.join(', ')}\n`);
 const hours = (total.simulatedMs / 3_600_000).toFixed(2);
-const wall = (Number(process.hrtime.bigint() - started) / 1e9).toFixed(1);
+const wall = elapsedSeconds().toFixed(1);
 const counted = Object.entries(counts).map(([name, count]) => `${count} ${name}`);
 process.stdout.write(
   `${total.seeds} seeds, ${hours} simulated hours, ${total.faults} faults, ${counted.join(', ')}, ${total.violations} violations in ${wall} s\n`,

@@ -24,10 +24,10 @@ export async function runSeeds(simulate: Simulate): Promise<never> {
 }
 
 async function runJob(simulate: Simulate, job: Job): Promise<void> {
-  const { from = 1, seeds, seconds, stride = 1, timings = [0], until, story } = job;
+  const { from = 1, seeds, seconds, timings = [0], until, story } = job;
   const telling = story ? { story: (line: string) => void process.stderr.write(`${line}\n`) } : {};
   plant(job.plant);
-  for (let seed = from; seed < from + seeds * stride; seed += stride)
+  for (let seed = from; seed < from + seeds; seed++)
     for (const timing of timings) {
       const report = await runSeed(simulate, { seed, seconds, timing, ...telling });
       process.send?.({ ...report, timing });

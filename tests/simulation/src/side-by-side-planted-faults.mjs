@@ -357,20 +357,6 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     ],
   },
   {
-    name: 'unsubscribe-leaves-no-record',
-    what: 'UNSUBSCRIBE discards a backlog without a record',
-    from: 200_007,
-    file: `${BROKER}/subscribe/subscribe-handler.ts`,
-    changes: [["this.#beforeEnd(session, topicFilters, 'unsubscribed');", '']],
-  },
-  {
-    name: 'retention-leaves-no-record',
-    what: 'retention deletes the messages of an offline subscriber without a record',
-    from: 200_012,
-    file: `${BROKER}/admin/retention-monitor.ts`,
-    changes: [['countBetween(parts(), recordedTo, starts)', '0']],
-  },
-  {
     name: 'late-ack-undoes-rewind',
     what: 'a late acknowledgement moves the cursor of a rewound session forward again',
     from: 10_011,

@@ -2,8 +2,6 @@ export interface Job {
   /** The first seed. Default: 1. */
   readonly from?: number;
   readonly seeds: number;
-  /** The distance between two seeds. Default: 1. */
-  readonly stride?: number;
   /** Simulated seconds of chaos per seed. */
   readonly seconds: number;
   /** The variants of packet delays with which each seed runs. Default: [0]. */

@@ -50,12 +50,6 @@ describe('active-active brokers under chaos', () => {
     expect(reports.filter(({ calls }) => calls.acknowledged < 50)).toEqual([]);
   });
 
-  it('record each acknowledged message that they discard', async () => {
-    const reports = await simulate({ from: 200_010, seeds: 4, seconds: 15 });
-    expect(violationsOf(reports)).toEqual([]);
-    expect(reports.filter(({ calls }) => calls.acknowledged < 50)).toEqual([]);
-  });
-
   rewindsAreCorrect(simulate);
 });
 

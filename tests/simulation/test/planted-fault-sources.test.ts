@@ -4,6 +4,7 @@ import { BACKUP_PLANTED_FAULTS } from '../src/backup-planted-faults.mjs';
 import { BRIDGE_PLANTED_FAULTS } from '../src/bridge-planted-faults.mjs';
 import { BROKER_PLANTED_FAULTS } from '../src/broker-planted-faults.mjs';
 import { JOURNAL_PLANTED_FAULTS } from '../src/journal-planted-faults.mjs';
+import { LEDGER_PLANTED_FAULTS } from '../src/ledger-planted-faults.mjs';
 import { ONE_BROKER_PLANTED_FAULTS } from '../src/one-broker-planted-faults.mjs';
 import { PLANTED_FAULTS, type PlantedFault } from '../src/planted-faults.mjs';
 import { SIDE_BY_SIDE_PLANTED_FAULTS } from '../src/side-by-side-planted-faults.mjs';
@@ -16,6 +17,7 @@ const FAULTS = [
   ...ONE_BROKER_PLANTED_FAULTS,
   ...SIDE_BY_SIDE_PLANTED_FAULTS,
   ...BACKUP_PLANTED_FAULTS,
+  ...LEDGER_PLANTED_FAULTS,
   ...BRIDGE_PLANTED_FAULTS,
   ...SILENCE_PLANTED_FAULTS,
 ];

@@ -6,7 +6,7 @@
 //   restore   new machines start on the restored data, and all clients resume
 //   verdict   what the clients have seen is checked (backup-history.ts)
 
-import { type SimHost, SimWorld } from '@robustmq/meta-raft/testing';
+import { SimWorld } from '@robustmq/meta-raft/testing';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { BrokerNemesis } from '../brokers/broker-nemesis.js';
@@ -19,7 +19,7 @@ import { Owners } from '../brokers/owners.js';
 import { sideBySide } from '../brokers/side-by-side.js';
 import { type ClientPlan, SimClient } from '../brokers/sim-client.js';
 import { META, SimNetwork, STORAGE } from '../brokers/sim-network.js';
-import { SimNode } from '../brokers/sim-node.js';
+import { newHost, SimNode } from '../brokers/sim-node.js';
 import { BackupHistory, type Timeline } from './backup-history.js';
 import { SimBackup, type Stores } from './sim-backup.js';
 
@@ -286,5 +286,3 @@ class BackupSimulation {
     };
   }
 }
-
-const newHost = (id: number): SimHost => ({ id, rate: 1, wallOffsetMs: 0, life: 0, pausedUntilMs: 0 });

@@ -2,9 +2,18 @@
 //
 // The journal stores its shard definitions and consumer groups in the metadata, so the snapshot here contains them too.
 
-import { type BackupStore, checkBackup, createBackup, openBackup, readShard } from '@robustmq/backup/testing';
-import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
+import {
+  type BackupStore,
+  checkBackup,
+  createBackup,
+  openBackup,
+  readShard,
+  separateCluster,
+} from '@robustmq/backup/testing';
+import { JOURNAL_KEYS, restoreJournal } from '@robustmq/journal-engine/client';
+import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
+import { pauseSessions } from '@robustmq/mqtt-broker/cluster';
 import { forgetAllHolders } from '@robustmq/roles';
 import type { Prng } from '@robustmq/stdx/prng';
 import {
@@ -17,20 +26,28 @@ import {
 } from '@robustmq/storage-adapter';
 import type { SharedMeta } from '../brokers/far-meta.js';
 import type { SharedStorage } from '../brokers/far-storage.js';
+import type { SimJournal } from '../brokers/sim-journal.js';
 
 export interface Stores {
   readonly storage: SharedStorage;
   readonly meta: SharedMeta;
 }
 
+export type BackupSource = Pick<ShardStorage, 'listShards' | 'describeShard' | 'read'>;
+
 export interface SimBackupDeps {
   readonly world: SimWorld;
   readonly host: SimHost;
   readonly prng: Prng;
   readonly say: (text: string) => void;
+  /** Default: one of STEP_MS. */
+  readonly stepMs?: number;
+  /** Default: the shared memory storage. */
+  readonly storage?: BackupSource;
 }
 
 interface Snapshot {
+  readonly revision: number;
   readonly keys: readonly { readonly key: string; readonly base64: string; readonly isLeased: boolean }[];
   readonly shards: readonly (readonly [ShardId, ShardConfig])[];
   readonly groups: readonly { name: string; generation: number; offsets: (readonly [ShardId, Offset])[] }[];
@@ -63,7 +80,7 @@ export class SimBackup {
   constructor(source: Stores, deps: SimBackupDeps) {
     this.#source = source;
     this.#deps = deps;
-    this.#stepMs = deps.prng.pick(STEP_MS);
+    this.#stepMs = deps.stepMs ?? deps.prng.pick(STEP_MS);
   }
 
   /** Resolves with `failed` if storage was unavailable. Rejects for any other error. */
@@ -86,17 +103,43 @@ export class SimBackup {
     }
   }
 
-  /** Checks the backup, and fills empty stores from it. */
-  async restore({ storage, meta }: Stores): Promise<void> {
+  /** Checks the backup, and restores it onto an empty disk as the `restore` command does. */
+  async restoreJournal(meta: MetaClient, { disk, options }: SimJournal): Promise<void> {
+    const { clock, store, manifest, revision } = await this.#restoreKeys(meta);
+    // Shard ids and epochs derive from revisions, which a real snapshot preserves.
+    while ((await meta.put('revision', Buffer.alloc(0))).revision < revision);
+    const pause = { fromMs: manifest.createdMs, toMs: clock.wallTime() };
+    const config = { node_id: options.nodeId } as Parameters<typeof separateCluster>[0]; // a takeover reads no other setting
+    await separateCluster(config, meta, { takeOver: true, hasTieredSegments: false, nowMs: pause.toMs });
+    const shard = (name: string) => {
+      const copied = manifest.shards.find((one) => one.name === name);
+      return copied && { end: copied.end, pages: readShard(store, copied) };
+    };
+    const { directory, clusterName, nodeId, segmentBytes } = options;
+    const backup = { pause, segmentBytes, shard };
+    await restoreJournal(
+      meta,
+      { directory, clusterName, nodeId, replicationFactor: 1, from: [], backup },
+      { disk, clock },
+    );
+    await pauseSessions({ meta, sessions: meta }, pause);
+  }
+
+  async #restoreKeys(meta: MetaClient) {
     const clock = this.#deps.world.clock(this.#deps.host);
     const store = storeOf(this.#published ?? new Map());
     const manifest = await openBackup(store);
     await checkBackup(manifest, { store, keys: keysOf, clock });
-    const { keys, shards, groups } = await decode(store.get(manifest.metadata.name));
-
-    const { id: lease } = await meta.memory.grantLease(LEASE_MS);
+    const { keys, ...snapshot } = await decode(store.get(manifest.metadata.name));
+    const { id: lease } = await meta.grantLease(LEASE_MS);
     for (const { key, base64, isLeased } of keys)
-      await meta.memory.put(key, Buffer.from(base64, 'base64'), isLeased ? { lease } : {});
+      await meta.put(key, Buffer.from(base64, 'base64'), isLeased ? { lease } : {});
+    return { clock, store, manifest, ...snapshot };
+  }
+
+  /** Checks the backup, and fills empty memory stores from it. */
+  async restore({ storage, meta }: Stores): Promise<void> {
+    const { clock, store, manifest, shards, groups } = await this.#restoreKeys(meta.memory);
     await forgetAllHolders(meta.memory);
     for (const { name, generation, offsets } of groups)
       storage.shards.groups.set(name, { generation, offsets: new Map(offsets) });
@@ -119,8 +162,9 @@ export class SimBackup {
   async *#snapshot(): AsyncGenerator<Buffer> {
     const { storage, meta } = this.#source;
     await this.#step();
-    const { kvs } = await meta.memory.range({ prefix: '' });
+    const { kvs, revision } = await meta.memory.range({ prefix: '' });
     const snapshot: Snapshot = {
+      revision,
       keys: kvs.map(({ key, value, lease }) => ({
         key,
         base64: value.toString('base64'),
@@ -133,9 +177,9 @@ export class SimBackup {
     yield Buffer.from(JSON.stringify(snapshot));
   }
 
-  #slowStorage(): Pick<ShardStorage, 'listShards' | 'describeShard' | 'read'> {
+  #slowStorage(): BackupSource {
     const { host, prng, say } = this.#deps;
-    const storage = this.#source.storage.connect(host);
+    const storage = this.#deps.storage ?? this.#source.storage.connect(host);
     return {
       listShards: (prefix) => this.#step().then(() => storage.listShards(prefix)),
       describeShard: (shard) => this.#step().then(() => storage.describeShard(shard)),

@@ -84,6 +84,7 @@ export class BrokerNemesis {
   #state: 'strikes' | 'healed' = 'strikes';
   #calmSinceMs = 0;
   #hangsUntilMs = 0;
+  #impairedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: BrokerNemesisDeps) {
     this.#deps = deps;
@@ -97,6 +98,11 @@ export class BrokerNemesis {
   /** The time since which no fault has had any effect. In the future while a fault is active. */
   get calmSinceMs(): number {
     return this.#calmSinceMs;
+  }
+
+  /** When the last fault of the network, a service or a running process ends. Kills and shutdowns do not count. */
+  get impairedUntilMs(): number {
+    return Math.max(this.#impairedUntilMs, this.#hangsUntilMs);
   }
 
   /** Returns when the partition at `atMs` was fully healed, or `atMs` if there was none. */
@@ -271,6 +277,7 @@ export class BrokerNemesis {
       case 'long pause': {
         const pauseMs = fault === 'pause' ? forMs : 2_000 + prng.next() * 28_000;
         node.host.pausedUntilMs = Math.max(node.host.pausedUntilMs, world.nowMs + pauseMs);
+        this.#impairedUntilMs = Math.max(this.#impairedUntilMs, node.host.pausedUntilMs);
         return pauseMs;
       }
       case 'no storage':
@@ -314,6 +321,7 @@ export class BrokerNemesis {
 
   #until(forMs: number, over: () => void): number {
     this.#deps.world.schedule(forMs, { source: 'script', fire: over });
+    this.#impairedUntilMs = Math.max(this.#impairedUntilMs, this.#deps.world.nowMs + forMs);
     return forMs;
   }
 }

@@ -2,7 +2,7 @@
 // clients, faults and checks.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import type { ClientTransport, RunningBroker, StartBrokerDeps } from '@robustmq/mqtt-broker';
+import type { BrokerOptions, ClientTransport, RunningBroker, StartBrokerDeps } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { onAbort } from '@robustmq/stdx/on-abort';
@@ -41,12 +41,19 @@ export interface BrokerLife {
   readonly shards?: (BrokerObserver & { of(node: number): number }) | undefined;
   /** The settings of share groups. */
   readonly shareGroups?: readonly string[] | undefined;
-  /** Set if the records of discards are checked. */
-  readonly accounting?:
-    | { readonly engine: object; depsOf(life: BrokerLife): Pick<StartBrokerDeps, 'hooks' | 'memoryPressure'> }
-    | undefined;
+  /** Takes precedence over the program's own settings. */
+  readonly overrides?: BrokerOverrides | undefined;
   /** Set if a client is rewound during the simulation. */
   readonly rewinder?: (BrokerObserver & { readonly streams: readonly string[] }) | undefined;
+}
+
+interface BrokerOverrides {
+  readonly options: Pick<BrokerOptions, 'engine' | 'auth'>;
+  readonly deps: Pick<
+    StartBrokerDeps,
+    'hooks' | 'memoryPressure' | 'callerTracksClockSteps' | 'storages' | 'timestampSource'
+  >;
+  onStarted(broker: RunningBroker): void;
 }
 
 interface BrokerObserver {

@@ -5,11 +5,10 @@
 //   verdict  the client history is checked (history.ts)
 
 import { isDeepStrictEqual } from 'node:util';
-import { type SimHost, SimWorld } from '@robustmq/meta-raft/testing';
+import { SimWorld } from '@robustmq/meta-raft/testing';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { BrokerNemesis } from './broker-nemesis.js';
 import type { BrokerProgram, Serving } from './broker-program.js';
-import { DiscardAccounting } from './discard-accounting.js';
 import { drawClients, JOBS } from './draw-clients.js';
 import { embedded } from './embedded.js';
 import { SharedMeta } from './far-meta.js';
@@ -24,7 +23,7 @@ import { ShardRaiser } from './shard-raiser.js';
 import { sideBySide } from './side-by-side.js';
 import { type ClientPlan, SimClient, type SimClientDeps } from './sim-client.js';
 import { META, SimNetwork, STORAGE } from './sim-network.js';
-import { SimNode } from './sim-node.js';
+import { newHost, SimNode } from './sim-node.js';
 import { StreamChanger } from './stream-changer.js';
 import { WorkQueue } from './work-queue.js';
 
@@ -61,7 +60,7 @@ export interface BrokerSimulationReport {
   readonly faults: Readonly<Record<string, number>>;
 }
 
-const PROGRAMS: Readonly<Record<Serving, BrokerProgram>> = {
+export const PROGRAMS: Readonly<Record<Serving, BrokerProgram>> = {
   'one at a time': oneAtATime,
   together: sideBySide,
   alone: oneAtATime,
@@ -88,8 +87,6 @@ const REWINDS_FROM_SEED = 10_000;
 /** From this seed on, the clients of active-active brokers form a work queue. Odd seeds have several message shards. */
 const WORK_QUEUE_FROM_SEED = 100_000;
 const DECLARED_QUEUE_FROM_SEED = 150_000;
-/** From this seed on, the records of discards are checked instead, likewise with several shards in odd seeds. */
-const DISCARDS_FROM_SEED = 200_000;
 /** All clients must be served within this time after the last fault. */
 const HEALING_MS = 60_000;
 /** The mean packet delay during race scenarios, which varies the arrival order. */
@@ -119,7 +116,6 @@ class BrokerSimulation {
   readonly #shards: ShardRaiser | undefined;
   readonly #rewinder: Rewinder | undefined;
   readonly #workQueue: WorkQueue | undefined;
-  readonly #accounting: DiscardAccounting | undefined;
   #phase: 'chaos' | 'healing' | 'verdict' = 'chaos';
   #violation: string | undefined;
 
@@ -135,8 +131,7 @@ class BrokerSimulation {
         streams: this.#streams,
         shards: this.#shards,
         rewinder: this.#rewinder,
-        shareGroups: (this.#workQueue ?? this.#accounting)?.shareGroups,
-        accounting: this.#accounting,
+        shareGroups: this.#workQueue?.shareGroups,
       });
     this.#options = options;
     this.#prng = createPrng(seed);
@@ -170,12 +165,11 @@ class BrokerSimulation {
       machines,
     });
     const hasStreams = seed >= REWINDS_FROM_SEED || (serving === 'together' && seed % 500 >= STREAMS_FROM_SEED);
-    if (seed >= DISCARDS_FROM_SEED) this.#accounting = this.#newAccounting();
-    else if (serving === 'together' && seed >= WORK_QUEUE_FROM_SEED) this.#workQueue = this.#newWorkQueue();
+    if (serving === 'together' && seed >= WORK_QUEUE_FROM_SEED) this.#workQueue = this.#newWorkQueue();
     else if (seed >= REWINDS_FROM_SEED) this.#rewinder = this.#newRewinder();
     else if (hasStreams)
       this.#streams = new StreamChanger({ world, say, nodes: this.#nodes, prng: this.#prng.fork('streams') });
-    if (this.#workQueue || this.#accounting ? seed % 2 === 1 : hasShards(seed))
+    if (this.#workQueue ? seed % 2 === 1 : hasShards(seed))
       this.#shards = new ShardRaiser({ world, say, nodes: this.#nodes, prng: this.#prng.fork('shards') });
     const violate = (what: string) => this.#violate(what);
     const calmSinceMs = () => this.#nemesis.calmSinceMs;
@@ -205,7 +199,7 @@ class BrokerSimulation {
       claimsMs: this.#storage.claimsMs,
     };
     const plans = [...drawClients(setup.fork('clients'), serving), ...(this.#rewinder ? [this.#rewinder.plan] : [])];
-    this.#clients = this.#workQueue || this.#accounting ? [] : plans.map((plan) => this.#client(plan));
+    this.#clients = this.#workQueue ? [] : plans.map((plan) => this.#client(plan));
   }
 
   #newWorkQueue(): WorkQueue {
@@ -218,19 +212,6 @@ class BrokerSimulation {
       prng: this.#prng.fork('work queue'),
       violate: (what) => this.#violate(what),
       say: (who, text) => this.#say(who, text),
-    });
-  }
-
-  #newAccounting(): DiscardAccounting {
-    return new DiscardAccounting({
-      world: this.#world,
-      network: this.#network,
-      nodes: this.#nodes.map(({ host }) => host.id),
-      prng: this.#prng.fork('discards'),
-      violate: (what) => this.#violate(what),
-      say: (who, text) => this.#say(who, text),
-      calmSinceMs: () => this.#nemesis.calmSinceMs,
-      restarts: () => this.#nodes.reduce((sum, { restarts }) => sum + restarts, 0),
     });
   }
 
@@ -249,7 +230,6 @@ class BrokerSimulation {
     for (const node of this.#nodes) this.#world.schedule(0, { source: 'script', fire: () => node.start() });
     for (const client of this.#clients) client.start();
     void this.#workQueue?.start();
-    const accounted = this.#accounting?.run(this.#meta.memory);
     await this.#pass(3_000);
     this.#nemesis.start();
     this.#streams?.start();
@@ -261,10 +241,6 @@ class BrokerSimulation {
     this.#streams?.heal();
     this.#shards?.heal();
     this.#rewinder?.heal();
-    if (accounted !== undefined) {
-      await this.#finishAccounting(accounted);
-      return this.#report();
-    }
     if (this.#workQueue !== undefined) {
       await this.#checkWorkQueue(this.#workQueue);
       return this.#report();
@@ -411,17 +387,6 @@ class BrokerSimulation {
     queue.end();
   }
 
-  async #finishAccounting(accounted: Promise<void>): Promise<void> {
-    this.#accounting?.heal();
-    const untilMs = Math.max(this.#world.nowMs, this.#nemesis.calmSinceMs) + 2 * HEALING_MS;
-    let isChecked = false;
-    void accounted.catch((error: unknown) => this.#violate(describe(error))).then(() => (isChecked = true));
-    while (!isChecked && this.#violation === undefined) {
-      if (this.#world.nowMs >= untilMs) this.#violate('subscribers are not served after all healed');
-      await this.#pass(1_000);
-    }
-  }
-
   async #checkShards(): Promise<void> {
     const untilMs = this.#world.nowMs + HEALING_MS;
     while (this.#shards !== undefined && this.#shards.pending().length > 0 && this.#violation === undefined) {
@@ -472,7 +437,7 @@ class BrokerSimulation {
       events: this.#world.events,
       calls: {
         published: this.#history.messages.size,
-        acknowledged: (this.#workQueue ?? this.#accounting ?? this.#history).acknowledged,
+        acknowledged: (this.#workQueue ?? this.#history).acknowledged,
         arrived: this.#history.arrivals,
         connects: sum(this.#clients.map(({ connects }) => connects)),
       },
@@ -507,9 +472,7 @@ class RetainedHistory extends History {
   }
 }
 
-const newHost = (id: number, rate: number): SimHost => ({ id, rate, wallOffsetMs: 0, life: 0, pausedUntilMs: 0 });
-
-function describe(error: unknown): string {
+export function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const stack = error.stack?.split('\n').slice(1, 5).join(' <').replace(/\s+/g, ' ') ?? '';
   return `${error.name}: ${error.message}${stack}`;

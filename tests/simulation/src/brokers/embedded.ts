@@ -12,10 +12,11 @@ export async function embedded(life: BrokerLife): Promise<void> {
     clock,
     prng,
     logger,
-    ...life.accounting?.depsOf(life),
+    ...life.overrides?.deps,
   });
   life.shards?.onStarted(life, broker);
   life.rewinder?.onStarted(life, broker);
+  life.overrides?.onStarted(broker);
   listen(MQTT_PORT, (transport) => broker.accept(transport));
   await aborted(stop);
   await broker.close();

@@ -64,8 +64,11 @@ export class SharedStorage {
     this.#clock = deps.world.clock(origin);
   }
 
-  connect(host: SimHost): ShardStorage {
-    const records = new MemoryShardStorage({ clock: this.#clock, shards: this.shards });
+  /** `records` is the storage at the far end. */
+  connect(
+    host: SimHost,
+    records: ShardStorage = new MemoryShardStorage({ clock: this.#clock, shards: this.shards }),
+  ): ShardStorage {
     return new FarStorage(this, { host, records }, this.#deps);
   }
 
@@ -119,7 +122,7 @@ class FarStorage extends ShardStorage {
   readonly #process: string;
   readonly #prng: Prng;
   readonly #shared: SharedStorage;
-  readonly #records: MemoryShardStorage;
+  readonly #records: ShardStorage;
   readonly #appends: FarService;
   readonly #calls: FarService;
   /** Settles when the previous append has completed or definitely failed. */
@@ -128,7 +131,7 @@ class FarStorage extends ShardStorage {
 
   constructor(
     shared: SharedStorage,
-    { host, records }: { readonly host: SimHost; readonly records: MemoryShardStorage },
+    { host, records }: { readonly host: SimHost; readonly records: ShardStorage },
     deps: FarServiceDeps,
   ) {
     super();

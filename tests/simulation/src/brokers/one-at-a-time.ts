@@ -16,17 +16,18 @@ const OPTIONS = {
   },
 } as const;
 
-export function optionsOf({ checkpoints, rewinder, shards, node, accounting, shareGroups = [] }: BrokerLife) {
+export function optionsOf({ checkpoints, rewinder, shards, node, overrides, shareGroups = [] }: BrokerLife) {
   const streams = rewinder?.streams ?? [];
   return {
     ...OPTIONS,
+    ...overrides?.options,
     engine: {
       ...OPTIONS.engine,
-      ...accounting?.engine,
       shareGroups,
       streams,
       publisherShards: shards?.of(node) ?? 1,
       indexCheckpointBytes: checkpoints ? 1 : 0,
+      ...overrides?.options.engine,
     },
   };
 }
@@ -41,11 +42,12 @@ export async function oneAtATime(life: BrokerLife): Promise<void> {
     never,
   );
   const steps = { note: () => {} };
-  const deps = { claim, steps, storage, meta, sessions: meta, clock, prng, logger, ...life.accounting?.depsOf(life) };
+  const deps = { claim, steps, storage, meta, sessions: meta, clock, prng, logger, ...life.overrides?.deps };
   if (claim.lost.aborted) return;
   const broker = await startClaimedBroker(optionsOf(life), deps, claim.lost);
   life.shards?.onStarted(life, broker);
   life.rewinder?.onStarted(life, broker);
+  life.overrides?.onStarted(broker);
   life.listen(MQTT_PORT, (transport) => broker.accept(transport));
   await Promise.race([aborted(claim.lost), aborted(life.stop)]);
   if (claim.lost.aborted) return;

@@ -44,7 +44,7 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
     const started = await startBroker(
       { ...options, engine },
       {
-        ...life.accounting?.depsOf(life),
+        ...life.overrides?.deps,
         cluster: place,
         batchSessionWrites: life.batchSessionWrites === true,
         servesDuringAdoption: true,
@@ -64,6 +64,7 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
   life.streams?.onStarted(life, broker);
   life.shards?.onStarted(life, broker);
   life.rewinder?.onStarted(life, broker);
+  life.overrides?.onStarted(broker);
   life.listen(MQTT_PORT, (transport) => broker.accept(transport));
   await Promise.race([ended, stopped]);
   if (lost.signal.aborted) return;

@@ -23,12 +23,15 @@ export interface SimNodeDeps {
   readonly violated: (error: unknown) => void;
   readonly say: (who: string, text: string) => void;
   readonly find: (process: string) => SimNode | undefined;
+  readonly onEnded?: (how: 'process' | 'power') => void;
 }
 
 /** The delay before a process that has exited is restarted. */
 export const RESTART_MS = 500;
 /** Frames of a listener process arrive in chunks up to this length, so most are fragmented. */
 const FRAME_PIECE_BYTES_MAX = 64;
+
+export const newHost = (id: number, rate = 1): SimHost => ({ id, rate, wallOffsetMs: 0, life: 0, pausedUntilMs: 0 });
 
 export class SimNode {
   readonly host: SimHost;
@@ -104,6 +107,7 @@ export class SimNode {
     this.host.life++;
     this.host.pausedUntilMs = 0;
     this.restarts++;
+    this.#deps.onEnded?.(how);
     const { life } = this.host;
     const fire = () => {
       if (this.host.life === life) this.start();

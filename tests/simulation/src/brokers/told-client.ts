@@ -11,6 +11,7 @@ import {
   encodeSubscribe,
   encodeUnsubscribe,
   PacketType,
+  PINGREQ,
   PLAIN_PROFILE,
   type PublishPacket,
   type QoS,
@@ -37,9 +38,11 @@ export interface ToldConnect {
   readonly resumes?: boolean;
   /** Retained at QoS 1 when its connection is lost. */
   readonly will?: Pick<ToldMessage, 'topic' | 'payload'>;
+  /** Checked before CONNECT is sent, because dialing can outlast the broker's process. */
+  readonly isAbandoned?: () => boolean;
   readonly username?: string;
   readonly receiveMaximum?: number;
-  /** Takes over the acknowledgement of QoS 1 messages. */
+  /** Takes over the acknowledgement of QoS 1 and 2 messages. */
   readonly onMessage?: (payload: string, acknowledge: (reason: ReasonCode) => void) => void;
 }
 
@@ -77,7 +80,7 @@ export class ToldClient {
   static async connect(deps: ToldClientDeps, connect: ToldConnect): Promise<ToldClient | ReasonCode | 'closed'> {
     const { to, clientId, expirySeconds = 0, resumes = false, will, receiveMaximum } = connect;
     const socket = await deps.network.dial({ to, port: MQTT_PORT });
-    if (socket === 'refused') return 'closed';
+    if (socket === 'refused' || connect.isAbandoned?.()) return 'closed';
     const client = new ToldClient(deps, socket, clientId);
     const answered = new Promise<ReasonCode | 'closed'>((resolve) => {
       client.#onConnack = resolve;
@@ -113,9 +116,13 @@ export class ToldClient {
   }
 
   /** Resolves with SUBACK. */
-  subscribe(topicFilter: string, qos: QoS): Promise<ReasonCode> {
+  subscribe(
+    topicFilter: string,
+    qos: QoS,
+    { retainHandling = 0 }: { retainHandling?: 0 | 2 } = {},
+  ): Promise<ReasonCode> {
     const packetId = ++this.#packetId;
-    const options = { noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
+    const options = { noLocal: false, retainAsPublished: false, retainHandling };
     const subscriptions = [{ topicFilter, qos, ...options }];
     return this.#ask(packetId, encodeSubscribe({ packetId, subscriptions, properties: undefined }, 5));
   }
@@ -138,8 +145,13 @@ export class ToldClient {
       dup: again !== undefined,
       properties: expirySeconds === undefined ? undefined : { messageExpiryInterval: expirySeconds },
     };
-    this.#deps.say(this.clientId, `publishes ${payload} on ${topic}`);
+    this.#deps.say(this.clientId, `publishes ${payload.trimEnd()} on ${topic}`);
     return this.#ask(packetId, encodePublish(packet, 5));
+  }
+
+  /** Resolves with PINGRESP, when the broker has read all earlier packets. */
+  ping(): Promise<ReasonCode> {
+    return this.#ask(0, PINGREQ);
   }
 
   disconnect(): void {
@@ -182,7 +194,7 @@ export class ToldClient {
         onSuback: onAnswer,
         onUnsuback: onAnswer,
         onPubcomp: nothing,
-        onPingresp: nothing,
+        onPingresp: () => this.#answered(0, ReasonCode.success),
         onDisconnect: nothing,
         onAuth: nothing,
       },
@@ -200,11 +212,12 @@ export class ToldClient {
   }
 
   #onPublish({ payload, qos, packetId }: PublishPacket): void {
-    this.#deps.say(this.clientId, `gets ${payload}, packet ${packetId}`);
+    this.#deps.say(this.clientId, `gets ${String(payload).trimEnd()}, packet ${packetId}`);
     this.got.push(payload.toString());
-    if (qos === 1 && this.#onMessage)
-      this.#onMessage(payload.toString(), (reason) => this.#acknowledge(PacketType.puback, packetId, reason));
-    else if (qos > 0) this.#acknowledge(qos === 1 ? PacketType.puback : PacketType.pubrec, packetId);
+    if (qos === 0) return;
+    const type = qos === 1 ? PacketType.puback : PacketType.pubrec;
+    if (this.#onMessage) this.#onMessage(payload.toString(), (reason) => this.#acknowledge(type, packetId, reason));
+    else this.#acknowledge(type, packetId);
   }
 
   #acknowledge(type: AckType, packetId: number, reasonCode: ReasonCode = ReasonCode.success): void {

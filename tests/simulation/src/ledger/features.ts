@@ -1,0 +1,79 @@
+// What a seed enables. Each feature is drawn on its own, so that any two meet, and none masks the others in all seeds.
+
+import type { SimWorld } from '@robustmq/meta-raft/testing';
+import type { Prng } from '@robustmq/stdx/prng';
+import type { Serving } from '../brokers/broker-program.js';
+import type { SimNetwork } from '../brokers/sim-network.js';
+
+/** The probability of each feature. Those that excuse a missing message are rare. */
+const FEATURES = {
+  // Storage and settings
+  journal: 0.65,
+  checkpoints: 0.5,
+  pages: 0.5,
+  'batched session writes': 0.5,
+  'listener processes': 0.15,
+  presence: 0.3,
+  'short retention': 0.12,
+  'size limit': 0.12,
+  // Queues, in addition to persistent sessions
+  streams: 0.6,
+  replays: 0.6,
+  groups: 0.6,
+  'declared queues': 0.7,
+  'dead letters': 0.5,
+  // Messages
+  'QoS 2': 0.5,
+  'large payloads': 0.4,
+  'message expiry': 0.3,
+  'delayed messages': 0.3,
+  'retained messages': 0.3,
+  wills: 0.3,
+  // Changes
+  'client discards': 0.6,
+  commands: 0.7,
+  'rule reloads': 0.3,
+  'stream reloads': 0.4,
+  'lower retention': 0.25,
+  'more shards': 0.3,
+  // Events
+  faults: 0.4,
+  kills: 0.3,
+  restarts: 0.6,
+  'memory pressure': 0.2,
+  backups: 0.4,
+  downtime: 0.3,
+  uptime: 0.2,
+  'wrong clock': 0.25,
+} as const;
+
+export type Feature = keyof typeof FEATURES;
+
+/** What all parts of a run share. */
+export interface Run {
+  readonly world: SimWorld;
+  readonly network: SimNetwork;
+  readonly serving: Serving;
+  readonly features: ReadonlySet<Feature>;
+  readonly pause: (ms: number) => Promise<void>;
+  readonly say: (who: string, text: string) => void;
+  /** Adds to a counter of the report. */
+  readonly count: (name: string, amount?: number) => void;
+  readonly violate: (what: unknown) => void;
+}
+
+export const DAY_MS = 86_400_000;
+
+/** A new feature does not change which others a seed has. */
+export const drawFeatures = (prng: Prng): ReadonlySet<Feature> =>
+  new Set((Object.keys(FEATURES) as Feature[]).filter((name) => prng.fork(name).chance(FEATURES[name])));
+
+/** Something that a client or the operator does, if the seed has all its features. */
+export interface Action<Subject> {
+  readonly name: string;
+  readonly needs: readonly Feature[];
+  readonly run: (subject: Subject) => Promise<unknown>;
+}
+
+export const enabled = <Item extends Pick<Action<never>, 'needs'>>(items: readonly Item[], { features }: Run): Item[] =>
+  items.filter(({ needs }) => needs.every((feature) => features.has(feature)));

@@ -1,0 +1,107 @@
+// Brokers, the journal and backups with a random subset of all features. One seed decides everything.
+//
+//   chaos    queues are used and changed (workload.ts), while the operator acts (operator.ts) and faults are injected
+//   healing  faults stop, and every consumer fetches what is still queued
+//   verdict  each queue is balanced against the records of discards (ledger.ts)
+
+import { SimWorld } from '@robustmq/meta-raft/testing';
+import { DeletionStore } from '@robustmq/mqtt-broker/internal';
+import { createPrng, type Prng } from '@robustmq/stdx/prng';
+import type { Serving } from '../brokers/broker-program.js';
+import { type BrokerSimulationOptions, type BrokerSimulationReport, describe } from '../brokers/broker-simulation.js';
+import { SimNetwork } from '../brokers/sim-network.js';
+import { Deployment } from './deployment.js';
+import { drawFeatures, type Feature, type Run } from './features.js';
+import { Ledger } from './ledger.js';
+import { Operator } from './operator.js';
+import { Workload } from './workload.js';
+
+export interface LedgerReport
+  extends Pick<BrokerSimulationReport, 'seed' | 'trace' | 'violation' | 'simulatedMs' | 'faults'> {
+  readonly serving: Serving;
+  readonly features: readonly Feature[];
+  /** How often each action ran, and the numbers of messages. */
+  readonly calls: Readonly<Record<string, number>>;
+}
+
+const SERVINGS: readonly Serving[] = ['alone', 'alone', 'embedded', 'together', 'together', 'one at a time'];
+/** Peers take over from a lost machine, and a group without members is deleted, within this time. */
+const SETTLED_MS = 15_000;
+/** A run that takes this many times its duration is stuck. */
+const STUCK_FACTOR = 30;
+
+/** Resolves with the report whatever happened. Never run two at once in a process. */
+export async function simulateLedger({
+  seed,
+  seconds,
+  timing,
+  story,
+}: Omit<BrokerSimulationOptions, 'serving'>): Promise<LedgerReport> {
+  const prng = createPrng(seed);
+  const world = new SimWorld();
+  const calls: Record<string, number> = {};
+  let violation: string | undefined;
+  const run: Run = {
+    world,
+    network: new SimNetwork(world, prng.fork(`network${timing || ''}`)),
+    serving: prng.fork('serving').pick(SERVINGS),
+    features: drawFeatures(prng.fork('features')),
+    pause: (ms) => world.passed(ms, { source: 'script' }),
+    say: (who, text) => story?.(`${(world.nowMs / 1000).toFixed(3).padStart(8)} ${who.padEnd(8)} ${text}`),
+    count: (name, amount = 1) => {
+      calls[name] = (calls[name] ?? 0) + amount;
+    },
+    violate: (what) => {
+      run.say('VERDICT', describe(what));
+      violation ??= describe(what);
+    },
+  };
+  const { serving, features } = run;
+  run.say('seed', `${serving}: ${[...features].join(', ')}`);
+  const ledger = new Ledger();
+  const deployment = new Deployment(run, ledger, prng.fork('deployment'));
+  let isOver = false;
+  void play({ ...run, deployment, ledger }, prng, seconds).then(() => (isOver = true), run.violate);
+  while (!isOver && violation === undefined) {
+    await world.runUntil(world.nowMs + 500).catch(run.violate);
+    if (world.nowMs > STUCK_FACTOR * Math.max(SETTLED_MS, seconds * 1000))
+      run.violate('clients or commands are not served');
+  }
+  const { trace, nowMs: simulatedMs } = world;
+  return {
+    seed,
+    trace,
+    violation,
+    simulatedMs,
+    serving,
+    features: [...features],
+    faults: deployment.faults,
+    calls: { ...calls, ...ledger.counts },
+  };
+}
+
+async function play(
+  deps: Run & { readonly deployment: Deployment; readonly ledger: Ledger },
+  prng: Prng,
+  seconds: number,
+): Promise<void> {
+  const { deployment, ledger, pause, say, violate } = deps;
+  const workload = new Workload({ ...deps, prng: prng.fork('workload') }, ledger);
+  const operator = new Operator({ ...deps, workload, prng: prng.fork('operator') });
+  deployment.switchOn();
+  deployment.startFaults();
+  const used = workload.run().catch(violate);
+  await operator.run(seconds * 1000);
+
+  say('operator', 'heals');
+  deployment.stopFaults();
+  workload.stop();
+  await used;
+  do await pause(SETTLED_MS);
+  while (deployment.isImpaired);
+  await workload.drain();
+  await pause(SETTLED_MS);
+
+  for (const violation of ledger.check(await new DeletionStore(deployment.machines.meta.memory).list('all')))
+    violate(violation);
+}

@@ -1,0 +1,140 @@
+// Balances each queue against the stored records of discards, after its consumer has fetched what was still queued.
+//
+// Invariants:
+//   - An acknowledged message is delivered, a dead letter, or recorded.
+//   - A record of an exact count includes no message that is delivered later, and none twice.
+//   - A record has a cause that occurred. Otherwise a broker could balance the ledger by deleting everything.
+//
+// The only exemptions are the discards of the seconds before a kill, memory queues at a kill, and what followed a
+// restored backup. Each excuses the messages concerned, not their queue.
+
+import type { Discard } from '@robustmq/mqtt-broker';
+import type { Deletion } from '@robustmq/mqtt-broker/internal';
+import type { Account, Entry, Period } from './account.js';
+
+/** A discard that a process reported through its hook, before it wrote the record. */
+interface Announcement {
+  readonly discard: Discard;
+  readonly process: string;
+  readonly atMs: number;
+}
+
+/** The period whose records a kill or a restore may have lost. A restore affects all processes. */
+interface Gap extends Period {
+  readonly process?: string;
+}
+
+type Counted = { readonly messages: number };
+type QueueRecord = Pick<Deletion, 'cause' | 'code' | 'messages' | 'isExact'> & { readonly name: string };
+
+/** A discard is recorded within this time, unless a fault delays it. */
+export const RECORDED_MS = 3_000;
+
+const total = (items: readonly Counted[]): number => items.reduce((sum, { messages }) => sum + messages, 0);
+const overlaps = (one: Period, other: Period): boolean => one.fromMs <= other.toMs && other.fromMs <= one.toMs;
+const contains = ({ fromMs, toMs }: Period, atMs: number): boolean => fromMs <= atMs && atMs <= toMs;
+
+export class Ledger {
+  readonly accounts: Account[] = [];
+  /** The number of missing messages that were recorded, and that were exempt. Set by check(). */
+  readonly counts = { recorded: 0, exempt: 0 };
+  readonly #announced: Announcement[] = [];
+  readonly #gaps: Gap[] = [];
+
+  onDiscard(announcement: Announcement): void {
+    this.#announced.push(announcement);
+  }
+
+  onKill(gap: Gap): void {
+    this.#gaps.push(gap);
+  }
+
+  /** `lost` is the time from the start of the backup until the restore. */
+  onRestore(lost: Period, recordedUntilMs: number): void {
+    this.#gaps.push({ fromMs: recordedUntilMs, toMs: lost.toMs });
+    for (const { entries } of this.accounts)
+      for (const entry of entries.values()) if ((entry.ackedMs ?? lost.toMs) >= lost.fromMs) entry.isOwed = false;
+  }
+
+  /** Returns the violations. */
+  check(deletions: readonly Deletion[]): string[] {
+    const records = deletions.flatMap(({ queues, ...deletion }) =>
+      queues.map((queue): QueueRecord => ({ ...deletion, ...queue })),
+    );
+    // A record names a limited number of queues, and only the shard if the broker could not tell whose messages it had.
+    const ofShards = records.filter(({ name }) => name.startsWith('mqtt/'));
+    let unnamed = total(deletions) - total(records) + total(ofShards);
+    const violations: string[] = [];
+    if (ofShards.length > 0 && !this.accounts.some(({ causes }) => causes.has('retention')))
+      violations.push(`no limit was reached, but a shard has records: ${describe(ofShards)}`);
+    for (const account of this.accounts) {
+      const own = records.filter(({ name }) => account.isNamed(name));
+      const report = (what: string) =>
+        violations.push(`${what}: ${account.name} (${account.steps.join(', ')}); records: ${describe(own)}`);
+      const unjustified = own.find(({ code }) => code === undefined || !account.causes.has(code));
+      if (unjustified) report(`nothing justifies the cause ${unjustified.code}`);
+      const excess = this.#overcounted(account, own);
+      if (excess > 0) report(`exact records count ${excess} messages too many`);
+      const missing = [...account.entries.values()].filter((one) => one.isOwed && !one.delivery && !one.isDeadLetter);
+      const required = missing.filter((entry) => !this.#isExempt(account, entry));
+      const unrecorded = Math.max(0, required.length - total(own) - total(this.#inGaps(account)));
+      if (account.causes.has('retention') && unrecorded <= unnamed) unnamed -= unrecorded;
+      else if (unrecorded > 0)
+        report(`${unrecorded} messages vanished without a record, among ${required.slice(0, 12).map(({ id }) => id)}`);
+      const recorded = Math.min(missing.length, total(own) + unrecorded);
+      this.counts.recorded += recorded;
+      this.counts.exempt += missing.length - recorded;
+    }
+    return violations;
+  }
+
+  /** Whether a kill may have come between the discard of a message and its count. */
+  #isExempt({ events, causes }: Account, { sentMs, ackedMs = sentMs }: Entry): boolean {
+    return this.#gaps.some(
+      (gap) =>
+        sentMs <= gap.toMs &&
+        (events.some((event) => event.causes.length > 0 && sentMs <= event.toMs && overlaps(event, gap)) ||
+          // Retention during downtime is counted from a checkpoint, which lacks the newest messages.
+          (causes.has('retention') && ackedMs >= gap.fromMs)),
+    );
+  }
+
+  /** Returns the discards of which a kill may have lost either the record or the deletion. */
+  #inGaps(account: Account): Discard[] {
+    return this.#announced
+      .filter((one) => account.isNamed(one.discard.queue) && this.#isInGap(one))
+      .map(({ discard }) => discard);
+  }
+
+  #isInGap({ process, atMs }: Announcement): boolean {
+    return this.#gaps.some((gap) => (gap.process ?? process) === process && contains(gap, atMs));
+  }
+
+  /** Compares the exact counts with the messages that can have been discarded: at each discard, and in the end. */
+  #overcounted(account: Account, records: readonly QueueRecord[]): number {
+    const discardable = (atMs: number) =>
+      [...account.entries.values()].filter((entry) => this.#isDiscardable(entry, atMs)).length;
+    const stored = total(records.filter(({ isExact }) => isExact)) - total(this.#inGaps(account));
+    let excess = stored - discardable(Number.POSITIVE_INFINITY);
+    let announced = 0;
+    for (const one of this.#announced) {
+      if (!one.discard.isExact || !account.isNamed(one.discard.queue) || this.#isInGap(one)) continue;
+      announced += one.discard.messages;
+      excess = Math.max(excess, announced - discardable(one.atMs));
+    }
+    return excess;
+  }
+
+  #isDiscardable({ sentMs, delivery, mayRepeat = false }: Entry, atMs: number): boolean {
+    if (delivery === undefined) return sentMs <= atMs;
+    // A kill can lose the consumer's acknowledgement.
+    return (
+      delivery.fromMs <= atMs &&
+      (mayRepeat || this.#gaps.some(({ fromMs, toMs }) => toMs >= delivery.fromMs && fromMs <= atMs))
+    );
+  }
+}
+
+const describe = (records: readonly QueueRecord[]): string =>
+  records.map(({ isExact, messages, cause }) => `${isExact ? '' : 'up to '}${messages} (${cause})`).join(', ') ||
+  'none';

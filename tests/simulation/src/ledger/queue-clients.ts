@@ -1,0 +1,199 @@
+// The publisher and the consumer of one queue. They enter what they send and receive in its account.
+
+import type { DiscardCause } from '@robustmq/mqtt-broker';
+import { isFailure, ReasonCode } from '@robustmq/mqtt-broker/client';
+import type { Prng } from '@robustmq/stdx/prng';
+import { ToldClient, type ToldConnect } from '../brokers/told-client.js';
+import type { Account, Entry, Period } from './account.js';
+import type { Deployment } from './deployment.js';
+import type { Feature, Run } from './features.js';
+
+export interface QueueDeps extends Run {
+  readonly deployment: Deployment;
+  readonly prng: Prng;
+}
+
+export interface Connection {
+  readonly client: ToldClient;
+  readonly isLost: () => boolean;
+  /** Resolves with false if the request fails or the connection is lost. */
+  readonly succeeds: (request: Promise<ReasonCode>) => Promise<boolean>;
+}
+
+export interface Visit extends Partial<Pick<ToldConnect, 'resumes' | 'expirySeconds' | 'username' | 'receiveMaximum'>> {
+  /** The number of messages to acknowledge. Later ones stay in flight. Default 0. */
+  readonly accepts?: number;
+  readonly rejects?: boolean;
+  readonly subscribes?: boolean;
+  /** Runs while the consumer is connected. Default: a short pause. */
+  readonly during?: (connection: Connection) => Promise<unknown>;
+}
+
+const RETRY_MS = 300;
+/** Only the server's limit ends such a session. */
+const NEVER_EXPIRES = 0xffff_ffff;
+const LARGE_PAYLOAD_BYTES = 1_000;
+/** More than a stored message needs besides its payload. */
+const OVERHEAD_BYTES = 200;
+
+export class QueueClients {
+  readonly account: Account;
+  readonly deps: QueueDeps;
+  /** What precedes the filter in a subscription, such as `$share/GROUP/`. */
+  prefix = '';
+  /** The last level of the filter. Messages go to the topics `a` and `b`. */
+  scope: '#' | 'a' = '#';
+  isPersistent = true;
+  /** The event that has established the queue. Undefined while the queue may not exist. */
+  established: Period | undefined;
+  sentBytes = 0;
+  readonly #qos: 1 | 2;
+
+  constructor(account: Account, deps: QueueDeps) {
+    this.account = account;
+    this.deps = deps;
+    this.#qos = this.#sometimes('QoS 2', 0.5) ? 2 : 1;
+  }
+
+  get filter(): string {
+    return this.topic(this.scope);
+  }
+
+  get subscription(): string {
+    return this.prefix + this.filter;
+  }
+
+  topic(level: string): string {
+    return `${this.account.root}/${this.account.name}/${level}`;
+  }
+
+  /** Runs an event that may discard messages for these causes. */
+  async event(causes: readonly DiscardCause[], act: (period: Period) => Promise<unknown>): Promise<void> {
+    const period = this.account.begin(this.deps.world.nowMs, causes);
+    await act(period);
+    period.toMs = this.deps.world.nowMs;
+  }
+
+  /** Like event(), if the queue itself may end. */
+  end(causes: readonly DiscardCause[], act: () => Promise<unknown>): Promise<void> {
+    this.established = undefined;
+    return this.event(causes, act);
+  }
+
+  /** Publishes a few messages, and returns them. */
+  async publish(scope = this.scope): Promise<Entry[]> {
+    const { prng, world, features, pause, count } = this.deps;
+    const { account } = this;
+    const will = this.#sometimes('wills', 0.5) && { will: { topic: 'wills', payload: account.name } };
+    const { client, succeeds } = await this.connect({ clientId: `${account.name}-p${prng.between(1, 2)}`, ...will });
+    const expires = this.#sometimes('message expiry', 0.2);
+    if (expires) account.causes.add('expired');
+    const entries: Entry[] = [];
+    for (let left = prng.between(2, 10); left > 0; left--) {
+      const isDelayed =
+        !expires && account.events.every(({ toMs }) => toMs <= world.nowMs) && this.#sometimes('delayed messages', 0.1);
+      const entry: Entry = {
+        id: `${account.name}:${account.entries.size}`,
+        sentMs: world.nowMs,
+        isDelayed,
+        isOwed: false,
+      };
+      account.entries.set(entry.id, entry);
+      entries.push(entry);
+      const payload = entry.id.padEnd(features.has('large payloads') ? LARGE_PAYLOAD_BYTES : 0);
+      this.sentBytes += payload.length + OVERHEAD_BYTES;
+      const request = client.publish({
+        topic: (isDelayed ? '$delayed/1/' : '') + this.topic(scope === 'a' ? 'a' : prng.pick(['a', 'b'])),
+        payload,
+        qos: this.#sometimes('QoS 2', 0.5) ? 2 : 1,
+        retain: this.#sometimes('retained messages', 0.2),
+        ...(expires && { expirySeconds: 1 }),
+      });
+      if (!(await succeeds(request))) break;
+      entry.ackedMs = world.nowMs;
+      entry.isOwed = this.established !== undefined;
+      count('acknowledged');
+      if (prng.chance(0.2)) await pause(prng.between(1, 100));
+    }
+    client.leave();
+    return entries;
+  }
+
+  /** Connects the consumer once. Resolves with whether it got its subscription and kept its connection. */
+  async visit({
+    accepts = 0,
+    rejects = false,
+    subscribes = !this.isPersistent,
+    during,
+    ...login
+  }: Visit = {}): Promise<boolean> {
+    const { world, prng, pause, deployment } = this.deps;
+    const period = { fromMs: world.nowMs, toMs: Number.POSITIVE_INFINITY };
+    const accepted: Entry[] = [];
+    let isLeaving = false;
+    const onMessage: ToldConnect['onMessage'] = (payload, acknowledge) => {
+      const entry = this.receive(payload);
+      if (isLeaving) return;
+      if (rejects) {
+        entry.wasRejected = true;
+        acknowledge(ReasonCode.unspecifiedError);
+      } else if (accepted.length < accepts) {
+        entry.delivery = period;
+        accepted.push(entry);
+        acknowledge(ReasonCode.success);
+      }
+    };
+    const connection = await this.connect({
+      clientId: this.account.name,
+      resumes: this.isPersistent,
+      expirySeconds: this.isPersistent ? NEVER_EXPIRES : 0,
+      receiveMaximum: prng.pick([1, 3, 20]),
+      onMessage,
+      ...login,
+    });
+    const { client, succeeds } = connection;
+    const isSubscribed =
+      !subscribes || (await succeeds(client.subscribe(this.subscription, this.#qos, { retainHandling: 2 })));
+    await (isSubscribed && during ? during(connection) : pause(prng.between(20, 400)));
+    isLeaving = true;
+    await pause(20); // for the QoS 2 handshakes
+    const isIntact = await succeeds(client.ping());
+    if (!isIntact || deployment.isImpaired) for (const entry of accepted) entry.mayRepeat = true;
+    client.disconnect();
+    await deployment.response(new Promise(() => {}), connection.isLost);
+    client.leave();
+    period.toMs = world.nowMs;
+    return isSubscribed && isIntact;
+  }
+
+  receive(payload: string): Entry {
+    const entry = this.account.entries.get(payload.trimEnd());
+    if (entry === undefined) throw new Error(`${this.account.name} received ${payload.trimEnd()}, which is not for it`);
+    entry.wasSent = true;
+    return entry;
+  }
+
+  /** Tries random brokers until one accepts the connection. */
+  async connect(connect: Omit<ToldConnect, 'to'>): Promise<Connection> {
+    const { deployment, prng, pause } = this.deps;
+    for (; ; await pause(RETRY_MS)) {
+      if (deployment.serving.length === 0) continue;
+      const process = prng.pick(deployment.serving);
+      const isAbandoned = () => process.hasEnded;
+      const connecting = ToldClient.connect(this.deps, { ...connect, to: process.node.host.id, isAbandoned });
+      const client = await deployment.response(
+        connecting.catch(() => undefined),
+        isAbandoned,
+      );
+      if (!(client instanceof ToldClient)) continue;
+      const isLost = () => process.hasEnded || !client.isOpen;
+      const succeeds = async (request: Promise<ReasonCode>) =>
+        !isFailure((await deployment.response(request, isLost)) ?? ReasonCode.unspecifiedError);
+      return { client, isLost, succeeds };
+    }
+  }
+
+  #sometimes(feature: Feature, chance: number): boolean {
+    return this.deps.features.has(feature) && this.deps.prng.chance(chance);
+  }
+}

@@ -1,0 +1,172 @@
+// The kinds of queues, and what clients and the operator do to each. A new operation on a queue is an entry here.
+
+import type { DiscardCause } from '@robustmq/mqtt-broker';
+import type { Action, Feature } from './features.js';
+import type { QueueClients, Visit } from './queue-clients.js';
+import { DELIVERY_LIMIT, STREAM_ROOT } from './settings.js';
+
+type QueueAction = Action<QueueClients>;
+
+export interface QueueKind {
+  readonly name: string;
+  readonly needs: readonly Feature[];
+  readonly root?: string;
+  /** Runs once, before the queue is established. */
+  readonly prepare?: (queue: QueueClients) => unknown;
+  /** Creates the queue, or makes sure that it still exists. */
+  readonly establish: (queue: QueueClients) => Promise<void>;
+  readonly actions: readonly QueueAction[];
+  /** Runs before the consumer fetches the rest. */
+  readonly finish?: (queue: QueueClients) => Promise<void>;
+}
+
+const ALL = Number.POSITIVE_INFINITY;
+const DENIED: readonly DiscardCause[] = ['revoked', 'notAuthorized'];
+
+const TRAFFIC: readonly QueueAction[] = [
+  { name: 'consume', needs: [], run: (queue) => queue.visit({ accepts: queue.deps.prng.pick([1, 4, ALL]) }) },
+  { name: 'consume live', needs: [], run: (queue) => queue.visit({ accepts: ALL, during: () => queue.publish() }) },
+  { name: 'wait', needs: [], run: ({ deps }) => deps.pause(deps.prng.between(500, 4_000)) },
+];
+
+const endingVisit = (name: string, causes: readonly DiscardCause[], visit: Visit): QueueAction => ({
+  name,
+  needs: ['client discards'],
+  run: (queue) =>
+    queue.end(causes, async () => {
+      await queue.visit(visit);
+      await queue.deps.pause((visit.expirySeconds ?? 0) * 2_000);
+      await subscribe(queue); // a session may end as late as its next connection
+    }),
+});
+
+const disconnect = ({ deps, account }: QueueClients, what: 'connection' | 'session') =>
+  deps.deployment.commandAll(({ admin }) => admin.disconnectClient(account.name, what));
+
+const OF_SESSIONS: readonly QueueAction[] = [
+  ...TRAFFIC,
+  endingVisit('clean start', ['cleanStart'], { resumes: false }),
+  endingVisit('takeover', ['takeover'], { username: 'other' }),
+  endingVisit('session expiry', ['sessionExpired'], { expirySeconds: 1 }),
+  endingVisit('login rules', DENIED, { username: 'owner narrow', accepts: ALL }),
+  { name: 'token expiry', needs: ['client discards'], run: (queue) => queue.visit({ username: 'owner short' }) },
+  {
+    name: 'reject',
+    needs: ['client discards'],
+    run: (queue) => queue.event(['rejected'], () => queue.visit({ rejects: true })),
+  },
+  {
+    name: 'unsubscribe',
+    needs: ['client discards'],
+    run: (queue) =>
+      queue.end(['unsubscribed'], () =>
+        queue.visit({ during: ({ client, succeeds }) => succeeds(client.unsubscribe(queue.subscription)) }),
+      ),
+  },
+  {
+    name: 'kick',
+    needs: ['commands'],
+    run: (queue) => queue.visit({ accepts: 1, during: () => disconnect(queue, 'connection') }),
+  },
+  { name: 'forget', needs: ['commands'], run: (queue) => queue.end(['operator'], () => disconnect(queue, 'session')) },
+  { name: 'deny', needs: ['rule reloads'], run: (queue) => queue.end(DENIED, () => denyTemporarily(queue)) },
+];
+
+const REWIND: QueueAction = {
+  name: 'rewind',
+  needs: ['commands', 'streams'],
+  run: async ({ account, deps }) => {
+    if (account.causes.size > 0) return; // it would bring back discarded messages, as it should
+    account.allowRepeats();
+    await deps.deployment.commandAll(({ admin }) => admin.rewindClient(account.name, { from: 'earliest' }));
+  },
+};
+
+const OF_QUEUES: readonly QueueAction[] = [
+  ...TRAFFIC,
+  { name: 'change filter', needs: [], run: changeFilter },
+  { name: 'change filter twice', needs: [], run: (queue) => changeFilter(queue).then(() => changeFilter(queue)) },
+  {
+    name: 'delete queue',
+    needs: ['commands'],
+    run: (queue) =>
+      queue.end(['operator'], () =>
+        queue.deps.deployment.command(({ admin }) => admin.shareGroups.delete(queue.account.name)),
+      ),
+  },
+  { name: 'fail jobs', needs: ['dead letters'], run: (queue) => queue.visit({ rejects: true }) },
+];
+
+export const QUEUE_KINDS: readonly QueueKind[] = [
+  { name: 'session', needs: [], establish: subscribe, actions: [...OF_SESSIONS, REWIND] },
+  {
+    name: 'replay',
+    needs: ['streams', 'replays'],
+    root: STREAM_ROOT,
+    prepare: (queue) => (queue.prefix = '$replay/latest/'),
+    establish: subscribe,
+    actions: OF_SESSIONS,
+  },
+  {
+    name: 'group',
+    needs: ['groups'],
+    prepare: (queue) => (queue.prefix = `$share/${queue.deps.prng.pick(['plain', 'limited'])}/`),
+    establish: subscribe,
+    actions: OF_SESSIONS,
+  },
+  { name: 'queue', needs: ['declared queues'], prepare: useCleanWorker, establish: declare, actions: OF_QUEUES },
+  {
+    name: 'queue from group',
+    needs: ['declared queues', 'groups'],
+    prepare: declareBusyGroup,
+    establish: declare,
+    actions: OF_QUEUES,
+  },
+];
+
+async function subscribe(queue: QueueClients): Promise<void> {
+  while (!(await queue.visit({ subscribes: true }))) await queue.deps.pause(300);
+}
+
+async function denyTemporarily(queue: QueueClients): Promise<void> {
+  const { deployment, prng } = queue.deps;
+  const filter = queue.topic(prng.pick(['b', '#']));
+  deployment.settings.deniedFilters.add(filter);
+  await deployment.reload();
+  await queue.visit({ accepts: ALL });
+  deployment.settings.deniedFilters.delete(filter);
+  await deployment.reload();
+}
+
+function useCleanWorker(queue: QueueClients): void {
+  queue.prefix = `$share/${queue.account.name}/`;
+  queue.isPersistent = false;
+}
+
+function declare({ account: { name }, filter, deps }: QueueClients): Promise<void> {
+  const entry = `${name} filter=${filter} ${deps.features.has('dead letters') ? DELIVERY_LIMIT : ''}`;
+  return deps.deployment.command(({ admin: { shareGroups } }) =>
+    shareGroups.declare(entry, { replacesFilter: shareGroups.declaration(name)?.filter }),
+  );
+}
+
+/** Messages that match both filters are published during the change. */
+function changeFilter(queue: QueueClients): Promise<void> {
+  queue.scope = queue.scope === '#' ? 'a' : '#';
+  queue.account.allowRepeats(); // the queue restarts at its oldest unacknowledged message
+  return queue.event(queue.scope === 'a' ? ['operator'] : [], () => Promise.all([declare(queue), queue.publish('a')]));
+}
+
+/** Until its declaration, the group is a memory queue that ends with its only member. */
+async function declareBusyGroup(queue: QueueClients): Promise<void> {
+  useCleanWorker(queue);
+  await queue.event(['sessionEnded'], () =>
+    queue.visit({
+      during: async ({ client, succeeds }) => {
+        const entries = await queue.publish();
+        if (await succeeds(client.ping())) for (const entry of entries) entry.isOwed = entry.ackedMs !== undefined;
+        await declare(queue);
+      },
+    }),
+  );
+}

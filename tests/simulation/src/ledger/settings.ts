@@ -1,0 +1,75 @@
+// The configuration that all machines share. The operator edits it, and a broker reads it at a start or a reload.
+
+import type { BrokerHooks, BrokerOptions, RunningBroker } from '@robustmq/mqtt-broker';
+import type { Clock } from '@robustmq/stdx/clock';
+import { DAY_MS, type Run } from './features.js';
+
+/** The topics below this level may be in a stream. */
+export const STREAM_ROOT = 's';
+export const SESSION_EXPIRY_MS_MAX = 7 * DAY_MS;
+export const SIZE_LIMIT_BYTES = 128 * 1024;
+export const LONG_KEEP_MS = 1000 * DAY_MS;
+export const DELIVERY_LIMIT = 'max_deliveries=3 retry_delay=20ms';
+const ALLOW_ALL = ['allow all #', 'allow all $refused/#'];
+
+export class Settings {
+  readonly retentionMs: number;
+  readonly deniedFilters = new Set<string>();
+  stream: { readonly name: string; readonly keepMs: number } | undefined;
+  deadLetterStream: string | undefined;
+  shards = 1;
+  readonly #features: Run['features'];
+
+  constructor({ features }: Run) {
+    this.#features = features;
+    this.retentionMs = features.has('short retention') ? 8_000 : 7 * DAY_MS;
+    if (features.has('streams')) this.stream = { name: 'first', keepMs: LONG_KEEP_MS };
+  }
+
+  get options(): Pick<BrokerOptions, 'engine' | 'auth'> {
+    const features = this.#features;
+    return {
+      auth: { acl: { rules: this.#rules } },
+      engine: {
+        streams: this.#streams,
+        publisherShards: this.shards,
+        shareGroups: features.has('dead letters') ? [`limited ${DELIVERY_LIMIT}`] : [],
+        presence: features.has('presence'),
+        messageRetentionMs: this.retentionMs,
+        messageRetentionTotalBytes: features.has('size limit') ? SIZE_LIMIT_BYTES : 0,
+      },
+    };
+  }
+
+  async applyTo(broker: RunningBroker): Promise<void> {
+    await broker.reconfigure({ rules: this.#rules, limits: {} });
+    await broker.streams.set(this.#streams);
+    await broker.publisherShards.set(this.shards);
+  }
+
+  get #rules(): string[] {
+    return [...Array.from(this.deniedFilters, (filter) => `deny subscribe ${filter}`), ...ALLOW_ALL];
+  }
+
+  get #streams(): string[] {
+    const { stream, deadLetterStream } = this;
+    return [
+      ...(stream ? [`${stream.name} keep=${stream.keepMs / 1000}s ${STREAM_ROOT}/#`] : []),
+      ...(deadLetterStream ? [`${deadLetterStream} keep=90d $refused/#`] : []),
+    ];
+  }
+}
+
+/** A user name is followed by the kind of its token: `short` expires at once, and `narrow` denies half of the topics. */
+export const authenticatorsOf = (clock: Clock): NonNullable<BrokerHooks['authenticators']> => [
+  ({ username: name = 'owner' }) => {
+    const [username, token] = name.split(' ');
+    const rules = [...(token === 'narrow' ? ['deny subscribe +/+/b'] : []), ...ALLOW_ALL];
+    return {
+      kind: 'accepted',
+      username,
+      expiresAtMs: token === 'short' ? clock.wallTime() + 300 : undefined,
+      loginPermissions: JSON.stringify({ source: 'jwt', rules, claims: {} }),
+    };
+  },
+];

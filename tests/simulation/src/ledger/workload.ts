@@ -1,0 +1,106 @@
+// Creates queues of random kinds. Each gets messages and a few random actions, and then keeps its backlog to the end.
+
+import { Account, type Period } from './account.js';
+import { enabled } from './features.js';
+import type { Ledger } from './ledger.js';
+import { type Connection, QueueClients, type QueueDeps } from './queue-clients.js';
+import { QUEUE_KINDS, type QueueKind } from './queue-kinds.js';
+import { SIZE_LIMIT_BYTES, STREAM_ROOT } from './settings.js';
+
+const CONCURRENT_QUEUES = 4;
+/** A queue counts as empty after this time without a message. */
+const QUIET_MS = 4_000;
+
+export class Workload {
+  readonly #deps: QueueDeps;
+  readonly #ledger: Ledger;
+  readonly #queues = new Map<QueueClients, QueueKind>();
+  readonly onOpened = new Set<(account: Account) => void>();
+  #isStopped = false;
+
+  constructor(deps: QueueDeps, ledger: Ledger) {
+    this.#deps = deps;
+    this.#ledger = ledger;
+  }
+
+  /** Resolves after stop(), when the last action has ended. */
+  async run(): Promise<void> {
+    const useQueues = async () => {
+      while (!this.#isStopped) await this.#useQueue();
+    };
+    await Promise.all(Array.from({ length: CONCURRENT_QUEUES }, useQueues));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Establishes the queues again before their next message, if they have changed since `sinceMs`. */
+  distrust(sinceMs: number): void {
+    for (const queue of this.#queues.keys())
+      if (queue.account.events.some(({ toMs }) => toMs >= sinceMs)) queue.established = undefined;
+  }
+
+  /** Fetches all queued messages and dead letters. */
+  async drain(): Promise<void> {
+    const { features, deployment } = this.#deps;
+    const queues = [...this.#queues.keys()];
+    await Promise.all(Array.from(this.#queues, ([queue, kind]) => this.#drain(queue, kind)));
+    if (features.has('dead letters'))
+      await deployment.command(async (broker) => {
+        for await (const { topicName, payload } of broker.consume('$refused/#', { from: 'earliest', until: 'now' })) {
+          const entry = queues.find(({ account }) => account.isNamed(topicName))?.receive(String(payload));
+          if (entry) entry.isDeadLetter = true;
+        }
+      });
+    const sentBytes = queues.reduce((sum, queue) => sum + queue.sentBytes, 0);
+    // Each shard has a share of the limit, and retention deletes whole segments.
+    const isFull = features.has('size limit') && sentBytes > SIZE_LIMIT_BYTES / deployment.settings.shards / 2;
+    if (isFull || features.has('short retention')) for (const { account } of queues) account.causes.add('retention');
+  }
+
+  async #drain(queue: QueueClients, kind: QueueKind): Promise<void> {
+    if (!queue.isPersistent) await this.#establish(queue, kind);
+    await kind.finish?.(queue);
+    const during = async ({ client }: Connection) => {
+      for (let before = -1; before < client.got.length; await this.#deps.pause(QUIET_MS)) before = client.got.length;
+    };
+    while (!(await queue.visit({ accepts: Number.POSITIVE_INFINITY, during })));
+  }
+
+  async #useQueue(): Promise<void> {
+    const { world, say, count, pause } = this.#deps;
+    const name = `q${this.#queues.size}`;
+    const prng = this.#deps.prng.fork(name);
+    const kind = prng.pick(enabled(QUEUE_KINDS, this.#deps));
+    const account = new Account(name, kind.root ?? prng.pick(['t', 't', STREAM_ROOT]), world.nowMs);
+    const queue = new QueueClients(account, { ...this.#deps, prng });
+    const note = (step: string) => {
+      say(name, `STEP ${step}`);
+      account.steps.push(step);
+      count(step);
+    };
+    this.#queues.set(queue, kind);
+    this.#ledger.accounts.push(account);
+    for (const listener of this.onOpened) listener(account);
+    note(kind.name);
+    await kind.prepare?.(queue);
+    for (let left = prng.between(1, 5); left > 0 && !this.#isStopped; left--) {
+      await this.#establish(queue, kind);
+      await queue.publish();
+      await pause(prng.pick([0, 100, 1_500]));
+      const action = prng.pick(enabled(kind.actions, this.#deps));
+      note(action.name);
+      await action.run(queue);
+      await pause(prng.pick([0, 100, 1_500]));
+    }
+  }
+
+  async #establish(queue: QueueClients, kind: QueueKind): Promise<void> {
+    const establish = (period: Period) => {
+      queue.established = period; // first, so that distrust() can revoke it
+      return kind.establish(queue);
+    };
+    while (queue.established === undefined) await queue.event([], establish);
+  }
+}
