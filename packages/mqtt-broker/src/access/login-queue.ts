@@ -21,7 +21,7 @@ const INITIAL_CHECK_MS = 200;
 /** The weight of the latest check in the moving averages. */
 const SMOOTHING = 1 / 8;
 /** While most checks fail, a repeated attempt is queued only below this backlog. */
-const REPEAT_BACKLOG_MS_MAX = 2000;
+const REPEAT_BACKLOG_MS_MAX = 1000;
 const ATTEMPTS_MAX = 100_000;
 /** Limits the delay that a check on a busy machine leaves behind. */
 const REFUSAL_MS_MAX = 1000;
