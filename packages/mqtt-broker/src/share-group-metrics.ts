@@ -3,7 +3,7 @@
 import { type MetricSample, type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import type { ShareGroupAdmin, ShareGroupStatus } from './admin/share-group-admin.js';
 
-/** Configured groups always have their own label, and so do this many others. */
+/** Configured groups always have their own label, and so do this many others, until they end. */
 const LABELS_MAX = 100;
 const LABEL_CHARACTERS_MAX = 256;
 /** No group name contains a plus sign. */
@@ -20,7 +20,10 @@ export function registerShareGroupMetrics(metrics: MetricsRegistry, groups: Shar
     !status.isQueue || groups.hasBacklog(status) ? figure : undefined;
   const byGroup = (figureOf: (status: ShareGroupStatus) => number | undefined, combine: typeof sum) => () => {
     const values = new Map(Array.from(groups.deadLetterCounts().keys(), (group) => [group, 0]));
-    for (const status of groups.current()) {
+    const statuses = [...groups.current()];
+    const existing = new Set(statuses.map(({ group }) => group));
+    for (const group of labelled) if (!existing.has(group)) labelled.delete(group);
+    for (const status of statuses) {
       const { group } = status;
       if (!values.has(group) && labelled.size < LABELS_MAX && group.length <= LABEL_CHARACTERS_MAX) labelled.add(group);
       const isBesideQueue = (status.filter ?? status.topicFilter) !== status.topicFilter;

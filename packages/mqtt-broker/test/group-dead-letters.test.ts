@@ -311,7 +311,7 @@ describe('The status of a group [alone: a peer may have the backlog]', () => {
     await client.subscribe(filters);
     expect(scrape('connected_members')).toMatchObject({ g: 0, n99: 1, '+other': 10 });
     await client.unsubscribe(filters.slice(0, 100));
-    expect(scrape('connected_members')).toEqual({ g: 0, '+other': 10 });
+    expect(Object.keys(scrape('connected_members'))).toEqual(['g', ...jobs(10).map((_, index) => `n10${index}`)]);
     const worker = await subscriber('worker');
     await publish('jobs/1');
     await reject(worker);

@@ -49,6 +49,11 @@ export class MatchCache<Result extends { readonly weight: number }> {
     this.#old.delete(key);
   }
 
+  deleteWhere(isStale: (result: Result) => boolean): void {
+    for (const generation of [this.#old, this.#young])
+      for (const [key, result] of generation) if (isStale(result)) this.delete(key);
+  }
+
   #turnOver(): void {
     this.#old = this.#young;
     this.#young = new Map();

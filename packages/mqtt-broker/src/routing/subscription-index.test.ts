@@ -308,3 +308,16 @@ it.each([900, 60_000])('the match cache holds at most 16 MiB of topic names with
   }
   expect(mostTopics * length).toBeLessThanOrEqual(16 * 2 ** 20);
 });
+
+it('releases the cached results of wildcard subscribers that have left', () => {
+  const index = newIndex();
+  const live = index.match('other/topic');
+  for (let i = 0; i < 100; i++) {
+    const session = new Session(`c${i}`);
+    index.add(`reply/+/${i}`, { session, qos: 0 } as Subscription<Session>);
+    index.match(`reply/to/${i}`);
+    index.remove(`reply/+/${i}`, session);
+  }
+  expect(index.cachedTopics).toBe(1);
+  expect(index.match('other/topic')).toBe(live);
+});

@@ -10,7 +10,8 @@
 // Invalidation: a change to a filter without wildcards drops the result of that one topic. A change to a wildcard
 // filter increments one of three generation counters. `a/b/#` increments the counter for its first two levels, `a/+/c`
 // the counter for its first level, and `+/b` the global counter. A result stores the sum of the three counters for its
-// topic. Counters only increase, so an equal sum means that none has changed.
+// topic. Counters only increase, so an equal sum means that none has changed. A stale result still refers to its
+// sessions, so the cache is swept as wildcard filters change.
 
 import { assert } from '@robustmq/stdx/assert';
 import { hash32 } from '@robustmq/stdx/hash32';
@@ -103,6 +104,8 @@ export interface SubscriptionIndexOptions {
 }
 
 const GENERATIONS = 1024;
+/** The results that a sweep visits for each change, which keeps its amortized cost constant. */
+const SWEPT_PER_CHANGE = 64;
 /** The fixed weight of a result, in receivers. A result takes about 250 bytes, and a receiver 16. */
 const RESULT_WEIGHT = 16;
 /** The weight of every 64 characters of a topic name, which the cache keeps alive. */
@@ -118,6 +121,7 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
   readonly #strategyFor: SubscriptionIndexOptions['strategyFor'];
   readonly #cache: MatchCache<MatchResult<Session, Member>>;
   #generation = 0;
+  #changesSinceSweep = 0;
   readonly #oneLevel = new Float64Array(GENERATIONS);
   readonly #twoLevels = new Float64Array(GENERATIONS);
   #subscriptions = 0;
@@ -290,6 +294,13 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
       this.#cache.delete(filter);
       return;
     }
+    this.#bumpGeneration(filter);
+    if (++this.#changesSinceSweep * SWEPT_PER_CHANGE < this.#cache.size) return;
+    this.#changesSinceSweep = 0;
+    this.#cache.deleteWhere(({ stamp }) => stamp.sum !== this.#sum(stamp));
+  }
+
+  #bumpGeneration(filter: string): void {
     const first = endOfLevel(filter, 0);
     if (hasWildcard(filter.slice(0, first))) {
       this.#generation++;
