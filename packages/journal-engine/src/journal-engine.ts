@@ -33,6 +33,7 @@ import type { JournalMetadataStore, LoadedRegistry, RegisteredShard } from './re
 import { ShardMetadataUpdater } from './registry/shard-metadata-updater.js';
 import { Compactor } from './retention/compactor.js';
 import { RetentionScheduler } from './retention/retention-scheduler.js';
+import type { ScrubRecord } from './retention/scrub-record.js';
 import { Scrubber } from './retention/scrubber.js';
 import { SegmentRepair } from './retention/segment-repair.js';
 import { ShardTrimmer } from './retention/shard-trimmer.js';
@@ -79,6 +80,7 @@ export interface JournalEngineDeps {
   /** The healthy disks; at least one. */
   readonly disks: readonly OpenDisk[];
   readonly failed: readonly FailedDisk[];
+  readonly scrubRecord: ScrubRecord;
   /** Whether all registered disks of this node are present. */
   readonly isComplete: boolean;
   /** The segment files on all disks. */
@@ -155,7 +157,14 @@ export class JournalEngine {
     const repair = (segment: Segment) => this.replication.repair(segment);
     this.segmentRepair = new SegmentRepair({ clock, logger, segments, repair });
     const repairAll = () => this.segmentRepair.rounds.runOnce();
-    this.scrubber = new Scrubber(options, { clock, logger, files, segments, repair: repairAll });
+    this.scrubber = new Scrubber(options, {
+      clock,
+      logger,
+      files,
+      segments,
+      repair: repairAll,
+      record: deps.scrubRecord,
+    });
   }
 
   /** Starts the background work. */

@@ -51,6 +51,7 @@ const WORK: Readonly<Record<string, (deps: object, clock: ManualClock) => () => 
       files,
       segments,
       repair: async () => {},
+      record: { write: async () => {} },
     } as never);
     return () => scrubber.runOnce();
   },

@@ -37,6 +37,7 @@ import { enableReplication } from './recovery/enable-replication.js';
 import { recoverShards } from './recovery/recover-shards.js';
 import { JournalMetadataStore } from './registry/journal-metadata-store.js';
 import { applyRaisedOption } from './registry/replication-policy.js';
+import { ScrubRecord } from './retention/scrub-record.js';
 import type { ObjectStore } from './segment/object-store.js';
 import type { ServedClaims } from './service/journal-grpc-server.js';
 import { WriterFencing } from './shard/writer-fencing.js';
@@ -284,6 +285,7 @@ async function recoverEngine(
     const claims = new WriterFencing({ ...options, meta, offsets: deps.offsets ?? meta, clock });
     const engine = new JournalEngine({
       options,
+      scrubRecord: new ScrubRecord(disk, now.disks[0]?.directory ?? options.directory),
       disks: now.disks,
       failed,
       isComplete,

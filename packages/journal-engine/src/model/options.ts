@@ -33,7 +33,7 @@ export interface JournalOptions {
   readonly compactSegmentBytes?: number;
   /**
    * The age at which a non-empty segment is closed, in milliseconds, so that time-based retention can delete it.
-   * Default: 1 hour.
+   * Default: 1 hour; a segment below 1 MiB then stays open for a thirtieth of its shard's retention time.
    */
   readonly segmentAgeMs?: number;
   /**
@@ -231,12 +231,13 @@ type NumericOption = Exclude<
   DeprecatedOption | 'directory' | 'lostDisks' | 'clusterName' | 'nodeId' | 'zone' | 'twoNodePolicy' | 'isFactorDerived'
 >;
 
+export const DEFAULT_SEGMENT_AGE_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 
 const RANGES: Readonly<Record<NumericOption, OptionRange>> = {
   segmentBytes: { standard: 256 * MiB, low: 128, high: 1024 * MiB },
   compactSegmentBytes: { standard: 32 * MiB, low: 1 * KiB, high: 1024 * MiB },
-  segmentAgeMs: { standard: 3_600_000, low: 1, high: 365 * DAY_MS },
+  segmentAgeMs: { standard: DEFAULT_SEGMENT_AGE_MS, low: 1, high: 365 * DAY_MS },
   compactSegmentAgeMs: { standard: 600_000, low: 1, high: 365 * DAY_MS },
   indexIntervalBytes: { standard: 16 * KiB, low: 64, high: 16 * MiB },
   keyTagIndexBytes: { standard: 64 * MiB, low: 0, high: 64 * 1024 * MiB, alias: 'labelIndexBytes' },

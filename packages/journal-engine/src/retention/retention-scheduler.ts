@@ -1,10 +1,12 @@
 // Periodically applies age-based rolling, retention and compaction to all shards.
 
+import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { PeriodicTask } from '@robustmq/stdx/periodic-task';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { DEFAULT_SEGMENT_AGE_MS } from '../model/options.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import type { OpenShardHandles, ShardHandle } from '../shard/open-shard-handles.js';
 import type { SegmentRoller } from '../shard/segment-roller.js';
@@ -25,6 +27,9 @@ export interface RetentionSchedulerDeps {
   readonly trimmer: ShardTrimmer;
   readonly compactor: Compactor;
 }
+
+/** A quiet shard keeps about this many segments, however long its retention time is. */
+const QUIET_SEGMENTS = 30;
 
 export class RetentionScheduler {
   readonly #deps: RetentionSchedulerDeps;
@@ -83,7 +88,10 @@ export class RetentionScheduler {
     const { cleanup, retentionMs } = log.config;
     const ageMsMax = cleanup === 'compact' ? compactSegmentAgeMs : Math.min(segmentAgeMs, retentionMs ?? segmentAgeMs);
     const { active } = log;
-    if (active.isEmpty || this.#deps.clock.now() - active.openedAtMs < ageMsMax) return;
+    // An age that the operator has chosen may be a deadline for erasing data.
+    const isQuiet = cleanup === 'delete' && active.bytes < MiB && segmentAgeMs === DEFAULT_SEGMENT_AGE_MS;
+    const quietMs = isQuiet ? (retentionMs ?? 0) / QUIET_SEGMENTS : 0;
+    if (active.isEmpty || this.#deps.clock.now() - active.openedAtMs < Math.max(ageMsMax, quietMs)) return;
     await this.#deps.roller.prepare(log);
     log.roll();
   }

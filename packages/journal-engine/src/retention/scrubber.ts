@@ -18,6 +18,7 @@ import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import type { Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-file-handles.js';
 import { scanSegment } from '../segment/segment-scan.js';
+import type { ScrubRecord } from './scrub-record.js';
 
 export interface ScrubberOptions {
   readonly scrubIntervalMs: number;
@@ -28,6 +29,7 @@ export interface ScrubberDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly files: SegmentFiles;
+  readonly record: ScrubRecord;
   /** Returns all segments on this node, including open ones. */
   readonly segments: () => Iterable<Segment>;
   /** Repairs the known corrupt segments. */
@@ -36,6 +38,8 @@ export interface ScrubberDeps {
 
 /** The bytes read between two pauses. A pass can run ahead of its rate limit by this much. */
 const STRIDE_BYTES = 256 * 1024;
+/** Leaves the disk to the clients that catch up after a start. */
+const STARTUP_DELAY_MS = 600_000;
 
 export class Scrubber {
   readonly #options: ScrubberOptions;
@@ -57,11 +61,26 @@ export class Scrubber {
     this.#failures = new RateLimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
   }
 
+  /** Continues the schedule of the previous process, so that a node that restarts often is scrubbed too. */
   start(): void {
-    if (this.#ended.signal.aborted) return;
-    this.#timer = this.#deps.clock.setTimer(this.#options.scrubIntervalMs, () => {
-      void this.runOnce().then(() => this.start());
+    const { scrubIntervalMs } = this.#options;
+    const { clock, record, segments } = this.#deps;
+    this.#after(Math.min(STARTUP_DELAY_MS, scrubIntervalMs), async () => {
+      const [passedAtMs, nowMs] = [await record.read(), clock.wallTime()];
+      let oldestMs = nowMs;
+      for (const segment of segments()) oldestMs = Math.min(oldestMs, segment.firstTimestampMs ?? nowMs);
+      // A time in the future comes from a wrong clock.
+      const unverifiedMs = nowMs - Math.max(oldestMs, passedAtMs > nowMs ? 0 : passedAtMs);
+      this.#schedule(Math.max(0, scrubIntervalMs - unverifiedMs));
     });
+  }
+
+  #schedule(delayMs: number): void {
+    this.#after(delayMs, () => this.runOnce().then(() => this.#schedule(this.#options.scrubIntervalMs)));
+  }
+
+  #after(delayMs: number, run: () => Promise<void>): void {
+    if (!this.#ended.signal.aborted) this.#timer = this.#deps.clock.setTimer(delayMs, () => void run());
   }
 
   /** Stops the running pass at its next pause. */
@@ -85,7 +104,10 @@ export class Scrubber {
       if (this.#ended.signal.aborted) return;
       await this.#check(segment);
     }
-    if (!this.#ended.signal.aborted) await this.#deps.repair();
+    if (this.#ended.signal.aborted) return;
+    const { record, repair, clock } = this.#deps;
+    await repair();
+    await record.write(clock.wallTime()).catch(() => {}); // the pass is then repeated after a restart
     this.passes++;
   }
 

@@ -133,7 +133,7 @@ const journal = z
         .min(1000)
         .max(365 * DAY_MS)
         .prefault(HOUR_MS),
-      'The age at which a non-empty segment is closed, in milliseconds, so that time-based retention can delete it.',
+      'The age at which a non-empty segment is closed, in milliseconds, so that time-based retention can delete it. With the default, a segment below 1 MiB stays open for a thirtieth of the retention time of its stream.',
     ),
     tail_cache_bytes: setting(
       z
