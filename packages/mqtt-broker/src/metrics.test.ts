@@ -35,7 +35,7 @@ describe('The metrics of the broker', () => {
       counters: newConnectionCounters(),
       flushScheduler: new FlushScheduler(clock),
       readScheduler: new ReadScheduler(clock),
-      inboundMemory: new InboundMemoryBudget(clock, 0),
+      inboundMemory: new InboundMemoryBudget(clock, { bytesMax: 0, largeBytesMax: 0 }),
       limitReporter: new LimitViolationReporter(clock, nullLogger),
       checks: new ProtocolChecks({}, { clock, logger: nullLogger }),
       connections: () => 0,

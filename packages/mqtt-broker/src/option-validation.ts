@@ -129,6 +129,7 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   servesDuringAdoption: internal(BOOLEAN),
   socketCapacity: internal(FUNCTION),
   memoryPressure: internal(FUNCTION),
+  memoryLimitBytes: internal(ANY),
 };
 
 const AUTH: KindsOf<AuthOptions> = {

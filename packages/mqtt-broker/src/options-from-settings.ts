@@ -32,22 +32,39 @@ export const CHANGEABLE_SETTINGS: readonly string[] = Object.values<OptionFacts>
   ({ setting, changes }) => (setting !== undefined && changes === 'on reload' ? [setting] : []),
 );
 
-/** Returns the options of the option tables, read from a configuration that is structured like the file. */
+/** Settings whose defaults adapt to the node's memory (limits/payload-limits.ts). */
+const ADAPTIVE_SETTINGS: readonly string[] = [
+  CONNECTION_OPTIONS.packetNodeBytesMax.setting,
+  SESSION_OPTIONS.queuedNodeBytesMax.setting,
+  SESSION_OPTIONS.queuedBytesMax.setting,
+  SESSION_OPTIONS.queuedMessagesMax.setting,
+];
+
+/**
+ * Returns the options of the option tables, read from a configuration that is structured like the file. `given` has the
+ * keys that the user has set, so that the broker can adapt the other limits to its memory. Default: all keys.
+ */
 export function optionsFromSettings(
   settings: BrokerSettings,
+  given?: { has(setting: string): boolean },
 ): Required<Pick<BrokerOptions, 'limits' | 'flapping' | 'checks' | 'engine'>> {
+  const omitted = ADAPTIVE_SETTINGS.filter((setting) => given?.has(setting) === false);
   return {
-    limits: optionsOf(CONNECTION_OPTIONS, settings),
+    limits: optionsOf(CONNECTION_OPTIONS, settings, omitted),
     flapping: optionsOf(FLAPPING_OPTIONS, settings),
     checks: optionsOf(CHECK_OPTIONS, settings),
-    engine: optionsOf(SESSION_OPTIONS, settings),
+    engine: optionsOf(SESSION_OPTIONS, settings, omitted),
   };
 }
 
-function optionsOf<Table extends OptionTable>(table: Table, settings: BrokerSettings): OptionsOf<Table> {
+function optionsOf<Table extends OptionTable>(
+  table: Table,
+  settings: BrokerSettings,
+  omitted: readonly string[] = [],
+): OptionsOf<Table> {
   const options: Record<string, unknown> = {};
   for (const [option, { setting }] of Object.entries(table)) {
-    if (setting === undefined) continue;
+    if (setting === undefined || omitted.includes(setting)) continue;
     options[option] = setting.split('.').reduce((at: unknown, name) => Object(at)[name], settings);
     assert(options[option] !== undefined, 'the configuration must have a value for each setting', setting);
   }

@@ -122,7 +122,6 @@ export function connectionLimits(limits: ResolvedLimits, engine: ResolvedEngineO
     keepAliveSecondsMax: limits.keepAliveSecondsMax || undefined, // 0 means no maximum
     receiveMaximum: engine.receiveMaximum,
     packetBytesMax: limits.packetBytesMax,
-    largePacketsBytesMax: limits.packetNodeBytesMax,
     topicAliasMaximum: limits.topicAliasMaximum,
     outboundTopicAliasMaximum: limits.outboundTopicAliasMaximum,
     maximumQoS: engine.maximumQoS,

@@ -16,7 +16,8 @@ async function start(count: number, queuedNodeBytesMax: number) {
     stuck.push(client);
   }
   const publisher = await broker.connect();
-  const publish = (n: number) => publisher.publish({ topicName: 't', qos: 1, payload: Buffer.alloc(KB, n) });
+  // A message below 1 KiB counts for each queue.
+  const publish = (n: number) => publisher.publish({ topicName: 't', qos: 1, payload: Buffer.alloc(1000, n) });
   return { broker, stuck, publisher, publish };
 }
 

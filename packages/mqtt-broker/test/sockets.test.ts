@@ -351,7 +351,7 @@ describe('WebSocket', () => {
     const socket = new WebSocket(broker.addresses[0]?.url ?? '', ['mqtt']);
     const closed = new Promise((resolve) => socket.on('close', resolve));
     await new Promise((resolve) => socket.on('open', resolve));
-    socket.send(Buffer.alloc(900_000)); // one message, below the limit for connected clients
+    socket.send('x'.repeat(900_000)); // text is not split; one message, below the limit for connected clients
     await closed;
     expect(broker.limits.countOf('packet_bytes')).toBe(1);
   });

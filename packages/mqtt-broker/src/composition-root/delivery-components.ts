@@ -93,7 +93,12 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     onUnreadable: (client, topicName, at) => later.deletions().onUnreadable(client, topicName, at),
   });
   // The memory budget of the queues.
-  const queueBudget = new QueueMemoryBudget(options.queuedNodeBytesMax, cluster.backlogs, outboundMemory);
+  const queueBudget = new QueueMemoryBudget(
+    options.queuedNodeBytesMax,
+    cluster.backlogs,
+    outboundMemory,
+    deps.queueBursts,
+  );
   // Where the messages of offline subscribers are in the log.
   const offlineIndex = new OfflineIndex({ clock, logger }, ids.length);
   // Queues and monitors the share group messages of each local member.

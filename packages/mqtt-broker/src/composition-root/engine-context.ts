@@ -13,6 +13,7 @@ import type { PacketTraces } from '../diagnostics/packet-traces.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import type { Backlog } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import type { QueueBurstPolicy } from '../limits/payload-limits.js';
 import type { Discard } from '../losses/discard.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
@@ -33,6 +34,7 @@ export interface CreateEngineDeps {
   readonly limitReporter: LimitViolationReporter;
   readonly ownership: ReplacedBrokerCheck;
   readonly outboundMemory?: OutboundMemoryPool;
+  readonly queueBursts?: QueueBurstPolicy;
   readonly cluster: ClusterFacade;
   /** Must not throw. */
   readonly onDiscard?: ((discard: Discard) => void) | undefined;

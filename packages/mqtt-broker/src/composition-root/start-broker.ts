@@ -20,6 +20,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { type Logger, type LoggerOption, nullLogger, toLogger } from '@robustmq/stdx/logger';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import type { Prng } from '@robustmq/stdx/prng';
+import { systemMemoryLimitBytes } from '@robustmq/stdx/process-memory';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { type Access, openAccess } from '../access/auth-setup.js';
@@ -47,6 +48,7 @@ import type { Engine } from '../engine.js';
 import { InProcessPubSub } from '../in-process-pubsub.js';
 import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { MemoryPressure } from '../limits/memory-admission.js';
+import { type PayloadLimits, payloadLimitsOf } from '../limits/payload-limits.js';
 import { ProtocolChecks } from '../limits/protocol-checks.js';
 import { TimeSlicedQueue } from '../limits/time-sliced-queue.js';
 import { TimerWheel } from '../limits/timer-wheel.js';
@@ -114,6 +116,8 @@ export interface StartBrokerDeps {
   readonly servesDuringAdoption?: boolean;
   /** Returns how scarce memory is. Called for each new session or subscription. Default: always `normal`. */
   readonly memoryPressure?: (() => MemoryPressure) | undefined;
+  /** @internal The memory from which the payload budget is derived. Default: that of the machine or container. */
+  readonly memoryLimitBytes?: number | undefined;
   /** @internal Returns how many sockets of this process fit into the memory. Called for each new one. Default: all. */
   readonly socketCapacity?: (() => number) | undefined;
   /** Whether the caller logs and stores the steps of `clock`, with persistClockSteps(). Default: the broker does. */
@@ -206,7 +210,8 @@ export async function startBroker(
   });
   const opened: BrokerComponents = { storageLock };
   try {
-    return await openBroker(resolved, deps, opened);
+    const payloadLimits = payloadLimitsOf(options, deps.memoryLimitBytes ?? systemMemoryLimitBytes());
+    return await openBroker(resolved, payloadLimits, deps, opened);
   } catch (error) {
     await closeBroker(opened);
     throw error;
@@ -215,6 +220,7 @@ export async function startBroker(
 
 async function openBroker(
   options: ResolvedBrokerOptions,
+  payloadLimits: PayloadLimits,
   deps: StartBrokerDeps,
   opened: BrokerComponents,
 ): Promise<Broker> {
@@ -262,7 +268,11 @@ async function openBroker(
   // Whether another broker may have replaced this one. While that is uncertain, publishPath stores more messages.
   const ownership: ReplacedBrokerCheck = cluster.ownershipCheck();
   // The memory for bytes that clients have not yet read.
-  const outboundMemory = new OutboundMemoryPool(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
+  const outboundMemory = new OutboundMemoryPool(
+    clock,
+    Math.max(payloadLimits.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN),
+    Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN),
+  );
   opened.outboundMemory = outboundMemory;
 
   // The authentication methods and the ACL. It watches their files and metadata.
@@ -293,8 +303,9 @@ async function openBroker(
     timeoutMs: permissionTimeoutMs,
   });
 
+  const engineOptions = { ...options.engine, ...payloadLimits.engine };
   // The message path and the sessions, from create-engine.ts.
-  const engine: Engine = await createEngine(options.engine, {
+  const engine: Engine = await createEngine(engineOptions, {
     storage,
     storages,
     meta,
@@ -306,6 +317,7 @@ async function openBroker(
     limitReporter,
     ownership,
     outboundMemory,
+    queueBursts: payloadLimits.queueBursts,
     permissions,
     cluster,
     batchSessionWrites: deps.batchSessionWrites ?? deps.gathersWrites,
@@ -357,8 +369,8 @@ async function openBroker(
   const readScheduler = new ReadScheduler(clock);
   // Cleans up after closed sockets when there is time.
   const closeQueue = new TimeSlicedQueue(clock);
-  // The memory budget for large incoming packets.
-  const inboundMemory = new InboundMemoryBudget(clock, limits.largePacketsBytesMax);
+  // The memory budget for incoming packets.
+  const inboundMemory = new InboundMemoryBudget(clock, payloadLimits.inbound);
   opened.inboundMemory = inboundMemory;
   // Logs connects and disconnects, and adds them to `events`.
   const connectionLog = new ConnectDisconnectLog(clock, logger, events);

@@ -34,8 +34,6 @@ export interface ConnectionLimits extends ConnackLimits {
   readonly decoder: Required<FrameDecoderOptions>;
   readonly writeBuffer: WriteBufferLimits;
   readonly rates: ClientRateLimits;
-  /** The total size of inbound packets above LARGE_BYTES that may be buffered across all clients, in bytes. */
-  readonly largePacketsBytesMax: number;
   /** Topic limits for wills. The session checks the topics of other packets. */
   readonly topics: TopicLimits;
   /** Timeout from accepting the socket to receiving a complete CONNECT, in milliseconds. */

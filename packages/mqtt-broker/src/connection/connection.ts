@@ -214,6 +214,18 @@ export class Connection
     this.#packets.releaseHold(Hold.engine);
   }
 
+  pauseUploads(): void {
+    this.#packets.pauseUploads();
+  }
+
+  resumeUploads(): void {
+    this.#packets.resumeUploads();
+  }
+
+  get isPaused(): boolean {
+    return this.#packets.isPaused;
+  }
+
   resumed(): void {
     this.#lastSeen = this.#deps.timerWheel.tick; // the client may have sent data while reading was paused
   }
@@ -248,7 +260,7 @@ export class Connection
 
   onGathering(bytes: number): void {
     this.#lastSeen = this.#deps.timerWheel.tick;
-    if (bytes > LARGE_BYTES && this.#state.phase === 'attached') this.#packets.gather();
+    if (bytes > LARGE_BYTES && this.#state.phase === 'attached') this.#packets.gather(bytes);
   }
 
   onDrain(): void {
@@ -301,7 +313,7 @@ export class Connection
     this.#onInputEnded(() =>
       this.#finish(() => {
         this.#end({ kind: 'client-lost', by: 'client', detach: { kind: 'lost', cause } });
-        this.#transport.end();
+        this.writeBuffer.endTransport();
       }),
     );
   }
@@ -360,7 +372,8 @@ export class Connection
    * Returns whether a congested client is still consuming data. Many libraries cannot ping while receiving a packet.
    */
   #isReading(): boolean {
-    if (!this.writeBuffer.congested && !this.#packets.isHeldBy(Hold.congestion)) return false;
+    const { congested, isSlicing } = this.writeBuffer;
+    if (!congested && !isSlicing && !this.#packets.isHeldBy(Hold.congestion)) return false;
     const before = this.#takenBytes;
     this.#takenBytes = this.writeBuffer.takenBytes;
     return this.#takenBytes > before;
@@ -368,9 +381,8 @@ export class Connection
 
   #checkKeepAlive(tick: number): number {
     assert(this.#keepAliveTicks > 0, 'a keep alive check requires a keep alive');
-    const { engine, rate, admission, permission, turn, memory } = Hold;
     // Reading is paused, so the client's pings may be waiting unread.
-    if (this.#packets.isHeldBy(engine | rate | admission | permission | turn | memory)) return this.#keepAliveTicks;
+    if (this.isPaused) return this.#keepAliveTicks;
     const idle = tick - this.#lastSeen;
     assert(idle >= 0, 'the idle time must not be negative');
     if (idle < this.#keepAliveTicks) return this.#keepAliveTicks - idle;
@@ -385,7 +397,7 @@ export class Connection
   #abandonLastPackets(): number {
     const cause = `closed by the client, and its last packets could not be processed within ${LAST_PACKETS_MS / 1000} s`;
     this.#end({ kind: 'client-lost', by: 'broker', detach: { kind: 'lost', cause } });
-    this.#transport.end();
+    this.writeBuffer.endTransport();
     return 0; // #end() has set its own deadline
   }
 
@@ -522,8 +534,8 @@ export class Connection
 
   onDisconnect(packet: DisconnectPacket): void {
     this.#end(endByDisconnect(packet, this.requestedSessionExpiry, this.#deps.limits.sessionExpirySecondsMax));
-    if (this.#transport.leave === undefined)
-      this.#transport.end(); // [MQTT-3.14.4-2]
+    if (this.#transport.leave === undefined || this.writeBuffer.isSlicing)
+      this.writeBuffer.endTransport(); // [MQTT-3.14.4-2]
     else this.#transport.leave();
   }
 
@@ -616,7 +628,7 @@ export class Connection
     if (last !== undefined) this.writeBuffer.write(last);
     this.#end(end.detach.kind === 'lost' ? { ...end, detach: { ...end.detach, reasonCode: reason } } : end);
     if (last === undefined) this.#transport.destroy();
-    else this.#transport.end();
+    else this.writeBuffer.endTransport();
   }
 
   /** Shuts down everything except the socket. The write buffer has `lingerMs` to flush. */

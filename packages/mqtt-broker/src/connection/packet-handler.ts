@@ -9,7 +9,7 @@
 //   - A subscription is rechecked if permissions change while its authorization is pending.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { LargeReader } from '../delivery/inbound-memory-budget.js';
+import type { Uploader } from '../delivery/inbound-memory-budget.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
 import { NO_PACKET } from '../engine-api/engine-contract.js';
@@ -17,6 +17,7 @@ import { ClientRateLimiter, type RatedReader } from '../limits/client-rate-limit
 import { PINGRESP } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { type DecoderPace, FrameDecoder } from '../protocol/frame-decoder.js';
+import { LARGE_BYTES } from '../protocol/frame-reader.js';
 import type {
   AuthPacket,
   ConnectPacket,
@@ -75,7 +76,7 @@ export interface PacketHandlerOwner extends SessionPort {
 }
 
 /** Passes the packets of one connection to its session, in order. */
-export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderPace, ScheduledReader, LargeReader {
+export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderPace, ScheduledReader, Uploader {
   readonly #owner: PacketHandlerOwner;
   readonly #transport: ClientTransport;
   readonly #deps: ConnectionDeps;
@@ -87,9 +88,14 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   #iteration = -1;
   freePackets = FREE_PACKETS;
   /**
-   * Whether memory has been requested for a large packet. `gathering`: the transport is still assembling the packet.
+   * The reservation for a large packet. `postponed`: uploads are paused, so it is not requested yet. `granted`: the
+   * decoder has not been told yet.
    */
-  #large: 'none' | 'asked' | 'gathering' = 'none';
+  #large: 'none' | 'postponed' | 'waiting' | 'granted' | 'used' = 'none';
+  /** The size of the message that the transport is assembling, once it needs a reservation. */
+  #gatheredBytes = 0;
+  #unreservedBytes = 0;
+  #areUploadsPaused = false;
   #aliases: TopicAliases | undefined;
   /** Set while the remaining packets of a closed client are being processed. */
   #onServed: (() => void) | undefined;
@@ -112,14 +118,22 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   push(chunk: Buffer): void {
     this.#deps.ownership.refresh();
     this.#checkIteration();
-    if (this.#large === 'gathering') this.#large = 'asked';
+    this.#gatheredBytes = 0;
     try {
       this.#decoder.push(chunk);
       if (!this.isHeldBy(Hold.end)) this.#rates?.onBytes(chunk.length);
     } catch (error) {
       this.#owner.refuse(error);
     }
+    this.#updateBudget();
+  }
+
+  #updateBudget(): void {
     if (this.#large !== 'none') this.#releaseReservation();
+    const bytes = this.isHeldBy(Hold.end) ? 0 : this.#decoder.unreservedBytes;
+    if (bytes === this.#unreservedBytes) return;
+    this.#deps.inboundMemory.unreservedBytes += bytes - this.#unreservedBytes;
+    this.#unreservedBytes = bytes;
   }
 
   #checkIteration(): void {
@@ -147,29 +161,54 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
       this.#decoder.pause(); // a reservation would never be released
       return false;
     }
-    const { inboundMemory, limitReporter, limits } = this.#deps;
-    if (this.#large === 'none') this.#large = 'asked';
-    if (inboundMemory.request(this, bytes) === 'has-place') return true;
+    if (this.link === undefined && bytes <= LARGE_BYTES) return true; // a CONNECT has a timeout and its own limit
+    const { inboundMemory, limitReporter } = this.#deps;
+    if (this.#large === 'used') inboundMemory.release(this); // that of the previous packet
+    if (this.#large === 'none' || this.#large === 'used')
+      this.#large = this.#areUploadsPaused ? 'postponed' : inboundMemory.request(this, bytes);
+    if (this.#large === 'granted') {
+      this.#large = 'used';
+      return true;
+    }
     const { clientId, peer } = this.#owner;
-    const bound = limits.largePacketsBytesMax;
-    limitReporter.report('node_packets', { clientId, address: peer.address, bytes, bound });
+    const bound = bytes > LARGE_BYTES ? inboundMemory.limits.largeBytesMax : inboundMemory.limits.bytesMax;
+    if (this.#large === 'waiting')
+      limitReporter.report('node_packets', { clientId, address: peer.address, bytes, bound });
     this.hold(Hold.memory);
+    this.#transport.stopReading?.();
     return false;
   }
 
   /** Reserves memory when a message-based transport has buffered a large part of a message. */
-  gather(): void {
-    if (this.#large === 'gathering') return;
-    this.#large = 'gathering';
-    this.mayReadLarge(this.#deps.limits.packetBytesMax);
+  gather(bytes: number): void {
+    this.#gatheredBytes = bytes;
+    if (this.#large === 'none') this.mayReadLarge(this.#deps.limits.packetBytesMax);
   }
 
-  get hasRead(): boolean {
-    return this.#large !== 'gathering' && !this.#decoder.readsLarge;
+  get takenBytes(): number {
+    return this.#decoder.heldBytes + this.#gatheredBytes;
+  }
+
+  get isPaused(): boolean {
+    const { engine, rate, admission, permission, turn, memory } = Hold;
+    return this.isHeldBy(engine | rate | admission | permission | turn | memory);
+  }
+
+  pauseUploads(): void {
+    this.#areUploadsPaused = true;
+  }
+
+  resumeUploads(): void {
+    this.#areUploadsPaused = false;
+    if (this.#large !== 'postponed') return;
+    this.#large = 'none'; // the next chunk requests the reservation
+    this.#owner.resumed();
+    this.releaseHold(Hold.memory);
   }
 
   onReserved(): void {
     assert(this.isHeldBy(Hold.memory), 'reading must be paused for memory');
+    this.#large = 'granted';
     this.#owner.resumed();
     this.releaseHold(Hold.memory);
   }
@@ -182,7 +221,8 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   /** Releases the memory reservation once the large packet has been read and stored. */
   #releaseReservation(): void {
-    if (!this.hasRead || this.isHeldBy(Hold.engine | Hold.permission | Hold.memory)) return;
+    const isArriving = this.#gatheredBytes > 0 || this.#decoder.readsLarge;
+    if (isArriving || this.isHeldBy(Hold.engine | Hold.permission | Hold.memory)) return;
     this.#large = 'none';
     this.#deps.inboundMemory.release(this);
   }
@@ -247,6 +287,8 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#holds |= Hold.end; // permanent: buffered input is never decoded
     this.#rates?.close();
     if (this.#large !== 'none') this.#deps.inboundMemory.release(this);
+    this.#large = 'none';
+    this.#updateBudget();
   }
 
   onRateExceeded(limit: 'message_rate' | 'byte_rate'): void {
@@ -287,7 +329,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     } catch (error) {
       this.#owner.refuse(error);
     }
-    if (this.#large !== 'none') this.#releaseReservation(); // the rest of a large packet may have been buffered
+    this.#updateBudget(); // the rest of a large packet may have been buffered
     if (this.#holds === 0) this.#transport.resume();
     this.#checkServed();
   }

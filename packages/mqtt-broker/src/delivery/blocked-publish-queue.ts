@@ -10,7 +10,7 @@ import { type FlushScheduler, SHARED_FRAME_BYTES } from './flush-scheduler.js';
 import { BLOCK_BYTES, type Block, type Holder, type OutboundMemoryPool } from './outbound-memory-pool.js';
 
 /** Heap overhead of one entry. */
-const ENTRY_BYTES = 96;
+export const ENTRY_BYTES = 96;
 
 export interface DeferredPublish {
   /** 0 at QoS 0. */
@@ -69,7 +69,7 @@ export class BlockedPublishQueue implements Holder {
     this.#tailEnd += ownBytes;
     frame.source.copy(block.slab.memory, start, frame.start, frame.start + ownBytes);
     if (packetId !== 0 && ownBytes > 0) block.slab.memory.writeUInt16BE(packetId, start + packetIdAt);
-    for (const part of parts) this.#memory.hold(part);
+    for (const part of parts) this.#memory.holdPayload(part);
     const entry = { packetId, bytes: frame.bytes, block, start, end: this.#tailEnd, parts };
     this.#entries.push(entry);
     this.#count(entry, 1);
@@ -101,7 +101,7 @@ export class BlockedPublishQueue implements Holder {
     assert(entry !== undefined, 'the deferred queue must not be empty');
     this.#cancelled?.delete(entry);
     if (this.#resends?.get(entry.packetId) === entry) this.#resends.delete(entry.packetId);
-    for (const part of entry.parts) this.#memory.release(part);
+    for (const part of entry.parts) this.#memory.releasePayload(part);
     this.#count(entry, -1);
     if (this.first?.block === entry.block) return;
     this.#memory.give(entry.block);
@@ -123,7 +123,7 @@ export class BlockedPublishQueue implements Holder {
   }
 
   #count({ packetId, bytes }: DeferredPublish, sign: 1 | -1): void {
-    this.#memory.bytes += sign * ENTRY_BYTES;
+    this.#memory.smallBytes += sign * ENTRY_BYTES;
     this.heldBytes += sign * (bytes + ENTRY_BYTES);
     if (packetId === 0) this.qos0Bytes += sign * (bytes + ENTRY_BYTES);
   }

@@ -64,6 +64,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   }
 
   get assignmentCapacity(): number {
+    if (this.#link?.port.writeBuffer.awaitsMemory) return 0;
     return this.#assignedBytes > this.#deps.options.queuedBytesMax ? 0 : this.capacity;
   }
 
@@ -134,7 +135,11 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     if (link === undefined || link.port.isLeaving) return;
     const sending = { message, terms, assignment: undefined };
     if (this.#window.quota === 0 || this.#waiting > 0 || link.port.congested) this.#wait(sending);
-    else sendPublish(link.port, sending, this.#deps.stats, this);
+    else if (link.port.writeBuffer.acceptsVolatile(message)) sendPublish(link.port, sending, this.#deps.stats, this);
+    else {
+      const [{ clientId }, topic] = [this.#session, message.topicName];
+      this.#deps.stats.onQueueFull('node_queue', { client: clientId, topic }, () => ({ clientId, topic }));
+    }
   }
 
   deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, _at: StoredAt): void {
@@ -144,7 +149,8 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   deliverAssigned(assignment: Assignment): OfferOutcome {
     const link = this.#link;
     if (link === undefined || this.assignmentCapacity === 0) return 'refused';
-    const { message, terms } = assignment;
+    const { message, terms, at } = assignment;
+    if (at !== undefined && !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
     assert(lowerQoS(message.qos, terms.qos) !== 0, 'an assignment must have QoS 1 or 2');
     message.own(); // may be reassigned later
     return outcomeOf(assignment, sendPublish(link.port, { message, terms, assignment }, this.#deps.stats, this));
@@ -223,7 +229,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   }
 
   #wait(waiting: Waiting): void {
-    this.#queue ??= new SubscriberQueue(this.#deps);
+    this.#queue ??= new SubscriberQueue(this.#deps, this.#link?.port.writeBuffer.burstBytes);
     this.#queue.push(waiting, { clientId: this.#session.clientId });
     if (this.#queue.isCrowded) this.#link?.port.writeBuffer.expedite();
   }

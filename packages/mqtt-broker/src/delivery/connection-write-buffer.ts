@@ -13,14 +13,19 @@
 //     `bytesMax` plus one large message, the connection is closed (onOverflow).
 //   - Nothing is written to a transport that has not drained. Further bytes are queued (unsent-byte-queue.ts). That
 //     queue counts against the memory budget and pins no other buffers.
+//   - A payload above SMALL_BYTES_MAX always goes through that queue, and is written in slices, even after close().
 
 import { assert } from '@robustmq/stdx/assert';
 import type { TracedClient } from '../diagnostics/packet-traces.js';
+import type { StoredAt } from '../log/message-position.js';
+import { SMALL_BYTES_MAX } from '../protocol/frame-reader.js';
+import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { packetName } from '../protocol/packets.js';
-import { DUP, PublishFrame } from '../protocol/publish-frame.js';
+import { DUP, isTight, PublishFrame } from '../protocol/publish-frame.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { BlockedPublishQueue } from './blocked-publish-queue.js';
 import { copyFrame } from './copy-frame.js';
+import type { Downloader } from './download-budget.js';
 import type { BatchMember, JoinedBatch } from './fan-out-frame-buffer.js';
 import { type Flushable, type FlushScheduler, SHARED_FRAME_BYTES } from './flush-scheduler.js';
 import { InflightByteLimiter } from './inflight-byte-limiter.js';
@@ -36,15 +41,17 @@ export interface WriteBufferLimits extends BurstLimits {
 }
 
 export interface WriteBufferOwner extends TracedClient {
-  /** Called when a congested write buffer has drained. */
+  /** Whether the broker has stopped reading from the client. Default: false. */
+  readonly isPaused?: boolean;
+  /** Called when a congested write buffer has drained, or a download may start. */
   onWritable(): void;
   onCongested(): void;
   /** Called when too many responses are unsent. The owner stops reading from the client until onResponsesSent(). */
   onResponseBackpressure(): void;
   onResponsesSent(): void;
   /**
-   * Called when more than `bytesMax` bytes are unsent. Also called when the node exceeds its memory limit, for the
-   * client that has been blocked the longest. The owner closes the connection.
+   * Called when more than `bytesMax` bytes are unsent. Also called when the node needs the memory of a client
+   * that does not read. The owner closes the connection.
    */
   onOverflow(pendingBytes: number, limit: 'unread' | 'node_queue'): void;
 }
@@ -59,12 +66,14 @@ const FLUSH_EARLY_BYTES = 256 * 1024;
 const DEFERRED_HIGH_WATERS = 16;
 /** Limit for unsent response bytes, as a multiple of the high-water mark. */
 const RESPONSES_HIGH_WATERS = 1 / 4;
+/** TLS copies each write, and a socket keeps the buffer of its largest one. Plain sockets copy nothing. */
+const SLICE_BYTES = { plain: 256 * 1024, encrypted: 32 * 1024 };
 const FIRST_RANGE_BYTES = 256;
 const LARGEST_RANGE_BYTES = 32 * 1024;
 assert(BY_REFERENCE_BYTES < LARGEST_RANGE_BYTES, 'a range must fit several copied packets');
 assert(LARGEST_RANGE_BYTES < FLUSH_EARLY_BYTES, 'a flush must fit several ranges');
 
-export class ConnectionWriteBuffer implements Flushable, BatchMember {
+export class ConnectionWriteBuffer implements Flushable, BatchMember, Downloader {
   readonly #transport: ClientTransport;
   /** The broker-wide flush scheduler. Public because shared batches use it too. */
   readonly flushScheduler: FlushScheduler;
@@ -105,6 +114,14 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
   #responseBytes = 0;
   #flushedBytes = 0;
   #onEvicted: ((bytes: number) => void) | undefined;
+  /** Large payloads that are held until their frames are written. */
+  #expectedPayloads: Set<Buffer> | undefined;
+  /** Whether `#unsent` has bytes for a transport that is not blocked, so that no drain will come. */
+  #startsSlicing = false;
+  /** Whether the transport is ended after the last slice. */
+  #isEnding = false;
+  /** True from a refusal by admitsStored() until the download may start. */
+  awaitsMemory = false;
   /** Number of messages written, excluding retransmissions. */
   messages = 0;
   /** The shared batch's message count when this write buffer joined it. */
@@ -163,6 +180,55 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
 
   get closed(): boolean {
     return this.#state === 'closed';
+  }
+
+  get isSlicing(): boolean {
+    return this.#unsent?.isSlicing === true;
+  }
+
+  get isPaused(): boolean {
+    return this.#owner.isPaused === true;
+  }
+
+  get burstBytes(): number {
+    return this.#limits.burstBytes;
+  }
+
+  #isLarge({ length }: Buffer): boolean {
+    return length > SMALL_BYTES_MAX && this.#transport.discardsWrites !== true && this.#state !== 'closed';
+  }
+
+  /** Returns whether the node has memory for a message that exists nowhere else. */
+  acceptsVolatile({ payload }: OutgoingMessage): boolean {
+    return !this.#isLarge(payload) || this.flushScheduler.outboundMemory.downloads.accepts(payload);
+  }
+
+  /** Returns whether a stored or retained message may be sent now. If not, onWritable() is called when it may. */
+  admitsStored(message: OutgoingMessage, at: StoredAt | undefined): boolean {
+    if (!this.#isLarge(message.payload) || this.flushScheduler.outboundMemory.downloads.admits(this, message, at))
+      return true;
+    this.awaitsMemory = true;
+    return false;
+  }
+
+  /** Keeps the memory of a frame reserved that is written in a later event-loop iteration. */
+  expect({ payload }: PublishFrame): void {
+    if (payload === undefined || !this.#isLarge(payload) || !isTight(payload) || this.#expectedPayloads?.has(payload))
+      return;
+    this.#expectedPayloads ??= new Set();
+    this.#expectedPayloads.add(payload);
+    this.flushScheduler.outboundMemory.holdPayload(payload);
+  }
+
+  onDownloadAdmitted(): void {
+    this.awaitsMemory = false;
+    if (!this.congested) this.#owner.onWritable();
+  }
+
+  onDownloadStalled(): void {
+    if (this.#unsent === undefined)
+      this.#pace?.lift(); // the socket has space, so only acks are missing
+    else this.#onEvictedOnce()(this.pendingBytes);
   }
 
   /** Enables pacing of QoS 1 and 2, so that responses arrive within the keep alive. 0 disables pacing. */
@@ -327,6 +393,7 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
     this.#closeShared(); // later frames of the batch must not overtake this one
     this.#deferred ??= new BlockedPublishQueue(this.flushScheduler, this.#onEvictedOnce());
     this.#deferred.push(frame, packetId);
+    if (frame.payload !== undefined && this.#isLarge(frame.payload)) this.#onHeld(frame.payload);
     const { highWaterBytes } = this.#limits;
     const bytesMax = Math.min(
       highWaterBytes * DEFERRED_HIGH_WATERS,
@@ -341,7 +408,7 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
       const next = this.#deferred?.first;
       if (next === undefined || (next.packetId !== 0 && !this.#passes(next.packetId, next.bytes))) break;
       this.#bufferDeferred();
-      if (this.#buffered < Math.min(FLUSH_EARLY_BYTES, this.#limits.highWaterBytes)) continue;
+      if (!this.isSlicing && this.#buffered < Math.min(FLUSH_EARLY_BYTES, this.#limits.highWaterBytes)) continue;
       this.flush();
       this.#isBackpressured(); // if blocked, drained() resumes
     }
@@ -409,7 +476,10 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
     if (segments === undefined) {
       const only = this.#takeShared() ?? this.#takeRange();
       this.#endIteration();
-      if (only === undefined || only.length === 0) return;
+      if (only === undefined || only.length === 0) {
+        if (this.isSlicing) this.#afterFlush();
+        return;
+      }
       this.flushScheduler.bytesWritten += only.length;
       this.#flushedBytes += only.length;
       if (this.#isBackpressured()) this.#unsent?.add(only);
@@ -431,6 +501,14 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
         this.#transport.writeAll(segments);
         if (segments.some(({ length }) => length >= COUNTED_BYTES_MIN)) this.#countWritten(segments);
       }
+    }
+    this.#afterFlush();
+  }
+
+  #afterFlush(): void {
+    if (this.#startsSlicing) {
+      this.#startsSlicing = false;
+      if (this.#unsent !== undefined) this.#writeUnsent(this.#unsent);
     }
     const waiting = this.#waitingBytes;
     if (waiting > 0) this.#checkWaiting(waiting);
@@ -458,8 +536,18 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
     this.#buffered = 0;
     this.#discardDeferred();
     this.#pace?.close();
+    const { outboundMemory } = this.flushScheduler;
+    outboundMemory.downloads.forget(this);
+    for (const payload of this.#expectedPayloads ?? []) outboundMemory.releasePayload(payload);
+    this.#expectedPayloads = undefined;
     const unsent = this.#unsent;
-    if (unsent !== undefined && unsent.bytes > 0) this.#transport.writeAll(unsent.rest());
+    if (unsent !== undefined && unsent.bytes > 0 && !unsent.isSlicing) this.#transport.writeAll(unsent.rest());
+  }
+
+  /** Ends the transport after the last slice. Call close() first. */
+  endTransport(): void {
+    if (this.isSlicing) this.#isEnding = true;
+    else if (!this.#isEnding) this.#transport.end();
   }
 
   /** Releases the unsent bytes. Must be called when the transport has closed. */
@@ -499,14 +587,22 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
   }
 
   #writeUnsent(unsent: UnsentByteQueue): 'behind' | 'written' {
+    const { kind } = this.#transport;
+    const sliceBytes = kind === 'tcp' || kind === 'ws' ? SLICE_BYTES.plain : SLICE_BYTES.encrypted;
     while (unsent.bytes > 0) {
-      this.#transport.writeAll(unsent.next());
+      const { isSlicing } = unsent;
+      if (isSlicing && !this.flushScheduler.slices.admits(this, sliceBytes)) return 'behind';
+      this.#transport.writeAll(unsent.next(sliceBytes));
+      // A listener process would accept several slices, and encrypt them together.
+      if (isSlicing && this.#transport.pendingBytes === 0 && this.#transport.unsentBytes >= sliceBytes)
+        this.#transport.reportDrain?.();
       if (this.#transport.pendingBytes === 0) continue;
       this.#transport.reportDrain?.();
       return 'behind';
     }
     unsent.close();
     this.#unsent = undefined;
+    if (this.#isEnding) this.#transport.end();
     return 'written';
   }
 
@@ -547,16 +643,39 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
   #appendReference(bytes: Buffer): void {
     if (this.#state === 'closed') return;
     this.#bufferReference(bytes);
-    if (this.#buffered > FLUSH_EARLY_BYTES) this.flush(); // bounds the buffer
+    if (this.isSlicing || this.#buffered > FLUSH_EARLY_BYTES) this.flush(); // bounds the buffer
   }
 
   #bufferReference(bytes: Buffer): void {
     this.#closeShared(); // preserves write order
     this.#closeRange();
-    this.#push(bytes);
     this.#schedule();
-    this.#buffered += bytes.length;
     this.#largest = Math.max(this.#largest, bytes.length);
+    if (this.#isLarge(bytes)) this.#queueSliced(bytes);
+    else {
+      this.#push(bytes);
+      this.#buffered += bytes.length;
+    }
+  }
+
+  /** Moves the buffered segments and a large payload to the unsent queue. The next flush starts to write it. */
+  #queueSliced(payload: Buffer): void {
+    if (!this.#isBackpressured()) this.#startsSlicing = true;
+    this.#unsent ??= new UnsentByteQueue(this.flushScheduler.outboundMemory, this.#onEvictedOnce());
+    const before = this.#unsent.bytes;
+    for (const segment of this.#segments ?? []) this.#unsent.add(segment);
+    this.#unsent.addSliced(payload);
+    this.flushScheduler.bytesWritten += this.#unsent.bytes - before;
+    this.#flushedBytes += this.#unsent.bytes - before;
+    this.#segments = undefined;
+    this.#buffered = 0;
+    this.#onHeld(payload);
+  }
+
+  #onHeld(payload: Buffer): void {
+    const { outboundMemory } = this.flushScheduler;
+    outboundMemory.downloads.watch(this);
+    if (this.#expectedPayloads?.delete(payload)) outboundMemory.releasePayload(payload);
   }
 
   #push(segment: Buffer): void {

@@ -13,6 +13,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { PacketTraces } from '../diagnostics/packet-traces.js';
 import { type FrameLocation, tightCopy } from '../protocol/publish-frame.js';
 import { OutboundMemoryPool } from './outbound-memory-pool.js';
+import { SliceScheduler } from './slice-scheduler.js';
 
 export interface Flushable {
   /** Passes the buffered bytes to the transport. Must not throw. */
@@ -32,6 +33,7 @@ export const SHARED_FRAME_BYTES = 1024;
 export class FlushScheduler {
   readonly clock: Clock;
   readonly outboundMemory: OutboundMemoryPool;
+  readonly slices: SliceScheduler;
   #dirty: Flushable[] = [];
   /** An empty list for reuse, so that a flush allocates nothing. */
   #spare: Flushable[] | undefined;
@@ -56,6 +58,7 @@ export class FlushScheduler {
     traces = new PacketTraces(clock),
   ) {
     this.clock = clock;
+    this.slices = new SliceScheduler(clock);
     this.outboundMemory = outboundMemory;
     this.traces = traces;
   }

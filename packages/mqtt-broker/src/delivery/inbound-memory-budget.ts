@@ -1,119 +1,84 @@
-// The broker-wide memory budget for large inbound packets.
+// The broker-wide memory budget for inbound packets.
 //
-//   - A packet above LARGE_BYTES (frame-reader.ts) is read only after its full size is reserved. A connection with a
+//   - A packet above SMALL_BYTES_MAX (frame-reader.ts) is read only after its full size is reserved. A connection with a
 //     reservation can always finish, so there is no deadlock. Other connections are paused and lose no data.
-//   - Reservations are granted in FIFO order. A single packet is admitted regardless of its size.
-//   - A reservation lasts until the packet is processed and stored, because pending writes also use memory.
-//   - While other connections are waiting, a client must send its packet within TIME_MS plus one second per MiB, or it
-//     is disconnected.
+//   - Smaller packets are counted, but never wait: a pause would only leave their bytes in the kernel.
+//   - A reservation lasts until the packet is processed, and storage has capacity for more.
+//   - While other connections are waiting, a client whose upload stalls is disconnected.
 
-import { assert } from '@robustmq/stdx/assert';
-import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
-import { LARGE_BYTES } from '../protocol/frame-reader.js';
+import { type ReservationLimits, ReservationQueue } from '../limits/reservation-queue.js';
+import { type Transfer, TransferProgress } from '../limits/transfer-progress.js';
 
-const TIME_MS = 30_000;
-const TIME_MS_FOR_BYTE = 1000 / MiB;
+/** An upload at 1 KiB/s makes progress twice in this time. */
+const STALL_MS = 30_000;
 const CHECK_INTERVAL_MS = 5000;
-assert(CONNECTION_OPTIONS.connectPacketBytesMax.standard < LARGE_BYTES, 'a CONNECT must not need a reservation');
-assert(CHECK_INTERVAL_MS < TIME_MS, 'the check interval must be below the timeout');
+/** Unreserved input displaces only this part of the limit, because much of it belongs to the uploads that wait. */
+const UNRESERVED_SHARE = 1 / 2;
 
 /** The reading side of a connection. */
-export interface LargeReader {
+export interface Uploader extends Transfer {
   /** Called when memory has been reserved for the packet. */
   onReserved(): void;
-  /** Called when the packet arrives too slowly. Not called once the packet is being processed. */
   onTooSlow(): void;
-  /** Whether the whole packet has been received. */
-  readonly hasRead: boolean;
-}
-
-interface Reservation {
-  readonly bytes: number;
-  readonly sinceMs: number;
 }
 
 export class InboundMemoryBudget {
+  readonly limits: ReservationLimits;
   readonly #clock: Clock;
-  readonly #bytesMax: number;
-  readonly #reservations = new Map<LargeReader, Reservation>();
-  readonly #waiting = new Map<LargeReader, number>();
-  /** The time since which connections have been waiting for memory. */
-  #tightSinceMs = 0;
+  readonly #reservations: ReservationQueue<Uploader>;
+  /** Kept only while connections are waiting. */
+  readonly #progress = new Map<Uploader, TransferProgress>();
   #timer: Timer | undefined;
-  bytes = 0;
+  /** Buffered input that has no reservation. */
+  unreservedBytes = 0;
 
-  constructor(clock: Clock, bytesMax: number) {
+  constructor(clock: Clock, limits: ReservationLimits) {
+    this.limits = limits;
     this.#clock = clock;
-    this.#bytesMax = bytesMax;
+    this.#reservations = new ReservationQueue(clock, limits, (uploader) => uploader.onReserved());
   }
 
-  get waiting(): number {
-    return this.#waiting.size;
+  get bytes(): number {
+    return this.#reservations.bytes + this.unreservedBytes;
   }
 
-  /**
-   * Requests a reservation. If the result is `waits`, onReserved() is called later. If the reader already has a
-   * reservation, that reservation stays valid.
-   */
-  request(reader: LargeReader, bytes: number): 'has-place' | 'waits' {
-    assert(bytes > 0, 'a packet must not be empty');
-    if (this.#reservations.has(reader)) return 'has-place';
-    if (this.#waiting.size === 0 && this.#hasCapacityFor(bytes)) {
-      this.#reserve(reader, bytes);
-      return 'has-place';
-    }
-    if (this.#waiting.size === 0) this.#tightSinceMs = this.#clock.now();
-    this.#waiting.set(reader, bytes);
-    this.#timer ??= this.#clock.setTimer(CHECK_INTERVAL_MS, () => this.#endSlowReaders());
-    return 'waits';
+  /** If the result is `waiting`, onReserved() is called later. */
+  request(uploader: Uploader, bytes: number): 'granted' | 'waiting' {
+    this.#countUnreserved();
+    const outcome = this.#reservations.request(uploader, bytes);
+    if (outcome === 'waiting') this.#timer ??= this.#clock.setTimer(CHECK_INTERVAL_MS, () => this.#endStalled());
+    return outcome;
   }
 
   /** Releases the reservation of a packet that was processed or aborted. */
-  release(reader: LargeReader): void {
-    const wasWaiting = this.#waiting.delete(reader); // it may have blocked smaller packets behind it
-    const reservation = this.#reservations.get(reader);
-    if (reservation === undefined && !wasWaiting) return;
-    this.#reservations.delete(reader);
-    this.bytes -= reservation?.bytes ?? 0;
-    assert(this.bytes >= 0, 'reserved bytes must not be negative');
-    assert(this.#reservations.size > 0 || this.bytes === 0, 'reserved bytes require a reservation');
-    this.#clock.setImmediate(() => this.#admit());
+  release(uploader: Uploader): void {
+    this.#countUnreserved();
+    this.#progress.delete(uploader);
+    this.#reservations.release(uploader);
   }
 
   close(): void {
     this.#timer?.cancel();
   }
 
-  #hasCapacityFor(bytes: number): boolean {
-    return this.bytes === 0 || this.bytes + bytes <= this.#bytesMax; // a single packet always fits
+  #countUnreserved(): void {
+    this.#reservations.unreservedBytes = Math.min(this.unreservedBytes, this.limits.bytesMax * UNRESERVED_SHARE);
   }
 
-  #reserve(reader: LargeReader, bytes: number): void {
-    assert(!this.#reservations.has(reader), 'a connection can have only one reservation');
-    this.#reservations.set(reader, { bytes, sinceMs: this.#clock.now() });
-    this.bytes += bytes;
-  }
-
-  #admit(): void {
-    for (const [reader, bytes] of this.#waiting) {
-      if (!this.#hasCapacityFor(bytes)) return;
-      this.#waiting.delete(reader);
-      this.#reserve(reader, bytes);
-      reader.onReserved();
-    }
-  }
-
-  /** Closes connections that send their packets too slowly while other connections are waiting. */
-  #endSlowReaders(): void {
+  #endStalled(): void {
     this.#timer = undefined;
-    if (this.#waiting.size === 0) return;
-    this.#timer = this.#clock.setTimer(CHECK_INTERVAL_MS, () => this.#endSlowReaders());
+    if (this.#reservations.waiting === 0) {
+      this.#progress.clear();
+      return;
+    }
+    this.#timer = this.#clock.setTimer(CHECK_INTERVAL_MS, () => this.#endStalled());
     const nowMs = this.#clock.now();
-    for (const [reader, { bytes, sinceMs }] of [...this.#reservations]) {
-      const tookMs = nowMs - Math.max(sinceMs, this.#tightSinceMs);
-      if (!reader.hasRead && tookMs > TIME_MS + bytes * TIME_MS_FOR_BYTE) reader.onTooSlow();
+    for (const uploader of this.#reservations.owners) {
+      const progress = this.#progress.get(uploader);
+      if (progress === undefined || uploader.isPaused)
+        this.#progress.set(uploader, new TransferProgress(uploader, nowMs));
+      else if (progress.stalledMs(nowMs) >= STALL_MS) uploader.onTooSlow();
     }
   }
 }

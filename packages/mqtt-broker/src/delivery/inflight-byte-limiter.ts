@@ -270,13 +270,14 @@ export class InflightByteLimiter {
         this.#isExpedited &&= this.#isBlocked && this.#mayBatch;
         if (!this.#isBlocked) return;
         if (this.#acknowledged > acknowledged) this.#watchSilence();
-        else this.#lift();
+        else this.lift();
       }),
     );
     this.#silence = timer;
   }
 
-  #lift(): void {
+  /** Ends the pacing of this connection. */
+  lift(): void {
     this.#limit = Number.POSITIVE_INFINITY;
     this.#options.onLifted();
   }

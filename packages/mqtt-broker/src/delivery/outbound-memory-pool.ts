@@ -7,16 +7,19 @@
 //   - Bytes sent to several clients in one event-loop iteration are copied at most twice, not once per client.
 //   - Clients share two thirds of `bytesMax`, and each client may use only a fraction of what is still free. The first
 //     client that stops reading therefore cannot take all of the memory, and the total stays below two thirds.
-//   - Partly written large messages can still push usage above four fifths of `bytesMax`. The client that has been
-//     blocked the longest is then disconnected.
+//   - Large payloads have their own rules (download-budget.ts), and always leave memory for small messages.
+//   - One small message for each of many clients can still push usage above four fifths of the configured limit. The
+//     client that has been blocked the longest is then disconnected.
 //   - Blocks are allocated from slabs. Unused slabs are released. A slab is large enough for its memory to go back to
 //     the operating system.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { SMALL_BYTES_MAX } from '../protocol/frame-reader.js';
 import { isTight, tightCopy } from '../protocol/publish-frame.js';
 import { REUSED_BYTES_MAX } from '../transport/transport.js';
+import { DownloadBudget } from './download-budget.js';
 
 export const BLOCK_BYTES = 8192;
 assert(BLOCK_BYTES <= REUSED_BYTES_MAX, 'a block must be small enough for the transport to copy');
@@ -39,6 +42,8 @@ const BURST_SHARE_OF_FREE = 1 / 6;
  */
 const HELD_SHARE = 4 / 5;
 assert(USED_SHARE < HELD_SHARE, 'the usable share must be below the eviction share');
+/** Downloads displace only this fraction of the limit. */
+const DOWNLOADS_SHARE = 1 / 3;
 /** A garbage collection is triggered GC_DELAY_MS after this many bytes have been released. */
 const GC_AFTER_BYTES = 16 * MiB;
 const GC_DELAY_MS = 1000;
@@ -60,6 +65,7 @@ export interface Block {
 /** A queue of unsent bytes for one client. */
 export interface Holder {
   readonly heldBytes: number;
+  readonly isSlicing?: boolean;
   /** All holders of one client share this function. */
   readonly giveUp: (bytes: number) => void;
 }
@@ -67,6 +73,8 @@ export interface Holder {
 export class OutboundMemoryPool {
   readonly #clock: Clock;
   readonly #bytesMax: number;
+  readonly #configuredBytesMax: number;
+  readonly downloads: DownloadBudget;
   readonly #slabs = new Set<Slab>();
   /** Slabs with free blocks, newest last. */
   #slabsWithSpace: Slab[] = [];
@@ -81,18 +89,34 @@ export class OutboundMemoryPool {
   #relief: 'none' | 'scheduled' = 'none';
   /** The queues of blocked clients, oldest first. */
   readonly behind = new Set<Holder>();
-  bytes = 0;
-  /** Bytes in subscriber queues, which count against the same limit. */
+  smallBytes = 0;
+  /** Bytes in subscriber queues, without large payloads. They count against the same limit. */
   queuedBytes = 0;
 
-  constructor(clock: Clock, bytesMax: number) {
+  /** `configuredBytesMax` is the limit before it was lowered to the payload budget. */
+  constructor(clock: Clock, bytesMax: number, configuredBytesMax = bytesMax) {
     this.#clock = clock;
     this.#bytesMax = bytesMax;
+    this.#configuredBytesMax = configuredBytesMax;
+    this.downloads = new DownloadBudget(clock, bytesMax);
+  }
+
+  get bytes(): number {
+    return this.smallBytes + this.downloads.bytes;
+  }
+
+  /** The part of the limit that is unavailable to small messages. */
+  get usedBytes(): number {
+    return this.smallBytes + this.queuedBytes + this.#displacedBy(this.downloads.bytes);
+  }
+
+  #displacedBy(downloadBytes: number): number {
+    return Math.min(downloadBytes, Math.floor(this.#bytesMax * DOWNLOADS_SHARE));
   }
 
   /** The current limit of unsent bytes for one client. */
   get share(): number {
-    return Math.max(0, this.#bytesMax * USED_SHARE - this.bytes - this.queuedBytes) * SHARE_OF_FREE;
+    return Math.max(0, this.#bytesMax * USED_SHARE - this.usedBytes) * SHARE_OF_FREE;
   }
 
   /**
@@ -100,7 +124,10 @@ export class OutboundMemoryPool {
    * the pool. Otherwise a few clients that never read could use up the `share` of all other clients.
    */
   deferredShare(ordinaryBytes: number): number {
-    const spare = (this.#bytesMax * BURSTS_SHARE - this.bytes - this.queuedBytes) * BURST_SHARE_OF_FREE;
+    const { volatileBytes, storedBytes } = this.downloads;
+    const used = this.smallBytes + this.queuedBytes + volatileBytes + this.#displacedBy(storedBytes);
+    // A small node fits fewer bursts, rather than only tiny ones.
+    const spare = (BURSTS_SHARE - used / this.#bytesMax) * this.#configuredBytesMax * BURST_SHARE_OF_FREE;
     return Math.max(spare, Math.min(ordinaryBytes, this.share));
   }
 
@@ -118,13 +145,13 @@ export class OutboundMemoryPool {
     const at = slab.free.pop();
     assert(at !== undefined, 'a slab with space must have a free block');
     if (slab.free.length === 0) this.#slabsWithSpace.pop();
-    this.bytes += BLOCK_BYTES;
+    this.smallBytes += BLOCK_BYTES;
     return { slab, at };
   }
 
   give({ slab, at }: Block): void {
-    this.bytes -= BLOCK_BYTES;
-    assert(this.bytes >= 0, 'block bytes must not be negative');
+    this.smallBytes -= BLOCK_BYTES;
+    assert(this.smallBytes >= 0, 'block bytes must not be negative');
     slab.free.push(at);
     assert(slab.free.length <= SLAB_BLOCKS, 'a block must be freed only once');
     if (slab.free.length === 1) this.#slabsWithSpace.unshift(slab);
@@ -144,13 +171,24 @@ export class OutboundMemoryPool {
     return copy;
   }
 
+  /** Like hold(), for a part of a single packet. A large one counts as a download. */
+  holdPayload(payload: Buffer): void {
+    if (payload.length > SMALL_BYTES_MAX) this.downloads.hold(payload);
+    else this.hold(payload);
+  }
+
+  releasePayload(payload: Buffer): void {
+    if (payload.length > SMALL_BYTES_MAX) this.#onReleased(this.downloads.release(payload));
+    else this.release(payload);
+  }
+
   /** Adds a reference to a buffer that is too large to copy for each client. */
   hold(buffer: Buffer): void {
     const holders = this.#shared.get(buffer) ?? 0;
     this.#shared.set(buffer, holders + 1);
     if (holders > 0) return;
-    this.bytes += buffer.length;
-    if (this.bytes <= this.#bytesMax * HELD_SHARE || this.#relief === 'scheduled') return;
+    this.smallBytes += buffer.length;
+    if (this.smallBytes <= this.#configuredBytesMax * HELD_SHARE || this.#relief === 'scheduled') return;
     this.#relief = 'scheduled';
     this.#clock.setImmediate(() => this.#relieve());
   }
@@ -163,21 +201,24 @@ export class OutboundMemoryPool {
       return;
     }
     this.#shared.delete(buffer);
-    this.bytes -= buffer.length;
-    assert(this.bytes >= 0, 'buffer bytes must not be negative');
+    this.smallBytes -= buffer.length;
+    assert(this.smallBytes >= 0, 'buffer bytes must not be negative');
     this.#onReleased(buffer.length);
   }
 
   close(): void {
     this.#gcTimer?.cancel();
+    this.downloads.close();
   }
 
   /** Disconnects the clients that have been blocked the longest, until usage is within the limit. */
   #relieve(): void {
     this.#relief = 'none';
-    let excess = this.bytes - this.#bytesMax * HELD_SHARE;
+    let excess = this.smallBytes - this.#configuredBytesMax * HELD_SHARE;
+    const downloading = new Set([...this.behind].filter(({ isSlicing }) => isSlicing).map(({ giveUp }) => giveUp));
     for (const holder of [...this.behind]) {
       if (excess <= 0) return;
+      if (downloading.has(holder.giveUp)) continue;
       const { heldBytes } = holder;
       excess -= heldBytes;
       holder.giveUp(heldBytes);

@@ -188,6 +188,7 @@ export class PersistentSessionDelivery
   }
 
   get assignmentCapacity(): number {
+    if (this.#link?.port.writeBuffer.awaitsMemory) return 0;
     const { capacity } = this;
     return capacity > 0 && this.#inflight.assignedBytes > this.#deps.options.queuedBytesMax ? 0 : capacity;
   }
@@ -405,7 +406,12 @@ export class PersistentSessionDelivery
       // The offline index records offsets for offline clients (offline-index.ts). If this client disconnected during
       // the dispatch of this message, the session must record the offset itself.
       if (at.offset < (this.offlineSince(at.shard) ?? 0)) this.#positions.markUnread(at);
-    } else if (this.capacity === 0 || this.isDeferred || !this.#positions.isLive(at.shard))
+    } else if (
+      this.capacity === 0 ||
+      this.isDeferred ||
+      !this.#positions.isLive(at.shard) ||
+      !link.port.writeBuffer.admitsStored(message, at)
+    )
       this.#positions.markUnread(at);
     else this.#send(link, { message, terms, at, assignment: undefined });
   }
@@ -414,6 +420,7 @@ export class PersistentSessionDelivery
     const link = this.#link;
     if (link === undefined || this.assignmentCapacity === 0) return 'refused';
     const { message, terms, at } = assignment;
+    if (at !== undefined && !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
     message.own(); // may be reassigned later
     return outcomeOf(assignment, this.#send(link, { message, terms, at, assignment }));
   }
@@ -547,6 +554,7 @@ export class PersistentSessionDelivery
     const link = this.#link;
     assert(link, 'a handshake requires a connection');
     if (this.#inflight.enqueue(entry, frame) === 'later') {
+      link.port.writeBuffer.expect(frame);
       link.port.lineUp ??= (next) => {
         for (const leaving of this.#inflight.enqueueQoS0(next)) write(link, leaving.entry, leaving.frame);
       };
@@ -587,7 +595,7 @@ export class PersistentSessionDelivery
 
   /** Returns whether there is something to resend or read, and the client can accept it. */
   #canRead(): boolean {
-    if (this.#link === undefined || this.#link.port.congested) return false;
+    if (this.#link === undefined || this.#link.port.congested || this.#link.port.writeBuffer.awaitsMemory) return false;
     const [first] = this.#resend;
     // An `unsent` message cannot be sent until its packet id is stored in the session log.
     const hasWork = first === undefined ? this.#positions.hasUnread && !this.isDeferred : first.stage !== 'unsent';
@@ -630,6 +638,7 @@ export class PersistentSessionDelivery
     const { at, packetId, qos } = entry;
     const found = entry.message ?? (at && (await this.#deps.reader.readAt(at, this.consumer)));
     if (this.#link !== link || this.#resend[0] !== entry) return; // disconnected meanwhile
+    if (found !== undefined && !link.port.writeBuffer.admitsStored(found, at)) return;
     this.#resend.shift();
     if (this.#inflight.get(packetId) !== entry || entry.stage !== 'sent') return; // acknowledged meanwhile
     if (found === undefined && at !== undefined) this.#deps.reader.onSkipped(this.queue, { ...at, to: at.offset + 1 });
@@ -716,7 +725,7 @@ export class PersistentSessionDelivery
     if (terms === undefined) return 'taken';
     const link = this.#link;
     if (!checkExpiry(message, nowMs, this.#deps.stats, this.queue)) return 'taken';
-    if (link === undefined || this.capacity === 0) return 'refused';
+    if (link === undefined || this.capacity === 0 || !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
     if (this.#isImported(at) && !this.#mayRead(link, message)) return 'taken';
     const outcome = this.#send(link, { message, terms, at, assignment: undefined });
     if (outcome === 'withheld' && link.port.mayRead?.(message.topicName) === false)

@@ -75,6 +75,9 @@ export interface SessionPort extends ClientIdentity {
   /** Pauses and resumes reading from the socket, to apply backpressure to a publisher. */
   pauseReading(): void;
   resumeReading(): void;
+  /** Makes the client's next large packet wait. Until then, its pings, acks and small messages are read. */
+  pauseUploads?(): void;
+  resumeUploads?(): void;
   /** Sends DISCONNECT if the protocol version allows it and `packet` is not `omit`, then closes the connection. */
   disconnect(reason: ReasonCode, by: CloseCause, text?: string, packet?: 'omit'): void;
 }

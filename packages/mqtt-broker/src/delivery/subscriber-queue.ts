@@ -3,6 +3,7 @@
 // Invariants:
 //   - The queue is bounded by message count, by bytes and by the node's budget. Excess messages are dropped and
 //     counted. A single message fits regardless of its size.
+//   - A limit that the user has not set gives way to the allowance of a QoS 0 burst, so that QoS 1 never loses more.
 //   - Backpressure starts before messages are dropped. A publisher whose message nearly fills the queue is paused until
 //     the queue is half empty (limits/backlog.ts). Messages from a peer broker get extra headroom until their publisher
 //     is paused.
@@ -12,6 +13,7 @@ import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { Backlog } from '../limits/backlog.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { ENTRY_BYTES } from './blocked-publish-queue.js';
 import type { DeliveryStats, DroppedMessage } from './delivery-stats.js';
 import type { QueueMemoryBudget } from './queue-memory-budget.js';
 
@@ -45,14 +47,15 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
   readonly #deps: SubscriberQueueDeps;
   readonly #waiting: BoundedQueue<T>;
   readonly #backlog: Backlog;
+  readonly #burstBytes: number;
 
   /** `deps` is shared by all queues. */
-  constructor(deps: SubscriberQueueDeps) {
+  constructor(deps: SubscriberQueueDeps, burstBytes = deps.queueBudget.bursts.burstBytes) {
+    this.#burstBytes = burstBytes;
     this.#deps = deps;
     const { queuedMessagesMax: messagesMax, queuedBytesMax: bytesMax } = deps.options;
     this.#backlog = new Backlog(deps.queueBudget.kinds.subscriber, { messagesMax, bytesMax });
-    const most = Number.MAX_SAFE_INTEGER - PEER_HEADROOM.messages;
-    this.#waiting = new BoundedQueue(Math.min(messagesMax, most) + PEER_HEADROOM.messages);
+    this.#waiting = new BoundedQueue(Number.MAX_SAFE_INTEGER); // push() enforces the limits
   }
 
   get length(): number {
@@ -61,8 +64,19 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
 
   /** Whether the message or byte limit has been reached. */
   get isFull(): boolean {
+    return !this.#fits(1, NO_HEADROOM);
+  }
+
+  #fits(bytes: number, headroom: { readonly messages: number; readonly bytes: number }): boolean {
     const { queuedMessagesMax, queuedBytesMax } = this.#deps.options;
-    return this.length >= queuedMessagesMax || this.#backlog.bytes >= queuedBytesMax;
+    const queuedBytes = this.#backlog.bytes;
+    const isFirst = queuedBytes === 0 && queuedBytesMax > 0; // a single message always fits
+    const fitsBytes = isFirst || queuedBytes + bytes <= queuedBytesMax + headroom.bytes;
+    const fitsCount = queuedMessagesMax > 0 && this.length < queuedMessagesMax + headroom.messages;
+    if (fitsBytes && fitsCount) return true;
+    const { bursts, burstShare } = this.#deps.queueBudget;
+    if ((!fitsBytes && bursts.isByteLimitSet) || (!fitsCount && bursts.isMessageLimitSet)) return false;
+    return queuedBytes + bytes + this.length * ENTRY_BYTES <= Math.min(this.#burstBytes, burstShare);
   }
 
   /** Whether the queue applies backpressure to publishers. */
@@ -84,25 +98,21 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     const { message } = item;
     const bytes = message.heldBytes;
     const { bytes: queuedBytes } = this.#backlog;
-    const fits = queuedBytes === 0 && options.queuedBytesMax > 0; // a single message always fits
     const { queuedMessagesMax: messagesMax, queuedBytesMax: bytesMax } = options;
     const isInFlight = queueBudget.arriving === 'from afar' && this.#backlog.isAwaited;
-    const more = isInFlight ? PEER_HEADROOM : NO_HEADROOM;
-    const isFull = !fits && queuedBytes + bytes > bytesMax + more.bytes;
-    if (messagesMax === 0 || this.length >= messagesMax + more.messages || isFull) {
+    if (!this.#fits(bytes, isInFlight ? PEER_HEADROOM : NO_HEADROOM)) {
       stats.onQueueFull('queue', droppedFor(who, message), () => {
         const queued = { messages: this.length, messagesMax, queuedBytes, bytesMax };
         return { ...who, topic: message.topicName, bytes, ...queued };
       });
       return 'dropped';
     }
-    if (queueBudget.reserve(bytes) === 'full') {
+    if (queueBudget.reserve(message) === 'full') {
       stats.onQueueFull('node_queue', droppedFor(who, message), () => {
         return { ...who, topic: message.topicName, bytes, queuedBytes: queueBudget.bytes };
       });
       return 'dropped';
     }
-    message.own();
     this.#waiting.push(item);
     this.#backlog.add(bytes);
     if (this.#backlog.bytes + bytes > bytesMax) this.#backlog.fill(); // no space for another of this size
@@ -145,6 +155,6 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     const bytes = message.heldBytes;
     this.#backlog.remove(bytes);
     assert(this.length > 0 || this.#backlog.bytes === 0, 'an empty queue must have no bytes');
-    this.#deps.queueBudget.release(bytes);
+    this.#deps.queueBudget.release(message);
   }
 }

@@ -10,7 +10,7 @@ const WRITE_BYTES = 256 * 1024;
 
 type Piece =
   | { readonly kind: 'block'; readonly block: Block; readonly bytes: Buffer }
-  | { readonly kind: 'shared'; readonly bytes: Buffer };
+  | { readonly kind: 'shared' | 'sliced'; readonly bytes: Buffer };
 
 /** FIFO queue of bytes that wait for one client's socket to drain, held in accounted memory. */
 export class UnsentByteQueue {
@@ -22,6 +22,9 @@ export class UnsentByteQueue {
   /** The last block, and how much of it is used. */
   #tail: Block | undefined;
   #tailTo = 0;
+  /** The number of waiting pieces that are written in slices, and the position in the first one. */
+  #slicedPieces = 0;
+  #slicedTo = 0;
   /** Queued bytes that have not been passed to the socket. */
   bytes = 0;
 
@@ -35,6 +38,19 @@ export class UnsentByteQueue {
   /** Bytes held for the client, here and in its socket. */
   get heldBytes(): number {
     return this.#sent.reduce((sum, { bytes }) => sum + bytes.length, this.bytes);
+  }
+
+  get isSlicing(): boolean {
+    return this.#slicedPieces > 0;
+  }
+
+  /** Queues a large payload by reference. */
+  addSliced(bytes: Buffer): void {
+    this.#endBlock();
+    this.#memory.holdPayload(bytes);
+    this.#waiting.push({ kind: 'sliced', bytes });
+    this.#slicedPieces++;
+    this.bytes += bytes.length;
   }
 
   add(bytes: Buffer): void {
@@ -69,20 +85,37 @@ export class UnsentByteQueue {
   }
 
   /** Returns the next bytes to write. Call only after the bytes from the previous call have been written. */
-  next(bytesMax = WRITE_BYTES): readonly Buffer[] {
+  next(sliceBytes = WRITE_BYTES, bytesMax = WRITE_BYTES): readonly Buffer[] {
     this.freeWritten();
     this.#endBlock();
     let bytes = 0;
     let pieces = 0;
     for (const piece of this.#waiting) {
-      if (bytes >= bytesMax) break;
+      if (bytes >= bytesMax || piece.kind === 'sliced') break;
       bytes += piece.bytes.length;
       pieces++;
     }
     this.#sent = this.#waiting.splice(0, pieces);
     this.bytes -= bytes;
     assert(this.bytes >= 0, 'unsent bytes must not be negative');
-    return this.#sent.map((piece) => piece.bytes);
+    const chunks = this.#sent.map((piece) => piece.bytes);
+    const [following] = this.#waiting;
+    if (following?.kind === 'sliced') chunks.push(this.#slice(following, sliceBytes));
+    return chunks;
+  }
+
+  #slice(piece: Piece, bytesMax: number): Buffer {
+    const length = Math.min(bytesMax, piece.bytes.length - this.#slicedTo);
+    const slice = this.#memory.downloads.slice(piece.bytes, this.#slicedTo, length);
+    this.bytes -= length;
+    this.#slicedTo += length;
+    if (this.#slicedTo === piece.bytes.length) {
+      this.#waiting.shift();
+      this.#sent.push(piece);
+      this.#slicedPieces--;
+      this.#slicedTo = 0;
+    }
+    return slice;
   }
 
   /** Frees the pieces that the socket has written. */
@@ -93,9 +126,10 @@ export class UnsentByteQueue {
 
   /** Returns all queued bytes for a socket that is about to close. The memory stays valid until close(). */
   rest(): readonly Buffer[] {
+    assert(!this.isSlicing, 'a large payload must be written in slices');
     const sent = this.#sent;
     this.#sent = [];
-    const rest = this.next(Number.POSITIVE_INFINITY);
+    const rest = this.next(WRITE_BYTES, Number.POSITIVE_INFINITY);
     this.#sent = [...sent, ...this.#sent];
     return rest;
   }
@@ -106,11 +140,13 @@ export class UnsentByteQueue {
     this.#endBlock();
     for (const piece of this.#waiting.splice(0)) this.#free(piece);
     this.bytes = 0;
+    this.#slicedPieces = 0;
     this.#memory.behind.delete(this);
   }
 
   #free(piece: Piece): void {
     if (piece.kind === 'block') this.#memory.give(piece.block);
+    else if (piece.kind === 'sliced') this.#memory.releasePayload(piece.bytes);
     else this.#memory.release(piece.bytes);
   }
 

@@ -39,6 +39,11 @@ export interface BacklogKind {
   readonly waitMsMax: number;
   /** If set, a publisher waits for only one backlog of this kind at a time, within a time budget. */
   readonly allowances?: BackpressureBudget;
+  /**
+   * For waits that can last as long as a download. `always`: only the publisher's next large packet waits.
+   * `while uploading`: the same, until it publishes a small message.
+   */
+  readonly pausesOnlyUploads?: 'always' | 'while uploading';
   /** The number of times that a publisher was paused. */
   held: number;
 }
@@ -58,16 +63,18 @@ export function backlogKinds(clock: Clock) {
     /** Messages queued in memory for one subscriber. */
     subscriber: kind(FULL_SHARE, SLOW_MS_MAX, new BackpressureBudget(clock)),
     /** Messages queued on a peer, which reports the publishers to pause. */
-    elsewhere: kind(FULL_SHARE, Number.POSITIVE_INFINITY),
+    elsewhere: { ...kind(FULL_SHARE, Number.POSITIVE_INFINITY), pausesOnlyUploads: 'while uploading' as const },
+    /** Large messages on their way to this broker's subscribers. Counted as `queues`. */
+    downloads: { ...kind(FULL_SHARE, Number.POSITIVE_INFINITY), pausesOnlyUploads: 'always' as const },
     /** Messages that a peer has not yet acknowledged. */
     brokers: kind(FULL_SHARE, Number.POSITIVE_INFINITY),
   };
 }
 
 /** Returns the number of publisher pauses, by kind. */
-export const pauseCounts = ({ storage, queues, subscriber, elsewhere, brokers }: BacklogKinds) => ({
+export const pauseCounts = ({ storage, queues, subscriber, elsewhere, downloads, brokers }: BacklogKinds) => ({
   storage: storage.held,
-  queues: queues.held,
+  queues: queues.held + downloads.held,
   subscriber: subscriber.held,
   elsewhere: elsewhere.held,
   brokers: brokers.held,
@@ -84,7 +91,7 @@ export const NO_LIMITS: BacklogLimits = {
 };
 
 export class Backlog {
-  readonly #kind: BacklogKind;
+  readonly kind: BacklogKind;
   readonly #limits: BacklogLimits;
   /** The part of each wait that is not charged to the publisher's time budget. */
   readonly #freeMs: number;
@@ -92,11 +99,13 @@ export class Backlog {
   #timer: Timer | undefined;
   /** Paused publishers and the time at which each was paused, oldest first. */
   #waiting: Map<PausablePublisher, number> | undefined;
+  /** Publishers whose large message has not been added yet, oldest first. */
+  #entering: Set<PausablePublisher> | undefined;
   bytes = 0;
   messages = 0;
 
   constructor(kind: BacklogKind, limits: BacklogLimits, freeMs = 0) {
-    this.#kind = kind;
+    this.kind = kind;
     this.#limits = limits;
     this.#freeMs = freeMs;
   }
@@ -107,13 +116,13 @@ export class Backlog {
 
   /** Whether any publisher is paused on this backlog. */
   get isAwaited(): boolean {
-    return this.#waiting !== undefined && this.#waiting.size > 0;
+    return (this.#waiting?.size ?? 0) + (this.#entering?.size ?? 0) > 0;
   }
 
   add(bytes: number, messages = 1): void {
     this.bytes += bytes;
     this.messages += messages;
-    if (this.#state === 'free' && this.#isAbove(this.#kind.fullShare)) this.fill();
+    if (this.#state === 'free' && this.#isAbove(this.kind.fullShare)) this.fill();
   }
 
   remove(bytes: number, messages = 1): void {
@@ -127,7 +136,7 @@ export class Backlog {
   fill(): void {
     if (this.#state !== 'free') return;
     this.#state = 'full';
-    const { clock, waitMsMax } = this.#kind;
+    const { clock, waitMsMax } = this.kind;
     if (waitMsMax !== Number.POSITIVE_INFINITY) this.#timer = clock.setTimer(waitMsMax, () => this.#end('stuck'));
   }
 
@@ -136,9 +145,22 @@ export class Backlog {
     if (this.#state === 'full') this.hold(publisher);
   }
 
+  /**
+   * Returns whether a large message may be added now. If not, its publisher is paused, and must add it when it is
+   * resumed. Otherwise, every publisher could exceed the limit by one large message.
+   */
+  admits(publisher: PausablePublisher): boolean {
+    if (!this.isFull && (this.#entering?.size ?? 0) === 0) return true;
+    this.#entering ??= new Set();
+    this.#entering.add(publisher);
+    this.kind.held++;
+    publisher.holdReading(this);
+    return false;
+  }
+
   /** Pauses the publisher until the backlog is half empty or release() is called. */
   hold(publisher: PausablePublisher): void {
-    const { clock, allowances } = this.#kind;
+    const { clock, allowances } = this.kind;
     if (this.#waiting?.has(publisher) || allowances?.isWaiting(publisher)) {
       publisher.sendsOn?.();
       return;
@@ -148,7 +170,7 @@ export class Backlog {
     if (allowances !== undefined && (publisher.owesAcks || allowances.begin(publisher) === 'spent')) return;
     this.#waiting ??= new Map();
     this.#waiting.set(publisher, clock.now());
-    this.#kind.held++;
+    this.kind.held++;
     publisher.holdReading(this);
   }
 
@@ -159,15 +181,16 @@ export class Backlog {
   /** Resumes all publishers, regardless of the backlog's size. */
   releaseAll(): void {
     if (!this.isAwaited) return;
-    this.#kind.clock.setImmediate(() => {
+    this.kind.clock.setImmediate(() => {
       for (const publisher of [...(this.#waiting?.keys() ?? [])]) this.release(publisher);
     });
   }
 
   /** Removes a publisher without resuming it, for example when its connection has closed. */
   forget(publisher: PausablePublisher): 'waited' | 'unknown' {
-    if (!this.#waiting?.delete(publisher)) return 'unknown';
-    this.#kind.allowances?.end(publisher, this.#freeMs);
+    const wasEntering = this.#entering?.delete(publisher);
+    if (!this.#waiting?.delete(publisher) && !wasEntering) return 'unknown';
+    this.kind.allowances?.end(publisher, this.#freeMs);
     return 'waited';
   }
 
@@ -182,15 +205,20 @@ export class Backlog {
   #end(state: 'free' | 'stuck'): void {
     this.#timer?.cancel();
     this.#state = state;
-    if (this.isAwaited) this.#kind.clock.setImmediate(() => this.#resume());
+    if (this.isAwaited) this.kind.clock.setImmediate(() => this.#resume());
   }
 
   #resume(): void {
-    const { clock, waitMsMax } = this.#kind;
+    const { clock, waitMsMax } = this.kind;
     const nowMs = clock.now();
     for (const [publisher, sinceMs] of this.#waiting ?? []) {
-      if (this.isFull && nowMs - sinceMs < waitMsMax) return;
+      if (this.isFull && nowMs - sinceMs < waitMsMax) break;
       this.release(publisher);
+    }
+    // Small messages go first, but one large message enters in each round, so that they cannot starve it.
+    for (const publisher of this.#entering ?? []) {
+      this.release(publisher);
+      if (this.isFull) return;
     }
   }
 }

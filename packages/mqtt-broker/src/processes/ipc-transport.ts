@@ -67,6 +67,11 @@ export class IpcTransport implements ClientTransport {
     for (const chunk of chunks) this.write(chunk);
   }
 
+  /** The listener process reports whole steps only, so a smaller backlog might never drain. */
+  reportDrain(): void {
+    if (this.#inFlight > SENT_STEP_BYTES) this.#isBackpressured = true;
+  }
+
   admitted({ keepAliveSeconds, probeSeconds }: Liveness): void {
     if (this.kind === 'ws' || this.kind === 'wss' || probeSeconds > 0)
       this.#counted.link.sendValue(FrameKind.admitted, this.#number, (probeSeconds << 16) | keepAliveSeconds);

@@ -58,7 +58,7 @@ export function resolveFrameDecoderOptions(options: FrameDecoderOptions = {}): R
 export interface DecoderPace {
   /** Called when the packet allowance is used up. Returns a new allowance, or calls pause() and returns 0. */
   morePackets(): number;
-  /** Returns whether reading a packet above LARGE_BYTES may continue. Calls pause() before returning false. */
+  /** Returns whether reading a packet above SMALL_BYTES_MAX may continue. Calls pause() before returning false. */
   mayReadLarge(bytes: number): boolean;
 }
 

@@ -8,7 +8,7 @@
 //   - A packet within one chunk is decoded in place. Only a packet that spans chunks is copied. Each byte is copied a
 //     bounded number of times, so decoding takes linear time for any chunking.
 //   - Memory depends on the bytes received, not on the declared length. The buffer of a spanning packet is never larger
-//     than the packet, and at most four times the bytes received. Above LARGE_BYTES it is at most twice the bytes
+//     than the packet, and at most four times the bytes received. Above SMALL_BYTES_MAX it is at most twice the bytes
 //     received, unless memory has been reserved for the packet. In that case it is allocated in full.
 //   - The first byte is validated on arrival, and the size when the fixed header is complete, so an invalid packet is
 //     rejected early.
@@ -43,6 +43,7 @@ interface Span {
   length: number;
   /** The length of the complete packet, or 0 while its fixed header is incomplete. */
   total: number;
+  reservation: 'none' | 'requested' | 'granted';
 }
 
 /** Input queued while paused: the rest of the current chunk and all later chunks. */
@@ -57,7 +58,11 @@ const SMALLEST_SPAN_BYTES = 64;
 const FIXED_HEADER_BYTES_MAX = 5;
 /** Every 512 bytes of a packet count as one more packet against the allowance. */
 const COUNTED_BITS = 9;
-/** A packet above this size needs a memory reservation. */
+/** The size of one socket read. A larger packet needs a memory reservation, and is written in slices. */
+export const SMALL_BYTES_MAX = 64 * 1024;
+/** The reservation is requested once this much has arrived, so that a mere header reserves nothing. */
+const UNRESERVED_BYTES = 16 * 1024;
+/** Packets above this size have their own limit, and travel between brokers in chunks. */
 export const LARGE_BYTES = 1024 * 1024;
 /** Fits in a V8 small integer on every platform. */
 const UNBOUNDED = 2 ** 30;
@@ -99,7 +104,7 @@ export abstract class FrameReader {
   }
 
   /**
-   * Returns whether reading a packet of this size may continue, and pauses if not. Called for each chunk of the packet.
+   * Returns whether reading a packet of this size may continue, and pauses if not. Called until it returns true.
    */
   protected mayReadLarge(_bytes: number): boolean {
     return true;
@@ -112,9 +117,14 @@ export abstract class FrameReader {
     return this.#state;
   }
 
-  /** Whether a packet above LARGE_BYTES is incomplete. */
+  /** Whether the packet for which mayReadLarge() was called is incomplete. */
   get readsLarge(): boolean {
-    return this.#span !== undefined && this.#span.total > LARGE_BYTES;
+    return this.#span !== undefined && this.#span.reservation !== 'none';
+  }
+
+  /** The part of `heldBytes` for which no memory is reserved. */
+  get unreservedBytes(): number {
+    return this.#span?.reservation === 'granted' ? 0 : this.heldBytes;
   }
 
   /** Whether input is queued until resume(). */
@@ -221,7 +231,7 @@ export abstract class FrameReader {
    * Copies a packet to re-encode its remaining length minimally, because the broker may forward the bytes unchanged.
    */
   #withoutSpareBytes(chunk: Buffer, at: number): number {
-    this.#span = { buffer: Buffer.allocUnsafeSlow(FIXED_HEADER_BYTES_MAX), length: 0, total: 0 };
+    this.#span = { buffer: Buffer.allocUnsafeSlow(FIXED_HEADER_BYTES_MAX), length: 0, total: 0, reservation: 'none' };
     return this.#completeSpan(this.#span, chunk, at);
   }
 
@@ -229,9 +239,11 @@ export abstract class FrameReader {
     assert(this.#span === undefined, 'only one packet can be reassembled at a time');
     const have = chunk.length - at;
     assert(have < (total === 0 ? FIXED_HEADER_BYTES_MAX : total), 'a complete packet must be decoded in place');
-    const buffer = Buffer.allocUnsafeSlow(total === 0 ? FIXED_HEADER_BYTES_MAX : spanBytes(have, total));
+    const capacity = total > SMALL_BYTES_MAX ? have : spanBytes(have, total); // a large packet may have to wait
+    const buffer = Buffer.allocUnsafeSlow(total === 0 ? FIXED_HEADER_BYTES_MAX : capacity);
     chunk.copy(buffer, 0, at);
-    this.#span = { buffer, length: have, total };
+    this.#span = { buffer, length: have, total, reservation: 'none' };
+    this.#reserve(this.#span, have);
   }
 
   /** Appends to the spanning packet. Returns the offset of the next packet in the chunk. */
@@ -241,7 +253,7 @@ export abstract class FrameReader {
     if (span.total === 0) return at;
     // Never pause on a complete packet. It needs no more memory, and the next byte, which would trigger its decoding,
     // might never arrive.
-    if (span.length < span.total && !this.#maySpanOn(span)) {
+    if (span.length < span.total && !this.#maySpanOn(span, span.length + chunk.length - at)) {
       if (at < chunk.length) this.#wait(chunk, at);
       return chunk.length;
     }
@@ -256,10 +268,16 @@ export abstract class FrameReader {
   }
 
   /** Returns whether the spanning packet may grow. That requires allowance and, for a large packet, reserved memory. */
-  #maySpanOn({ total }: Span): boolean {
+  #maySpanOn(span: Span, arrivedBytes: number): boolean {
     if (this.allowance <= 0) this.allowance = this.moreAllowance();
     if (this.#state === 'paused') return false;
-    return total <= LARGE_BYTES || this.mayReadLarge(total);
+    return this.#reserve(span, arrivedBytes);
+  }
+
+  #reserve(span: Span, arrivedBytes: number): boolean {
+    if (span.total <= SMALL_BYTES_MAX || arrivedBytes < UNRESERVED_BYTES || span.reservation === 'granted') return true;
+    span.reservation = this.mayReadLarge(span.total) ? 'granted' : 'requested';
+    return span.reservation === 'granted';
   }
 
   /** Adds one byte to an incomplete fixed header. */
@@ -280,7 +298,7 @@ export abstract class FrameReader {
   #ensureCapacity(span: Span, bytes: number): void {
     const { buffer, length, total } = span;
     if (bytes <= buffer.length) return;
-    const isWhole = total > LARGE_BYTES && this.hasRoom;
+    const isWhole = span.reservation === 'granted' && this.hasRoom;
     span.buffer = Buffer.allocUnsafeSlow(isWhole ? total : spanBytes(bytes, total));
     const { length: room } = span.buffer;
     assert(room >= bytes && room <= total, 'the buffer must fit the received bytes and the packet');
@@ -349,5 +367,5 @@ function readRemainingLength(bytes: Buffer, at: number, end: number): number {
  * allocation.
  */
 function spanBytes(have: number, total: number): number {
-  return Math.min(total, Math.max(SMALLEST_SPAN_BYTES, have * (total > LARGE_BYTES ? 2 : 4)));
+  return Math.min(total, Math.max(SMALLEST_SPAN_BYTES, have * (total > SMALL_BYTES_MAX ? 2 : 4)));
 }

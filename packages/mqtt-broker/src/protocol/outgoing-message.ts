@@ -119,6 +119,13 @@ export class OutgoingMessage implements Message {
     this.#leaveChunk();
   }
 
+  /** Replaces the payload by an equal one that other receivers already hold. */
+  sharePayload(payload: Buffer): void {
+    if (payload.buffer === this.payload.buffer || !payload.equals(this.payload)) return;
+    this.payload = payload;
+    this.#leaveChunk();
+  }
+
   #leaveChunk(): void {
     // Cached frames may reference the received packet or its payload.
     if (this.#packet !== undefined || this.payload.length > INLINE_PAYLOAD_BYTES_MAX) this.#forgetFrames();

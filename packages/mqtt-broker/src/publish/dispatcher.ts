@@ -18,6 +18,7 @@ import { shareName } from '../delivery/subscriber-queue.js';
 import type { CountedTopic } from '../diagnostics/live-topic-counters.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { MessageShards } from '../log/message-shards.js';
+import { SMALL_BYTES_MAX } from '../protocol/frame-reader.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { INLINE_PAYLOAD_BYTES_MAX, type PublishFrame } from '../protocol/publish-frame.js';
 import { MANY } from '../routing/filter-subscribers.js';
@@ -262,7 +263,7 @@ export class Dispatcher {
   #deliverQoS0(message: OutgoingMessage, terms: SubscriptionGrant & Pick<Receiver<Session>, 'session'>): void {
     const port = terms.session.openPort;
     if (port === undefined) return; // QoS 0 is not queued for offline clients
-    if (port.congested) sendOrDrop(port, { message, terms }, this.#stats);
+    if (port.congested || message.payload.length > SMALL_BYTES_MAX) sendOrDrop(port, { message, terms }, this.#stats);
     else sendPublish(port, { message, terms }, this.#stats);
     if (port.congested) this.#largeMessages.fill(port, message);
   }

@@ -176,6 +176,14 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     return sendPayloadAhead(payload, qos === 0 || kind === 'transient' ? peers.any : peers.live);
   }
 
+  /** Returns the storage backlogs to which receive() would add this message. */
+  backlogsOf({ topicName, qos, retain }: PublishPacket): Backlog[] {
+    const { dispatcher, retained } = this.#deps;
+    const audience = dispatcher.audience(dispatcher.match(topicName));
+    const backlogs = this.#needsStorage(qos, audience) ? [this.#backlogOf(audience)] : [];
+    return retain ? [...backlogs, retained.backlog] : backlogs;
+  }
+
   /** Handles an authorized PUBLISH from a client. `after will`: its previous will may be pending on this topic. */
   receive(link: LinkToClient, packet: PublishPacket, order?: 'after will'): void {
     this.received++;
@@ -190,7 +198,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     if (!order && !packet.retain && !this.#needsStorage(packet.qos, audience) && this.#mayPass(link, packet, audience))
       this.#publishFast(link, packet, { message, match, audience });
     else this.#publishPending(link, packet, { message, match, audience }, order);
-    if (queueBudget.isTight) queueBudget.pauseIfTight(link, message);
+    if (queueBudget.isTight)
+      queueBudget.pauseIfTight(link, message, { isStored: this.#needsStorage(packet.qos, audience) });
     const certificate = birthCertificateOf(packet);
     // storage failures are logged elsewhere
     if (certificate !== undefined) this.publishLocal(certificate).catch(() => {});
@@ -522,7 +531,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       return;
     }
     this.#dispatch(publication, dispatcher.match(message.topicName), to);
-    if (queueBudget.isTight && acks !== undefined) queueBudget.pauseIfTight(acks.publisher, message);
+    if (queueBudget.isTight && acks !== undefined)
+      queueBudget.pauseIfTight(acks.publisher, message, { isStored: at !== undefined });
   }
 
   #dispatch(publication: PendingPublish, match: SessionMatch, to: 'all' | 'direct'): void {
@@ -588,7 +598,10 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     if (message.qos === 0) dispatcher.dispatch(message, match);
     else dispatcher.dispatchBy('direct', message, match, from);
     queueBudget.arriving = 'from here';
-    if (queueBudget.isTight) queueBudget.pauseIfTight(from.sender.publishers.of(message.publisherId), message);
+    if (queueBudget.isTight)
+      queueBudget.pauseIfTight(from.sender.publishers.of(message.publisherId), message, {
+        isStored: from.at !== undefined,
+      });
   }
 
   /** Called when other brokers have extended a shard up to `end` (exclusive). */

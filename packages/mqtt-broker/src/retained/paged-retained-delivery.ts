@@ -263,8 +263,10 @@ export class PagedRetainedDelivery {
   }
 
   #send(session: Session, terms: SubscriptionGrant, message: OutgoingMessage): 'done' | 'blocked' {
+    const port = session.link?.port;
+    if (port?.congested === false && !port.writeBuffer.admitsStored(message, undefined)) return 'blocked';
     if (lowerQoS(message.qos, terms.qos) === 0) {
-      return sendQoS0(session.link?.port, { message, terms }, this.#deps.stats) === 'refused' ? 'blocked' : 'done';
+      return sendQoS0(port, { message, terms }, this.#deps.stats) === 'refused' ? 'blocked' : 'done';
     }
     if (session.delivery.capacity === 0) return 'blocked';
     session.delivery.deliver(message, terms);

@@ -23,7 +23,7 @@ import type { Backlog } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import { ackFirstByte, encodeAck, type WireProfile } from '../protocol/encode.js';
-import { LARGE_BYTES } from '../protocol/frame-reader.js';
+import { LARGE_BYTES, SMALL_BYTES_MAX } from '../protocol/frame-reader.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import {
   PacketType,
@@ -73,9 +73,20 @@ type HoldReason = Backlog | 'requests' | 'peers';
 const REQUESTS_MAX = 64;
 assert(REQUESTS_MAX % 2 === 0, 'the request limit must be even');
 
+/** A larger message waits while storage is behind. A smaller one is added first, and then its publisher waits. */
+const UNGATED_BYTES_MAX = 16 * 1024;
+
 const PACKET_IDS = 65_535;
 
 const PUBCOMP_FIRST_BYTE = ackFirstByte(PacketType.pubcomp);
+
+/** A large message that waits for the peers to get its payload, and then for storage. Reading is paused meanwhile. */
+interface PendingLarge {
+  readonly packet: PublishPacket;
+  readonly terms?: PublishDecisions | undefined;
+  readonly transfer?: PayloadTransfer;
+  readonly reason: HoldReason;
+}
 
 /** Handles the packets of one connection that involve its session. */
 export class SessionPacketHandler implements LinkToSession, LinkToClient {
@@ -93,8 +104,9 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   #requests = 0;
   /** The reasons why reading from the socket is paused. */
   #holds: Set<HoldReason> | undefined;
-  /** A large message that is published once the peers have its payload. Reading is paused until then. */
-  #pendingLarge: { readonly packet: PublishPacket; readonly payload: PayloadTransfer } | undefined;
+  /** The reasons why the next large packet must wait. Defined while the last PUBLISH was large, or a reason remains. */
+  #uploadHolds: Set<Backlog> | undefined;
+  #pendingLarge: PendingLarge | undefined;
   #isEnding: 'no' | 'yes' = 'no';
 
   constructor(
@@ -130,14 +142,35 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   }
 
   onPublish(packet: PublishPacket, terms?: PublishDecisions): void {
-    const isLarge = packet.payload.length > LARGE_BYTES;
-    const payload = isLarge && terms === undefined ? this.#sendAhead(packet) : undefined;
-    if (payload === undefined) this.#publish(packet, terms);
+    if (packet.payload.length <= UNGATED_BYTES_MAX && this.#uploadHolds === undefined) this.#publish(packet, terms);
+    else this.#onUpload(packet, terms);
+  }
+
+  #onUpload(packet: PublishPacket, terms: PublishDecisions | undefined): void {
+    const { length } = packet.payload;
+    if (length > SMALL_BYTES_MAX) this.#uploadHolds ??= new Set();
+    else this.#endUploads();
+    const transfer = length > LARGE_BYTES && terms === undefined ? this.#sendAhead(packet) : undefined;
+    if (transfer === undefined) this.#publishOrWait(packet, terms);
     else {
       this.holdReading('peers');
-      this.#pendingLarge = { packet, payload };
-      void payload.there.then(() => this.#publishLarge());
+      this.#pendingLarge = { packet, transfer, reason: 'peers' };
+      void transfer.there.then(() => this.releaseReading('peers'));
     }
+  }
+
+  /** A peer that has paused this client may be short of memory for small messages too. */
+  #endUploads(): void {
+    for (const reason of this.#uploadHolds ?? [])
+      if (reason.kind.pausesOnlyUploads === 'while uploading') this.#holdAllPackets(reason);
+    if (this.#uploadHolds?.size === 0) this.#uploadHolds = undefined;
+  }
+
+  #publishOrWait(packet: PublishPacket, terms: PublishDecisions | undefined): void {
+    const mayWait = packet.payload.length > UNGATED_BYTES_MAX && terms?.refusal === undefined && this.#mayWait(packet);
+    const reason = mayWait ? this.#deps.publishPath.backlogsOf(packet).find((one) => !one.admits(this)) : undefined;
+    if (reason === undefined) this.#publish(packet, terms);
+    else this.#pendingLarge = { packet, terms, reason };
   }
 
   get isPublishing(): boolean {
@@ -146,23 +179,26 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
 
   publishNow(): void {
     this.#isEnding = 'yes';
-    this.#pendingLarge?.payload.sendRest();
-    this.#publishLarge();
+    const pending = this.#pendingLarge;
+    pending?.transfer?.sendRest();
+    if (pending === undefined) return;
+    if (typeof pending.reason !== 'string') pending.reason.forget(this);
+    this.releaseReading(pending.reason);
+  }
+
+  #mayWait({ topicName }: PublishPacket): boolean {
+    return this.#isEnding === 'no' && this.#state !== 'retired' && this.#whyInvalid(topicName) === undefined;
   }
 
   #sendAhead(packet: PublishPacket): PayloadTransfer | undefined {
-    if (this.#isEnding === 'yes' || this.#state === 'retired') return undefined;
-    return this.#whyInvalid(packet.topicName) === undefined ? this.#deps.publishPath.sendAhead(packet) : undefined;
+    return this.#mayWait(packet) ? this.#deps.publishPath.sendAhead(packet) : undefined;
   }
 
-  /** Publishes a large message once other brokers have its payload. */
-  #publishLarge(): void {
-    const { packet } = this.#pendingLarge ?? {};
-    if (packet === undefined) return; // already published by publishNow()
+  #continueLarge({ packet, terms, transfer }: PendingLarge): void {
     this.#pendingLarge = undefined;
     this.#deps.ownership.refresh();
-    this.#publish(packet, undefined);
-    this.releaseReading('peers');
+    if (transfer === undefined) this.#publish(packet, terms);
+    else this.#publishOrWait(packet, terms);
   }
 
   #publish(packet: PublishPacket, terms: PublishDecisions | undefined): void {
@@ -269,6 +305,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     if (this.#state === 'started') this.session.hasSlowLink = this.port.writeBuffer.staysSlow;
     this.#state = 'retired';
     for (const reason of this.#holds ?? []) if (typeof reason !== 'string') reason.forget(this);
+    for (const reason of this.#uploadHolds ?? []) reason.forget(this);
   }
 
   get owesAcks(): boolean {
@@ -276,13 +313,30 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   }
 
   holdReading(reason: HoldReason): void {
+    if (typeof reason === 'string' || !this.#pausesOnlyUploads(reason)) this.#holdAllPackets(reason);
+    else {
+      this.#uploadHolds ??= new Set();
+      this.#uploadHolds.add(reason);
+      this.port.pauseUploads?.();
+    }
+  }
+
+  #pausesOnlyUploads({ kind: { pausesOnlyUploads } }: Backlog): boolean {
+    return pausesOnlyUploads === 'while uploading' ? this.#uploadHolds !== undefined : pausesOnlyUploads === 'always';
+  }
+
+  #holdAllPackets(reason: HoldReason): void {
     this.#holds ??= new Set();
     if (this.#holds.size === 0) this.port.pauseReading();
     this.#holds.add(reason);
   }
 
   releaseReading(reason: HoldReason): void {
-    if (this.#holds?.delete(reason) && this.#holds.size === 0) this.port.resumeReading();
+    if (typeof reason !== 'string' && this.#uploadHolds?.delete(reason) && this.#uploadHolds.size === 0)
+      this.port.resumeUploads?.();
+    if (!this.#holds?.delete(reason)) return;
+    if (this.#pendingLarge?.reason === reason) this.#continueLarge(this.#pendingLarge);
+    if (this.#holds.size === 0) this.port.resumeReading();
   }
 
   /**

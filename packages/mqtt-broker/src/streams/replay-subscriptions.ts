@@ -490,6 +490,8 @@ export class ReplaySubscriptions {
     const message = replay.isAcknowledged && known.qos === 0 ? this.#acknowledged(known) : known;
     const { stats } = this.#deps;
     if (lowerQoS(message.qos, terms.qos) === 0) {
+      if (session.openPort?.writeBuffer.admitsStored(message, { shard: replay.shard, offset }) === false)
+        return 'refused';
       if (sendQoS0(session.openPort, { message, terms }, stats) === 'refused') return 'refused';
     } else {
       const assignment = replay.assignment(message, offset);
@@ -527,5 +529,5 @@ function canTake({ session, terms, before }: ReplayCursor): boolean {
   if (before !== undefined) return false;
   if (terms.qos > 0) return session.delivery.assignmentCapacity > 0;
   const port = session.openPort;
-  return port !== undefined && !port.congested;
+  return port !== undefined && !port.congested && !port.writeBuffer.awaitsMemory;
 }

@@ -197,7 +197,11 @@ class DirectTransport implements ClientTransport {
 
   #buffer(chunk: Buffer): void {
     this.#unread = this.#unread === undefined ? chunk : Buffer.concat([this.#unread, chunk]);
-    if (this.#unread.length < PAUSED_BYTES_MAX) return;
+    if (this.#unread.length >= PAUSED_BYTES_MAX) this.stopReading();
+  }
+
+  stopReading(): void {
+    if (this.#input !== 'reading' || this.#output === 'destroyed') return;
     this.#input = 'stopped';
     this.#handle.readStop();
   }
@@ -226,7 +230,7 @@ class DirectTransport implements ClientTransport {
 
   resume(): void {
     this.#isPaused = false;
-    if (this.#unread !== undefined) process.nextTick(() => this.#deliverBuffered()); // the receiver is not reentrant
+    if (this.#unread !== undefined || this.#input === 'stopped') process.nextTick(() => this.#deliverBuffered()); // the receiver is not reentrant
   }
 
   write(bytes: Buffer): void {

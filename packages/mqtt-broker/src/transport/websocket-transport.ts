@@ -1,14 +1,14 @@
 // The WebSocket transport. MQTT packets travel in binary messages and need not align with message boundaries.
 // [MQTT-6.0.0-1] [MQTT-6.0.0-2]
 //
-//   - `ws` buffers a message until it is complete. Message size is therefore limited, as is the total input of an
-//     unauthenticated client.
+//   - `ws` buffers a message until it is complete, so large binary messages are split (websocket-frame-splitter.ts).
+//     Message size is limited, as is the total input of an unauthenticated client.
 //   - A client that does not read gets no pongs, because they would accumulate in memory.
 //   - Pings that arrive together get one pong. Every frame counts against the client's allowance per event-loop
 //     iteration.
 //   - The broker pings a client to which it has sent nothing for a while. nginx and most other proxies close a
 //     WebSocket after 60 idle seconds, and most clients send PINGREQ only after 60 seconds.
-//   - A partially received large message counts against the broker-wide memory limit for large packets.
+//   - A large message that was not split counts against the broker-wide memory limit for large packets.
 
 import type { Duplex } from 'node:stream';
 import { assert } from '@robustmq/stdx/assert';

@@ -10,6 +10,7 @@ import { withCertificate } from './tcp-listener.js';
 import { logUntrusted } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
 import type { TrustedAddressSet } from './trusted-address-set.js';
+import { splitLargeMessages } from './websocket-frame-splitter.js';
 import { type WebSocketCarrier, WebSocketTransport } from './websocket-transport.js';
 import { forwardedClient } from './x-forwarded-for.js';
 
@@ -39,7 +40,7 @@ export interface Upgrade {
 
 /** The WebSocket subprotocol names for MQTT. The second is for MQTT 3.1. [MQTT-6.0.0-3] */
 const PROTOCOLS = ['mqtt', 'mqttv3.1'] as const;
-/** A WebSocket message is buffered until complete, so its size is limited to this many maximum-size packets. */
+/** A WebSocket message is limited to this many maximum-size packets. */
 const PACKETS_PER_MESSAGE = 4;
 /** A WebSocket message may exceed the maximum packet size by at most this much. */
 const BEYOND_PACKET_BYTES = 64 * 1024 * 1024;
@@ -104,7 +105,10 @@ export function upgradesTo(
     const mayBeProxied = client !== from || from.scope === 'loopback';
     const kind = isTls ? 'wss' : 'ws';
     const carrier = { kind, peer, mayBeProxied, stream, clock, unauthenticatedBytesMax, onTooLarge } as const;
-    sockets.handleUpgrade(request, stream, head, (socket) => accept(new WebSocketTransport(socket, carrier)));
+    sockets.handleUpgrade(request, stream, head, (socket) => {
+      splitLargeMessages(socket, options.messageBytesMax);
+      accept(new WebSocketTransport(socket, carrier));
+    });
   };
 }
 

@@ -34,6 +34,7 @@ const NULL_TRANSPORT: ClientTransport = {
   peer: { address: 'worker', port: 0, scope: 'loopback' },
   pendingBytes: 0,
   unsentBytes: 0,
+  discardsWrites: true,
   open: ignore,
   write: ignore,
   writeAll: ignore,

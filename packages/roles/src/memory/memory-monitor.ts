@@ -10,6 +10,7 @@ import { memoryLimitBytes } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { onAbort } from '@robustmq/stdx/on-abort';
+import { unreclaimableBytes } from '@robustmq/stdx/process-memory';
 import { ConnectionBudget } from './connection-budget.js';
 import { collector } from './gc-tuning.js';
 
@@ -179,13 +180,7 @@ function processMemory(): ProcessMemory {
   const limitBytes = memoryLimitBytes();
   return {
     limitBytes,
-    residentBytes: () => {
-      try {
-        return process.memoryUsage.rss();
-      } catch {
-        return 0; // without /proc, or without a free file descriptor
-      }
-    },
+    residentBytes: unreclaimableBytes,
     heap: oldGeneration,
     usage: () => {
       const heap = oldGeneration().usedBytes;

@@ -62,6 +62,7 @@ async function startBrokerRole(
     claim,
     isImpaired: impairmentOf(node),
     memoryPressure: node.facts.memoryAlarms?.pressure,
+    memoryLimitBytes: node.facts.memory?.limitBytes,
     socketCapacity: memory && monitorClients(memory, node.facts),
     steps: node.steps,
     onProgress: node.steps.progress,
@@ -225,7 +226,7 @@ export interface ConfiguredNode extends Pick<Node, 'app' | 'config' | 'loaded'> 
 export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOptions {
   const { mqtt } = node.config;
   const { auth, topics } = mqtt;
-  const { limits, engine, ...others } = optionsFromSettings(node.config);
+  const { limits, engine, ...others } = optionsFromSettings(node.config, node.loaded.given);
   return {
     listeners: enabledListeners(mqtt.listeners).map(listenerOptions),
     auth: { ...authOf(auth), acl: aclOf(mqtt.acl), advice: adviceOf(node) },

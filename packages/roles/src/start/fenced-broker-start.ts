@@ -20,6 +20,7 @@ export interface ClaimedBrokerDeps
     | 'storages'
     | 'onProgress'
     | 'memoryPressure'
+    | 'memoryLimitBytes'
     | 'socketCapacity'
     | 'openListener'
     | 'onClosed'
