@@ -21,7 +21,7 @@ services:
     volumes:
       - data:/data
     restart: unless-stopped
-    # Longer than shutdown.deadline_ms, so that a graceful shutdown can finish.
+    # Longer than shutdown.deadline, so that a graceful shutdown can finish.
     stop_grace_period: 30s
     ulimits:
       nofile: 120000

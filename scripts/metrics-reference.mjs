@@ -102,7 +102,7 @@ const EXPLAINED = {
     '`busy` (the queue was full).',
   mqtt_cluster_heard: 'By `peer`: 1 while the peer is reachable, 0 after it has not responded for 2 seconds.',
   mqtt_cluster_unconfirmed_bytes:
-    'By `peer`: bytes sent and not confirmed yet, at most `mqtt.cluster.max_unconfirmed_bytes`.',
+    'By `peer`: bytes sent and not confirmed yet, at most `mqtt.cluster.max_unconfirmed_size`.',
   mqtt_cluster_messages_sent_total: 'Messages sent to peer brokers, counted once per peer.',
   mqtt_cluster_sessions_total:
     'Sessions migrated between brokers, by `how`: `given` and `taken` when a client connects to another node, ' +
@@ -118,7 +118,7 @@ const EXPLAINED = {
   meta_proposal_streams_waiting_bytes: 'Bytes of pending proposals received from streams; at most 8 MiB per stream.',
   meta_snapshot_bytes: 'By `direction` (`sent`, `received`): size of the last snapshot.',
   meta_snapshot_seconds: 'By `direction` (`sent`, `received`): duration of the last snapshot transfer.',
-  meta_disk_short: '1 while this node is low on disk space (`meta.disk_reserve_bytes`).',
+  meta_disk_short: '1 while this node is low on disk space (`meta.disk_reserve_size`).',
   meta_log_waiting_bytes: 'Bytes accepted by the Raft log but not yet durable; bounded even while the disk is full.',
   meta_snapshots_failed_total: 'Failed snapshot transfers, here or at a peer.',
   meta_wal_bytes_total: 'Bytes on disk of the frames that became durable.',

@@ -19,7 +19,7 @@ const TODO = {
     'None: after a restart, this node serves alongside its peers or goes on standby. If the message names another cluster, give each cluster its own bucket, prefix or schema.',
   META_SILENT: 'Check the metadata nodes. The operation is retried.',
   START_FAILED: 'See the cause.',
-  START_DEADLINE: 'Follow the advice in the message; raise `start.deadline_ms` if the machine is slow.',
+  START_DEADLINE: 'Follow the advice in the message; raise `start.deadline` if the machine is slow.',
   NO_ANSWER: 'Start the server, or specify its data directory (`--data-path`) or the settings it was started with.',
   STOP_DEADLINE: 'Check the server log for the component that is still closing.',
   NOT_SAFE: '`status` shows the missing replicas. Retry when replication is complete.',

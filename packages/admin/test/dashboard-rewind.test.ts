@@ -78,10 +78,8 @@ it('names the subscriptions that are not rewound, and what to configure', async 
   await using api = await start({ filters: ['+/new', 'list prices', '$share/g/orders/#', '$replay/latest/orders/#'] });
   const { body } = await api.rewind({ from: '1s', dryRun: true });
   expect(body.warnings).toEqual([
-    expect.stringMatching(/^"\+\/new" also matches topics without a stream.* mqtt\.topics\.streams\.$/),
-    expect.stringMatching(
-      /^"list prices" is not rewound: .* add "NAME #\\"list prices\\"" to mqtt\.topics\.streams\.$/,
-    ),
+    expect.stringMatching(/^"\+\/new" also matches topics without a stream.* add or widen a stream\.$/),
+    expect.stringMatching(/^"list prices" is not rewound: .* set streams\.NAME\.filter = "list prices"\.$/),
     expect.stringMatching(/^"\$share\/g\/orders\/#" is not rewound: a shared subscription/),
     expect.stringMatching(/^"\$replay\/latest\/orders\/#" is not rewound: a replay/),
   ]);
@@ -105,7 +103,7 @@ it('refuses a client none of whose subscriptions can be rewound, and limits the 
   await using api = await start({ filters: Array.from({ length: 23 }, (_, n) => `prices/${n}`) });
   const { status, body } = await api.rewind({});
   expect([status, api.client.isOpen, await api.audit()]).toEqual([409, true, []]);
-  expect(body.detail).toMatch(/add "NAME prices\/0" to mqtt\.topics\.streams.* and 3 more warnings$/);
+  expect(body.detail).toMatch(/set streams\.NAME\.filter = "prices\/0".* and 3 more warnings$/);
 });
 
 it('lists a rewind as an event, except to a node of an earlier version, which would reject it', async () => {

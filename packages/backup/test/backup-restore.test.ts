@@ -174,7 +174,7 @@ describe('a restore', () => {
   });
 
   it.each([
-    [7, [expect.stringMatching(/retained_max_age_seconds .*: 1 retained message$/)]],
+    [7, [expect.stringMatching(/retained_max_age .*: 1 retained message$/)]],
     [9, []],
   ])('counts the retained messages that exceed a maximum age of %d days', async (days, expected) => {
     const { ageWarnings } = await restore(FORMAT_1, `mqtt.limits.retained_max_age_seconds=${days * 86_400}`);

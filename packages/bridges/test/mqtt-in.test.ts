@@ -113,7 +113,7 @@ describe('an inbound message', () => {
     ['a tab in its topic', { topicName: 'in/a\tb' }, /U\+0009/],
     ['a wildcard in its topic', { topicName: 'in/#' }, /wildcard/],
     ['a wildcard in its response topic', { properties: { responseTopic: '#' } }, /wildcard/],
-    ['too many bytes', { payload: Buffer.alloc(5000) }, /max_packet_bytes/],
+    ['too many bytes', { payload: Buffer.alloc(5000) }, /max_packet_size/],
     ['too many properties', { properties: { userProperties: many } }, /128 properties/],
     ['a topic alias', { properties: { topicAlias: 999 } }, /alias/],
     ['a topic that its route makes no name of', { topicName: 'in' }, /invalid topic name/],

@@ -1,6 +1,6 @@
 // Translates options into the settings of a node, and the node's errors back into the terms of the options.
 
-import { type LoadedConfig, loadConfig, parseAddress } from '@robustmq/node-runtime';
+import { type LoadedConfig, loadConfig, parseAddress, publicName } from '@robustmq/node-runtime';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { ClusterError, type ClusterErrorCode, check } from './errors.js';
 import type { ClusterBrokerOptions } from './options.js';
@@ -84,7 +84,8 @@ const CODES: Readonly<Record<string, ClusterErrorCode>> = {
 
 export function toClusterError(cause: unknown): ClusterError {
   let message = errorMessage(cause).replace(/this program: |--set /g, '');
-  for (const [option, setting] of Object.entries(SETTINGS)) message = message.replaceAll(setting, option);
+  for (const [option, setting] of Object.entries(SETTINGS))
+    message = message.replaceAll(setting, option).replaceAll(publicName(setting), option);
   return new ClusterError(codeOf(cause), message, { cause });
 }
 

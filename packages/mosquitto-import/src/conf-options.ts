@@ -97,7 +97,7 @@ const UNSUPPORTED: readonly (readonly [options: readonly string[], instead: stri
   [['autosave_interval', 'autosave_on_changes'], 'a message is stored before it is acknowledged'],
   [
     ['max_queued_messages', 'max_queued_bytes'],
-    'queues of persistent sessions are on disk, limited by journal.retention_ms',
+    'queues of persistent sessions are on disk, limited by journal.retention',
   ],
   [['max_inflight_bytes'], 'mqtt.limits.max_inflight limits the number of messages', /^0$/],
   [['memory_limit'], 'each queue has a limit in mqtt.limits', /^0$/],

@@ -85,11 +85,11 @@ function convertExpiry(line: MosquittoLine | undefined, { settings, report }: Co
   const [, count, unit = ''] = /^(\d+)([a-z])$/.exec(wordOf(line) ?? '') ?? [];
   const seconds = Number(count) * (SECONDS[unit] ?? Number.NaN);
   if (line === undefined)
-    report.add('differs', 'offline sessions expire after 7 days (mqtt.limits.session_expiry_max_seconds)');
+    report.add('differs', 'offline sessions expire after 7 days (mqtt.limits.session_expiry_max)');
   else if (seconds > 0) settings.set('mqtt.limits.session_expiry_max_seconds', Math.min(seconds, 2 ** 32 - 1));
   else report.add('errors', `${line.option} must be a number followed by h, d, w, m or y`, line);
   if (seconds > 7 * DAY)
-    report.add('differs', 'queued messages expire after journal.retention_ms, by default 7 days', line);
+    report.add('differs', 'queued messages expire after journal.retention, by default 7 days', line);
 }
 
 function findDatabase(conf: MosquittoConf, { files, report }: Conversion): string | undefined {

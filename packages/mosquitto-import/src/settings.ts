@@ -1,6 +1,7 @@
 // The settings file that an import generates, and the files that it refers to.
 
 import { basename, join } from 'node:path';
+import { publicName, publicValue } from '@robustmq/node-runtime';
 import { printable } from './report.js';
 
 /** A file that the import writes to its own directory. */
@@ -28,10 +29,11 @@ export class Settings {
     return table;
   }
 
-  /** Sets a dotted key, unless the value is undefined. */
+  /** Sets a dotted key, unless the value is undefined. A number whose key ends with a unit is written with that unit. */
   set(key: string, value: Value | undefined): void {
     const dot = key.lastIndexOf('.');
-    if (value !== undefined) this.table(key.slice(0, Math.max(dot, 0))).values.set(key.slice(dot + 1), value);
+    if (value !== undefined)
+      this.table(key.slice(0, Math.max(dot, 0))).values.set(publicName(key.slice(dot + 1)), publicValue(key, value));
   }
 
   addFile(path: string, content: Buffer): GeneratedFile {

@@ -35,7 +35,7 @@ url = ["mqtts://a.example:8883", "mqtts://10.0.0.7:1883"]
 ca = "/etc/ssl/ca.pem"
 client_id = "plant7"
 username = "ann"
-keep_alive_seconds = 5
+keep_alive = "5s"
 out = ["sensors/# -> plant7/sensors/\${1}"]
 in = ["plant7/commands/# -> commands/\${1}"]
 notify = true
@@ -89,7 +89,7 @@ notify = true
     ];
     expect(imported(...lines)).toEqual([
       ...['[bridges.a]', 'url = "mqtts://x-ats.iot.eu-west-1.amazonaws.com:443"', 'preset = "aws-iot"'],
-      ...['keep_alive_seconds = 30', 'out = ["a", "b", "c"]', 'notify = true'],
+      ...['keep_alive = "30s"', 'out = ["a", "b", "c"]', 'notify = true'],
       expect.stringMatching(/^# line 8, 10, topic: QoS 2 becomes 1/),
       expect.stringMatching(/^# line 9, topic: messages are not downgraded to QoS 0/),
       '',

@@ -27,9 +27,9 @@ async function start(options: TestBrokerOptions, filter = 't') {
 
 describe('QoS 0 for a congested client', () => {
   it.each([
-    ['t', { limits: { burstBytesMax: 300 * KiB } }, 'max_burst_bytes'],
-    ['$share/g/t', { limits: { burstBytesMax: 300 * KiB } }, 'max_burst_bytes'],
-    ['t', { engine: { queuedNodeBytesMax: 4 * MiB } }, 'max_node_queued_bytes'],
+    ['t', { limits: { burstBytesMax: 300 * KiB } }, 'max_burst_size'],
+    ['$share/g/t', { limits: { burstBytesMax: 300 * KiB } }, 'max_burst_size'],
+    ['t', { engine: { queuedNodeBytesMax: 4 * MiB } }, 'max_node_queued_size'],
   ])('is dropped beyond a limit, counted, and logged with the setting: %s %j', async (filter, options, setting) => {
     await using at = await start(options, filter);
     await at.send(2000);
@@ -40,7 +40,7 @@ describe('QoS 0 for a congested client', () => {
     expect(at.lines).toEqual([expect.objectContaining({ topic: 't', setting: expect.stringContaining(setting) })]);
   });
 
-  it('is dropped when the queue still grows after max_burst_ms, until the client has caught up', async () => {
+  it('is dropped when the queue still grows after max_burst, until the client has caught up', async () => {
     await using at = await start({});
     await at.send(300);
     await at.broker.advance('9s');

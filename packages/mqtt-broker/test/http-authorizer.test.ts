@@ -324,7 +324,7 @@ it('The log warns that a service may take longer than a client waits for a respo
   const logger = { ...nullLogger, warn };
   await using _broker = await TestBroker.start({ meta: createMemoryMeta(), auth: { http, acl: { http } }, logger });
   expect(lines).toMatchObject([
-    { timeoutMs: 60_000, used: 5_000, text: expect.stringContaining('acl.http.timeout_ms') },
-    { timeoutMs: 60_000, used: 15_000, text: expect.stringContaining('auth.http.timeout_ms') },
+    { timeoutMs: 60_000, used: 5_000, text: expect.stringContaining('acl.http.timeout') },
+    { timeoutMs: 60_000, used: 15_000, text: expect.stringContaining('auth.http.timeout') },
   ]);
 });

@@ -336,7 +336,7 @@ describe('the plan of an import', () => {
       expect.stringMatching(/^1 subscription "\$exclusive\/t": the prefix/),
       '1 queued message "c": expired',
       '1 queued message "c": the topic is not valid UTF-8',
-      '1 queued message "c": larger than 1024 bytes (mqtt.limits.max_packet_bytes)',
+      '1 queued message "c": larger than 1024 bytes (mqtt.limits.max_packet_size)',
       '1 queued message "c": the MQTT 5 properties are not valid',
       '1 queued message "c": missing from the file',
       '1 session "gone": expired',
@@ -363,7 +363,7 @@ describe('the plan of an import', () => {
   it('rejects queues that retention would delete', () => {
     const source = sourceOf([message('t', 'x'.repeat(2000))], [session('c', [], [delivery(0)])]);
     const engine = { messageRetentionTotalBytes: 1000 };
-    expect(() => planImport(source, { engine, nowMs: NOW_MS })).toThrow(/raise journal.retention_bytes/);
+    expect(() => planImport(source, { engine, nowMs: NOW_MS })).toThrow(/raise journal.retention_size/);
   });
 
   it('stores a message once for all sessions, and rejects storage that is in use', async () => {

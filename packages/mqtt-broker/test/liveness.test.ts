@@ -65,7 +65,7 @@ it.each([
   const socket = new Socket().connect(broker.addresses[0]?.port ?? 0, '127.0.0.1').resume();
   socket.write(bytes);
   await once(socket, 'close');
-  const message = expect.stringMatching(new RegExp(`${step}.*mqtt.limits.connect_timeout_ms`));
+  const message = expect.stringMatching(new RegExp(`${step}.*mqtt.limits.connect_timeout`));
   expect(lines).toContainEqual([expect.objectContaining({ address: '127.0.0.1' }), message]);
 });
 

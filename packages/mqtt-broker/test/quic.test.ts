@@ -178,7 +178,7 @@ whereQuicRuns('QUIC', () => {
     clock.advance('100s');
     expect(clock.pendingTimers).toBe(1); // it responded, and is probed again
     clock.advance('100s');
-    expect(await once(events, 'close')).toEqual([expect.stringContaining('idle_probe_seconds')]);
+    expect(await once(events, 'close')).toEqual([expect.stringContaining('idle_probe')]);
     await client.destroy({ force: true });
     await listener.close();
   });

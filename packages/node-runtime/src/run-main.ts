@@ -169,7 +169,7 @@ class Run {
       }
       const hangs = this.#parts.activity?.() ?? 'finishing work in progress';
       this.#exit(EXIT_CODES.runtime, [
-        `shutdown did not finish within ${deadlineMs} ms (still ${hangs}): exiting. The next startup will recover; raise shutdown.deadline_ms if more time is needed`,
+        `shutdown did not finish within ${deadlineMs} ms (still ${hangs}): exiting. The next startup will recover; raise shutdown.deadline if more time is needed`,
       ]);
     });
   }

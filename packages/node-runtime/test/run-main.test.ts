@@ -133,7 +133,7 @@ describe('a process under runMain', () => {
     program.kill('SIGINT');
     expect(await program.exited()).toBe(1);
     expect(program.err).toBe(
-      'test-program: shutdown did not finish within 700 ms (still closing something): exiting. The next startup will recover; raise shutdown.deadline_ms if more time is needed\n',
+      'test-program: shutdown did not finish within 700 ms (still closing something): exiting. The next startup will recover; raise shutdown.deadline if more time is needed\n',
     );
   });
 

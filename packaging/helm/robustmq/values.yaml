@@ -19,7 +19,9 @@ existingSecret: ""
 settings:
   http:
     open: [health, metrics]
-
+  # journal: { retention: 30d }
+  # queues:
+  #   workers: { filter: "jobs/#" }
 # Added to the server and backup pods, for example for passwords and certificates.
 env: []
 volumes: []

@@ -251,7 +251,7 @@ it('Work queues: a worker, its group and the dead letters', async () => {
   expect(await reader.type(page, 'robust-server groups declare')).toContain('was declared');
   expect(await reader.type(page, 'robust-server groups delete')).toContain('would be deleted');
   await run(
-    "sed -i.old 's/retry_delay=1s/retry_delay=10ms/' robust-server.toml && robust-server reload --config robust-server.toml",
+    "sed -i.old '/retry_delay/s/1s/10ms/' robust-server.toml && robust-server reload --config robust-server.toml",
   ).ended;
   const failing = connect(`mqtt://127.0.0.1:${ports.mqtt}`, {
     protocolVersion: 5,

@@ -80,7 +80,7 @@ it('one node: connected clients receive the messages again, from a time in the z
   expect((await run('billing', '--dry-run')).stdout.split('\n')).toEqual([
     `Dry run: rewinding "billing" from ${from}`,
     '"billing" would receive 50 messages of orders/#.',
-    expect.stringMatching(/^"prices\/now" is not rewound: .* add "NAME prices\/now" to mqtt\.topics\.streams\.$/),
+    expect.stringMatching(/^"prices\/now" is not rewound: .* set streams\.NAME\.filter = "prices\/now"\.$/),
     'Nothing was changed. A rewind cannot be undone.',
     '',
   ]);

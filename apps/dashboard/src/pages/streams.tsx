@@ -105,7 +105,7 @@ function NoStream(): JSX.Element {
         A stream stores every message on its topics for a retention period, so that you can browse and replay them. Add
         one to the configuration file of each node, and reload it:
       </p>
-      <Command text={'[mqtt.topics]\nstreams = ["sensors keep=30d sensors/#"]'} />
+      <Command text={'[streams.sensors]\nfilter = "sensors/#"\nretention = "30d"'} />
       <Command text="robust-server reload" />
     </div>
   );

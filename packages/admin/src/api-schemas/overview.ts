@@ -65,7 +65,7 @@ export const BackupReport = z.object({
   problem: z
     .enum(['failed', 'overdue'])
     .optional()
-    .describe('The last attempt failed, or the last successful backup is older than `backup.max_age_ms`.'),
+    .describe('The last attempt failed, or the last successful backup is older than `backup.max_age`.'),
 });
 export type BackupReport = z.infer<typeof BackupReport>;
 

@@ -105,7 +105,7 @@ const backupOverdue = (lastSuccess: BackupStatus['lastSuccess']): Alarm => ({
   message: 'No backup has succeeded',
   details: 'Newer messages and changes cannot be restored.',
   activeSince: lastSuccess?.createdAt,
-  recommendations: [CHECK_BACKUP_JOB, { message: 'If this is intended, raise backup.max_age_ms, or set it to 0.' }],
+  recommendations: [CHECK_BACKUP_JOB, { message: 'If this is intended, raise backup.max_age, or set it to "0s".' }],
 });
 
 const underReplicated = (segments: number, links: readonly BrokenLink[]): Alarm => ({
@@ -132,7 +132,7 @@ function pendingStreamChange(reports: readonly NodeReport[]): Alarm[] {
       details: `On node ${report.node}${report.pendingStreams}. The previous streams stay active.`,
       recommendations: [
         {
-          message: 'Give every broker the same mqtt.topics.streams, and reload each.',
+          message: 'Give every broker the same [streams.NAME] tables, and reload each.',
           command: 'robust-server reload',
         },
       ],

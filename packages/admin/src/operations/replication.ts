@@ -204,7 +204,7 @@ function planOf(current: ClusterState, update: ReplicationPolicy | undefined): P
       plannedSizeBytes: progress.plannedBytesByNode.get(nodeId) ?? 0,
     })),
   };
-  const warning = `${plural(unreplicatedShards, 'shard')} will stay unreplicated and in place. A factor above 1 replicates all shards except the streams with store=relaxed that were created with factor 1.`;
+  const warning = `${plural(unreplicatedShards, 'shard')} will stay unreplicated and in place. A factor above 1 replicates all shards except the streams with store = "relaxed" that were created with factor 1.`;
   const warnings = update && unreplicatedShards > 0 ? [warning] : [];
   return { update, warnings, reassignment: { message: describeWork(status), ...status } };
 }

@@ -79,7 +79,7 @@ export const resendGroupDeadLetters = defineOperation({
     if (groups.every(({ maxDeliveries }) => maxDeliveries === undefined))
       throw notFound(
         `The share group ${JSON.stringify(group)} has no delivery limit, and so no dead letter queue.`,
-        'Set max_deliveries in mqtt.topics.share_groups.',
+        'Set max_deliveries in its [queues.NAME] table.',
       );
     const total = { deadLetters: 0, isComplete: true };
     for (const { subscription } of groups) {

@@ -100,7 +100,7 @@ async function askOneBroker<Name extends 'streams' | 'stream messages'>(
 }
 
 const streamNotFound = (name: string) =>
-  notFound(`There is no stream ${JSON.stringify(name)}.`, 'Streams are configured in mqtt.topics.streams.');
+  notFound(`There is no stream ${JSON.stringify(name)}.`, 'Streams are configured in [streams.NAME] tables.');
 
 const listStreams = defineOperation({
   summary: 'Lists the streams with their size and retention, and the pending changes',

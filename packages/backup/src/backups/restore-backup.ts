@@ -93,7 +93,7 @@ export async function restoreBackup(
  * time between the backup and the restore.
  */
 function ageWarningsOf({ bridges }: Config, { retainedTooOld }: MessageCounter): string[] {
-  const retained = `older than mqtt.limits.retained_max_age_seconds and deleted at startup, unless you raise it first: ${counted(retainedTooOld, 'retained message')}`;
+  const retained = `older than mqtt.limits.retained_max_age and deleted at startup, unless you raise it first: ${counted(retainedTooOld, 'retained message')}`;
   return [
     ...(retainedTooOld > 0 ? [retained] : []),
     ...Object.entries(bridges).flatMap(([name, { max_age: maxAge }]) =>

@@ -528,7 +528,7 @@ export class MessageRelay {
     if (propertyCountOf(message) > PROPERTY_COUNT_MAX + ADDED_PROPERTIES_MAX)
       return `it has more than ${PROPERTY_COUNT_MAX} properties`;
     if (this.#local.publish(message, packetBytesMax + ADDED_BYTES_MAX) === 'written') return undefined;
-    return `it is larger than mqtt.limits.max_packet_bytes (${packetBytesMax})`;
+    return `it is larger than mqtt.limits.max_packet_size (${packetBytesMax})`;
   }
 
   #newId(): number {

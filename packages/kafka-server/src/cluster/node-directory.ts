@@ -207,7 +207,7 @@ export class NodeDirectory {
     const changed = streams.filter((stream) => this.countOf(stream).count !== (wanted.get(stream) ?? 1));
     const others = this.#listed.filter((entry) => String(entry.wanted) !== String(this.#own.wanted));
     const nodes = others.map(({ node }) => `node ${node}`).join(' and ');
-    const until = `stay as they are until all nodes agree: kafka.partitions differs on ${nodes}`;
+    const until = `stay as they are until all nodes agree: kafka.topics differs on ${nodes}`;
     if (changed.length === 0) this.#lastWarning = '';
     else if (others.length > 0) this.#warn(`the partitions of ${changed.join(', ')} ${until}`);
     if (changed.length === 0 || others.length > 0) return undefined;

@@ -811,7 +811,7 @@ describe('administration', () => {
     ];
     await pass(11, ...consumers);
     const renamed = expect.stringContaining('receives no more messages: subscribe to new');
-    expect(cluster.warnings).toEqual([expect.stringContaining('add "new=2" to kafka.partitions'), renamed]);
+    expect(cluster.warnings).toEqual([expect.stringContaining('set kafka.topics.new.partitions = 2'), renamed]);
     const report = () => cluster.finish(admin().describe({ groupId: 'lake' }));
     expect(await report()).toMatchObject({ warnings: [renamed] });
     cluster.streams.shift();

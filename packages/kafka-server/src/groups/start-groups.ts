@@ -83,7 +83,7 @@ const renameWarnings = (all: readonly Topic[]): string[] =>
   all.flatMap((topic) => {
     const successor = successorOf(topic, all);
     if (topic.partitions === 1 || successor?.partitions !== 1) return [];
-    return `the stream ${successor.name} has one partition, but replaces ${topic.name}, which has ${topic.partitions}: add "${successor.name}=${topic.partitions}" to kafka.partitions, and restart`;
+    return `the stream ${successor.name} has one partition, but replaces ${topic.name}, which has ${topic.partitions}: set kafka.topics.${successor.name}.partitions = ${topic.partitions}, and restart`;
   });
 
 function samplesOf({ groupId: group, members, partitions }: GroupReport): KafkaStats['groups'][number] {

@@ -100,7 +100,7 @@ const keepAlive: Option = (value, { settings }) => {
   const seconds = firstWord(value);
   if (!/^\d+$/.test(seconds) || Number(seconds) > 65_535)
     return 'is skipped: it must be a number of seconds up to 65535';
-  settings.set('keep_alive_seconds', Math.max(Number(seconds), 5)); // Mosquitto also raises values below 5
+  settings.set('keep_alive', `${Math.max(Number(seconds), 5)}s`); // Mosquitto also raises values below 5
   return undefined;
 };
 

@@ -115,7 +115,7 @@ function withTimeout<Http extends Pick<HttpAuthOptions, 'timeoutMs'>>(
   if (timeoutMs <= timeoutMsMax || timeoutMs > TIMEOUT_MS_MAX) return http;
   logger.warn(
     { timeoutMs, used: timeoutMsMax },
-    `${setting}.timeout_ms exceeds the time that a client waits for a response: set it to the effective value`,
+    `${setting}.timeout exceeds the time that a client waits for a response: set it to the effective value`,
   );
   return { ...http, timeoutMs: timeoutMsMax };
 }

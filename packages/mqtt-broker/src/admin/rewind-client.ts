@@ -15,7 +15,6 @@ import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { MessageShards } from '../log/message-shards.js';
 import type { Stream, StreamShards } from '../log/stream-shards.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
-import { quoteTopic } from '../protocol/config-entry-parser.js';
 import { expiryNow } from '../protocol/outgoing-message.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { ActiveSubscription, FilterIndex, Session } from '../session/session.js';
@@ -192,16 +191,15 @@ function streamsOf({ record, target }: ActiveSubscription, streams: StreamShards
     return [];
   }
   const overlapping = streams.overlapping(target.filter);
-  const advice = `To store them from now on, add ${JSON.stringify(`NAME ${quoteTopic(target.filter)}`)}`;
+  const advice = `To store them from now on, set streams.NAME.filter = ${JSON.stringify(target.filter)}`;
   const former = streams
     .formerOf(target.filter)
     .filter(({ shard }) => !overlapping.some((active) => active.shard === shard))
     .map(({ shard, label }) => ({ shard, name: label.replace(/\..*/, ''), sinceMs: 0, isFormer: true }));
   const result = former.length === 0 ? 'is not rewound' : 'is rewound only in former streams';
-  if (overlapping.length === 0)
-    warnings.add(`${quoted} ${result}: no stream stores its topics. ${advice} to mqtt.topics.streams.`);
+  if (overlapping.length === 0) warnings.add(`${quoted} ${result}: no stream stores its topics. ${advice}.`);
   else if (streams.covering(target.filter) === undefined)
-    warnings.add(`${quoted} also matches topics without a stream. To store them, extend mqtt.topics.streams.`);
+    warnings.add(`${quoted} also matches topics without a stream. To store them, add or widen a stream.`);
   return [...former, ...overlapping].map((stream: RewindableStream) => ({ filter, since, stream }));
 }
 

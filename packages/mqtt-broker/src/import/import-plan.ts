@@ -122,7 +122,7 @@ const TOPICS_SAMPLED = 16;
 
 function noteChanges(session: SelectedSession, { source, engine }: SelectionDeps, changed: Findings): void {
   const { clientId, entries, subscriptions, isShortened } = session;
-  const limit = `${engine.sessionExpirySecondsMax} seconds (mqtt.limits.session_expiry_max_seconds)`;
+  const limit = `${engine.sessionExpirySecondsMax} seconds (mqtt.limits.session_expiry_max)`;
   if (isShortened) changed.add('session', `the time offline is limited to ${limit}`, clientId);
   if (isBridge(clientId)) return;
   const step = Math.ceil(entries.length / TOPICS_SAMPLED);
@@ -140,7 +140,7 @@ function checkRetention(bytes: number, engine: ResolvedEngineOptions): void {
   if (bytes <= retentionBytes) return;
   throw new MqttError(
     'INVALID_OPTION',
-    `the queued messages take ${bytes} bytes, and retention would delete all but ${retentionBytes}: raise journal.retention_bytes or journal.retention_total_bytes`,
+    `the queued messages take ${bytes} bytes, and retention would delete all but ${retentionBytes}: raise journal.retention_size or journal.retention_total_size`,
   );
 }
 
@@ -155,7 +155,7 @@ function selectRetained(deps: SelectionDeps, inbound: readonly number[], skipped
     let problem = topicName.startsWith('$SYS/') ? 'a $SYS topic of the other broker' : messages.problem(number);
     if (selected.length >= engine.retainedMessagesMax) problem ??= 'over the limit (mqtt.limits.max_retained_messages)';
     if (bytes + messages.bytes(number) > engine.retainedBytesMax)
-      problem ??= 'over the limit (mqtt.limits.max_retained_bytes)';
+      problem ??= 'over the limit (mqtt.limits.max_retained_size)';
     if (problem !== undefined) return skipped.add('retained message', problem, topicName);
     selected.push(number);
     bytes += messages.bytes(number);

@@ -67,7 +67,7 @@ function findProblem({ clientId, expiresAtMs }: SourceSession, deps: SelectionDe
   const { engine, bridges, nowMs } = deps;
   if (bridges.has(clientId)) return undefined;
   if (expiresAtMs <= nowMs) return 'expired';
-  if (engine.sessionExpirySecondsMax === 0) return 'mqtt.limits.session_expiry_max_seconds is 0';
+  if (engine.sessionExpirySecondsMax === 0) return 'mqtt.limits.session_expiry_max is 0';
   if (clientId === '' || clientId.includes('\0') || !clientId.isWellFormed()) return 'the client id is not valid UTF-8';
   if (isBridge(clientId)) return 'the client id is reserved for bridges';
   const bytesMax = DEFAULT_REQUEST_LIMITS.keyBytesMax - sessionsPrefix(engine.tenant).length;

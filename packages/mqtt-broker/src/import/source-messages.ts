@@ -78,7 +78,7 @@ function findProblem(message: SourceMessage, limits: MessageLimits, nowMs: numbe
   const invalid = checkTopicName(topicName, limits.topics);
   if (invalid !== undefined) return invalid.why;
   if (Buffer.byteLength(topicName) + bodyBytes > limits.packetBytesMax)
-    return `larger than ${limits.packetBytesMax} bytes (mqtt.limits.max_packet_bytes)`;
+    return `larger than ${limits.packetBytesMax} bytes (mqtt.limits.max_packet_size)`;
   if (storedBytes(message) > STORAGE_LIMITS.recordBytesMax)
     return `larger than the ${STORAGE_LIMITS.recordBytesMax} bytes that can be stored`;
   try {

@@ -38,7 +38,7 @@ export interface OptionDocs {
    */
   packetNodeBytesMax: unknown;
   /**
-   * Maximum size of a CONNECT, in bytes, capped by max_packet_bytes. A client that sends a larger one is
+   * Maximum size of a CONNECT in bytes, capped by max_packet_size. A client that sends a larger one is
    * disconnected. Default: 65,536. Range: 1,024 to 268,435,456.
    */
   connectPacketBytesMax: unknown;
@@ -75,8 +75,9 @@ export interface OptionDocs {
    */
   keepAliveSecondsMax: unknown;
   /**
-   * Idle seconds after which the server probes a client with keep alive 0, and disconnects it if its host does not
-   * respond; 0 disables probing. Clients with a keep alive are not probed. Default: 3,600. Range: 0 to 32,767.
+   * Idle time in seconds after which the server probes a client with keep alive 0, and disconnects it if its host
+   * does not respond; 0 disables probing. Clients with a keep alive are not probed. Default: 3,600. Range: 0 to
+   * 32,767.
    */
   idleProbeSeconds: unknown;
   /** Maximum number of topic aliases that an MQTT 5 client may bind. Default: 32. Range: 0 to 65,535. */
@@ -101,7 +102,7 @@ export interface OptionDocs {
    */
   outboxHighWaterBytes: unknown;
   /**
-   * Bytes of QoS 0 messages queued for one client whose socket is full, capped by max_node_queued_bytes. Further
+   * Bytes of QoS 0 messages queued for one client whose socket is full, capped by max_node_queued_size. Further
    * messages are dropped and counted until the client has caught up. Default: 16,777,216.
    */
   burstBytesMax: unknown;
@@ -118,7 +119,7 @@ export interface OptionDocs {
   /** Timeout for flushing the remaining output on close, in milliseconds. Default: 2,000. Range: 1 to 3,600,000. */
   lingerMs: unknown;
   /**
-   * Maximum disconnects of one client id within window_ms. One more bans the client id; 0 disables this. Default:
+   * Maximum disconnects of one client id within the window. One more bans the client id; 0 disables this. Default:
    * 0. Range: 0 to 1,000,000.
    */
   disconnectsMax: unknown;
@@ -193,10 +194,7 @@ export interface OptionDocs {
    * Default: 1,073,741,824.
    */
   retainedBytesMax: unknown;
-  /**
-   * Age at which a retained message is removed, in seconds since it was published; 0 means never. Default: 0.
-   * Range: 0 to 4,294,967,295.
-   */
+  /** Age at which a retained message is removed, in seconds; 0 means never. Default: 0. Range: 0 to 4,294,967,295. */
   retainedAgeSecondsMax: unknown;
   /** Maximum time that an offline session is retained, in seconds. Default: 604,800. Range: 0 to 4,294,967,295. */
   sessionExpirySecondsMax: unknown;
@@ -226,8 +224,8 @@ export interface OptionDocs {
    */
   messageRetentionTotalBytes: unknown;
   /**
-   * One sixteenth of the limit on queued messages, so 1 GiB retains 16 GiB. Prefer journal.retention_total_bytes.
-   * If both are set, the lower limit applies. 0 means no limit. Default: 0.
+   * One sixteenth of the limit on queued messages, so 1 GiB retains 16 GiB. Prefer journal.retention_total_size. If
+   * both are set, the lower limit applies. 0 means no limit. Default: 0.
    */
   messageRetentionBytes: unknown;
   /**

@@ -102,7 +102,7 @@ export const CONNECTION_OPTIONS = {
    */
   connectPacketBytesMax: {
     description:
-      'Maximum size of a CONNECT, in bytes, capped by max_packet_bytes. A client that sends a larger one is ' +
+      'Maximum size of a CONNECT in bytes, capped by max_packet_size. A client that sends a larger one is ' +
       'disconnected.',
     setting: 'mqtt.limits.max_connect_packet_bytes',
     standard: 64 * KiB,
@@ -184,7 +184,7 @@ export const CONNECTION_OPTIONS = {
   /** Default 3,600, which lets a radio sleep. The upper bound is the Linux limit for TCP_KEEPIDLE. */
   idleProbeSeconds: {
     description:
-      'Idle seconds after which the server probes a client with keep alive 0, and disconnects it if its host does ' +
+      'Idle time in seconds after which the server probes a client with keep alive 0, and disconnects it if its host does ' +
       'not respond; 0 disables probing. Clients with a keep alive are not probed.',
     setting: 'mqtt.limits.idle_probe_seconds',
     changes: 'on reload',
@@ -242,7 +242,7 @@ export const CONNECTION_OPTIONS = {
   /** Default 16 MiB, which fits the birth messages of a large Sparkplug plant, or several images. */
   burstBytesMax: {
     description:
-      'Bytes of QoS 0 messages queued for one client whose socket is full, capped by max_node_queued_bytes. Further ' +
+      'Bytes of QoS 0 messages queued for one client whose socket is full, capped by max_node_queued_size. Further ' +
       'messages are dropped and counted until the client has caught up.',
     setting: 'mqtt.limits.max_burst_bytes',
     changes: 'on reload',
@@ -284,7 +284,8 @@ export const CONNECTION_OPTIONS = {
 export const FLAPPING_OPTIONS = {
   /** Default 0, because a script that connects once a second with a fixed client id is legitimate. */
   disconnectsMax: {
-    description: 'Maximum disconnects of one client id within window_ms. One more bans the client id; 0 disables this.',
+    description:
+      'Maximum disconnects of one client id within the window. One more bans the client id; 0 disables this.',
     setting: 'mqtt.flapping.max_disconnects',
     standard: 0,
     low: 0,
@@ -505,7 +506,7 @@ export const SESSION_OPTIONS = {
    * precedence.
    */
   retainedAgeSecondsMax: {
-    description: 'Age at which a retained message is removed, in seconds since it was published; 0 means never.',
+    description: 'Age at which a retained message is removed, in seconds; 0 means never.',
     setting: 'mqtt.limits.retained_max_age_seconds',
     standard: 0,
     low: 0,
@@ -581,7 +582,7 @@ export const SESSION_OPTIONS = {
   /** Default 0. With `messageShards`, it is the limit of each shard. */
   messageRetentionBytes: {
     description:
-      'One sixteenth of the limit on queued messages, so 1 GiB retains 16 GiB. Prefer journal.retention_total_bytes. ' +
+      'One sixteenth of the limit on queued messages, so 1 GiB retains 16 GiB. Prefer journal.retention_total_size. ' +
       'If both are set, the lower limit applies. 0 means no limit.',
     setting: 'journal.retention_bytes',
     standard: 0,

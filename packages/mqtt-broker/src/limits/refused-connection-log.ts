@@ -9,7 +9,7 @@ export interface RefusalLog {
 
 /** Returns the log message for a connection whose `step` did not complete within the connect timeout. */
 export const connectTimedOut = (step: string): string =>
-  `a client was closed: ${step} was not complete in time. For slow links, raise mqtt.limits.connect_timeout_ms`;
+  `a client was closed: ${step} was not complete in time. For slow links, raise mqtt.limits.connect_timeout`;
 
 const PREFIX = 'a client was refused: ';
 

@@ -2,7 +2,7 @@
 // for example `redis telemetry/#`.
 //
 //   - The first matching rule applies. Use `default` as the storage to define an exception.
-//   - The topics of a stream use the stream's `store=` option instead.
+//   - The topics of a stream use the stream's `store` option instead.
 //   - All rules for a storage share one message shard, so queued messages remain readable when rules change.
 
 import { type EntrySyntax, quoteTopic, readEntry, type Warn, warnOfShadowed } from '../protocol/config-entry-parser.js';

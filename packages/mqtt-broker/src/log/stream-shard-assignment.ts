@@ -118,7 +118,7 @@ export async function openSlots(holders: readonly SlotHolder[], deps: SlotDeps):
     labels.map(async (label, slot) => {
       if (label === vacantLabel(slot) && inStorage[slot] === undefined)
         deps.warn?.(
-          `the stream in slot ${slot} of ${prefix} is gone, as it is when a stream with store=memory is removed`,
+          `the stream in slot ${slot} of ${prefix} is gone, as it is when a stream with store = "memory" is removed`,
         );
       const holder = holders.find((one) => labelOf(one) === label);
       const open = () => openSlot({ label, id: `${prefix}${slot}-${label}`, config: holder?.config }, deps);
@@ -192,7 +192,7 @@ async function openSlot(
     const exists = async () => (await storage.listShards(id)).includes(id as ShardId);
     const isOnDisk = async () => (await exists()) && !isInMemory((await storage.describeShard(id as ShardId)).config);
     if (config !== undefined && isInMemory(config) && (await isOnDisk())) {
-      warn?.(`the stream ${name} stays on disk, where it may have queued messages: rename it to use store=memory`);
+      warn?.(`the stream ${name} stays on disk, where it may have queued messages: rename it to use store = "memory"`);
       const { durability: _memory, ...onDisk } = config;
       await storage.createShard(id, onDisk);
     } else if (config !== undefined) await storage.createShard(id, config);

@@ -173,7 +173,7 @@ class QuicTransport extends StreamTransport {
     const before = this.#packetsReceived;
     this.#timer = this.#clock.setTimer(intervalMs, () => {
       if (this.#packetsReceived > before) this.#probe(intervalMs);
-      else this.#duplex.destroy(closedBecause('no response within mqtt.limits.idle_probe_seconds'));
+      else this.#duplex.destroy(closedBecause('no response within mqtt.limits.idle_probe'));
     });
   }
 

@@ -111,7 +111,7 @@ export class SocketAcceptor {
     const { clock, timeoutMs } = this.#options;
     let read: Buffer = Buffer.alloc(0);
     const timer = clock.setTimer(timeoutMs, () =>
-      this.#refuse(socket, 'it did not arrive in time (mqtt.limits.connect_timeout_ms)'),
+      this.#refuse(socket, 'it did not arrive in time (mqtt.limits.connect_timeout)'),
     );
     const onReadable = (): void => {
       for (let chunk = take(socket); chunk !== undefined; chunk = take(socket)) {

@@ -68,7 +68,7 @@ const bridge = z.strictObject({
   ),
   max_age: setting(duration.optional(), {
     description:
-      'Messages older than this are dropped instead of sent, for example 90s, 10m, 24h or 7d. journal.retention_ms always applies too.',
+      'Messages older than this are dropped instead of sent, for example 90s, 10m, 24h or 7d. journal.retention always applies too.',
     defaultText: 'none; all queued messages are sent',
   }),
   published_at: setting(

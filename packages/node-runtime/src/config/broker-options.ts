@@ -52,7 +52,7 @@ export const BROKER_OPTIONS = {
       low: 1024,
       high: 268435456,
       sentence:
-        'Maximum size of a CONNECT, in bytes, capped by max_packet_bytes. A client that sends a larger one is disconnected.',
+        'Maximum size of a CONNECT in bytes, capped by max_packet_size. A client that sends a larger one is disconnected.',
     },
     max_connections: {
       standard: 100000,
@@ -105,7 +105,7 @@ export const BROKER_OPTIONS = {
       low: 0,
       high: 32767,
       sentence:
-        'Idle seconds after which the server probes a client with keep alive 0, and disconnects it if its host does not respond; 0 disables probing. Clients with a keep alive are not probed.',
+        'Idle time in seconds after which the server probes a client with keep alive 0, and disconnects it if its host does not respond; 0 disables probing. Clients with a keep alive are not probed.',
     },
     max_inbound_topic_aliases: {
       standard: 32,
@@ -130,7 +130,7 @@ export const BROKER_OPTIONS = {
       low: 0,
       high: 9007199254740991,
       sentence:
-        'Bytes of QoS 0 messages queued for one client whose socket is full, capped by max_node_queued_bytes. Further messages are dropped and counted until the client has caught up.',
+        'Bytes of QoS 0 messages queued for one client whose socket is full, capped by max_node_queued_size. Further messages are dropped and counted until the client has caught up.',
     },
     max_burst_ms: {
       standard: 10000,
@@ -222,7 +222,7 @@ export const BROKER_OPTIONS = {
       standard: 0,
       low: 0,
       high: 4294967295,
-      sentence: 'Age at which a retained message is removed, in seconds since it was published; 0 means never.',
+      sentence: 'Age at which a retained message is removed, in seconds; 0 means never.',
     },
     session_expiry_max_seconds: {
       standard: 604800,
@@ -236,7 +236,7 @@ export const BROKER_OPTIONS = {
       standard: 0,
       low: 0,
       high: 1000000,
-      sentence: 'Maximum disconnects of one client id within window_ms. One more bans the client id; 0 disables this.',
+      sentence: 'Maximum disconnects of one client id within the window. One more bans the client id; 0 disables this.',
     },
     window_ms: {
       standard: 60000,
@@ -307,7 +307,7 @@ export const BROKER_OPTIONS = {
       low: 0,
       high: 9007199254740991,
       sentence:
-        'One sixteenth of the limit on queued messages, so 1 GiB retains 16 GiB. Prefer journal.retention_total_bytes. If both are set, the lower limit applies. 0 means no limit.',
+        'One sixteenth of the limit on queued messages, so 1 GiB retains 16 GiB. Prefer journal.retention_total_size. If both are set, the lower limit applies. 0 means no limit.',
     },
   },
 } as const;

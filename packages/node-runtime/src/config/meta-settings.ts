@@ -68,11 +68,11 @@ export const meta = z
     ),
     heartbeat_ms: setting(
       z.int().min(10).max(10_000).prefault(100),
-      'The heartbeat interval of the Raft leader, in milliseconds. An idle leader waits up to 2.5 times as long, but less than half of election_ms.',
+      'The heartbeat interval of the Raft leader, in milliseconds. An idle leader waits up to 2.5 times as long, but less than half of meta.election.',
     ),
     election_ms: setting(
       z.int().min(50).max(60_000).prefault(600),
-      'The Raft election timeout, in milliseconds. The actual timeout is random, between this value and twice this value. Must be at least four times heartbeat_ms.',
+      'The Raft election timeout, in milliseconds. The actual timeout is random, between this value and twice this value. Must be at least four times meta.heartbeat.',
     ),
     disk_reserve_bytes: setting(
       z

@@ -56,7 +56,7 @@ const http = z
     ),
     timeout_ms: setting(
       z.int().min(1).max(60_000).prefault(5000),
-      'The request timeout in milliseconds, capped at 15,000. If it expires, the connection is refused.',
+      'The request timeout, capped at 15s. If it expires, the connection is refused.',
     ),
     cache_ms: setting(
       z.int().min(0).max(HOUR_MS).prefault(0),
@@ -151,7 +151,7 @@ const httpAuthorizer = z
     ),
     timeout_ms: setting(
       z.int().min(1).max(60_000).prefault(2000),
-      'The request timeout in milliseconds, capped at 5,000. If no attempt succeeds, the message is not accepted and the client must retry.',
+      'The request timeout, capped at 5s. If no attempt succeeds, the message is not accepted and the client must retry.',
     ),
     cache_ms: setting(
       z.int().min(0).max(HOUR_MS).prefault(10_000),

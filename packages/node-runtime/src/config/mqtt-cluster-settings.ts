@@ -22,7 +22,7 @@ export const cluster = z
     ),
     drain_seconds: setting(
       z.int().min(0).max(3600).prefault(10),
-      'The time over which a draining node disconnects its clients, in seconds, at a rate of at least 100 per second. A shutdown shortens this time and the drain delay if needed to meet shutdown.deadline_ms.',
+      'The time over which a draining node disconnects its clients, in seconds, at a rate of at least 100 per second. A shutdown shortens this time and the drain delay if needed to meet shutdown.deadline.',
     ),
     redirect: setting(z.string().min(1, 'must not be empty').optional(), {
       description:

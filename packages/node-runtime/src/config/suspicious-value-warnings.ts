@@ -1,4 +1,4 @@
-// Warns about string settings that look like a mistake, because values are used literally. A warning never quotes the
+// Warns about settings that look like a mistake, because values are used literally. A warning never quotes the
 // value, which may be a secret.
 
 import { oddCharacterIn } from '@robustmq/stdx/lookalike-characters';
@@ -9,7 +9,9 @@ import type { Assignment } from './setting-assignment.js';
 /** Matches `${NAME}` anywhere, or `$NAME` as the whole value or at the start of a path. */
 const VARIABLE = /\$\{[A-Z][A-Z\d_]+\}|^\$[A-Z][A-Z\d_]+(?:\/|$)/;
 
-export function literalValueWarning({ path, value, origin }: Assignment): string | undefined {
+export function literalValueWarning({ path, value, origin, form }: Assignment): string | undefined {
+  if (form === 'current' && path.join('.') === 'journal.retention_bytes' && value !== 0)
+    return `${origin}: journal.retention_size retains 16 times its value. To limit the total, set journal.retention_total_size instead`;
   const why = [value]
     .flat()
     .map((text) => (typeof text === 'string' ? mistakeIn(text, path) : undefined))

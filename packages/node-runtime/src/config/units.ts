@@ -54,7 +54,7 @@ export const declaredNames = (name: string): string[] =>
   );
 
 /** Returns the value that users write, in the largest unit that is exact. Other settings keep their value. */
-export function publicValue(declaredName: string, value: unknown): unknown {
+export function publicValue<Value>(declaredName: string, value: Value): Value | string {
   const unit = unitOf(declaredName);
   if (unit === undefined || typeof value !== 'number') return value;
   const { symbols, zero } = QUANTITIES[unit.quantity];

@@ -139,6 +139,6 @@ function remedyFor({ component }: Outage, { journal }: ClusterTopology, node: nu
   if (others === 0) return `Add a journal node first${factor === 1 ? `, and run ${command}` : ''}.`;
   if (factor === 1) return `It has their only replica: run ${command} first.`;
   if (journal.sets.some(({ isRelaxed }) => isRelaxed))
-    return 'It has the only replica of streams with store=relaxed: remove those streams first.';
+    return 'It has the only replica of streams with store = "relaxed": remove those streams first.';
   return `Add a journal node first, or run ${command}.`;
 }

@@ -155,7 +155,7 @@ it.each<[keyof typeof CHECKS, Shape, RegExp]>([
   ['stop', { closed: '1' }, /^time: .*unavailable/],
   ['stop', { closed: '12' }, /^time: .*being copied/],
   ['stop', { open: '1', isRelaxed: true }, /^safe/],
-  ['removal', { open: '1', isRelaxed: true }, /^reconfiguration: .*store=relaxed/],
+  ['removal', { open: '1', isRelaxed: true }, /^reconfiguration: .*store = "relaxed"/],
   ['stop', { targetFactor: 3 }, /^safe/],
   ['stop', { targetFactor: 1 }, /^time: .*lowered to 1/],
   ['removal', { targetFactor: 1, open: '2', closed: '123' }, /^time: .*lowered to 1/],

@@ -160,7 +160,7 @@ export function describeBackupProblem({ last, problem }: BackupReport, nowMs: nu
   if (problem === 'failed') return ['the last backup failed'];
   if (problem === undefined || last === undefined) return [];
   const age = formatAge(nowMs - last.createdMs);
-  return [`no backup has succeeded for ${age}. Check the backup job, or raise backup.max_age_ms`];
+  return [`no backup has succeeded for ${age}. Check the backup job, or raise backup.max_age`];
 }
 
 /** Formats the local time, with the date unless it is today. */

@@ -113,7 +113,7 @@ export async function startBridgeRole(
     return { all: [], reports: async () => [], orphanedQueues, [Symbol.asyncDispose]: async () => {} };
   if (config.journal.retention_bytes === 0 && config.journal.retention_total_bytes === 0)
     log.warn(
-      'messages for a bridge whose target is unreachable are queued on disk without a size limit: set journal.retention_total_bytes below the size of the disk',
+      'messages for a bridge whose target is unreachable are queued on disk without a size limit: set journal.retention_total_size below the size of the disk',
     );
   const { registerBridgeMetrics, startBridges } = await import('@robustmq/bridges');
   // The peers of a cluster's first bridge add its dead-letter stream within a second, unless another change is pending.

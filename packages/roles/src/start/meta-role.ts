@@ -124,7 +124,7 @@ function membersOf(meta: MetaService): Omit<MetadataStatus, 'offline'> {
 
 /** Returns the error for a single node that is low on disk. The remaining startup steps need to write. */
 function noSpace({ config }: Node, meta: MetaService): MetaError {
-  const setting = 'meta.disk_reserve_bytes';
+  const setting = 'meta.disk_reserve_size';
   const reserveMiB = Math.ceil(config.meta.disk_reserve_bytes / MiB);
   const advice = `Free disk space: startup needs more than ${reserveMiB} MiB (${setting}). To start read-only, lower ${setting}`;
   return new MetaError('NO_SPACE', `${meta.warnings().join(' ')} ${advice}`);

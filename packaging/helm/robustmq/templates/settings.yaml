@@ -23,8 +23,6 @@
 {{- $_ := set $peers (toString (int $id)) (printf "%s-%d.%s-nodes:1228" $meta.name $pod $name) }}
 {{- end }}
 {{- $defaults := dict "grpc" (dict "bind" "0.0.0.0:1228") "http" (dict "bind" "0.0.0.0:8080") "meta" (dict "peers" $peers) }}
-{{- /* A pod waits for its peers without restarting. */}}
-{{- $_ := set $defaults "start" (dict "deadline_ms" 3600000) }}
 {{- if $meta.role }}
 {{- /* The server's default depends on the number of metadata nodes. */}}
 {{- $_ := set $defaults "journal" (dict "replication_factor" (ternary 3 1 (gt (len $split.journal.nodeIds) 1))) }}
@@ -38,6 +36,8 @@ data:
   {{- range $set := $sets }}
   {{- /* JSON has turned the integers in $set.Values into floats, so use the original settings. */}}
   {{- $shared := mergeOverwrite (deepCopy $defaults) (deepCopy $.Values.settings) (deepCopy (dig .role "settings" dict $split)) }}
+  {{- /* A pod waits for its peers without restarting. During an upgrade, the preStop hook of a 0.5.0 pod reads this file, so it gets the earlier name. */}}
+  {{- if not (hasKey ($shared.start | default dict) "deadline") }}{{ $_ := merge $shared (dict "start" (dict "deadline_ms" 3600000)) }}{{ end }}
   {{- range $pod, $id := .Values.nodeIds }}
   {{- $own := dict "node_id" (int $id) }}
   {{- if and (eq $set.name $meta.name) (not (has (int $id) $founders)) }}{{ $_ := set $own "meta" (dict "join" true) }}{{ end }}

@@ -109,7 +109,7 @@ export type NodeSummary = z.infer<typeof NodeSummary>;
 export const BackupStatus = z.object({
   status: z
     .enum(['neverBackedUp', 'upToDate', 'failed', 'overdue'])
-    .describe('`overdue`: the last backup is older than `backup.max_age_ms`.'),
+    .describe('`overdue`: the last backup is older than `backup.max_age`.'),
   lastSuccess: z
     .object({
       name: z.string(),

@@ -45,7 +45,7 @@ export type PendingStreamChange = z.infer<typeof PendingStreamChange>;
 export const StreamList = listOf(Stream).extend({
   pendingConfigChanges: z
     .array(PendingStreamChange)
-    .describe('Changes to mqtt.topics.streams that are not in effect yet.'),
+    .describe('Changes to the configured streams that are not in effect yet.'),
   unreachableNodes,
 });
 export type StreamList = z.infer<typeof StreamList>;
