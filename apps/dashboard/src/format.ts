@@ -81,12 +81,16 @@ export function ago(time: Time, nowMs: number): string {
   return ageMs < 1500 ? 'just now' : `${duration(ageMs)} ago`;
 }
 
+/** The prefix of a count that may be an upper bound. */
+export const upTo = (isExact: boolean | undefined): string => (isExact ? '' : 'up to ');
+
 export function describeClientState({
   deliveryState: state,
   queuedMessages,
-}: Pick<ClientSummary, 'deliveryState' | 'queuedMessages'>): string {
+  queuedMessagesIsExact,
+}: Pick<ClientSummary, 'deliveryState' | 'queuedMessages' | 'queuedMessagesIsExact'>): string {
   if (state === 'droppingMessages') return 'dropping messages';
-  return queuedMessages > 0 ? `${state}, ${formatInteger(queuedMessages)} queued` : state;
+  return queuedMessages > 0 ? `${state}, ${upTo(queuedMessagesIsExact)}${formatInteger(queuedMessages)} queued` : state;
 }
 
 /** The server words a warning for a terminal, in lower case and without a full stop. */

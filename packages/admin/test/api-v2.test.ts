@@ -152,6 +152,7 @@ it('reads a session by the id of its client', async () => {
     sessionNodeId: 2,
     connected: true,
     queuedMessages: 0,
+    queuedMessagesIsExact: true,
     sessionExpirySeconds: 86_400,
     subscriptions: ['all/#', 'own/1'].map((topicFilter) => ({ topicFilter, qos: 1, noLocal: false })),
     unreachableNodes: [],

@@ -266,6 +266,22 @@ it('a stream that starts again at offset 0 is recorded, even if it grows at once
   expect(await respond(await resume('c'))).toBe(5);
 });
 
+it('a queue among others is counted exactly, and is marked as an upper bound if there is no time to read it', async () => {
+  await start();
+  for (const id of ['a', 'b']) await offline(id, id);
+  await publish(3, ['a', 'b', 'b']);
+  const { admin } = test.broker;
+  const [one, all, hurried] = await Promise.all([
+    admin.client('a', 1000),
+    admin.clients({ countMs: 1000 }),
+    admin.client('a', 0),
+    test.idle(),
+  ]);
+  expect(one).toMatchObject({ waiting: 3, isWaitingExact: true });
+  expect(all.clients.filter(({ state }) => state === 'away')).toMatchObject([{ waiting: 3 }, { waiting: 6 }]);
+  expect(hurried).toMatchObject({ waiting: 7, isWaitingExact: false });
+});
+
 it('UNSUBSCRIBE records the unsent messages that no other filter keeps', async () => {
   await start();
   const client = await online('c', ['a/#', 'a/kept'], { properties: { receiveMaximum: 1 } });

@@ -106,7 +106,7 @@ inBrowser('the dashboard', () => {
     server.show('garden');
     const { page } = await open(browser, server.url, { width: 360, theme: 'light' });
     await page.goto(server.url);
-    const label = page.locator('.flow small', { hasText: 'offline, 812 queued' });
+    const label = page.locator('.flow small', { hasText: 'offline, up to 812 queued' });
     expect(await label.evaluate((one) => getComputedStyle(one).backgroundColor)).toBe('rgb(255, 255, 255)');
     await page.context().close();
   });

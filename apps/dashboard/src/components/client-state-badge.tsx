@@ -3,7 +3,11 @@ import type { ClientSummary } from '../data/api-types.js';
 import { describeClientState } from '../format.js';
 
 /** The state of a client, as an icon and a label. The normal state, connected, has no icon. */
-export function State({ client }: { client: Pick<ClientSummary, 'deliveryState' | 'queuedMessages'> }): JSX.Element {
+export function State({
+  client,
+}: {
+  client: Pick<ClientSummary, 'deliveryState' | 'queuedMessages' | 'queuedMessagesIsExact'>;
+}): JSX.Element {
   if (client.deliveryState === 'caughtUp') return <span class="dim">connected</span>;
   const color = client.deliveryState === 'droppingMessages' ? 'lost' : 'wait';
   return <span class={`st ${color} ${color}-t`}>{describeClientState(client)}</span>;

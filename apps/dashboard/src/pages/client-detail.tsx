@@ -13,7 +13,7 @@ import type { Client, EventList, QueuedMessage, Trace } from '../data/api-types.
 import { hasRole } from '../data/login-state.js';
 import { link, navigate } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
-import { duration, formatCompact, plural } from '../format.js';
+import { duration, formatCompact, plural, upTo } from '../format.js';
 
 const REFRESH_MS = 2000;
 const EVENTS_MAX = 20;
@@ -106,9 +106,9 @@ function ClientFacts({ client }: { client: Client }): JSX.Element {
   const keepAlive = keepAliveSeconds ? `, keep alive ${keepAliveSeconds} s` : ', no keep alive';
   const oldest = oldestQueuedMessageAt ? `, the oldest is ${age(oldestQueuedMessageAt)} old` : '';
   const queues = [
-    ...(queuedMessages ? [`${plural(queuedMessages, 'message')}${oldest}`] : []),
-    ...client.subscriptions.flatMap(({ topicFilter, groupQueuedMessages: count }) =>
-      count ? `${plural(count, 'message')} for the group ${topicFilter}` : [],
+    ...(queuedMessages ? [`${upTo(client.queuedMessagesIsExact)}${plural(queuedMessages, 'message')}${oldest}`] : []),
+    ...client.subscriptions.flatMap(({ topicFilter, groupQueuedMessages: count, groupQueuedMessagesIsExact }) =>
+      count ? `${upTo(groupQueuedMessagesIsExact)}${plural(count, 'message')} for the group ${topicFilter}` : [],
     ),
   ];
   return (

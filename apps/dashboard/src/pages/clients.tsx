@@ -9,7 +9,7 @@ import type { ClientList, ClientState, ClientSummary } from '../data/api-types.j
 import { type OverviewState, overview } from '../data/overview.js';
 import { enumParam, link, navigate, route, searchText } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
-import { formatCompact, formatInteger, plural } from '../format.js';
+import { formatCompact, formatInteger, plural, upTo } from '../format.js';
 import { ClientDetail } from './client-detail.js';
 import { FirstSteps } from './overview.js';
 
@@ -248,7 +248,9 @@ function Row({ client, classes, index, isChosen }: RowProps): JSX.Element {
       <td class={classes[6]}>
         <Rate value={client.deliveredPerSecond} />
       </td>
-      <td class={classes[7]}>{queuedMessages ? formatInteger(queuedMessages) : ''}</td>
+      <td class={classes[7]}>
+        {queuedMessages ? upTo(client.queuedMessagesIsExact) + formatInteger(queuedMessages) : ''}
+      </td>
     </tr>
   );
 }

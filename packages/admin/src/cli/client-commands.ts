@@ -163,6 +163,9 @@ export function formatKickResult(clientId: string, found: Reports['clients'] | u
   return isComplete ? `${clientId} was not connected` : `${clientId} is disconnected, if it was connected`;
 }
 
+const countText = (count: number, { isExact }: { readonly isExact: boolean | undefined }): string =>
+  isExact || count === 0 ? String(count) : `up to ${count}`;
+
 function formatClient(client: Client, state = `connected to node ${client.sessionNodeId}`): string[] {
   const {
     protocolVersion,
@@ -176,9 +179,14 @@ function formatClient(client: Client, state = `connected to node ${client.sessio
     : '';
   const session = expiry === 0 ? 'ends with the connection' : `expires ${expiry} s after disconnect`;
   const queues = [
-    ...(queuedMessages === 0 ? [] : [`${queuedMessages} ${queuedMessages === 1 ? 'message' : 'messages'}${oldest}`]),
-    ...client.subscriptions.flatMap(({ topicFilter, groupQueuedMessages: count }) =>
-      count ? `${count} for the group ${topicFilter}` : [],
+    ...(queuedMessages === 0
+      ? []
+      : [
+          `${countText(queuedMessages, { isExact: client.queuedMessagesIsExact })} ${queuedMessages === 1 ? 'message' : 'messages'}${oldest}`,
+        ]),
+    ...client.subscriptions.flatMap(
+      ({ topicFilter, groupQueuedMessages: count, groupQueuedMessagesIsExact: isExact }) =>
+        count ? `${countText(count, { isExact })} for the group ${topicFilter}` : [],
     ),
   ];
   const will = client.willMessage;

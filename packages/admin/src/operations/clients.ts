@@ -101,7 +101,7 @@ export const getClient = defineOperation({
     const { expirySeconds, keepAliveS, oldestMs, subscriptions, will } = client;
     const names = subscriptions.map(({ filter }) => filter).filter((filter) => filter.startsWith('$share/'));
     const groups = await findShareGroups({ names, budgetMs: GROUP_COUNT_MS_MAX }, cluster);
-    const backlogs = new Map(groups?.map(({ name, messages }) => [name, messages]));
+    const backlogs = new Map(groups?.map((group) => [group.name, group]));
     return {
       ...toSummary(client, node),
       keepAliveSeconds: keepAliveS,
@@ -111,7 +111,8 @@ export const getClient = defineOperation({
         topicFilter: filter,
         qos,
         noLocal,
-        groupQueuedMessages: backlogs.get(filter),
+        groupQueuedMessages: backlogs.get(filter)?.messages,
+        groupQueuedMessagesIsExact: backlogs.get(filter)?.isExact,
       })),
       willMessage: will && { ...will, payload: caller.role === 'view' ? undefined : fromPeerPayload(will.payload) },
       recentEvents: events.items,
@@ -289,6 +290,7 @@ function toSummary(client: QueryResult<'clients'>['clients'][number], node: numb
     protocolVersion: client.mqtt,
     [connected ? 'connectedAt' : 'disconnectedAt']: toTimestamp(client.sinceMs),
     queuedMessages: client.waiting,
+    queuedMessagesIsExact: client.isWaitingExact ?? client.waiting === 0,
     publishedPerSecond: client.in,
     deliveredPerSecond: client.out,
   };

@@ -343,7 +343,7 @@ async function explainNoMessages(
   return {
     message: {
       delivered: `${client} receives the messages published to ${topic}.`,
-      queued: `Delivery to ${client} is delayed: ${reason}${waiting > 0 ? `, and ${plural(waiting, 'message is', 'messages are')} queued for it` : ''}.`,
+      queued: `Delivery to ${client} is delayed: ${reason}${waiting > 0 ? `, and up to ${plural(waiting, 'message is', 'messages are')} queued for it` : ''}.`,
       dropped: `${client} does not receive ${topic}: ${reason}.`,
     }[outcome],
     checks,

@@ -13,6 +13,9 @@ import { brokerOf, type NodeWithHistory, nodeStatus } from './node-status.js';
 import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
 import { describeSilence } from './silent-topics.js';
 
+/** How long a node reads its log to count queues exactly. The dashboard requests the list every few seconds. */
+const QUEUE_COUNT_MS = { one: 400, list: 100 } as const;
+
 /** The maximum size of a payload in the topic tree. */
 const ROW_VALUE_BYTES_MAX = 1024;
 /** The number of busiest topics from which the flow diagram is computed. */
@@ -92,11 +95,15 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
   // Queries that list, disconnect and rewind clients.
   clients: async ({ top, ...query }) => {
     const sorted = top === 'in' ? 'publishes' : top === 'out' ? 'gets' : top;
-    const { total, clients } = await brokerOf(node).admin.clients({ ...query, top: sorted });
+    const { total, clients } = await brokerOf(node).admin.clients({
+      ...query,
+      top: sorted,
+      countMs: QUEUE_COUNT_MS.list,
+    });
     return { total, clients: clients.map(clientRow) };
   },
   client: async ({ id }) => {
-    const found = await brokerOf(node).admin.client(id);
+    const found = await brokerOf(node).admin.client(id, QUEUE_COUNT_MS.one);
     if (found === undefined) return {};
     const { expirySeconds, keepAliveSeconds: keepAliveS, oldestMs, subscriptions, will } = found;
     const left = will && {
@@ -194,7 +201,18 @@ const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
 
 function clientRow(client: ClientReport): QueryResult<'clients'>['clients'][number] {
   const { clientId: id, username: user, version, publishes, gets, state, address, sinceMs, waiting } = client;
-  return { id, user, in: publishes, out: gets, state, address, sinceMs, waiting, mqtt: version && VERSIONS[version] };
+  return {
+    id,
+    user,
+    in: publishes,
+    out: gets,
+    state,
+    address,
+    sinceMs,
+    waiting,
+    isWaitingExact: client.isWaitingExact,
+    mqtt: version && VERSIONS[version],
+  };
 }
 
 const bridgesOf = ({ facts }: NodeWithHistory) => facts.brokerInstance?.bridges;

@@ -49,7 +49,9 @@ const deliveryOutcome = z.enum([
   'nobody',
 ]);
 
-const clientRow = ClientRow.omit({ node: true, say: true }).required({ waiting: true });
+const clientRow = ClientRow.omit({ node: true, say: true })
+  .required({ waiting: true })
+  .extend({ isWaitingExact: z.boolean().optional() });
 
 /** Earlier versions reject a response with an unknown kind, so the request must opt in to each new one. */
 const brokerEvent = ApiEvent.omit({ id: true, node: true, say: true }).extend({

@@ -26,8 +26,8 @@ export const OUTCOMES: Readonly<Record<DeliveryOutcome, { readonly outcome: Outc
 };
 
 /** Describes a client's state. Returns undefined if the client is connected and caught up. */
-export function describeState(state: ClientState, waiting: number): string | undefined {
-  const backlog = waiting > 0 ? `, ${int(waiting)} queued` : '';
+export function describeState(state: ClientState, waiting: number, { isExact = true } = {}): string | undefined {
+  const backlog = waiting > 0 ? `, ${isExact ? '' : 'up to '}${int(waiting)} queued` : '';
   return {
     caughtUp: undefined,
     offline: `offline${backlog}`,

@@ -11,6 +11,9 @@ import { topicMatches } from '../protocol/topic-filter.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import { addressOf } from '../transport/transport.js';
+import { BacklogCounter, type BacklogCounterDeps } from './backlog-counter.js';
+import { recordsIn } from './backlog-estimate.js';
+import { type BacklogSnapshotDeps, replayBacklog, unreadBacklog } from './backlog-snapshots.js';
 
 /**
  * `now`: connected. `away`: offline, with a session. `slow`: connected, with queued messages. `losing`: connected, and
@@ -29,6 +32,8 @@ export interface ClientReport {
   readonly sinceMs: number | undefined;
   /** The number of queued messages. */
   readonly waiting: number;
+  /** Unless this is true, `waiting` is an upper bound, which includes messages of other clients. */
+  readonly isWaitingExact?: boolean;
   /** Messages per second; undefined until the client has been sampled twice. */
   readonly publishes: number | undefined;
   readonly gets: number | undefined;
@@ -54,6 +59,8 @@ export interface ClientsQuery {
   readonly top?: 'publishes' | 'gets' | 'waiting' | undefined;
   /** Pagination cursor for a list sorted by client id: the list starts after this id. */
   readonly after?: string | undefined;
+  /** @internal How long the log may be read to count the queues exactly. Default: it is not read. */
+  readonly countMs?: number | undefined;
   readonly limit: number;
 }
 
@@ -71,12 +78,15 @@ export interface SubscriptionsQuery {
 const LOSING_MS = 10_000;
 
 const FILTERS_MAX = 2_000;
+/** A queue that spans more records of the log is not read. */
+const COUNTED_RECORDS_MAX = 100_000;
 
 export interface ClientStatusQueriesDeps {
   readonly clock: Clock;
   readonly events: EventLog;
   readonly sessions: () => Iterable<Session>;
   readonly replays: Pick<ReplaySubscriptions, 'oldestWaiting'>;
+  readonly log: BacklogSnapshotDeps & BacklogCounterDeps;
 }
 
 export class ClientStatusQueries {
@@ -102,10 +112,38 @@ export class ClientStatusQueries {
       if (after !== undefined && clientId <= after) return;
       first.offer({ clientId, session, amount: top === undefined ? 0 : amountOf(session, top, about) });
     });
-    return { total, clients: first.items.map(({ session }) => reportOf(session, about)) };
+    const counter = this.#counterFor(query.countMs);
+    const clients: ClientReport[] = [];
+    for (const { session } of first.items)
+      clients.push({ ...reportOf(session, about), ...(counter && (await this.#countQueue(session, counter))) });
+    return { total, clients };
   }
 
-  async of(session: Session): Promise<ClientDetails> {
+  #counterFor(budgetMs: number | undefined): BacklogCounter | undefined {
+    return budgetMs === undefined ? undefined : new BacklogCounter(this.#deps.log, budgetMs);
+  }
+
+  /** Counts the unsent messages, including those of replays. Never rejects. */
+  async #countQueue(
+    session: Session,
+    counter: BacklogCounter,
+  ): Promise<Pick<ClientReport, 'waiting' | 'isWaitingExact'>> {
+    const { log } = this.#deps;
+    const inMemory = session.durable === undefined ? session.delivery.waiting.messages : 0;
+    const stored = [
+      ...unreadBacklog(session, log),
+      ...replayBacklog(session, [...session.subscriptions.values()], log),
+    ];
+    const records = stored.reduce((sum, part) => sum + recordsIn(part, log), 0);
+    if (records > COUNTED_RECORDS_MAX) return { waiting: inMemory + records, isWaitingExact: false };
+    const { messages, isExact } = await counter.count({ inMemory, stored });
+    return { waiting: messages, isWaitingExact: isExact };
+  }
+
+  /** See ClientsQuery for `countMs`. */
+  async of(session: Session, countMs?: number): Promise<ClientDetails> {
+    const counter = this.#counterFor(countMs);
+    const counting = counter && this.#countQueue(session, counter);
     const { delivery, expirySeconds, link, subscriptions, will } = session;
     const about = this.#aboutAll();
     const oldest = Promise.all([delivery.oldestWaiting(), this.#deps.replays.oldestWaiting(session)]);
@@ -120,6 +158,7 @@ export class ClientStatusQueries {
       will: will?.will,
       keepAliveSeconds: link?.port.keepAliveSeconds,
       oldestMs: await oldest.then(earliest, () => undefined), // storage may be unavailable
+      ...(await counting),
     };
   }
 
@@ -258,10 +297,12 @@ function stateOf({ clientId, link, delivery }: Session, { losing }: About): Clie
 
 function reportOf(session: Session, about: About): ClientReport {
   const { clientId, username, link, connectMs, offlineSinceMs, delivery } = session;
+  const waiting = delivery.waiting.messages;
   return {
     clientId,
     username,
-    waiting: delivery.waiting.messages,
+    waiting,
+    isWaitingExact: waiting === 0 || session.durable === undefined,
     state: stateOf(session, about),
     address: link && addressOf(link.port.peer),
     version: link?.port.version,

@@ -38,6 +38,7 @@ import type { Session } from '../session/session.js';
 import type { OrphanSessionAdoption } from '../session-lifecycle/migration/orphan-session-adoption.js';
 import type { SilenceWatch } from '../silence/silence-watch.js';
 import { comparePermissions, type PermissionChanges, type PermissionComparison } from './acl-change-preview.js';
+import type { BacklogSnapshotDeps } from './backlog-snapshots.js';
 import { BridgeSessionQueries, type BridgeSessionQueriesDeps } from './bridge-session-queries.js';
 import type { ClientReport } from './client-status-queries.js';
 import {
@@ -49,7 +50,7 @@ import {
 import type { DeletionPreview } from './deletion-preview.js';
 import type { DeletionRecorder } from './deletion-recorder.js';
 import type { OfflineSessions } from './offline-sessions.js';
-import { peekQueue, type QueuePage, type QueueQueriesDeps, type QueueQuery } from './queue-queries.js';
+import { peekQueue, type QueuePage, type QueueQuery } from './queue-queries.js';
 import { RetainedQueries } from './retained-queries.js';
 import type { RewindOptions, RewindResult } from './rewind-client.js';
 import type { ShareGroupAdmin } from './share-group-admin.js';
@@ -62,7 +63,7 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly silence: SilenceWatch;
   readonly retained: RetainedStore;
   readonly dispatcher: Dispatcher;
-  readonly log: QueueQueriesDeps & StreamQueriesDeps;
+  readonly log: BacklogSnapshotDeps & StreamQueriesDeps;
   readonly events: EventLog;
   readonly deletionPreview: DeletionPreview;
   readonly offlineSessions: OfflineSessions;
@@ -178,7 +179,13 @@ export class EngineQueries {
       discards: deps.discards,
     });
     this.streams = new StreamQueries(deps.log);
-    this.#clients = new ClientStatusQueries({ clock, events, replays, sessions: () => sessions.values() });
+    this.#clients = new ClientStatusQueries({
+      clock,
+      events,
+      replays,
+      log: deps.log,
+      sessions: () => sessions.values(),
+    });
   }
 
   /** The shared subscriptions, with their members, backlog and dead letters. */
@@ -225,9 +232,9 @@ export class EngineQueries {
   }
 
   /** @internal Returns undefined if the client has neither a connection nor a session on this broker or a stopped one. */
-  async client(clientId: string): Promise<ClientDetails | undefined> {
+  async client(clientId: string, countMs?: number): Promise<ClientDetails | undefined> {
     const session = this.#deps.sessions.get(clientId) ?? (await this.#deps.adoption.adoptNow(clientId));
-    return session && this.#clients.of(session);
+    return session && this.#clients.of(session, countMs);
   }
 
   /**

@@ -33,6 +33,10 @@ export const ClientSummary = z.object({
   connectedAt: timestamp.optional(),
   disconnectedAt: timestamp.optional(),
   queuedMessages: z.number().describe('The messages that wait to be sent. In-flight messages are not counted.'),
+  queuedMessagesIsExact: z
+    .boolean()
+    .optional()
+    .describe('Unless this is true, `queuedMessages` is an upper bound, which includes messages of other clients.'),
   publishedPerSecond: measuredRate,
   deliveredPerSecond: measuredRate,
 });
@@ -58,6 +62,7 @@ export const Client = ClientSummary.extend({
         .describe(
           'For a shared subscription, the messages that no member has acknowledged. An upper bound if there are very many.',
         ),
+      groupQueuedMessagesIsExact: z.boolean().optional(),
     }),
   ),
   willMessage: z
@@ -76,6 +81,7 @@ const SessionSummary = ClientSummary.pick({
   connected: true,
   disconnectedAt: true,
   queuedMessages: true,
+  queuedMessagesIsExact: true,
 });
 
 export const SessionList = listOf(SessionSummary).extend({ total, unreachableNodes });

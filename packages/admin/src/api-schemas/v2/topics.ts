@@ -101,7 +101,7 @@ export const MessageFlow = z.object({
       clientId: z.string(),
       messagesPerSecond,
       deliveryState: ClientState,
-      queuedMessages: z.number(),
+      queuedMessages: z.number().describe('An upper bound.'),
       droppedWhileOffline: z.boolean().describe('The client is offline, and these messages are not queued for it.'),
     }),
   ),

@@ -17,7 +17,7 @@ const toV1ClientRow = (client: v2.ClientSummary): v1.ClientRow => ({
   address: client.remoteAddress,
   mqtt: client.protocolVersion,
   state: CLIENT_STATES.toPeer[client.deliveryState],
-  say: describeState(client.deliveryState, client.queuedMessages),
+  say: describeState(client.deliveryState, client.queuedMessages, { isExact: client.queuedMessagesIsExact === true }),
   in: client.publishedPerSecond,
   out: client.deliveredPerSecond,
   waiting: client.queuedMessages,
