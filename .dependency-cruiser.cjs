@@ -210,6 +210,7 @@ module.exports = {
       'subscribe',
       'shard-lifecycle',
       'session-lifecycle',
+      'compaction',
       'import',
       'admin',
       'connection',

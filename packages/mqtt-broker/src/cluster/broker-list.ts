@@ -23,10 +23,11 @@ export const BROKER_KEYS = {
 } as const;
 
 /** The level that this broker reports. A release that adds frames or stored formats raises it by one. */
-export const FEATURE_LEVEL = 2;
+export const FEATURE_LEVEL = 3;
 
 /** A feature starts once all brokers report its level. Release 0.4 reports 1, and earlier releases report none. */
 const REQUIRED_LEVELS = {
+  compaction: 3,
   declaredQueues: 2,
   deliveryDetails: 2,
   loginPermissions: 1,

@@ -102,6 +102,8 @@ export interface PeerHandlers {
   onGroupFrame(frame: BrokerFrame, from: PeerConnection): void;
   /** Called with a poll for published topics, or its response. Errors: TypeError, SyntaxError. */
   onActivityFrame(content: Buffer, from: PeerConnection): void;
+  /** Called with a request or response of a compaction round. Errors: TypeError, SyntaxError. */
+  onCompactionFrame(content: Buffer, from: PeerConnection): void;
   /** Called when the membership changes. */
   onChange(): void;
   /** Called several times per second, because an unreachable peer may have become reachable. */
@@ -564,6 +566,7 @@ export class ClusterFacade {
     else if (type === FrameType.areRetained) this.#retainedBarrier.onResponse(content, from);
     else if (type === FrameType.readings) this.peerStats.onFrame(content, from);
     else if (type === FrameType.activity) this.#engine?.onActivityFrame(content, from);
+    else if (type === FrameType.compaction) this.#engine?.onCompactionFrame(content, from);
     else if (type === FrameType.removed) this.#joined.removed();
     else if (type === FrameType.wait || type === FrameType.goOn) this.#onRemoteQueue(frame, from);
     else if (GROUP_FRAMES.includes(type)) this.#engine?.onGroupFrame(frame, from);

@@ -8,6 +8,7 @@ import { allStorages } from '../log/stream-shard-assignment.js';
 import { readQueues } from '../queues/queue-store.js';
 import { SessionRegistry } from '../session-lifecycle/session-registry.js';
 import { createAdminComponents } from './admin-components.js';
+import { createCompaction } from './compaction-components.js';
 import { createConnectComponents } from './connect-components.js';
 import { createDeliveryComponents, type DeliveryComponents } from './delivery-components.js';
 import type { CreateEngineDeps, EngineContext } from './engine-context.js';
@@ -66,7 +67,8 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
   const sessions = createSessionComponents({ ...messagePath, ...queues }, recoveredState);
   const connect = createConnectComponents({ ...messagePath, ...queues, ...sessions });
   const admin = createAdminComponents({ ...messagePath, ...queues, ...sessions, ...connect });
-  const components = { ...messagePath, ...queues, ...sessions, ...connect, ...admin };
+  const compaction = createCompaction({ ...messagePath, ...queues });
+  const components = { ...messagePath, ...queues, ...sessions, ...connect, ...admin, compaction };
 
   await startEngine(recoveredState, {
     ...components,

@@ -94,6 +94,7 @@ export interface EngineComponents {
   readonly delayedStore: DelayedStore;
   readonly adoption: Closable;
   readonly backlogScan: Closable;
+  readonly compaction: Closable;
   readonly sessionStore: SessionStore;
   readonly groups: GroupCoordinator;
   readonly wills: Closable;
@@ -152,6 +153,7 @@ export async function closeEngine(
     () => void finishAppends(), // during a storage outage, retries would block the wills behind them
     () => engine.adoption.close(),
     () => engine.backlogScan.close(),
+    () => engine.compaction.close(),
     () =>
       engine.sessionStore.expedite(clock, () =>
         logger.warn('client disconnects could not be recorded: the metadata does not respond'),

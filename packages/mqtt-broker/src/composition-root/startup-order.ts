@@ -6,6 +6,7 @@ import type { DeletionRecorder } from '../admin/deletion-recorder.js';
 import type { RetentionMonitor } from '../admin/retention-monitor.js';
 import type { ClusterFacade, PeerHandlers } from '../cluster/cluster-facade.js';
 import type { LowWatermarks } from '../cluster/low-watermarks.js';
+import type { LogCompaction } from '../compaction/log-compaction.js';
 import type { DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
 import type { DelayedDuty, DelayedPublisher, StoreIncoming } from '../delayed/delayed-publisher.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
@@ -73,6 +74,7 @@ interface StartupComponents {
   readonly snapshotIfDue: () => Promise<void>;
   readonly retention: RetentionMonitor;
   readonly deletions: DeletionRecorder;
+  readonly compaction: LogCompaction;
   readonly toClose: EngineComponents;
 }
 
@@ -109,6 +111,7 @@ function startCursors(engine: StartupComponents): void {
       if (groups.hasAllCursors) void checkpoints.cleanUp();
       checkpoints.writeIfDue();
       engine.retention.pollIfDue();
+      engine.compaction.runIfDue();
       return engine.snapshotIfDue();
     },
     beforeTrim: async (offsets) => {
@@ -178,6 +181,7 @@ function peerHandlers(engine: StartupComponents): PeerHandlers {
     pendingRetainedWrites: () => retained.pendingWrites(),
     publisher: (clientId) => registry.get(clientId)?.link,
     onGroupFrame: (frame, from) => groups.onFrame(frame, from),
+    onCompactionFrame: (content, from) => engine.compaction.onFrame(content, from),
     onActivityFrame: (content, from) => silence.onFrame(content, from),
     onChange: () => {
       silence.onBrokersChanged();

@@ -250,6 +250,16 @@ export class PersistentSessionDelivery
     return lowest;
   }
 
+  /** Like cursors(), but ignores the messages in flight. */
+  firstUnread(): number[] {
+    return this.#positions.lowest();
+  }
+
+  /** Yields the positions of all stored messages whose handshake is incomplete, including those of share groups. */
+  *inflightPositions(): Generator<StoredAt> {
+    for (const { at } of this.#flight?.inflight.values() ?? []) if (at !== undefined) yield at;
+  }
+
   /** Like cursors(), but ignores the unread messages below the given offsets. */
   lowestFrom(offsets: readonly number[]): number[] {
     const lowest = this.#positions.lowestFrom(offsets);

@@ -253,6 +253,11 @@ export interface OptionDocs {
    */
   trimIntervalMs: unknown;
   /**
+   * Minimum interval between compactions, in milliseconds, unless space is short. Compaction deletes the delivered
+   * messages behind an older queued message. 0 disables it. Default: 600,000. Range: 0 to 86,400,000.
+   */
+  compactionIntervalMs: unknown;
+  /**
    * Number of entries after which the session log, which holds the QoS 2 state, is rewritten as a snapshot.
    * Default: 50,000.
    */

@@ -644,6 +644,16 @@ export const SESSION_OPTIONS = {
     low: 1,
     high: DAY_MS,
   },
+  /** Default 10 minutes. Most messages are delivered and trimmed by then, and need not be read. */
+  compactionIntervalMs: {
+    setting: 'journal.compaction_interval_ms',
+    description:
+      'Minimum interval between compactions, in milliseconds, unless space is short. Compaction deletes the delivered ' +
+      'messages behind an older queued message. 0 disables it.',
+    standard: 600_000,
+    low: 0,
+    high: DAY_MS,
+  },
   /** Default 50,000, or about 2 MB, which is read in well under a second at startup. */
   sessionLogEntriesMax: {
     description:

@@ -104,6 +104,8 @@ export class IndexCheckpoints {
   #writing: Promise<void> | undefined;
   /** The brokers that were running at the last cleanup, which deletes the checkpoint shards of stopped brokers. */
   #cleanedFor: string | undefined;
+  /** By shard, the offset up to which this broker's stored checkpoint applies. */
+  storedEnds: readonly number[] = [];
 
   constructor(deps: IndexCheckpointsDeps) {
     this.#deps = deps;
@@ -121,6 +123,7 @@ export class IndexCheckpoints {
   /** Returns the checkpoint of a standalone broker at its startup. Never rejects. */
   async loadOwn(): Promise<LoadedCheckpoint | undefined> {
     this.#forGroups = await this.#loadWhere((epoch) => epoch === this.#deps.cluster.epoch);
+    this.storedEnds = this.#forGroups[0]?.index.ends ?? [];
     return this.#forGroups[0];
   }
 
@@ -288,6 +291,7 @@ export class IndexCheckpoints {
       if (offlineIndex.additions !== additions) return;
       if (writer.bytes > BYTES_MAX) throw new RangeError(`the checkpoint exceeds ${BYTES_MAX} bytes`);
       if (writer.bytes > 0) await this.#store.write(cluster.epoch, { ends, body: writer.finish() });
+      this.storedEnds = ends;
       this.#baseline = size;
     } catch (error) {
       this.#staleRecords = Math.max(this.#staleRecords, staleRecords);

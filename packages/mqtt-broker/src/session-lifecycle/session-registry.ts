@@ -15,6 +15,8 @@ export class SessionRegistry {
   readonly #bridgeIds = new Set<string>();
   /** Number of persistent sessions. */
   durable = 0;
+  /** Called while the session still has its subscriptions and its queue. */
+  onRemoving = (_session: Session): void => {};
 
   get size(): number {
     return this.#sessions.size;
@@ -61,6 +63,7 @@ export class SessionRegistry {
 
   remove(session: Session): void {
     assert(this.#sessions.get(session.clientId) === session, 'an old session must not remove a newer one');
+    this.onRemoving(session);
     this.#sessions.delete(session.clientId);
     this.#bridgeIds.delete(session.clientId);
     if (session.lifetime === 'durable') this.durable--;

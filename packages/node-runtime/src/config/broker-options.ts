@@ -309,5 +309,12 @@ export const BROKER_OPTIONS = {
       sentence:
         'One sixteenth of the limit on queued messages, so 1 GiB retains 16 GiB. Prefer journal.retention_total_size. If both are set, the lower limit applies. 0 means no limit.',
     },
+    compaction_interval_ms: {
+      standard: 600000,
+      low: 0,
+      high: 86400000,
+      sentence:
+        'Minimum interval between compactions, in milliseconds, unless space is short. Compaction deletes the delivered messages behind an older queued message. 0 disables it.',
+    },
   },
 } as const;

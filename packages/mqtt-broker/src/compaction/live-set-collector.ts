@@ -1,0 +1,105 @@
+// Leads the two steps in which all brokers report what their readers need (round-participant.ts).
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import type { ClusterFacade } from '../cluster/cluster-facade.js';
+import { FrameType } from '../cluster/inter-broker-wire-format.js';
+import type { PeerConnection } from '../cluster/peer-connection.js';
+import type { CursorCommitter } from '../session/cursor-committer.js';
+import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
+import { consumerOfGroup } from '../shared-subscriptions/share-backlog.js';
+import type { StoredGroupNames } from '../shared-subscriptions/stored-group-names.js';
+import { addPins, type LiveSets } from './live-set.js';
+import { decodeRoundFrame, encodeRoundFrame, type RoundRequest, type RoundResponse } from './round-frames.js';
+import type { RoundParticipant } from './round-participant.js';
+
+interface LiveSetCollectorDeps {
+  readonly clock: Clock;
+  readonly tenant: string;
+  readonly cluster: Pick<ClusterFacade, 'epoch' | 'listed' | 'peerOf' | 'allSupport'>;
+  readonly participant: RoundParticipant;
+  readonly groups: Pick<GroupCoordinator, 'hasAllCursors' | 'owners'>;
+  readonly storedGroups: StoredGroupNames['read'];
+  readonly cursors: Pick<CursorCommitter, 'find'>;
+}
+
+const RESPONSE_MS_MAX = 30_000;
+
+export class LiveSetCollector {
+  readonly #deps: LiveSetCollectorDeps;
+  /** The pending request to each broker, by epoch. */
+  readonly #pending = new Map<number, (response: RoundResponse) => void>();
+  #round = 0;
+
+  constructor(deps: LiveSetCollectorDeps) {
+    this.#deps = deps;
+  }
+
+  get #brokers(): number[] {
+    return this.#deps.cluster.listed.map(({ epoch }) => epoch);
+  }
+
+  /** True only on the group coordinator, while all readers are known and all brokers are reachable. */
+  get isReady(): boolean {
+    const { cluster, groups, participant } = this.#deps;
+    return groups.hasAllCursors && cluster.allSupport('compaction') && participant.isReady(this.#brokers);
+  }
+
+  /** Adds the pins of all readers. Unless it resolves with `complete`, the sets must not be used. */
+  async collect(sets: LiveSets): Promise<'complete' | 'incomplete'> {
+    if (!this.isReady) return 'incomplete';
+    const [round, brokers] = [++this.#round, this.#brokers];
+    const askAll = async (request: RoundRequest) =>
+      (await Promise.all(brokers.map((epoch) => this.#ask(epoch, request, sets)))).every((step) => step === 'done');
+    const loaded = new Set(Array.from(this.#deps.groups.owners(), ({ consumer }) => consumer));
+    if (!(await askAll({ step: 'begin', round, brokers, shards: [...sets.keys()] }))) return 'incomplete';
+    await this.#addStoredGroups(sets, loaded);
+    const isComplete = (await askAll({ step: 'collect', round })) && this.#deps.participant.isReady(brokers);
+    return isComplete ? 'complete' : 'incomplete';
+  }
+
+  /** Errors: TypeError, SyntaxError. */
+  onFrame(content: Buffer, from: PeerConnection): void {
+    const frame = decodeRoundFrame(content);
+    if ('pins' in frame) this.#onResponse(frame, from.epoch);
+    else
+      void this.#deps.participant
+        .handle(frame, from.epoch)
+        .then((response) => from.send(FrameType.compaction, encodeRoundFrame(response)));
+  }
+
+  /** Stops waiting for responses if the round cannot complete. */
+  abortIfUnready(): void {
+    if (this.#pending.size === 0 || this.#deps.participant.isReady(this.#brokers)) return;
+    for (const resolve of this.#pending.values()) resolve({ step: 'refused', round: this.#round, pins: [] });
+  }
+
+  #onResponse(response: RoundResponse, epoch: number): void {
+    if (response.round === this.#round) this.#pending.get(epoch)?.(response);
+  }
+
+  /** A group without members has only a stored cursor, from which a member that is migrating may resume it. */
+  async #addStoredGroups(sets: LiveSets, loaded: ReadonlySet<string>): Promise<void> {
+    const { tenant, storedGroups, cursors } = this.#deps;
+    for (const name of await storedGroups()) {
+      const consumer = consumerOfGroup(tenant, name);
+      const offsets = loaded.has(consumer) ? undefined : await cursors.find(consumer);
+      for (const [shard, offset] of offsets?.entries() ?? []) addPins(sets, [[shard, 'matching', offset, name.filter]]);
+    }
+  }
+
+  async #ask(epoch: number, request: RoundRequest, sets: LiveSets): Promise<'done' | 'refused'> {
+    const { clock, cluster, participant } = this.#deps;
+    for (;;) {
+      const response = new Promise<RoundResponse>((resolve) => this.#pending.set(epoch, resolve));
+      if (epoch === cluster.epoch) void participant.handle(request, epoch).then((own) => this.#onResponse(own, epoch));
+      else cluster.peerOf(epoch)?.send(FrameType.compaction, encodeRoundFrame(request));
+      const outcome = await waitAtMost(clock, RESPONSE_MS_MAX, response);
+      this.#pending.delete(epoch);
+      if (outcome === 'late') return 'refused';
+      const { step, pins } = await response;
+      addPins(sets, pins);
+      if (step !== 'more') return step;
+    }
+  }
+}
