@@ -181,7 +181,7 @@ export class Broker implements AsyncDisposable {
       isClosed: () => this.#state === 'closing' || this.#state === 'closed',
       open: this.#readers,
     });
-    this.workerHost = new WorkerHost(engine.admin.shareGroups, connectionDeps);
+    this.workerHost = new WorkerHost(engine.admin.shareGroups, engine.workerRegistry);
     this.#workers = new WorkerSet({ clock, logger, withHost: (act) => act(this.workerHost) });
     const numbers: BrokerNumbers = {
       counters,

@@ -26,6 +26,7 @@ import type { SessionLifecycle } from './session-lifecycle/session-lifecycle.js'
 import type { SessionRegistry } from './session-lifecycle/session-registry.js';
 import type { StreamChanges } from './shard-lifecycle/stream-changes.js';
 import type { GroupCoordinator } from './shared-subscriptions/group-coordinator.js';
+import type { WorkerRegistry } from './shared-subscriptions/worker-registry.js';
 import type { SilenceWatch } from './silence/silence-watch.js';
 import type { InProcessConsumers } from './streams/in-process-consumers.js';
 import type { ReplaySubscriptions } from './streams/replay-subscriptions.js';
@@ -41,6 +42,7 @@ interface EngineDeps {
   readonly dispatcher: Dispatcher;
   readonly consumers: InProcessConsumers;
   readonly streamReader: StreamReader;
+  readonly workerRegistry: WorkerRegistry;
   readonly recheck: SubscriptionRecheck;
   readonly adoption: OrphanSessionAdoption;
   readonly queries: EngineQueries;
@@ -53,6 +55,7 @@ export class Engine implements SessionEngine {
   readonly streams: StreamControl;
   readonly publisherShards: MessageShardControl;
   readonly streamReader: StreamReader;
+  readonly workerRegistry: WorkerRegistry;
   /** The admin queries. */
   readonly admin: EngineQueries;
   readonly #deps: EngineDeps;
@@ -62,6 +65,7 @@ export class Engine implements SessionEngine {
     this.streams = deps.streamChanges;
     this.publisherShards = deps.streamChanges.publisherShards;
     this.streamReader = deps.streamReader;
+    this.workerRegistry = deps.workerRegistry;
     this.admin = deps.queries;
   }
 

@@ -161,4 +161,5 @@ export type {
   PeerCertificate,
   TransportReceiver,
 } from './transport/transport.js';
+export { PermanentJobError } from './workers/permanent-job-error.js';
 export type { QueueWorker, WorkContext, WorkHandler, WorkMessage, WorkOptions } from './workers/worker-types.js';

@@ -1,7 +1,8 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
 import { pause } from '@robustmq/stdx/pause';
-import type { WorkContext, WorkHandler, WorkOptions } from '../src/index.js';
+import { PermanentJobError, type WorkContext, type WorkHandler, type WorkOptions } from '../src/index.js';
 import { TestBroker } from '../src/testing/index.js';
 
 const warn = jest.fn();
@@ -225,4 +226,75 @@ it.each([
   await publish('c');
   await test.advance('5s');
   expect(started()).toBe(expected);
+});
+
+it('aborts only the job that times out, counted from its own start', async () => {
+  const { jobs, finish } = await manualWorker({ concurrency: 2, ackTimeoutMs: 1000, deliveriesMax: 1 });
+  await publish('a');
+  await test.advance('600ms');
+  await publish('bc');
+  await test.advance('600ms');
+  expect(jobs.map(({ signal }) => signal.aborted)).toEqual([true, false, false]);
+  for (const index of [0, 1, 2]) await finish(index);
+  await test.advance('5s');
+  expect(await deadLetters()).toMatchObject([{ payload: 'a', reason: expect.stringContaining('ack_timeout of 1000') }]);
+});
+
+it('retries a failure after a declaration has removed the retries', async () => {
+  const attempts: number[] = [];
+  await work((_, { attempt }) => attempts.push(attempt) < 3 && Promise.reject(new Error('not yet')));
+  await test.broker.admin.shareGroups.declare({ group: 'billing', filter: 'orders/#' });
+  await publish('a');
+  await test.advance('1m');
+  expect(attempts).toEqual([1, 2, 3]);
+});
+
+it('does not retry a permanent failure', async () => {
+  await work(() => Promise.reject(new PermanentJobError('no such customer')));
+  await publish('a');
+  expect(await deadLetters()).toMatchObject([{ attempts: '1', reason: expect.stringMatching(/no such customer$/) }]);
+});
+
+it('resets an option that is null', async () => {
+  await work(() => {}, { ackTimeoutMs: 500, deliveriesMax: 2, retryDelayMs: 50, strategy: 'random', inflightMax: 3 });
+  await work(() => {}, { ackTimeoutMs: null, deliveriesMax: null, strategy: null, inflightMax: null });
+  const expected = { group: 'billing', filter: 'orders/#', deliveriesMax: 10, retryDelayMs: 50 };
+  expect(test.broker.admin.shareGroups.declaration('billing')).toEqual(expected);
+});
+
+it('counts the QoS 0 messages that it cannot keep, and says why', async () => {
+  const { worker } = await manualWorker();
+  await publish('ab', 'orders/1', 0);
+  await worker.close({ timeoutMs: 0 });
+  await publish('c', 'orders/1', 0);
+  expect(JSON.stringify(warn.mock.calls)).toContain('published at QoS 0');
+  expect(await test.broker.admin.shareGroups.list()).toMatchObject([
+    { warnings: [expect.stringContaining('dropped 3')] },
+  ]);
+});
+
+it.each(['closeTimeoutMs', 'a pending close()'])(
+  'gives handlers the time of %s when the broker closes',
+  async (way) => {
+    const { worker, jobs } = await manualWorker(way === 'closeTimeoutMs' ? { closeTimeoutMs: 60_000 } : {});
+    await publish('a');
+    if (way !== 'closeTimeoutMs') void worker.close({ timeoutMs: 60_000 });
+    void test.broker.close();
+    await test.advance('59s');
+    expect(at(jobs, 0).signal.aborted).toBe(false);
+    await test.advance('1s');
+    expect(at(jobs, 0).signal.aborted).toBe(true);
+  },
+);
+
+it('runs each handler in the asynchronous context of work()', async () => {
+  const storage = new AsyncLocalStorage<string>();
+  const seen: unknown[] = [];
+  const handler = (): void => {
+    seen.push(storage.getStore());
+    storage.enterWith('job');
+  };
+  await storage.run('startup', () => work(handler));
+  await storage.run('request', () => publish('ab'));
+  expect(seen).toEqual(['startup', 'startup']);
 });

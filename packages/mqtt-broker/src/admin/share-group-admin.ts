@@ -7,6 +7,7 @@ import type { DeadLetterCounter } from '../dead-letters/dead-letter-counter.js';
 import type { DeadLetterCount, DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
 import type { DeadLetterStore } from '../dead-letters/dead-letter-store.js';
 import { CleanSessionDelivery } from '../delivery/clean-session-delivery.js';
+import { isConsumer } from '../delivery/share-group-member.js';
 import { shareName } from '../delivery/subscriber-queue.js';
 import { CounterRates } from '../diagnostics/counter-rates.js';
 import type { MessageShards } from '../log/message-shards.js';
@@ -290,6 +291,7 @@ export class ShareGroupAdmin {
       warnings.push(
         `${shareName(name)} is a separate group, because its filter differs from the queue ${shareName(queue)}.`,
       );
+    warnings.push(...(this.#backlogOf(name)?.queue.warnings ?? []));
     return warnings.concat((entry && queues.describeUnapplied(entry)) ?? []);
   }
 
@@ -309,7 +311,7 @@ export class ShareGroupAdmin {
     const { log, index, sharePolicies, defaultStrategy, resender, deadLetterCounter } = this.#deps;
     const { strategy = defaultStrategy, ...policy } = sharePolicies.get(name.group) ?? {};
     const members = (index.groupOf(name)?.members ?? [])
-      .filter(({ session }) => session instanceof Session)
+      .filter(({ session }) => isConsumer(session))
       .map(({ session: { clientId, isConnected, inflightCount } }) => ({ clientId, isConnected, inflightCount }));
     return {
       ...policy,

@@ -21,6 +21,7 @@ import { assert } from '@robustmq/stdx/assert';
 import {
   type ConnectionLoss,
   type Exclusion,
+  handlerRejection,
   type Monitoring,
   rejectionOf,
   type SubscriptionGrant,
@@ -51,6 +52,8 @@ export interface MemberLimits {
   readonly connection?: number | undefined;
   /** Its Maximum Packet Size, unless a hook may change the messages. */
   readonly packetBytesMax?: number | undefined;
+  /** Set for a worker of work(). Brokers up to 0.5 neither send nor read it. */
+  readonly isWorker?: true | undefined;
 }
 
 /**
@@ -160,11 +163,12 @@ export function decodeGroupUpdate(content: Buffer): GroupUpdate {
 export const decodeMembership = (content: Buffer): GroupMembership =>
   membershipOf(object(JSON.parse(content.toString('utf8')), 'member'));
 
-function limitsOf({ room, connection, packetBytesMax }: Readonly<Record<string, unknown>>): MemberLimits {
+function limitsOf({ room, connection, packetBytesMax, isWorker }: Readonly<Record<string, unknown>>): MemberLimits {
   return {
     capacity: wholeNumber(room, 'room'),
     connection: optionalNumber(connection, 'connection'),
     packetBytesMax: optionalNumber(packetBytesMax, 'packetBytesMax'),
+    isWorker: isWorker === true || undefined,
   };
 }
 
@@ -182,7 +186,9 @@ export function encodeForwarded(
   assert((terms.subscriptionIdentifiers?.length ?? 0) <= 1, 'a shared subscription must have at most one identifier');
   const isMonitored = monitoring !== undefined && connection !== undefined;
   const hasDetails =
-    isMonitored && (monitoring.failures || monitoring.batchMax || monitoring.group) && supportsDetails();
+    isMonitored &&
+    (monitoring.failures || monitoring.batchMax || monitoring.group || monitoring.jobId) &&
+    supportsDetails();
   const details = hasDetails ? Buffer.from(JSON.stringify(monitoring)) : undefined;
   const nameAt = clientIdAt(isMonitored, details?.length);
   const nameBytes = Buffer.byteLength(clientId);
@@ -245,12 +251,16 @@ export function decodeForwarded(content: Buffer): ForwardedMessage {
 function decodeMonitoring(content: Buffer, flags: number, end: number): Monitoring {
   const timeoutMs = content.readUInt32BE(HEAD_BYTES + 4);
   if ((flags & Flag.details) === 0) return { timeoutMs, batchMax: flags & Flag.suspect ? 1 : undefined };
-  const { batchMax, failures, group } = object(JSON.parse(content.toString('utf8', DETAILS_AT, end)), 'monitoring');
+  const { batchMax, failures, group, jobId } = object(
+    JSON.parse(content.toString('utf8', DETAILS_AT, end)),
+    'monitoring',
+  );
   const name = group === undefined ? undefined : object(group, 'group');
   return {
     timeoutMs,
     batchMax: optionalNumber(batchMax, 'batchMax'),
     failures: optionalNumber(failures, 'failures'),
+    jobId: jobId === undefined ? undefined : text(jobId, 'jobId'),
     group: name && { group: text(name['group'], 'group'), filter: text(name['filter'], 'filter') },
   };
 }
@@ -296,7 +306,9 @@ export function decodeOutcome(content: Buffer): { readonly number: number; reado
 }
 
 function detailedOutcome(code: ReasonCode, details: Readonly<Record<string, unknown>>): ForwardOutcome | undefined {
-  const { cause, suspects, isOldest } = details;
+  const { cause, suspects, isOldest, handler } = details;
+  if (handler === 'retryable' || handler === 'permanent')
+    return handlerRejection(handler, text(details['text'], 'text'));
   if (cause === 'tooLarge') return cause;
   if (cause === 'expired') return { cause };
   if (cause === 'disconnected' || cause === 'timeout' || cause === 'orderly')

@@ -38,6 +38,7 @@ export interface DeliveryComponents {
   readonly queueBudget: QueueMemoryBudget;
   readonly offlineIndex: OfflineIndex;
   readonly inboxes: MemberInboxes;
+  readonly jobIds: JobIds;
   readonly shares: ShareDispatcher;
   readonly delegation: ShardDelegation;
   readonly changedSubscriptions: ChangedSubscriptions;
@@ -108,6 +109,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
   const shares = new ShareDispatcher({
     options,
     clock,
+    logger,
     stats,
     queueBudget,
     reader,
@@ -198,6 +200,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     queueBudget,
     offlineIndex,
     inboxes,
+    jobIds,
     shares,
     delegation,
     changedSubscriptions,

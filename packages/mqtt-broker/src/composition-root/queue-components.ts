@@ -20,6 +20,7 @@ import type { StreamChanges } from '../shard-lifecycle/stream-changes.js';
 import { ForwardedMessageDelivery } from '../shared-subscriptions/forwarded-message-delivery.js';
 import { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 import { MemoryBacklogStore } from '../shared-subscriptions/memory-backlog-store.js';
+import { WorkerRegistry } from '../shared-subscriptions/worker-registry.js';
 import type { DeliveryComponents } from './delivery-components.js';
 import type { EngineContext } from './engine-context.js';
 import type { PublishingComponents } from './publishing-components.js';
@@ -31,6 +32,7 @@ export interface QueueComponents {
   readonly checkpoints: IndexCheckpoints;
   readonly forwarded: ForwardedMessageDelivery;
   readonly groups: GroupCoordinator;
+  readonly workerRegistry: WorkerRegistry;
   readonly log: BacklogSnapshotDeps & BacklogCounterDeps & QueueQueriesDeps & StreamQueriesDeps;
   readonly retention: RetentionMonitor;
   readonly deletions: DeletionRecorder;
@@ -96,7 +98,7 @@ export function createQueueComponents(
     clock,
     stats,
     lowWatermarks,
-    sessionOf: (clientId) => registry.get(clientId),
+    consumerOf: (clientId) => registry.get(clientId) ?? workerRegistry.get(clientId), // created below
   });
   // The members of the share groups, across the cluster.
   const groups: GroupCoordinator = new GroupCoordinator({
@@ -128,6 +130,11 @@ export function createQueueComponents(
     onDeleting: (backlog, cause) => deletions.beforeGroupEnds(backlog, cause),
     onAbandoned: (name, backlog) => deletions.onGroupAbandoned(name, backlog),
   });
+  // The workers of work().
+  const workerRegistry: WorkerRegistry = new WorkerRegistry(
+    { epoch: cluster.epoch, jobIds: deps.jobIds, inflightMax: options.inflightMax, queuedBytesMax },
+    { index, groups, shares, inboxes },
+  );
   const log = {
     clock,
     storage,
@@ -211,6 +218,7 @@ export function createQueueComponents(
     checkpoints,
     forwarded,
     groups,
+    workerRegistry,
     log,
     retention,
     deletions,

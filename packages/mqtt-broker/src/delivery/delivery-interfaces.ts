@@ -3,7 +3,7 @@ import type { RangesByShard } from '../log/offset-ranges.js';
 import type { WireProfile } from '../protocol/encode.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
-import { isFailure, type ReasonCode } from '../protocol/reason-codes.js';
+import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import type { SessionPort } from './session-connection-interface.js';
 
 /**
@@ -30,18 +30,23 @@ export interface Rejection {
   readonly cause: 'rejected';
   readonly code: ReasonCode;
   readonly text: string | undefined;
+  /** Set if a handler of work() has failed, which never discards the message. */
+  readonly handler?: 'retryable' | 'permanent';
 }
 
 const REJECTION_TEXT_MAX = 1024;
 
-/** Returns undefined for a success. The text becomes part of an MQTT string, so it loses the characters that those exclude. */
+/** The text becomes part of an MQTT string, so it loses the characters that those exclude. */
+const rejectionText = (text: string | undefined): string | undefined =>
+  text?.slice(0, REJECTION_TEXT_MAX).replace(/[\p{Cc}\p{Cs}\p{NChar}]+/gu, ' ');
+
+/** Returns undefined for a success. */
 export function rejectionOf(code: ReasonCode, text?: string): Rejection | undefined {
-  if (!isFailure(code)) return undefined;
-  return {
-    cause: 'rejected',
-    code,
-    text: text?.slice(0, REJECTION_TEXT_MAX).replace(/[\p{Cc}\p{Cs}\p{NChar}]+/gu, ' '),
-  };
+  return isFailure(code) ? { cause: 'rejected', code, text: rejectionText(text) } : undefined;
+}
+
+export function handlerRejection(handler: NonNullable<Rejection['handler']>, text: string): Rejection {
+  return { cause: 'rejected', code: ReasonCode.unspecifiedError, text: rejectionText(text), handler };
 }
 
 /** Why a message is settled without being handled. `abandoned`: it has QoS 2, and ended with its session. */
@@ -67,6 +72,8 @@ export interface Monitoring {
   readonly batchMax?: number | undefined;
   /** The number of earlier deliveries that failed. Default: 0. */
   readonly failures?: number | undefined;
+  /** Set for a job that is not in the log. The id of any other follows from its position. */
+  readonly jobId?: string | undefined;
   /** Set at QoS 2 if the group has dead letters, which a persistent session stores itself. */
   readonly group?: { readonly group: string; readonly filter: string } | undefined;
 }

@@ -16,8 +16,8 @@ import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
-import type { SessionPort } from '../delivery/session-connection-interface.js';
-import type { GroupMember } from '../delivery/share-group-member.js';
+import type { CloseCause, SessionPort } from '../delivery/session-connection-interface.js';
+import type { Consumer, ConsumerChannel } from '../delivery/share-group-member.js';
 import type { PausablePublisher } from '../limits/backlog.js';
 import { highestOffsets } from '../log/compact-offsets.js';
 import type { StoredAt } from '../log/message-position.js';
@@ -115,7 +115,7 @@ interface FailureLog {
 }
 
 /** The session of one client id on this broker, with or without a connection. */
-export class Session implements GroupMember {
+export class Session implements Consumer {
   readonly clientId: string;
   readonly lifetime: 'transient' | 'durable';
   /**
@@ -355,6 +355,23 @@ export class Session implements GroupMember {
   /** The connection, once CONNACK is queued. No packet may precede CONNACK. [MQTT-3.2.0-1] */
   get openPort(): SessionPort | undefined {
     return this.link?.isStarted === true ? this.link.port : undefined;
+  }
+
+  get channel(): ConsumerChannel | undefined {
+    return this.link?.port;
+  }
+
+  get packetBytesMax(): number | undefined {
+    const { maySend, maximumPacketSize } = this.link?.port ?? {};
+    return maySend === undefined && Number.isFinite(maximumPacketSize) ? maximumPacketSize : undefined; // a hook may shorten it
+  }
+
+  isMemberFor(message: OutgoingMessage): boolean {
+    return this.groupGrantFor(message) !== undefined;
+  }
+
+  evict(cause: CloseCause, text: string): void {
+    this.link?.port.disconnect(ReasonCode.quotaExceeded, cause, text);
   }
 
   mayRead(topicName: string): boolean {

@@ -5,9 +5,10 @@
 //     in order. The others are sent in smaller batches, until the poison message is alone.
 //   - An orderly return is free at first. A worker may also exit cleanly on a poison message, so beyond a limit, it is a
 //     failure of the member's oldest message.
+//   - A handler of work() always has retries and dead letters, whatever the declaration.
 
 import type { ConnectionLoss, Rejection } from '../delivery/delivery-interfaces.js';
-import type { ShareGroupPolicy } from '../routing/share-group-policy.js';
+import { NEW_QUEUE_DEFAULTS, type ShareGroupPolicy } from '../routing/share-group-policy.js';
 
 /** `tooLarge`: no connected member accepts a packet of this size. */
 export type Failure = ConnectionLoss | Rejection | { readonly cause: 'abandoned' } | { readonly cause: 'tooLarge' };
@@ -45,12 +46,20 @@ const BACKOFF = { factorMax: 32, msMax: 3_600_000 };
 /** The delay with which a declared queue without dead letters keeps a message that is too large. */
 const TOO_LARGE_DELAY_MS = 1_000;
 
+export const isOfHandler = (failure: Failure): boolean => 'handler' in failure;
+
+function withHandlerDefaults(policy: RetryPolicy): RetryPolicy {
+  if (policy.retryDelayMs !== undefined) return policy;
+  return { ...policy, ...NEW_QUEUE_DEFAULTS, deliveriesMax: policy.deliveriesMax ?? NEW_QUEUE_DEFAULTS.deliveriesMax };
+}
+
 export function judgeFailure(before: DeliveryHistory, failure: Failure, policy: RetryPolicy): Verdict {
-  const { deliveriesMax, retryDelayMs, isDeclared } = policy;
+  const { deliveriesMax, retryDelayMs, isDeclared } = isOfHandler(failure) ? withHandlerDefaults(policy) : policy;
   const history = withFailure(before, failure);
   if (history.failures === before.failures) return { history, next: 'retry', delayMs: 0 };
   const isExhausted = history.attempts > before.attempts && history.attempts >= (deliveriesMax ?? Infinity);
-  if (isExhausted || failure.cause === 'abandoned') return { history, next: 'giveUp' };
+  const isFinal = failure.cause === 'abandoned' || (failure.cause === 'rejected' && failure.handler === 'permanent');
+  if (isExhausted || isFinal) return { history, next: 'giveUp' };
   const mustKeep = failure.cause === 'tooLarge' && isDeclared && deliveriesMax === undefined;
   const firstMs = retryDelayMs ?? (mustKeep ? TOO_LARGE_DELAY_MS : 0);
   if (firstMs === 0 && !('suspects' in failure)) return { history, next: 'giveUp' }; // [MQTT-4.8.2-6]

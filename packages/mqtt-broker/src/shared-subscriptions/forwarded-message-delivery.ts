@@ -11,10 +11,11 @@ import { type AssignmentOwner, NO_OWNER } from '../delivery/delivery-interfaces.
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
+import type { Consumer } from '../delivery/share-group-member.js';
 import { StoredMessage } from '../log/stored-message.js';
 import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
-import type { Session } from '../session/session.js';
+import { Session } from '../session/session.js';
 import type { MemberInboxes } from './member-inboxes.js';
 
 export interface ForwardedMessageDeliveryDeps {
@@ -23,7 +24,7 @@ export interface ForwardedMessageDeliveryDeps {
   readonly cluster: Pick<ClusterFacade, 'allSupport'>;
   readonly inboxes: MemberInboxes;
   readonly lowWatermarks: Pick<LowWatermarks, 'lowerTo'>;
-  readonly sessionOf: (clientId: string) => Session | undefined;
+  readonly consumerOf: (clientId: string) => Consumer | undefined;
 }
 
 type Answer = (outcome: ForwardOutcome) => void;
@@ -40,30 +41,26 @@ export class ForwardedMessageDelivery {
 
   /** Errors: RangeError, CORRUPT_STORED_MESSAGE. */
   onForwarded(content: Buffer, from: PeerConnection): void {
-    const { clock, stats, inboxes, sessionOf } = this.#deps;
+    const { clock, stats, inboxes, consumerOf } = this.#deps;
     const { number, clientId, terms, at, connection, monitoring, stored } = decodeForwarded(content);
     const sent = new StoredMessage(stored);
     const message = new OutgoingMessage(sent, expiryNow(clock, sent), 'chunk');
-    const session = sessionOf(clientId);
+    const consumer = consumerOf(clientId);
+    const session = consumer instanceof Session ? consumer : undefined;
     if (number === 0) {
-      if (session?.groupGrantFor(message) === undefined) return;
-      if (
-        session.take(
-          { owner: NO_OWNER, message, terms, at, onDetach: 'return', isBurst: true, isShared: true },
-          stats,
-        ) === 'refused'
-      )
-        stats.onCongested(session.openPort?.writeBuffer.burstRefusal, { client: clientId, topic: message.topicName });
+      const burst = { owner: NO_OWNER, message, terms, at, onDetach: 'return', isBurst: true, isShared: true } as const;
+      if (consumer?.isMemberFor(message) && consumer.take(burst, stats) === 'refused')
+        stats.onCongested(session?.openPort?.writeBuffer.burstRefusal, { client: clientId, topic: message.topicName });
       return;
     }
     const answer = (outcome: ForwardOutcome) => from.send(FrameType.assignmentOutcome, encodeOutcome(number, outcome));
-    const inbox = session && inboxes.open(session);
+    const inbox = consumer && inboxes.open(consumer);
     // A message for an earlier connection would overtake those that the member has returned.
-    if (session === undefined || inbox === undefined || (connection ?? inbox.connection) !== inbox.connection) {
+    if (consumer === undefined || inbox === undefined || (connection ?? inbox.connection) !== inbox.connection) {
       answer('returned');
       return;
     }
-    const owner = this.#ownerFor(session, lowerQoS(message.qos, terms.qos), answer, monitoring !== undefined);
+    const owner = this.#ownerFor(session?.durable, lowerQoS(message.qos, terms.qos), answer, monitoring !== undefined);
     inbox.add({ owner, message, terms, at, onDetach: 'return', isBurst: false, isShared: true, monitoring });
   }
 
@@ -71,7 +68,12 @@ export class ForwardedMessageDelivery {
     this.#ended.abort();
   }
 
-  #ownerFor({ durable }: Session, qos: QoS, send: Answer, isMonitored: boolean): AssignmentOwner {
+  #ownerFor(
+    durable: PersistentSessionDelivery | undefined,
+    qos: QoS,
+    send: Answer,
+    isMonitored: boolean,
+  ): AssignmentOwner {
     let pinned: Promise<void> | undefined;
     const answer: Answer = (outcome) => {
       const mayBeOwned = outcome === 'done' || outcome === 'transferred';

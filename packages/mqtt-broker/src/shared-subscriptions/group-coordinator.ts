@@ -38,11 +38,10 @@ import {
   type GroupUpdate,
   type MemberLimits,
 } from '../cluster/share-group-frames.js';
-import { QUEUE_MEMBER } from '../delivery/share-group-member.js';
+import { type Consumer, QUEUE_MEMBER } from '../delivery/share-group-member.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SharedSubscription } from '../routing/shared-group.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
-import type { Session } from '../session/session.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { ForwardedMessageDelivery } from './forwarded-message-delivery.js';
 import type { HandoverRecord } from './handover-record.js';
@@ -122,7 +121,7 @@ interface GroupRestart {
 /** A member on this broker. */
 interface OwnMember {
   readonly membership: GroupMembership;
-  readonly subscription: SharedSubscription<Session>;
+  readonly subscription: SharedSubscription<Consumer>;
   /** Callbacks to run when the group's cursor is persisted. */
   readonly waiters: (() => void)[];
   /** Rejects the SUBSCRIBE of a new member while it waits for the group's cursor. */
@@ -177,7 +176,7 @@ export class GroupCoordinator {
    * Registers a local member whose subscription is in the index. `known`: the session already had the subscription when
    * it arrived on this broker. Resolves when the group's cursor is stored. Errors: StorageError.
    */
-  register(name: GroupName, subscription: SharedSubscription<Session>, age: 'new' | 'known'): Promise<void> {
+  register(name: GroupName, subscription: SharedSubscription<Consumer>, age: 'new' | 'known'): Promise<void> {
     const { group, filter } = name;
     const membership = { group, filter, clientId: subscription.session.clientId };
     const key = keyOf(membership);
@@ -210,7 +209,7 @@ export class GroupCoordinator {
     if (member !== undefined) member.removalCause = cause;
   }
 
-  left({ group, filter }: GroupName, session: Session): void {
+  left({ group, filter }: GroupName, session: Consumer): void {
     const membership = { group, filter, clientId: session.clientId };
     const member = this.#own.get(keyOf(membership));
     if (member !== undefined && member.subscription.session !== session) return; // the client has reconnected
@@ -257,14 +256,11 @@ export class GroupCoordinator {
     onTaken();
   }
 
-  connected(session: Session): void {
-    const { clientId, subscriptions } = session;
-    for (const { target } of subscriptions.values()) {
-      if (target.kind !== 'shared') continue;
-      this.#sendUpdate({ is: 'capacity', clientId, ...this.#limitsOf(session) });
-      this.#deps.shares.onMemberChanged(session);
-      return; // the window is the same for all groups
-    }
+  /** Called when a consumer's channel has opened or is closing, or its permissions have changed. */
+  connected(consumer: Consumer): void {
+    if (this.#deps.index.groupsOf(consumer) === undefined) return;
+    this.#sendUpdate({ is: 'capacity', clientId: consumer.clientId, ...this.#limitsOf(consumer) });
+    this.#deps.shares.onMemberChanged(consumer);
   }
 
   /**
@@ -733,12 +729,10 @@ export class GroupCoordinator {
     }
   }
 
-  #limitsOf(session: Session): MemberLimits {
+  #limitsOf(session: Consumer): MemberLimits {
     const inbox = this.#deps.cluster.admitsPeers ? this.#deps.inboxes.open(session) : undefined;
-    const port = session.link?.port;
-    const isLimited = port?.maySend === undefined && Number.isFinite(port?.maximumPacketSize);
-    const packetBytesMax = isLimited ? port?.maximumPacketSize : undefined;
-    return { capacity: inbox?.window ?? 0, connection: inbox?.connection, packetBytesMax };
+    const { packetBytesMax, worker } = session;
+    return { capacity: inbox?.window ?? 0, connection: inbox?.connection, packetBytesMax, isWorker: worker && true };
   }
 }
 

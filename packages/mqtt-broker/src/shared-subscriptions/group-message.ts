@@ -32,7 +32,7 @@ const TRANSITIONS: Readonly<Record<MessageState, readonly MessageState[]>> = {
   available: ['acquired', 'delayed', 'archiving', 'settled'],
   acquired: ['available', 'delayed', 'archiving', 'settled'],
   delayed: ['available'],
-  archiving: ['available', 'settled'],
+  archiving: ['available', 'delayed', 'settled'],
   settled: [],
 };
 

@@ -25,7 +25,7 @@ import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js
 import type { QoS } from '../protocol/packets.js';
 import type { ShareGroupPolicy } from '../routing/share-group-policy.js';
 import type { SharedGroup, SharedSubscription } from '../routing/shared-group.js';
-import { describeFailure, type Failure, judgeFailure, NO_FAILURES } from './delivery-failures.js';
+import { describeFailure, type Failure, isOfHandler, judgeFailure, NO_FAILURES } from './delivery-failures.js';
 import { GroupMessage, type GroupOutcomes, type MessageState } from './group-message.js';
 import type { JobIds } from './job-id.js';
 import { KeyOrder } from './key-order.js';
@@ -71,6 +71,9 @@ interface QueueSource {
 /** Bounds the messages that wait for their member, their retry or their dead letter. Further messages stay in the backlog. */
 const HELD_MAX = { messages: 10_000, bytes: 16 * MiB, nodeBytes: 128 * MiB };
 
+/** The delay of a handler's job whose dead letter was refused. */
+const DEAD_LETTER_RETRY_MS = 60_000;
+
 const DISCARDED_AS: Partial<Record<Failure['cause'], DiscardCause>> = {
   rejected: 'rejected',
   abandoned: 'sessionEnded',
@@ -82,6 +85,8 @@ type SendOutcome = 'taken' | 'refused' | 'excluded';
 export class GroupQueue implements GroupOutcomes {
   /** The number of messages that members have acknowledged. */
   acknowledged = 0;
+  /** The number of QoS 0 messages that a declared queue could not pass to a member. */
+  droppedAtQoS0 = 0;
   /** The unsettled messages that are not in the log, oldest first. Resent dead letters are not among them. */
   readonly unlogged = new Set<OutgoingMessage>();
   readonly #source: QueueSource;
@@ -121,6 +126,12 @@ export class GroupQueue implements GroupOutcomes {
   /** The messages that members have, that wait for a retry, and that are resent dead letters in any state. */
   get counts(): { readonly running: number; readonly retrying: number; readonly resent: number } {
     return { running: this.#running, retrying: this.#delayed.size, resent: this.#resends?.size ?? 0 };
+  }
+
+  get warnings(): string[] {
+    const { group } = this.#source.name;
+    const dropped = `The queue ${group} cannot keep QoS 0 messages, and has dropped ${this.droppedAtQoS0}. Publish jobs at QoS 1.`;
+    return this.droppedAtQoS0 > 0 ? [dropped] : [];
   }
 
   get hasCapacity(): boolean {
@@ -298,7 +309,7 @@ export class GroupQueue implements GroupOutcomes {
     item.history = verdict.history;
     // The cursor has passed a transferred message, so a crash would lose its retry.
     if (verdict.next === 'retry' && !item.isTransferred) this.#retry(item, verdict.delayMs);
-    else if (this.#policy?.deliveriesMax !== undefined) void this.#deadLetter(item, failure);
+    else if (this.#policy?.deliveriesMax !== undefined || isOfHandler(failure)) void this.#deadLetter(item, failure);
     else this.#discardOrRelease(item, failure);
   }
 
@@ -370,6 +381,7 @@ export class GroupQueue implements GroupOutcomes {
       this.#finish(item);
     } catch {
       if (this.#node.isPaused) this.#release(item);
+      else if (isOfHandler(failure)) this.#retry(item, DEAD_LETTER_RETRY_MS);
       else this.#discardOrRelease(item, failure); // the limit was removed
     }
     this.#held.deadLetters--;
@@ -467,11 +479,13 @@ export class GroupQueue implements GroupOutcomes {
     return 'excluded';
   }
 
-  #monitoringOf({ history }: GroupMessage, qos: QoS): Monitoring | undefined {
-    if (this.#monitoring === undefined || (history === NO_FAILURES && qos < 2)) return this.#monitoring;
+  #monitoringOf(item: GroupMessage, qos: QoS): Monitoring | undefined {
+    const { history, at } = item;
+    const jobId = at === undefined && qos > 0 && this.#isDeclared ? this.#idOf(item) : undefined;
+    if (this.#monitoring === undefined || (history === NO_FAILURES && qos < 2 && !jobId)) return this.#monitoring;
     const { failures, batchMax } = history;
-    if (this.#policy?.deliveriesMax === undefined) return { ...this.#monitoring, failures };
-    return { ...this.#monitoring, failures, batchMax, group: qos === 2 ? this.#source.name : undefined };
+    if (this.#policy?.deliveriesMax === undefined) return { ...this.#monitoring, failures, jobId };
+    return { ...this.#monitoring, failures, jobId, batchMax, group: qos === 2 ? this.#source.name : undefined };
   }
 
   #memberFor(message: OutgoingMessage): GroupMember | undefined {

@@ -1,4 +1,4 @@
-// Passes the share group messages of all dispatching brokers to one connection of a local member. Only here is it
+// Passes the share group messages of all dispatching brokers to one channel of a local consumer. Only here is it
 // known what the member has in flight, so timeouts and failed attempts are determined here.
 //
 // Invariants:
@@ -16,10 +16,8 @@ import type { Assignment, AssignmentOwner, ConnectionLoss, OfferOutcome } from '
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
-import type { SessionPort } from '../delivery/session-connection-interface.js';
+import type { Consumer, ConsumerChannel } from '../delivery/share-group-member.js';
 import { expiryNow } from '../protocol/outgoing-message.js';
-import { ReasonCode } from '../protocol/reason-codes.js';
-import type { Session } from '../session/session.js';
 
 export interface MemberInboxDeps {
   readonly clock: Clock;
@@ -34,12 +32,10 @@ const UNREAD_MS_MAX = 60_000;
 
 type LossSnapshot = Omit<ConnectionLoss, 'isOldest'> & { readonly oldest: Assignment | undefined };
 
-const hasTimeout = ({ monitoring }: Assignment): boolean => (monitoring?.timeoutMs ?? 0) > 0;
-
 export class MemberInbox {
-  readonly #session: Session;
+  readonly #consumer: Consumer;
   readonly #deps: MemberInboxDeps;
-  readonly #port: SessionPort | undefined;
+  readonly #channel: ConsumerChannel | undefined;
   /** Distinguishes the member's connections to this broker. */
   connection: number;
   readonly #waiting = new BoundedQueue<{ readonly assignment: Assignment; readonly isLocal: boolean }>(
@@ -61,9 +57,9 @@ export class MemberInbox {
   /** What was in flight when the connection began to end. */
   #loss: LossSnapshot | undefined;
 
-  constructor(session: Session, connection: number, deps: MemberInboxDeps) {
-    this.#session = session;
-    this.#port = session.link?.port;
+  constructor(consumer: Consumer, connection: number, deps: MemberInboxDeps) {
+    this.#consumer = consumer;
+    this.#channel = consumer.channel;
     this.connection = connection;
     this.#deps = deps;
   }
@@ -74,7 +70,7 @@ export class MemberInbox {
   }
 
   get #isOpen(): boolean {
-    return this.#waiting.length === 0 && this.#inflight.size < this.#suspects.batchMax && this.#session.canTakeMessage;
+    return this.#waiting.length === 0 && this.#inflight.size < this.#suspects.batchMax && this.#consumer.canTakeMessage;
   }
 
   get #hasTurn(): boolean {
@@ -83,17 +79,17 @@ export class MemberInbox {
   }
 
   get window(): number {
-    return Math.min(this.#session.link?.port.receiveMaximum ?? 0, this.#deps.options.inflightMax);
+    return Math.min(this.#consumer.channel.receiveMaximum ?? 0, this.#deps.options.inflightMax);
   }
 
   /** Offers a message that this broker dispatches. */
   offerLocal(assignment: Assignment): OfferOutcome {
     const { message, terms } = assignment;
-    if (lowerQoS(message.qos, terms.qos) === 0) return this.#session.take(assignment, this.#deps.stats);
+    if (lowerQoS(message.qos, terms.qos) === 0) return this.#consumer.take(assignment, this.#deps.stats);
     if (this.#isOpen && this.#mayJoin(assignment)) return this.#send(assignment);
     // A hash strategy waits for this member, so one message is queued in order to start its timeout.
-    const startsTimeout = this.#oldest === undefined && hasTimeout(assignment);
-    if (!(this.hasCapacity || startsTimeout) || !this.#session.mayRead(message.topicName)) return 'refused';
+    const startsTimeout = this.#oldest === undefined && this.#hasTimeout(assignment);
+    if (!(this.hasCapacity || startsTimeout) || !this.#consumer.mayRead(message.topicName)) return 'refused';
     message.own();
     this.#local.turns = Math.max(0, this.#local.turns - 1);
     this.#local.messages++;
@@ -112,7 +108,7 @@ export class MemberInbox {
 
   drain(): void {
     // The member has made progress, but another subscription has taken the capacity.
-    if (this.#isTimingWaiting && !this.#session.canTakeMessage) this.#timeOldest();
+    if (this.#isTimingWaiting && !this.#consumer.canTakeMessage) this.#timeOldest();
     for (let next = this.#waiting.peek(); next !== undefined; next = this.#waiting.peek()) {
       if (this.#deliver(next.assignment) === 'refused') return;
       this.#shift();
@@ -133,13 +129,18 @@ export class MemberInbox {
     this.returnWaiting();
   }
 
+  /** A worker times each job itself. An MQTT client cannot be told to give up one message. */
+  #hasTimeout({ monitoring }: Assignment): boolean {
+    return (monitoring?.timeoutMs ?? 0) > 0 && this.#consumer.worker === undefined;
+  }
+
   get #isTimingWaiting(): boolean {
     return this.#oldest !== undefined && this.#timed.size === 0;
   }
 
   #push(assignment: Assignment, isLocal: boolean): void {
     this.#waiting.push({ assignment, isLocal });
-    if (!hasTimeout(assignment)) return;
+    if (!this.#hasTimeout(assignment)) return;
     this.#timedWaiting.add(assignment);
     if (this.#oldest === undefined) this.#timeOldest();
   }
@@ -161,7 +162,7 @@ export class MemberInbox {
     const { batchMax = Number.POSITIVE_INFINITY } = monitoring ?? {};
     if (this.#inflight.size >= Math.min(batchMax, this.#suspects.batchMax)) return false;
     if (batchMax > 1) return true;
-    if (this.#session.inflightCount === 0 || this.#isolation === 'timed out') return true;
+    if (this.#consumer.inflightCount === 0 || this.#isolation === 'timed out') return true;
     this.#isolation ??= this.#deps.clock.setTimer(ISOLATION_MS_MAX, () => {
       this.#isolation = 'timed out';
       this.drain();
@@ -177,18 +178,18 @@ export class MemberInbox {
   #deliver(assignment: Assignment): 'taken' | 'refused' {
     const { clock, stats } = this.#deps;
     const { message, owner, at } = assignment;
-    const session = this.#session;
+    const consumer = this.#consumer;
     if (!checkExpiry(message, expiryNow(clock, message), stats)) owner.settled(at, { cause: 'expired' });
-    else if (session.groupGrantFor(message) === undefined)
+    else if (!consumer.isMemberFor(message))
       owner.returned(assignment); // the client has left the group
-    else if (!session.mayRead(message.topicName)) {
+    else if (!consumer.mayRead(message.topicName)) {
       // A peer caches a declined topic, and would skip its dead letters even after a rule allows them.
-      if (isRefusedMessage(message.topicName)) owner.excluded?.(session.clientId, 'withheld');
+      if (isRefusedMessage(message.topicName)) owner.excluded?.(consumer.clientId, 'withheld');
       else owner.returned(assignment, 'declined');
     } else {
       const outcome = this.#mayJoin(assignment) ? this.#send(assignment) : 'refused';
       if (outcome === 'taken' || outcome === 'refused') return outcome;
-      owner.excluded?.(session.clientId, outcome);
+      owner.excluded?.(consumer.clientId, outcome);
     }
     return 'taken';
   }
@@ -196,17 +197,17 @@ export class MemberInbox {
   #send(assignment: Assignment): OfferOutcome {
     const { monitoring } = assignment;
     const { stats } = this.#deps;
-    if (monitoring === undefined) return this.#session.take(assignment, stats);
-    if (!this.#session.canTakeMessage) return 'refused'; // without restarting the timeout
-    if (monitoring.batchMax !== 1 || this.#session.inflightCount === 0) this.#endIsolation();
-    const mayBeAlone = this.#session.inflightCount === this.#inflight.size;
+    if (monitoring === undefined) return this.#consumer.take(assignment, stats);
+    if (!this.#consumer.canTakeMessage) return 'refused'; // without restarting the timeout
+    if (monitoring.batchMax !== 1 || this.#consumer.inflightCount === 0) this.#endIsolation();
+    const mayBeAlone = this.#consumer.inflightCount === this.#inflight.size;
     this.#inflight.add(assignment);
     if (monitoring.batchMax !== undefined) {
       this.#suspects.count++;
       this.#suspects.batchMax = Math.min(this.#suspects.batchMax, monitoring.batchMax);
     }
-    if (monitoring.timeoutMs > 0 && this.#timed.add(assignment).size === 1) this.#timeOldest();
-    const outcome = this.#session.take({ ...assignment, owner: this.#monitor(assignment, mayBeAlone) }, stats);
+    if (this.#hasTimeout(assignment) && this.#timed.add(assignment).size === 1) this.#timeOldest();
+    const outcome = this.#consumer.take({ ...assignment, owner: this.#monitor(assignment, mayBeAlone) }, stats);
     if (outcome !== 'taken') this.#forget(assignment);
     return outcome;
   }
@@ -214,7 +215,7 @@ export class MemberInbox {
   #monitor(assignment: Assignment, mayBeAlone: boolean): AssignmentOwner {
     const { owner } = assignment;
     const fail = (): ConnectionLoss | undefined => {
-      const by = this.#port?.closeCause;
+      const by = this.#channel?.closeCause;
       if (by === 'broker' || by === 'operator') return undefined;
       const { cause, suspects, oldest } = this.#recordLoss(by === 'orderly' ? by : 'disconnected');
       return { cause, suspects: suspects + (mayBeAlone ? 0 : 1), isOldest: assignment === oldest };
@@ -278,12 +279,12 @@ export class MemberInbox {
     const { assignment, dueMs } = this.#oldest;
     const nowMs = this.#deps.clock.now();
     const timeoutMs = assignment.monitoring?.timeoutMs ?? 0;
-    if (nowMs < dueMs || (this.#port?.isBehind && nowMs < dueMs + UNREAD_MS_MAX)) {
+    if (nowMs < dueMs || (this.#channel?.isBehind && nowMs < dueMs + UNREAD_MS_MAX)) {
       this.#arm(nowMs < dueMs ? dueMs : nowMs + Math.min(timeoutMs, 1_000));
       return;
     }
     this.#recordLoss('timeout');
     const text = `a message was not acknowledged within its share group's ack_timeout of ${timeoutMs} ms`;
-    this.#port?.disconnect(ReasonCode.quotaExceeded, 'client', text);
+    if (this.#consumer.channel === this.#channel) this.#consumer.evict('client', text);
   }
 }

@@ -1,6 +1,5 @@
 import type { Assignment, OfferOutcome } from '../delivery/delivery-interfaces.js';
-import type { GroupMember } from '../delivery/share-group-member.js';
-import { Session } from '../session/session.js';
+import { type Consumer, type GroupMember, isConsumer } from '../delivery/share-group-member.js';
 import { MemberInbox, type MemberInboxDeps } from './member-inbox.js';
 
 /** The inboxes of the connected local members. A member needs one only for a peer's or a monitored message. */
@@ -14,12 +13,12 @@ export class MemberInboxes {
   }
 
   /** Returns undefined unless the client is connected. */
-  open(session: Session): MemberInbox | undefined {
-    if (session.link === undefined || session.link.port.isLeaving) return undefined;
-    let inbox = this.#inboxes.get(session);
+  open(consumer: Consumer): MemberInbox | undefined {
+    if (consumer.channel === undefined || consumer.channel.isLeaving) return undefined;
+    let inbox = this.#inboxes.get(consumer);
     if (inbox === undefined) {
-      inbox = new MemberInbox(session, this.#nextConnection(), this.#deps);
-      this.#inboxes.set(session, inbox);
+      inbox = new MemberInbox(consumer, this.#nextConnection(), this.#deps);
+      this.#inboxes.set(consumer, inbox);
     }
     return inbox;
   }
@@ -30,25 +29,25 @@ export class MemberInboxes {
 
   /** Offers a message that this broker dispatches to a local or remote member. */
   offer(member: GroupMember, assignment: Assignment): OfferOutcome {
-    const inbox = assignment.monitoring && member instanceof Session ? this.open(member) : this.#find(member);
+    const inbox = assignment.monitoring && isConsumer(member) ? this.open(member) : this.#find(member);
     return inbox === undefined ? member.take(assignment, this.#deps.stats) : inbox.offerLocal(assignment);
   }
 
-  onCapacity(session: Session): void {
-    this.#find(session)?.drain();
+  onCapacity(consumer: Consumer): void {
+    this.#find(consumer)?.drain();
   }
 
   /** Returns the unsent messages, and those still in transit, so that a new subscription starts with the oldest. */
-  onUnsubscribed(session: Session): void {
-    const inbox = this.#find(session);
+  onUnsubscribed(consumer: Consumer): void {
+    const inbox = this.#find(consumer);
     if (inbox === undefined) return;
     inbox.connection = this.#nextConnection();
     inbox.returnWaiting();
   }
 
-  onDisconnected(session: Session): void {
-    this.#find(session)?.close();
-    this.#inboxes.delete(session);
+  onDisconnected(consumer: Consumer): void {
+    this.#find(consumer)?.close();
+    this.#inboxes.delete(consumer);
   }
 
   #find(member: GroupMember): MemberInbox | undefined {

@@ -17,7 +17,7 @@ import {
 } from '../cluster/share-group-frames.js';
 import type { Assignment, OfferOutcome } from '../delivery/delivery-interfaces.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
-import type { GroupMember } from '../delivery/share-group-member.js';
+import type { GroupMember, WorkerTraits } from '../delivery/share-group-member.js';
 
 interface Forwarding {
   readonly member: RemoteMember;
@@ -43,6 +43,10 @@ export class RemoteMembers {
     this.#supportsDetails = supportsDetails;
     this.#peer = peer;
     this.bytesMax = bytesMax;
+  }
+
+  get epoch(): number {
+    return this.#peer.epoch;
   }
 
   get isReachable(): boolean {
@@ -150,6 +154,7 @@ export class RemoteMember implements GroupMember {
   capacity = 0;
   /** Undefined if the peer's version cannot monitor messages. */
   connection: number | undefined;
+  worker: WorkerTraits | undefined;
   inflightCount = 0;
   heldBytes = 0;
   #packetBytesMax = Number.POSITIVE_INFINITY;
@@ -191,7 +196,8 @@ export class RemoteMember implements GroupMember {
   }
 
   /** Called when the client connects or disconnects. Clears the cached authorization failures. */
-  connected({ capacity, connection, packetBytesMax }: MemberLimits): void {
+  connected({ capacity, connection, packetBytesMax, isWorker }: MemberLimits): void {
+    this.worker = isWorker && { epoch: this.#broker.epoch, concurrency: capacity };
     this.#packetBytesMax = packetBytesMax ?? Number.POSITIVE_INFINITY;
     this.connection = connection;
     this.capacity = capacity;

@@ -59,7 +59,7 @@ function waitingGroups(workers: readonly Worker[]) {
     const name = { group: 'g', filter: `jobs/${i}` };
     const session = workers[i % workers.length] as Worker; // in range
     index.addShared(name, { session, qos: 1, retainAsPublished: false, subscriptionIdentifier: undefined });
-    const message = { topicName: name.filter, publisherId: 'p', qos: 1, heldBytes: 1, own: () => {} };
+    const message = { topicName: name.filter, publisherId: 'p', qos: 1, payload: 'x', heldBytes: 1, own: () => {} };
     for (const group of index.match(name.filter).groups) shares.dispatch(message as never, group, undefined);
   }
   for (const worker of workers) worker.asked = 0;

@@ -1,9 +1,12 @@
 // Dispatches the messages of shared subscriptions. A message goes to its group's queue (group-queue.ts), which assigns
 // it to a member. If the queue refuses it, it waits in the group's backlog until a member has capacity.
 
+import type { Logger } from '@robustmq/stdx/logger';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Assignment, type DeadLetterWriter, NO_OWNER } from '../delivery/delivery-interfaces.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
+import { shareName } from '../delivery/subscriber-queue.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { StoredAt } from '../log/message-position.js';
 import { ShardReader } from '../log/shard-reader.js';
@@ -18,6 +21,7 @@ import { ShareBacklog, type ShareBacklogDeps, type WaitingMessage } from './shar
 import type { GroupName } from './share-groups.js';
 
 export interface ShareDispatcherDeps extends ShareBacklogDeps {
+  readonly logger: Logger;
   readonly reader: CachedPageReader;
   readonly policies: ShareGroupPolicies;
   /** Creates the strategy that the group's current policy names. */
@@ -32,6 +36,7 @@ export interface ShareDispatcherDeps extends ShareBacklogDeps {
 
 export class ShareDispatcher {
   readonly #deps: ShareDispatcherDeps;
+  readonly #qos0Log: RateLimitedLog;
   readonly #backlogs = new Map<string, ShareBacklog>();
   /** Backlogs that have messages to dispatch, by group. Checked when a member has capacity again. */
   readonly #working = new Map<SharedGroup<GroupMember>, ShareBacklog>();
@@ -44,6 +49,7 @@ export class ShareDispatcher {
 
   constructor(deps: ShareDispatcherDeps) {
     this.#deps = deps;
+    this.#qos0Log = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 1, windowMs: 60_000 });
     this.storesAll = deps.storesAll;
     deps.policies.onChange((groups) => {
       for (const backlog of this.#backlogs.values()) {
@@ -157,13 +163,25 @@ export class ShareDispatcher {
       return;
     const stored = backlog.isDurable ? at : undefined;
     if (message.qos === 0) {
-      if (backlog.queue.offerQoS0(message) === 'taken') return;
-      const dropped = { client: backlog.shareName, topic: message.topicName };
-      if (group.members.some(({ session }) => session.isConnected)) this.#deps.stats.onCongested(undefined, dropped);
-      else this.#deps.stats.drop('congested', dropped); // not a limit: QoS 0 is not queued for offline members
+      if (backlog.queue.offerQoS0(message) === 'refused') this.dropQoS0(backlog.name, message.topicName);
     } else if (backlog.waiting.length > 0 || backlog.queue.offer(message, stored) === 'refused')
       this.#wait(backlog, { message, at: stored });
     else if (backlog.queue.hasWaiting) this.#working.set(group, backlog);
+  }
+
+  /** Counts a QoS 0 message that no member of the group handles. */
+  dropQoS0(name: GroupName, topic: string): void {
+    const { stats, policies } = this.#deps;
+    const backlog = this.find(name);
+    const dropped = { client: shareName(name), topic };
+    if (backlog?.group.members.some(({ session }) => session.isConnected)) stats.onCongested(undefined, dropped);
+    else stats.drop('congested', dropped); // not a limit: QoS 0 is not queued for offline members
+    if (!policies.isQueue(name)) return;
+    if (backlog !== undefined) backlog.queue.droppedAtQoS0++;
+    this.#qos0Log.log(
+      { queue: name.group, topic },
+      'a queue has dropped a message, because it was published at QoS 0 and no worker could take it: publish jobs at QoS 1',
+    );
   }
 
   /**

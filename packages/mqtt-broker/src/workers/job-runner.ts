@@ -1,17 +1,35 @@
-// Runs the handlers of one session of a worker. The send window limits QoS 1 jobs to the concurrency, so jobs wait here
+// Runs and times the handlers of one WorkerConsumer. The queue limits QoS 1 jobs to the concurrency, so jobs wait here
 // only because of QoS 0, which has no flow control.
 
 import { inspect } from 'node:util';
-import type { Clock } from '@robustmq/stdx/clock';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nextTurn } from '@robustmq/stdx/pause';
-import type { Job, PortOwner, WorkerPort } from './worker-port.js';
-import type { WorkHandler } from './worker-types.js';
+import { handlerRejection, type Rejection } from '../delivery/delivery-interfaces.js';
+import { MqttError } from '../protocol/errors.js';
+import { isPermanent } from './permanent-job-error.js';
+import type { WorkHandler, WorkMessage } from './worker-types.js';
 
 /** Beyond these limits the worker is congested, and the queue treats it like a slow client. */
 const WAITING = { jobsMax: 1000, bytesMax: 16 * 1024 * 1024 };
 /** An acknowledgement brings the next job at once, so a backlog would otherwise block the event loop. */
 const TIME_SLICE_MS = 5;
+
+export interface Job {
+  readonly message: WorkMessage;
+  readonly id: string;
+  readonly attempt: number;
+  /** 0 for no timeout. */
+  readonly timeoutMs: number;
+  /** Called once, unless the runner is aborted first. */
+  readonly onDone: (rejection: Rejection | undefined) => void;
+}
+
+interface Run {
+  readonly job: Job;
+  readonly controller: AbortController;
+  timer: Timer | undefined;
+}
 
 interface JobRunnerDeps {
   readonly clock: Clock;
@@ -19,12 +37,14 @@ interface JobRunnerDeps {
   readonly onFailure: (job: Job, error: unknown) => void;
 }
 
-export class JobRunner implements PortOwner {
+export class JobRunner {
   readonly concurrency: number;
   readonly #deps: JobRunnerDeps;
   readonly #waiting: Job[] = [];
   #waitingBytes = 0;
-  readonly #running = new Map<AbortController, Promise<void>>();
+  /** An aborted handler is not among them, so one that hangs cannot keep its slot. */
+  readonly #running = new Set<Run>();
+  readonly #idleWaiters: (() => void)[] = [];
   /** When the first job of this event-loop iteration started. */
   #sliceStartMs: number | undefined;
 
@@ -33,37 +53,40 @@ export class JobRunner implements PortOwner {
     this.#deps = deps;
   }
 
-  isCongested(): boolean {
+  get isCongested(): boolean {
     return this.#waiting.length >= WAITING.jobsMax || this.#waitingBytes >= WAITING.bytesMax;
   }
 
-  onJob(job: Job, port: WorkerPort): void {
+  /** Runs no application code before it returns, because the caller is in the middle of a dispatch. */
+  add(job: Job): void {
     this.#waiting.push(job);
     this.#waitingBytes += job.message.payload.length;
-    this.#startNext(port);
+    this.#startNext();
   }
 
-  /** Resolves when all received jobs are done. */
+  /** Resolves when all received jobs are done or aborted. */
   async idle(): Promise<void> {
-    while (this.#running.size > 0) await Promise.all(this.#running.values());
+    if (this.#running.size > 0) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
   }
 
-  abort(reason: unknown): void {
-    for (const controller of this.#running.keys()) controller.abort(reason);
+  /** Aborts the handlers, and returns all unfinished jobs. */
+  abort(reason: unknown): Job[] {
+    const runs = [...this.#running];
+    for (const run of runs) {
+      this.#remove(run);
+      run.controller.abort(reason);
+    }
+    this.#notifyIfIdle();
+    return [...runs.map(({ job }) => job), ...this.#waiting.splice(0)];
   }
 
-  #startNext(port: WorkerPort): void {
+  #startNext(): void {
     const job = this.#running.size < this.concurrency ? this.#waiting.shift() : undefined;
     if (job === undefined) return;
     this.#waitingBytes -= job.message.payload.length;
-    const controller = new AbortController();
-    const done = this.#run(job, port, controller.signal).then((error) => {
-      this.#running.delete(controller);
-      if (port.closed.aborted) return;
-      this.#startNext(port);
-      port.settle(job, error);
-    });
-    this.#running.set(controller, done);
+    const run = { job, controller: new AbortController(), timer: undefined };
+    this.#running.add(run);
+    void this.#run(run);
   }
 
   #isSliceUsed(): boolean {
@@ -76,23 +99,54 @@ export class JobRunner implements PortOwner {
     return false;
   }
 
-  /** Resolves with the error message if the handler fails. */
-  async #run(job: Job, port: WorkerPort, signal: AbortSignal): Promise<string | undefined> {
-    const { clock, handler, onFailure } = this.#deps;
+  async #run(run: Run): Promise<void> {
+    const { clock, handler } = this.#deps;
+    const { job, controller } = run;
     await (this.#isSliceUsed() ? nextTurn(clock) : undefined); // also leaves the dispatch that sent the job
+    if (!this.#running.has(run)) return;
+    // After a pause of this process, the results that have arrived are read first.
+    if (job.timeoutMs > 0)
+      run.timer = clock.setTimer(job.timeoutMs, () => clock.setImmediate(() => this.#timeOut(run)));
     try {
-      if (!port.closed.aborted) await handler(job.message, { attempt: job.attempt, signal });
-      return undefined;
+      await handler(job.message, { jobId: job.id, attempt: job.attempt, signal: controller.signal });
     } catch (error) {
-      if (!port.closed.aborted) onFailure(job, error);
-      return describe(error);
+      this.#fail(run, error);
     }
+    this.#finish(run, undefined);
+  }
+
+  #timeOut(run: Run): void {
+    if (!this.#running.has(run)) return;
+    const text = `the handler did not finish within the ack_timeout of ${run.job.timeoutMs} ms`;
+    const error = new MqttError('CONNECTION_CLOSED', text); // the code of every abort
+    run.controller.abort(error);
+    this.#fail(run, error);
+  }
+
+  #fail(run: Run, error: unknown): void {
+    if (!this.#running.has(run)) return;
+    this.#deps.onFailure(run.job, error);
+    this.#finish(run, handlerRejection(isPermanent(error) ? 'permanent' : 'retryable', describe(error)));
+  }
+
+  /** Only the first outcome of a run counts. */
+  #finish(run: Run, rejection: Rejection | undefined): void {
+    if (!this.#remove(run)) return;
+    this.#startNext();
+    run.job.onDone(rejection);
+    this.#notifyIfIdle();
+  }
+
+  #remove(run: Run): boolean {
+    run.timer?.cancel();
+    return this.#running.delete(run);
+  }
+
+  #notifyIfIdle(): void {
+    while (this.#running.size === 0 && this.#idleWaiters.length > 0) this.#idleWaiters.pop()?.();
   }
 }
 
-/** Returns text that is valid in an MQTT property, whatever was thrown. */
 function describe(error: unknown): string {
-  const text =
-    typeof error === 'string' || typeof Object(error).message === 'string' ? errorMessage(error) : inspect(error);
-  return text.replace(/[\p{Cc}\p{Cs}\p{Noncharacter_Code_Point}]+/gu, ' ');
+  return typeof error === 'string' || typeof Object(error).message === 'string' ? errorMessage(error) : inspect(error);
 }

@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks';
 import { keepProcessAlive } from '@robustmq/stdx/clock';
 import { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import { check, MqttError } from '../protocol/errors.js';
@@ -11,7 +12,8 @@ const CLOSE_TIMEOUT_MS = { worker: 10_000, broker: 3000 };
 /** @internal The workers that an application has started. */
 export class WorkerSet {
   readonly #deps: WorkerDeps;
-  readonly #workers = new Set<QueueWorker>();
+  /** For each worker, the function that closes it with its broker. */
+  readonly #workers = new Map<Worker, () => Promise<void>>();
   #isClosed = false;
 
   constructor(deps: WorkerDeps) {
@@ -29,23 +31,33 @@ export class WorkerSet {
     check.function('handler', handler);
     check.object('options', options);
     const concurrency = check.integer('concurrency', options.concurrency ?? 1, { low: 1, high: 65_535 });
+    const closeTimeoutMs = optionalTimeout('closeTimeoutMs', options.closeTimeoutMs);
     const unknownOptions = new UnknownOptions(this.#deps.logger);
-    unknownOptions.check('work()', options, ['concurrency', ...QUEUE_OPTIONS]);
+    unknownOptions.check('work()', options, ['concurrency', 'closeTimeoutMs', ...QUEUE_OPTIONS]);
     for (const option of QUEUE_OPTIONS) if (options[option] != null) Reflect.set(queue, option, options[option]);
+    const resets = QUEUE_OPTIONS.filter((option) => options[option] === null);
     if (this.#isClosed) throw new MqttError('ENGINE_CLOSED', 'work() after close(): this broker is closed');
 
-    const worker = new Worker({ queue, handler, concurrency }, this.#deps);
+    const worker = new Worker({ queue, resets, concurrency, handler: inCurrentContext(handler) }, this.#deps);
     const release = keepProcessAlive(this.#deps.clock);
+    const close = async (timeoutMs: number): Promise<void> => {
+      await worker.close(timeoutMs);
+      this.#workers.delete(worker);
+      release();
+    };
+    /** A close() with its own timeout, which the broker does not cut short. */
+    let timedClose: Promise<void> | undefined;
     const handle: QueueWorker = {
       close: async (given) => {
         unknownOptions.check('close()', given, ['timeoutMs']);
-        await worker.close(check.integer('timeoutMs', given?.timeoutMs ?? CLOSE_TIMEOUT_MS.worker));
-        this.#workers.delete(handle);
-        release();
+        const timeoutMs = optionalTimeout('timeoutMs', given?.timeoutMs);
+        const closed = close(timeoutMs ?? closeTimeoutMs ?? CLOSE_TIMEOUT_MS.worker);
+        if (timeoutMs !== undefined) timedClose = closed;
+        await closed;
       },
       [Symbol.asyncDispose]: () => handle.close(),
     };
-    this.#workers.add(handle);
+    this.#workers.set(worker, () => timedClose ?? close(closeTimeoutMs ?? CLOSE_TIMEOUT_MS.broker));
     await worker.start().catch(async (error: unknown) => {
       await handle.close({ timeoutMs: 0 });
       throw error;
@@ -57,6 +69,16 @@ export class WorkerSet {
   close(): Promise<unknown> | undefined {
     this.#isClosed = true;
     if (this.#workers.size === 0) return undefined;
-    return Promise.all([...this.#workers].map((worker) => worker.close({ timeoutMs: CLOSE_TIMEOUT_MS.broker })));
+    return Promise.all(Array.from(this.#workers.values(), (close) => close()));
   }
+}
+
+const optionalTimeout = (name: string, given: number | null | undefined): number | undefined =>
+  given == null ? undefined : check.integer(name, given);
+
+/** Each job gets its own resource, so that a handler's AsyncLocalStorage.enterWith() does not reach the next job. */
+function inCurrentContext(handler: WorkHandler): WorkHandler {
+  const inOwnScope: WorkHandler = (message, context) =>
+    new AsyncResource('QueueJob').runInAsyncScope(handler, undefined, message, context);
+  return AsyncResource.bind(inOwnScope, 'QueueWorker');
 }

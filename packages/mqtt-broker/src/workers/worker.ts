@@ -1,18 +1,15 @@
-// Keeps a worker in its queue. Each time that it loses its session, it aborts its handlers and joins with a new one.
+// Keeps a worker in its queue. Each time that it loses its membership, it aborts its handlers and joins again.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { onAbort } from '@robustmq/stdx/on-abort';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { retry, retryUntilAborted } from '@robustmq/stdx/retry';
 import { MqttError } from '../protocol/errors.js';
-import { ReasonCode } from '../protocol/reason-codes.js';
-import type { QueueDeclaration } from '../routing/share-group-policy.js';
-import { JobRunner } from './job-runner.js';
-import type { WorkerHost } from './worker-host.js';
-import type { Job, WorkerPort } from './worker-port.js';
+import { type Job, JobRunner } from './job-runner.js';
+import type { WorkerConsumer } from './worker-consumer.js';
+import type { WorkerHost, WorkerQueue } from './worker-host.js';
 import type { WorkHandler } from './worker-types.js';
 
 const RETRY_MS = 500;
@@ -26,10 +23,8 @@ export interface WorkerDeps {
   readonly withHost: (act: (host: WorkerHost) => Promise<void>) => Promise<void>;
 }
 
-interface WorkerSpec {
-  readonly queue: QueueDeclaration;
+interface WorkerSpec extends WorkerQueue {
   readonly handler: WorkHandler;
-  readonly concurrency: number;
 }
 
 export class Worker {
@@ -37,7 +32,7 @@ export class Worker {
   readonly #deps: WorkerDeps;
   readonly #log: RateLimitedLog;
   readonly #closing = new AbortController();
-  #session: { readonly port: WorkerPort; readonly runner: JobRunner; readonly ended: Promise<void> } | undefined;
+  #membership: { readonly consumer: WorkerConsumer; readonly runner: JobRunner } | undefined;
 
   constructor(spec: WorkerSpec, deps: WorkerDeps) {
     this.#spec = spec;
@@ -47,8 +42,7 @@ export class Worker {
 
   async start(): Promise<void> {
     const { clock, withHost } = this.#deps;
-    const { queue, concurrency } = this.#spec;
-    await retry(() => withHost((host) => host.declare(queue, concurrency)).then(() => this.#join()), {
+    await retry(() => withHost((host) => host.declare(this.#spec)).then(() => this.#join()), {
       clock,
       signal: this.#closing.signal,
       delays: RETRY_MS,
@@ -60,12 +54,12 @@ export class Worker {
 
   async close(timeoutMs: number): Promise<void> {
     this.#closing.abort(new MqttError('ENGINE_CLOSED', 'the broker was closed before the worker had started'));
-    if (this.#session === undefined) return;
-    const { port, runner, ended } = this.#session;
-    port.leave();
-    if (timeoutMs > 0) await waitAtMost(this.#deps.clock, timeoutMs, Promise.race([runner.idle(), ended]));
-    port.disconnect(ReasonCode.success, 'orderly', 'it was closed');
-    await ended;
+    if (this.#membership === undefined) return;
+    const { consumer, runner } = this.#membership;
+    consumer.leave();
+    if (timeoutMs > 0) await waitAtMost(this.#deps.clock, timeoutMs, runner.idle());
+    consumer.evict('orderly', 'it was closed');
+    await consumer.ended;
   }
 
   /** Does not declare the queue again, which would undo later changes. */
@@ -73,8 +67,10 @@ export class Worker {
     const { signal } = this.#closing;
     const onRetry = (error: unknown) =>
       this.#log.log({ queue: this.#spec.queue.group }, `${errorMessage(error)}; the worker joins again when it can`);
-    for (await this.#session?.ended; !signal.aborted; await this.#session?.ended) {
-      onRetry(this.#session?.port.closed.reason);
+    for (;;) {
+      const reason = await this.#membership?.consumer.ended;
+      if (signal.aborted) return;
+      onRetry(reason);
       await retryUntilAborted(() => this.#join(), { clock: this.#deps.clock, signal, delays: RETRY_MS, onRetry });
     }
   }
@@ -82,23 +78,22 @@ export class Worker {
   async #join(): Promise<void> {
     const { clock, withHost } = this.#deps;
     const { queue, handler, concurrency } = this.#spec;
-    const onFailure = ({ message, attempt }: Job, err: unknown) =>
+    const onFailure = ({ message, id: jobId, attempt }: Job, err: unknown) =>
       this.#log.log(
-        { queue: queue.group, topic: message.topicName, attempt, err },
+        { queue: queue.group, topic: message.topicName, jobId, attempt, err },
         message.qos === 0 ? 'a handler failed, and its QoS 0 message is not retried' : 'a handler failed',
       );
     const runner = new JobRunner(concurrency, { clock, handler, onFailure });
-    const onPort = (port: WorkerPort): void => {
-      const closed = new Promise<void>((resolve) => onAbort(port.closed, resolve));
-      this.#session = { port, runner, ended: closed.then(() => runner.abort(port.closed.reason)) };
+    const onCreated = (consumer: WorkerConsumer): void => {
+      this.#membership = { consumer, runner };
     };
     try {
       await withHost(async (host) => {
         this.#closing.signal.throwIfAborted();
-        await host.join(queue, runner, onPort);
+        await host.join({ group: queue.group, filter: queue.filter }, runner, onCreated);
       });
     } catch (error) {
-      this.#session?.port.disconnect(ReasonCode.unspecifiedError, 'broker', errorMessage(error));
+      this.#membership?.consumer.evict('broker', errorMessage(error));
       throw error;
     }
   }

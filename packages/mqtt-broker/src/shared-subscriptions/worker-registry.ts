@@ -1,0 +1,75 @@
+// Connects the workers of this process to their queues, as session-routing.ts does for sessions.
+
+import type { Consumer } from '../delivery/share-group-member.js';
+import type { SessionIndex } from '../session/subscription-index-types.js';
+import type { GroupCoordinator } from './group-coordinator.js';
+import type { JobIds } from './job-id.js';
+import type { MemberInboxes } from './member-inboxes.js';
+import type { ShareDispatcher } from './share-dispatcher.js';
+import type { GroupName } from './share-groups.js';
+
+/** What a worker needs to know of its broker instance. */
+interface WorkerEnvironment {
+  readonly epoch: number;
+  readonly jobIds: JobIds;
+  readonly inflightMax: number;
+  readonly queuedBytesMax: number;
+}
+
+interface WorkerRegistryDeps {
+  readonly index: SessionIndex;
+  readonly groups: GroupCoordinator;
+  readonly shares: ShareDispatcher;
+  readonly inboxes: MemberInboxes;
+}
+
+const TERMS = { qos: 1, retainAsPublished: false, subscriptionIdentifier: undefined } as const;
+
+export class WorkerRegistry {
+  readonly environment: WorkerEnvironment;
+  readonly #deps: WorkerRegistryDeps;
+  readonly #workers = new Map<string, Consumer>();
+
+  constructor(environment: WorkerEnvironment, deps: WorkerRegistryDeps) {
+    this.environment = environment;
+    this.#deps = deps;
+  }
+
+  get(clientId: string): Consumer | undefined {
+    return this.#workers.get(clientId);
+  }
+
+  /** Resolves when the coordinator knows the worker. The queue has announced its filter. Errors: StorageError. */
+  async add(queue: GroupName, worker: Consumer): Promise<void> {
+    const { index, groups } = this.#deps;
+    const subscription = { session: worker, ...TERMS };
+    this.#workers.set(worker.clientId, worker);
+    index.addShared(queue, subscription);
+    await groups.register(queue, subscription, 'new');
+    groups.joined(queue);
+  }
+
+  onCapacity(worker: Consumer): void {
+    this.#deps.inboxes.onCapacity(worker);
+    this.#deps.shares.onCapacity(worker);
+  }
+
+  /** Returns the jobs that the worker has not received yet. */
+  onLeaving(worker: Consumer): void {
+    this.#deps.groups.connected(worker);
+    this.#deps.inboxes.onDisconnected(worker);
+  }
+
+  remove(queue: GroupName, worker: Consumer): void {
+    const { index, groups } = this.#deps;
+    if (!this.#workers.delete(worker.clientId)) return;
+    groups.explainRemoval({ ...queue, clientId: worker.clientId }, 'sessionEnded');
+    index.removeShared(queue, worker);
+    groups.left(queue, worker);
+  }
+
+  /** Reports QoS 0 messages that a worker has received, but will not handle. */
+  onDropped(queue: GroupName, topicName: string): void {
+    this.#deps.shares.dropQoS0(queue, topicName);
+  }
+}
