@@ -1,4 +1,4 @@
-// Minimal MQTT 3.1.1 clients. They use far less CPU than a client library, and support only packets below 16 KiB.
+// Minimal MQTT 3.1.1 clients. They use far less CPU than a client library.
 
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -13,6 +13,9 @@ const KEEP_ALIVE_SECONDS = 3600;
 const PUBLISH_BATCH = 1000;
 const IN_FLIGHT_MAX = 10_000;
 const PACKET_IDS = 60_000;
+/** A device keeps only this much of an incomplete packet. */
+const KEPT_BYTES = 1024;
+const SLICE_BYTES = 64 * 1024;
 
 /** With a password, the user name is the client id. */
 export function connectPacket(
@@ -28,11 +31,13 @@ export function connectPacket(
 export const subscribePacket = (filter: string): Buffer =>
   packet(0x82, [Buffer.from([0, 1]), text(filter), Buffer.from([1])]);
 
-function packet(firstByte: number, parts: readonly Buffer[]): Buffer {
+/** `restBytes` are part of the packet, but are written separately. */
+function packet(firstByte: number, parts: readonly Buffer[], restBytes = 0): Buffer {
   const body = Buffer.concat(parts);
-  const { length } = body;
-  if (length >= 128 * 128) throw new RangeError('the packet is too long for a two-byte length');
-  const header = length < 128 ? [firstByte, length] : [firstByte, (length & 127) | 128, length >> 7];
+  const header = [firstByte];
+  let length = body.length + restBytes;
+  for (; length >= 128; length >>= 7) header.push((length & 127) | 128);
+  header.push(length);
   return Buffer.concat([Buffer.from(header), body]);
 }
 
@@ -117,13 +122,15 @@ export interface Device {
   readonly isResumed: boolean;
   /** Publishes a payload that starts with `number`, at QoS 1. Resolves with the PUBACK. */
   publish(topic: string, number: number, bytes?: number): Promise<unknown>;
+  /** Publishes a large payload as the socket drains. The device must send nothing else until it is written. */
+  upload(topic: string, payload: Buffer): Promise<unknown>;
   close(): void;
 }
 
 interface TlsLogin {
   readonly port: number;
   readonly secureContext: SecureContext;
-  readonly password: string;
+  readonly password?: string;
   /** The device gives up if it has no CONNACK after this time. */
   readonly timeoutMs: number;
 }
@@ -168,16 +175,21 @@ export async function openDevice(
     pending.delete(id);
   };
   let input: Buffer = Buffer.alloc(0);
+  let skippedBytes = 0;
   socket.on('data', (chunk: Buffer) => {
     input = input.length === 0 ? chunk : Buffer.concat([input, chunk]);
     while (input.length >= 3) {
-      const low = input.readUInt8(1);
-      const start = low < 128 ? 2 : 3;
-      const end = start + (low < 128 ? low : (low & 127) | (input.readUInt8(2) << 7));
+      let [start, length] = [1, 0];
+      do length += ((input[start] ?? 0) & 127) << (7 * (start - 1));
+      while ((input[start++] ?? 0) >= 128);
+      const end = start + length - skippedBytes;
       if (input.length < end) break;
       onPacket(input.readUInt8(0) & 0xf0, input.subarray(start, end));
-      input = input.subarray(end);
+      [input, skippedBytes] = [input.subarray(end), 0];
     }
+    if (input.length <= KEPT_BYTES) return;
+    skippedBytes += input.length - KEPT_BYTES;
+    input = input.subarray(0, KEPT_BYTES);
   });
   socket.on('close', () => {
     for (const { reject } of pending.values()) reject(new Error('the broker closed the connection'));
@@ -193,7 +205,18 @@ export async function openDevice(
     id = (id % PACKET_IDS) + 1;
     return request(id, packet(PUBLISH | 2, [text(topic), u16(id), payload]));
   };
-  return { isResumed: flags === 1, publish, close };
+  const writeSlices = async (payload: Buffer) => {
+    for (let from = 0; from < payload.length; from += SLICE_BYTES)
+      await new Promise((written) => socket.write(payload.subarray(from, from + SLICE_BYTES), written));
+  };
+  const upload = (topic: string, payload: Buffer) => {
+    id = (id % PACKET_IDS) + 1;
+    return Promise.all([
+      request(id, packet(PUBLISH | 2, [text(topic), u16(id)], payload.length)),
+      writeSlices(payload),
+    ]);
+  };
+  return { isResumed: flags === 1, publish, upload, close };
 }
 
 export interface Messages {

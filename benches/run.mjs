@@ -17,6 +17,7 @@ import { root } from '../scripts/run.mjs';
 /** The sections in running order, with their time limits in minutes for five rounds: about twice the usual time. */
 const SECTIONS = {
   tls: 20,
+  payloads: 10,
   mqtt: 18,
   sessions: 12,
   startup: 7,

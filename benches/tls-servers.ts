@@ -89,7 +89,7 @@ function createSessions(port: number, count: number, password: string): Promise<
   });
 }
 
-function createCertificate(scratch: string) {
+export function createCertificate(scratch: string) {
   const directory = mkdtempSync(join(scratch, 'tls-'));
   const [cert, key] = [join(directory, 'server.pem'), join(directory, 'server.key')];
   const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=localhost';

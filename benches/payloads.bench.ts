@@ -1,0 +1,123 @@
+// Measures the memory that firmware images and pictures take, and how long a small message takes meanwhile.
+
+import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { at } from '@robustmq/stdx/at';
+import { MiB } from '@robustmq/stdx/byte-size';
+import { deviceOf, type Fleet, startFleet, stopAll } from './fleet-setup.js';
+import { elapsedMs, freePort, poll } from './processes.js';
+import { concurrently, type Device, openDevice } from './raw-clients.js';
+import { Samples } from './samples.js';
+import { attempt, type BenchContext, interleave, type Report } from './section.js';
+import { createCertificate } from './tls-servers.js';
+
+interface Scenario {
+  /** `firmware`: one image goes to all devices. `pictures`: each device sends one to an archive. */
+  readonly kind: 'firmware' | 'pictures';
+  readonly devices: number;
+  readonly bytes: number;
+  readonly nodes: 1 | 3;
+  readonly limitMib: number;
+  readonly growthMibMax?: number;
+}
+
+const FIRMWARE = { kind: 'firmware', devices: 600, bytes: 2 * MiB, nodes: 1, limitMib: 1024 } as const;
+const PICTURES = { kind: 'pictures', devices: 300, bytes: 1_000_000, nodes: 1, limitMib: 256 } as const;
+const SCENARIOS: Readonly<Record<string, Scenario>> = {
+  firmware: { ...FIRMWARE, growthMibMax: 128 },
+  'firmware-cluster': { ...FIRMWARE, nodes: 3, growthMibMax: 128 },
+  'firmware-x10': { ...FIRMWARE, bytes: 20 * MiB },
+  pictures: PICTURES,
+  'pictures-cluster': { ...PICTURES, nodes: 3 },
+  'pictures-x10': { ...PICTURES, bytes: 10_000_000 },
+};
+const ROWS = {
+  limit: { title: 'Limit, MiB' },
+  peak: { title: 'Peak, MiB' },
+  growth: { title: 'Above the idle fleet, MiB' },
+  time: { title: 'Duration, s' },
+  small: { title: 'Slowest small message, ms' },
+};
+const QUICK_DEVICES = 12;
+const ROUNDS_MAX = 3;
+const SAMPLE_MS = 10;
+const PROBE_MS = 100;
+const TIMEOUT_MS = 400_000;
+
+type Recorder = (row: keyof typeof ROWS, value: number) => void;
+
+export async function run({ quick, scratch, scenarios, ...context }: BenchContext): Promise<Report> {
+  const rounds = Math.min(context.rounds, ROUNDS_MAX);
+  const samples = new Samples(ROWS, rounds);
+  const selected = Object.entries(SCENARIOS).filter(([name]) => scenarios?.includes(name) ?? true);
+  for (const [[name, full], round] of interleave(selected, rounds)) {
+    const scenario = quick ? { ...full, devices: QUICK_DEVICES } : full;
+    await attempt(name, () => measure(scenario, scratch, samples.recorder(`\`${name}\``, round)), TIMEOUT_MS);
+  }
+  return { markdown: samples.byContender('Scenario') };
+}
+
+async function measure(scenario: Scenario, scratch: string, record: Recorder): Promise<void> {
+  const { kind, bytes, limitMib, growthMibMax = limitMib } = scenario;
+  const { cert, key, secureContext } = createCertificate(scratch);
+  const ports = await Promise.all(Array.from({ length: scenario.nodes }, freePort));
+  process.env['ROBUSTMQ_MEMORY_LIMIT_MIB'] = String(limitMib);
+  const nodes = await startFleet(scenario.nodes, (i) =>
+    [`bind=127.0.0.1:${ports[i]}`, `cert=${cert}`, `key=${key}`].map((setting) => `mqtt.listeners.tls.${setting}`),
+  );
+  let received = 0;
+  const devices: Device[] = [];
+  await concurrently(scenario.devices, 20, async (i) => {
+    const login = { port: at(ports, i % ports.length), secureContext, timeoutMs: TIMEOUT_MS };
+    devices.push(await openDevice(login, deviceOf(i), ['firmware'], () => received++));
+  });
+  const backend = await openDevice(nodes[0].ports.mqtt, 'backend', ['pictures'], () => received++);
+  const sendSmall = await openProbe(nodes);
+
+  const idle = anonymousMib(nodes);
+  let peaks = idle;
+  let slowestMs = 0;
+  let isRunning = true;
+  const sample = async () => {
+    for (; isRunning; await sleep(SAMPLE_MS)) peaks = anonymousMib(nodes).map((mib, i) => Math.max(mib, at(peaks, i)));
+  };
+  const probe = async () => {
+    for (; isRunning; await sleep(PROBE_MS)) slowestMs = Math.max(slowestMs, await elapsedMs(sendSmall));
+  };
+  const transfer = async () => {
+    const payload = Buffer.alloc(bytes);
+    await Promise.all((kind === 'firmware' ? [backend] : devices).map((client) => client.upload(kind, payload)));
+    await poll('all downloads', async () => received >= devices.length, PROBE_MS, TIMEOUT_MS);
+  };
+  const transferred = elapsedMs(transfer).finally(() => {
+    isRunning = false;
+  });
+  const [durationMs] = await Promise.all([transferred, sample(), probe()]);
+  await stopAll(nodes);
+
+  const [peak, growth] = [Math.max(...peaks), Math.max(...peaks.map((mib, i) => mib - at(idle, i)))];
+  record('limit', limitMib);
+  record('peak', peak);
+  record('growth', growth);
+  record('time', durationMs / 1000);
+  record('small', slowestMs);
+  if (peak > limitMib) throw new Error(`a node exceeded its limit of ${limitMib} MiB`);
+  if (growth > growthMibMax) throw new Error(`a node grew by more than ${growthMibMax} MiB`);
+}
+
+/** Returns a function that sends a stored message from the first node to a client of the last one. */
+async function openProbe(nodes: Fleet): Promise<() => Promise<unknown>> {
+  let onMessage = (): void => {};
+  await openDevice(at(nodes, nodes.length - 1).ports.mqtt, 'valve', ['commands'], () => onMessage());
+  const controller = await openDevice(nodes[0].ports.mqtt, 'controller', [], () => {});
+  const arrival = () =>
+    new Promise<void>((resolve) => {
+      onMessage = resolve;
+    });
+  return () => Promise.all([arrival(), controller.publish('commands', 0)]);
+}
+
+const anonymousMib = (nodes: Fleet): number[] =>
+  nodes.map(
+    ({ process }) => Number(/RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${process.pid}/status`, 'utf8'))?.[1]) / 1024,
+  );
