@@ -192,6 +192,7 @@ module.exports = {
       'losses',
       'access',
       'log',
+      'uptime',
       'routing',
       'delivery',
       'session',

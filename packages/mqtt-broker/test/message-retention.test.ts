@@ -5,7 +5,7 @@ import { MemoryShardStorage, parseShardId } from '@robustmq/storage-adapter';
 import { resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { createTestEngine } from './create-test-engine.js';
 
-it('applies the configured retention to new and existing message shards', async () => {
+it('gives new and existing message shards the size limit, but not the age limit', async () => {
   const clock = new ManualClock();
   const storage = new MemoryShardStorage({ clock });
   const shard = parseShardId('mqtt/default/messages/0');
@@ -16,7 +16,7 @@ it('applies the configured retention to new and existing message shards', async 
     await engine.close();
     return config;
   };
-  expect(await configWith(60_000, 0)).toEqual({ cleanup: 'delete', retentionMs: 60_000 });
+  expect(await configWith(60_000, 0)).toEqual({ cleanup: 'delete' });
   expect(await configWith(0, 5000)).toEqual({ cleanup: 'delete', retentionBytes: 5000 });
   expect(await configWith(0, 0)).toEqual({ cleanup: 'delete' });
 });

@@ -6,7 +6,7 @@ import { durable, ENGINE_OPTIONS, settle, useEngine } from './engine-fixture.js'
 const run = useEngine();
 const SESSIONS = 300;
 
-it('A restart of a cluster of one writes no metadata, and every session continues', async () => {
+it('A restart of a cluster of one writes only its uptime, and every session continues', async () => {
   const clients = await Promise.all(Array.from({ length: SESSIONS }, (_, n) => run.connect(durable(`device-${n}`))));
   for (const [n, client] of clients.entries())
     client.subscribe(['t', `$share/g${n}/t`, `$exclusive/own/${n}`][n % 3] ?? '');
@@ -20,7 +20,7 @@ it('A restart of a cluster of one writes no metadata, and every session continue
   expect(run.engine.stats).toMatchObject({ sessions: SESSIONS, subscriptions: SESSIONS });
   await run.engine.close();
   await run.start(ENGINE_OPTIONS);
-  expect(run.meta.revision).toBe(revision);
+  expect(run.meta.revision).toBe(revision + 2); // after a minute, and at shutdown
 
   await run.publish('after');
   for (const clientId of ['device-0', 'device-1'])

@@ -29,7 +29,12 @@ export interface StepSources {
 }
 
 /** Smaller changes are ignored, because some systems report their uptime in whole seconds. */
-const STEP_MS_MIN = 2_000;
+export const STEP_MS_MIN = 2_000;
+/**
+ * A start that finds a gap of over `gapMs` may have a wrong clock. For `durationMs`, age limits delete only what was due
+ * before the gap, so that NTP can correct the clock.
+ */
+export const STARTUP_GRACE = { gapMs: 3_600_000, durationMs: 600_000 } as const;
 /** How far a timestamp may be ahead of the clock that it belongs to, because of skew between nodes. */
 export const CLOCK_SKEW_MS_MAX = 10_000;
 /** Bounds the history. The oldest steps are dropped, and then count as age. */

@@ -67,6 +67,8 @@ export function createConnectComponents(
   });
   // Takes over the sessions of stopped brokers.
   const adoption = new OrphanSessionAdoption({
+    uptime: deps.uptime,
+    sessionExpirySecondsMax: options.sessionExpirySecondsMax,
     clock,
     logger,
     cluster,

@@ -16,10 +16,14 @@ import { DataLossReporter } from '../losses/data-loss-reporter.js';
 import { RetainedStore } from '../retained/retained-store.js';
 import { CursorCommitter } from '../session/cursor-committer.js';
 import { SessionStore } from '../session/session-store.js';
+import { newestTimestamps } from '../session-lifecycle/fallback-clock.js';
 import { type OpenedLog, SessionLogManager } from '../session-lifecycle/session-log-manager.js';
 import { type JoinedShards, openShardsAndJoin } from '../shard-lifecycle/open-shards-and-join.js';
 import { HandoverRecord } from '../shared-subscriptions/handover-record.js';
 import { StoredGroupNames } from '../shared-subscriptions/stored-group-names.js';
+import { estimateHistory } from '../uptime/estimate-history.js';
+import { QueueRetention } from '../uptime/queue-retention.js';
+import { Uptime } from '../uptime/uptime.js';
 import { closeStores } from './shutdown-order.js';
 
 interface StoredStateDeps {
@@ -37,6 +41,8 @@ interface StoredStateDeps {
 }
 
 export interface StoredState extends JoinedShards {
+  readonly uptime: Uptime;
+  readonly queueRetention: QueueRetention;
   readonly losses: DataLossReporter;
   readonly retained: RetainedStore;
   readonly delayedStore: DelayedStore;
@@ -56,10 +62,15 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   const { storage, otherStorages, meta, sessionMeta, cluster, clock, logger } = deps;
   const { limitReporter, newBacklog, batchSessionWrites = false, onProgress } = deps;
   const { tenant, retainedMessagesMax, retainedBytesMax, retainedAgeSecondsMax } = options;
-  const { delayedMessagesMax, delayedBytesMax, cursorCommitIntervalMs, trimIntervalMs } = options;
+  const { delayedMessagesMax, delayedBytesMax, cursorCommitIntervalMs, trimIntervalMs, messageRetentionMs } = options;
   const failure = new AbortController();
   const { signal } = failure;
 
+  // How long brokers have run. It is loaded first, because an estimate must not see the writes of this start.
+  const uptime = await Uptime.load({ meta, tenant, clock, logger }, async () => {
+    const newest = await newestTimestamps(clock, { storage, meta: sessionMeta, tenant, logger });
+    return await estimateHistory(Math.max(...newest), { storage, clock, tenant, messageRetentionMs });
+  });
   // Logs and stores the ranges of lost messages.
   const openingLosses = DataLossReporter.open({ meta, tenant, clock, logger, onProgress });
   // The retained messages. close() ends the expiry and the retries; like publishPath, it accepts writes until the
@@ -67,6 +78,7 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   const openingRetained = openingLosses.then((losses) =>
     RetainedStore.open({
       options: { tenant, retainedMessagesMax, retainedBytesMax, retainedAgeSecondsMax, presence: options.presence },
+      uptime,
       storage,
       clock,
       logger,
@@ -154,7 +166,19 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   const handoverRecord = new HandoverRecord(cluster.fencedMeta(meta), { tenant, clock, logger, shards });
   // The names of the groups that have a cursor.
   const groupNames = new StoredGroupNames(cluster.fencedMeta(meta), tenant);
+  // Deletes the queued messages that have waited too long.
+  const queueRetention = new QueueRetention({
+    storage,
+    clock,
+    logger,
+    uptime,
+    shards,
+    knownEndOf: (shard) => dispatched.knownEndOf(shard),
+    messageRetentionMs,
+  });
   return {
+    uptime,
+    queueRetention,
     losses,
     retained,
     delayedStore,

@@ -167,6 +167,8 @@ export function createSessionComponents(
   // The state machine of a session. disconnect() takes a session offline, and detach() does so after it takes the lock
   // of the client id. discard() deletes a session, and release() drops only the local copy, because a peer owns it.
   const lifecycle = new SessionLifecycle({
+    uptime: deps.uptime,
+    sessionExpirySecondsMax: options.sessionExpirySecondsMax,
     clock,
     logger,
     cluster,

@@ -84,6 +84,8 @@ export interface EngineComponents {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly streamChanges: Closable;
+  readonly queueRetention: Closable;
+  readonly uptime: AsyncClosable;
   readonly shareGroups: Closable;
   readonly queueStore: Closable;
   readonly resender: Closable;
@@ -140,12 +142,13 @@ export async function closeEngine(
     () => engine.checkpoints.close(),
     () => engine.handoverRecord.leave(groups),
     () => engine.cursors.close(), // commits the final cursors
-    () => engine.retention.close(),
+    () => Promise.all([engine.retention.close(), engine.uptime.close()]),
   ];
 
   await runAll([
     // 3. Stop the background work, and shorten the waits for storage and metadata.
     () => engine.streamChanges.close(),
+    () => engine.queueRetention.close(),
     () => engine.shareGroups.close(),
     () => engine.queueStore.close(),
     () => engine.resender.close(),

@@ -34,6 +34,8 @@ import type { StreamChanges } from '../shard-lifecycle/stream-changes.js';
 import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 import type { SilenceWatch } from '../silence/silence-watch.js';
+import type { QueueRetention } from '../uptime/queue-retention.js';
+import type { Uptime } from '../uptime/uptime.js';
 import { closeEngine, type EngineComponents } from './shutdown-order.js';
 
 /** A small fleet is adopted within this time, and is then complete when the first client or operator arrives. */
@@ -75,6 +77,8 @@ interface StartupComponents {
   readonly retention: RetentionMonitor;
   readonly deletions: DeletionRecorder;
   readonly compaction: LogCompaction;
+  readonly uptime: Uptime;
+  readonly queueRetention: QueueRetention;
   readonly toClose: EngineComponents;
 }
 
@@ -92,6 +96,8 @@ export async function startEngine(recoveredState: OpenedLog, engine: StartupComp
   try {
     await Promise.race([startServing(engine), engine.cluster.lost]); // startServing() hangs once membership is lost
     engine.streamChanges.start();
+    engine.queueRetention.start();
+    engine.uptime.start();
   } catch (error) {
     await closeEngine(engine.toClose);
     throw error;

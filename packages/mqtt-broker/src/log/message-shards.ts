@@ -33,7 +33,6 @@ export interface MessageShardOptions {
   /** The number of shards. If undefined, new messages go to one shard, and existing shards remain readable. */
   readonly messageShards: number | undefined;
   readonly publisherShards: number;
-  readonly messageRetentionMs: number;
   readonly messageRetentionBytes: number;
   readonly messageRetentionTotalBytes: number;
   readonly storageRules: readonly StorageRule[];
@@ -254,7 +253,7 @@ export async function openMessageShards(
   return shards;
 }
 
-/** Returns the retention settings for one of `count` shards that share a storage's total limit. */
+/** Returns the settings for one of `count` shards that share a size limit. uptime/queue-retention.ts limits their age. */
 export function shardConfig(options: MessageShardOptions, count: number): ShardConfig {
   const limits = [
     options.messageRetentionBytes * (options.messageShards === undefined ? LEGACY_SHARD_COUNT : 1),
@@ -262,7 +261,6 @@ export function shardConfig(options: MessageShardOptions, count: number): ShardC
   ].filter((bytes) => bytes > 0);
   return {
     cleanup: 'delete',
-    ...(options.messageRetentionMs > 0 ? { retentionMs: options.messageRetentionMs } : {}),
     ...(limits.length > 0 ? { retentionBytes: Math.min(...limits) } : {}),
   };
 }

@@ -36,6 +36,7 @@ import { encodeStoredMessage, StoredMessage } from '../log/stored-message.js';
 import type { Message } from '../protocol/message.js';
 import type { QoS } from '../protocol/packets.js';
 import { isTight } from '../protocol/publish-frame.js';
+import type { Uptime } from '../uptime/uptime.js';
 import { deleteOldest } from './evict-oldest-map-entry.js';
 import { ExpirySweep } from './expiry-sweep.js';
 import { type ExpiredRemoval, PendingTombstones } from './pending-tombstones.js';
@@ -84,6 +85,7 @@ export interface RetainedStoreDeps extends CompactedShardCacheDeps {
     readonly presence?: boolean;
   };
   readonly limitReporter: LimitViolationReporter;
+  readonly uptime: Pick<Uptime, 'defers'>;
   /** Stops the loading. */
   readonly signal?: AbortSignal;
 }
@@ -386,6 +388,10 @@ export class RetainedStore {
   #expireOne(message: StoredMessage): ExpiredRemoval | undefined {
     const { topicName, bytes } = message;
     if (this.bytesOf(topicName) !== bytes) return undefined;
+    if (this.#deps.uptime.defers(this.expiryOf(message))) {
+      this.#sweep.expect(); // until then, the message is kept but not delivered
+      return undefined;
+    }
     // Use the expiry time rather than the current time, because a message published in between is newer.
     const removedAtMs = Math.min(this.expiryOf(message), this.#deps.clock.wallTime());
     this.#removals.record(topicName, removedAtMs);

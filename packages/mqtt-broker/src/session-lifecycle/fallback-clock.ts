@@ -43,12 +43,10 @@ export interface PlausibleClocks {
 
 /** Returns clocks that substitute a plausible time while the system clock is unset. Errors: StorageError, MetaError. */
 export async function plausibleClocks(clock: Clock, deps: PlausibleClockDeps): Promise<PlausibleClocks> {
-  const { storage, meta, tenant, logger, timestampSource } = deps;
+  const { logger, timestampSource } = deps;
   const startMs = clock.wallTime();
   if (timestampSource === 'several machines' && startMs >= SET_FROM_MS) return { stored: clock, access: clock };
-  const sessions = new SessionStore(meta, tenant, { clock, logger });
-  const stored = [timeOfNewest(storage, `mqtt/${tenant}/`), sessions.lastTime()];
-  const fromMs = Math.max(SET_FROM_MS, ...(await Promise.all(stored)).map((ms) => rebased(clock, ms)));
+  const fromMs = Math.max(SET_FROM_MS, ...(await newestTimestamps(clock, deps)).map((ms) => rebased(clock, ms)));
   const isSet = (ms: number, fallbackMs: number) =>
     ms >= SET_FROM_MS && (timestampSource === 'several machines' || !isFirmwareDefault(fallbackMs - ms));
   if (isSet(startMs, fromMs)) return { stored: clock, access: clock };
@@ -60,6 +58,17 @@ export async function plausibleClocks(clock: Clock, deps: PlausibleClockDeps): P
   const substitute = fallbackClock(going, isSet);
   clock.steps?.follow(substitute);
   return { stored: substitute, access: fallbackClock(going, (ms) => ms >= SET_FROM_MS) };
+}
+
+/** Returns the newest timestamps of the shards and of the sessions, or 0. Errors: StorageError, MetaError. */
+export function newestTimestamps(
+  clock: Clock,
+  { storage, meta, tenant, logger }: Omit<PlausibleClockDeps, 'timestampSource'>,
+): Promise<number[]> {
+  return Promise.all([
+    timeOfNewest(storage, `mqtt/${tenant}/`),
+    new SessionStore(meta, tenant, { clock, logger }).lastTime(),
+  ]);
 }
 
 function isFirmwareDefault(behindMs: number): boolean {

@@ -78,6 +78,8 @@ beforeEach(() => {
     shards: { streams: {} },
   } as never);
   lifecycle = new SessionLifecycle({
+    uptime: { since: (ms: number) => clock.wallTime() - ms, graceLeftMs: 0 },
+    sessionExpirySecondsMax: 604_800,
     clock,
     logger: { ...logger, warn: logAt('warn'), error: logAt('error') },
     cluster,

@@ -35,13 +35,15 @@ import type { ConnectTicket, HandoverOutcome } from '../cluster/session-takeover
 import type { AttachRequest, DetachReason } from '../engine-api/engine-contract.js';
 import type { DiscardCause } from '../losses/discard.js';
 import type { PresenceReporter } from '../presence/presence-reporter.js';
+import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import { DeferredOfflineWrites, writeDelayFor } from '../session/deferred-offline-writes.js';
-import { ExpiryTimers, remainingMs, setOfflineExpiries, warnIfClockIsBehind } from '../session/expiry-timers.js';
+import { ExpiryTimers, setOfflineExpiries, warnIfClockIsBehind } from '../session/expiry-timers.js';
 import { isOutcomeUnknown } from '../session/meta-write-batcher.js';
 import type { Qos2SessionLog } from '../session/qos2-session-log.js';
 import type { LinkToClient, Session, SessionPhase } from '../session/session.js';
+import { remainingMs, type SessionExpiryDeps } from '../session/session-expiry.js';
 import { holderFor, type SessionRecord, STANDALONE_EPOCH } from '../session/session-record.js';
 import { isFenced, isTransient, type SessionToWrite } from '../session/session-record-writer.js';
 import type { StaleRecordCleanup } from '../session/stale-record-cleanup.js';
@@ -91,7 +93,7 @@ const CLAIM_RETRY_MS = 500;
  */
 const RECEIVER_EPOCHS = 3;
 
-interface SessionLifecycleDeps {
+interface SessionLifecycleDeps extends SessionExpiryDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly cluster: Pick<ClusterFacade, 'epoch' | 'tickets' | 'mayBeEvicted'>;
@@ -184,7 +186,7 @@ export class SessionLifecycle {
   async startTimers(onProgress?: (text: string) => void): Promise<void> {
     const { clock, logger } = this.#deps;
     warnIfClockIsBehind(this.#registry.values(), { nowMs: clock.wallTime(), logger });
-    const remaining = setOfflineExpiries(this.#expiries, this.#registry.values(), clock);
+    const remaining = setOfflineExpiries(this.#expiries, this.#registry.values(), this.#deps);
     for (let i = 0; i < remaining.length; i += STARTUP_CONCURRENCY) {
       onProgress?.(`scheduling wills and session expiry, ${i} of ${remaining.length} sessions so far`);
       await Promise.all(remaining.slice(i, i + STARTUP_CONCURRENCY).map((session) => this.#startRestored(session)));
@@ -263,6 +265,10 @@ export class SessionLifecycle {
     session.username = username;
     session.loginPermissions = loginPermissions;
     session.expirySeconds = request.sessionExpirySeconds;
+    session.requestedExpirySeconds =
+      session.expirySeconds === this.#deps.sessionExpirySecondsMax
+        ? (request.connect.properties?.sessionExpiryInterval ?? SESSION_NEVER_EXPIRES)
+        : undefined;
     session.offlineSinceMs = undefined;
     if (session.born === 0) session.born = this.#nextEpoch();
     session.epoch = Math.max(session.epoch + 1, session.born);
@@ -359,6 +365,7 @@ export class SessionLifecycle {
     session.delivery.detach();
     if (reason.kind === 'disconnect') {
       session.expirySeconds = reason.sessionExpirySeconds ?? session.expirySeconds;
+      if (reason.sessionExpirySeconds !== undefined) session.requestedExpirySeconds = undefined;
       if (reason.keepsWill === 'no') this.#wills.discard(session); // [MQTT-3.14.4-3]
     }
     if (isOver(session) || isUntold) {
@@ -626,7 +633,7 @@ export class SessionLifecycle {
   async #setTimers(session: Session, offlineMs: number): Promise<void> {
     if (session.phase === 'unconfirmed') return; // resolveOwner() sets them
     assert(canExpire(session), 'only an offline session can have timers'); // `ending`: it expires again below
-    const leftMs = remainingMs(session, offlineMs);
+    const leftMs = remainingMs(session, offlineMs, this.#deps);
     if (session.lifetime === 'transient' || leftMs <= 0) {
       await this.#expire(session, undefined);
       return;
@@ -710,6 +717,7 @@ export function isOver({ link, lifetime, expirySeconds }: Session): boolean {
 function isSufficient(before: SessionRecord, session: Session): boolean {
   const { username, loginPermissions, expirySeconds, will, lateWills, rewind } = session;
   if (rewind?.pending !== undefined || before.loginPermissions !== loginPermissions) return false;
+  if (before.requestedExpirySeconds !== session.requestedExpirySeconds) return false;
   const hasNoWill = will === undefined && lateWills === before.lateWills;
   return hasNoWill && before.username === username && before.expirySeconds === expirySeconds;
 }

@@ -7,8 +7,8 @@ import { ageOf, type Clock, type Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import { isLate, READING_MS } from '../limits/process-pause-detection.js';
-import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
 import type { Session } from './session.js';
+import { remainingMs, type SessionExpiryDeps } from './session-expiry.js';
 
 const LAST_MS = 3_600_000;
 /** A fleet that went offline together expires together. This many sessions take a few milliseconds. */
@@ -102,10 +102,7 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
   }
 }
 
-/** Returns the milliseconds until the session expires, given that its client has been offline for `offlineMs`. */
-export function remainingMs({ expirySeconds }: Session, offlineMs: number): number {
-  return expirySeconds === SESSION_NEVER_EXPIRES ? Number.POSITIVE_INFINITY : expirySeconds * 1000 - offlineMs;
-}
+type OfflineExpiryDeps = SessionExpiryDeps & { readonly clock: Clock };
 
 /**
  * Called at startup. Sets the expiry of each session that was already offline and has no will, which is the common
@@ -114,22 +111,22 @@ export function remainingMs({ expirySeconds }: Session, offlineMs: number): numb
 export function setOfflineExpiries(
   timers: ExpiryTimers<Session>,
   sessions: Iterable<Session>,
-  clock: Clock,
+  deps: OfflineExpiryDeps,
 ): Session[] {
   const remaining: Session[] = [];
   for (const session of sessions) {
-    const leftMs = remainingForOffline(session, clock);
+    const leftMs = remainingForOffline(session, deps);
     if (leftMs > 0) timers.set(session, leftMs);
     else remaining.push(session);
   }
   return remaining;
 }
 
-function remainingForOffline(session: Session, clock: Clock): number {
+function remainingForOffline(session: Session, deps: OfflineExpiryDeps): number {
   const { lifetime, offlineSinceMs, will, lateWills } = session;
   const isOffline = offlineSinceMs !== undefined && will === undefined && lateWills === undefined;
   if (lifetime === 'transient' || !isOffline) return 0;
-  return Math.max(0, remainingMs(session, Math.max(0, ageOf(clock, offlineSinceMs)))); // the clock may have moved back
+  return remainingMs(session, Math.max(0, ageOf(deps.clock, offlineSinceMs)), deps); // the clock may have moved back
 }
 
 /** Warns at startup if a stored disconnect time is in the future, which means that the clock is behind. */

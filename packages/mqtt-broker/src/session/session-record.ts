@@ -9,6 +9,7 @@
 // `late` lists wills of earlier connections that are not stored as messages yet, usually none. `untold` is true in
 // records written before the first CONNACK, and absent afterwards. `imported` is described in imported-queue.ts.
 // `rewind` is present once the session has been rewound: {"atMs":1764000000000,"pending":{"1":40}}.
+// `requested` is the expiry that CONNECT asked for, if `expiry` is the server's maximum.
 // The session and each will have `login`, a string, if their login had permissions (access/login-permissions.ts).
 //
 // Subscriptions have their own keys (subscription-record.ts). Format 1 stored them in this record, as `subscriptions`.
@@ -80,6 +81,8 @@ export interface SessionRecord {
   readonly epoch: number;
   /** The Session Expiry Interval. With 0, the session ends with its connection. */
   readonly expirySeconds: number;
+  /** The interval in CONNECT, if `expirySeconds` is the server's maximum. */
+  readonly requestedExpirySeconds?: number | undefined;
   /**
    * The disconnect time in Unix milliseconds. Undefined while the client is connected, and therefore also after a
    * broker crash.
@@ -117,6 +120,7 @@ export function encodeSessionRecord(record: SessionRecord): Buffer {
       from: beginnings,
       epoch,
       expiry: expirySeconds,
+      requested: record.requestedExpirySeconds,
       offlineSince: offlineSinceMs,
       will: will && encodeWill(will),
       late: lateWills?.map(encodeWill),
@@ -154,6 +158,7 @@ interface WrittenSession {
   from?: unknown;
   epoch?: unknown;
   expiry?: unknown;
+  requested?: unknown;
   offlineSince?: unknown;
   subscriptions?: unknown;
   will?: unknown;
@@ -186,6 +191,7 @@ export function decodeSessionRecord(clientId: string, bytes: Buffer): WrittenRec
       beginnings: list(written.from, 'from').map((offset) => wholeNumber(offset, 'from')),
       epoch,
       expirySeconds: wholeNumber(written.expiry, 'expiry'),
+      requestedExpirySeconds: written.requested === undefined ? undefined : wholeNumber(written.requested, 'requested'),
       offlineSinceMs:
         written.offlineSince === undefined ? undefined : wholeNumber(written.offlineSince, 'offlineSince'),
       will: written.will === undefined ? undefined : decodeWill(written.will, epoch),

@@ -164,6 +164,7 @@ export class Session implements Consumer {
   ticket = 0;
   connectMs = 0;
   expirySeconds = 0;
+  requestedExpirySeconds: number | undefined;
   offlineSinceMs: number | undefined;
   will: WillRecord | undefined;
   /** Wills of earlier connections that are not stored as messages yet. */
@@ -413,6 +414,7 @@ export class Session implements Consumer {
       beginnings,
       epoch,
       expirySeconds,
+      requestedExpirySeconds: this.requestedExpirySeconds,
       offlineSinceMs,
       will,
       lateWills,
@@ -439,6 +441,7 @@ export class Session implements Consumer {
     // With these type arguments, compilation fails if the record has a field that Session lacks.
     Object.assign<Required<SessionRecord>, SessionRecord, Partial<SessionRecord>>(this, record, {
       loginPermissions: record.loginPermissions,
+      requestedExpirySeconds: record.requestedExpirySeconds,
       lateWills,
       holder,
       isUntold,

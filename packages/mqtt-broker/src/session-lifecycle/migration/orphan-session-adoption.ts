@@ -25,6 +25,7 @@ import type { LimitViolationReporter } from '../../limits/limit-violation-report
 import { capOffsets, refersToLostMessages } from '../../session/load-sessions.js';
 import { OPERATIONS_MAX } from '../../session/meta-write-batcher.js';
 import type { Session } from '../../session/session.js';
+import { remainingMs, type SessionExpiryDeps } from '../../session/session-expiry.js';
 import { type SessionHolder, STANDALONE_EPOCH } from '../../session/session-record.js';
 import { isFenced } from '../../session/session-record-writer.js';
 import type { OwnedSession, SessionStore, StoredSession } from '../../session/session-store.js';
@@ -35,7 +36,7 @@ import type { LogEndCatchUp } from './log-end-catch-up.js';
 import { SessionPrefetch, type SessionPrefetchDeps } from './session-prefetch.js';
 import type { SessionReceiver, StoppedBrokerState } from './session-receiver.js';
 
-export interface OrphanSessionAdoptionDeps {
+export interface OrphanSessionAdoptionDeps extends SessionExpiryDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly cluster: ClusterFacade;
@@ -408,7 +409,7 @@ export class OrphanSessionAdoption {
     await nextTurn(clock); // a run of empty batches must not block the event loop
     return clientIds.filter((clientId) => {
       const { expirySeconds = 0, offlineSinceMs = lostAtMs ?? adoptionBeganMs } = held.get(clientId) ?? {};
-      return expirySeconds * 1000 <= Math.max(0, ageOf(clock, offlineSinceMs));
+      return remainingMs({ expirySeconds, offlineSinceMs }, Math.max(0, ageOf(clock, offlineSinceMs)), this.#deps) <= 0;
     });
   }
 

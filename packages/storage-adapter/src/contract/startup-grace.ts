@@ -1,0 +1,22 @@
+import type { Clock } from '@robustmq/stdx/clock';
+import { STARTUP_GRACE } from '@robustmq/stdx/clock-steps';
+
+/** Keeps a clock that is ahead at startup from expiring records before NTP has corrected it. */
+export class StartupGrace {
+  /** The wall-clock time of the start. */
+  readonly startedAtMs: number;
+  readonly #clock: Clock;
+  readonly #endsAtMs: number;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.startedAtMs = clock.wallTime();
+    this.#endsAtMs = clock.now() + STARTUP_GRACE.durationMs;
+  }
+
+  /** Returns the latest time from which a shard may measure ages, given its last append before the start. */
+  trustedUntil(lastAppendMs = this.startedAtMs): number {
+    const isInDoubt = this.#clock.now() < this.#endsAtMs && this.startedAtMs - lastAppendMs > STARTUP_GRACE.gapMs;
+    return isInDoubt ? lastAppendMs : Number.POSITIVE_INFINITY;
+  }
+}
