@@ -91,6 +91,15 @@ async function emptyLog(): Promise<void> {
 
 const expiring = (sessionExpiryInterval: number) => ({ properties: { sessionExpiryInterval } });
 
+it('records the queued messages that a new rule denies to a persistent replay', async () => {
+  await start({ engine: { streams: ['orders orders/#'] } });
+  await offline('billing', '$replay/earliest/orders/#');
+  await publish(3, ['orders/eu', 'orders/us']);
+  await test.broker.reconfigure({ rules: ['deny subscribe orders/us', 'allow all #'], limits: {} });
+  expect(await respond(await resume('billing'))).toBe(3);
+  expect(await recorded()).toEqual(['billing 3 revoked!']);
+});
+
 describe('The end of a session', () => {
   it('is counted exactly among other queues, is reported to the application, and survives a crash', async () => {
     await start({ engine: { sessionExpirySecondsMax: 4 } });

@@ -63,6 +63,8 @@ const WAIT_MS_MAX = 1_000;
 /** A peer's clock may be this far ahead. The log end, which is read just after a deletion, is the closer bound. */
 const CLOCK_SKEW_MS = 250;
 const RULE_VERSIONS_MAX = 16;
+/** The reason if the coordinator has not learned why a member left. */
+const ABANDONED = 'the share group lost its last member';
 
 export class DeletionRecorder {
   readonly #deps: DeletionRecorderDeps;
@@ -110,7 +112,7 @@ export class DeletionRecorder {
         inMemory: inMemory.length + inflight.filter(({ returnsToGroup }) => !returnsToGroup).length,
         stored: [...unreadBacklog(session, log, isQueued), ...replayBacklog(session, all, log)],
         filters: session.imported ? undefined : all.map(({ target }) => target.filter),
-        undispatched: session.durable && all.length > 0 ? this.#undispatched(isQueued) : undefined,
+        undispatched: session.durable && all.length > 0 ? this.#undispatched(isQueued, all) : undefined,
       });
     }
   }
@@ -123,7 +125,14 @@ export class DeletionRecorder {
   beforeGroupEnds(backlog: ShareBacklog, reason: Reason): void {
     const { filter } = backlog.name;
     const undispatched = this.#undispatched(matching(filter));
-    this.#add(reason, backlog.shareName, { ...this.#lostWith(backlog, undefined), filters: [filter], undispatched });
+    // A message that is on its way to a peer may still reach the member's session.
+    const isExact = undispatched === undefined || !backlog.hasAssigned;
+    this.#add(
+      reason,
+      backlog.shareName,
+      { ...this.#lostWith(backlog, undefined), filters: [filter], undispatched },
+      { isExact },
+    );
   }
 
   beforeQueuePurged(backlog: ShareBacklog, keptFilter: string | undefined): void {
@@ -140,7 +149,7 @@ export class DeletionRecorder {
   }
 
   /** Members may have received some messages after the cursor, and the log may have been trimmed past it. */
-  onGroupAbandoned(name: ShareBacklog['name'], { from, to, inMemory, cause = 'sessionEnded' }: AbandonedBacklog): void {
+  onGroupAbandoned(name: ShareBacklog['name'], { from, to, inMemory, cause = ABANDONED }: AbandonedBacklog): void {
     this.#add(
       cause,
       shareName(name),
@@ -176,7 +185,7 @@ export class DeletionRecorder {
       inMemory: 0,
       stored: [...unreadBacklog(session, log, isLost), ...narrowed(replayBacklog(session, ended, log), wasReadable)],
       filters: ended.map(({ target }) => target.filter),
-      undispatched: session.durable && this.#undispatched(isLost),
+      undispatched: session.durable && this.#undispatched(isLost, ended),
     });
   }
 
@@ -251,11 +260,20 @@ export class DeletionRecorder {
         this.#deps.groups.explainRemoval({ group: target.group, filter: target.filter, clientId }, cause);
   }
 
-  #undispatched(isQueued: StoredBacklog['includes']): DeletedBacklog['undispatched'] {
+  /** Also selects the messages of the replays among `subscriptions`. */
+  #undispatched(
+    isQueued: StoredBacklog['includes'],
+    subscriptions: readonly ActiveSubscription[] = [],
+  ): DeletedBacklog['undispatched'] {
     const { cluster, ends, log } = this.#deps;
     if (cluster.listed.length === 1 && cluster.isSettled) return undefined;
     const untilMs = log.clock.wallTime() + CLOCK_SKEW_MS;
-    return { from: ends(), includes: (message, at) => message.publishedAtMs <= untilMs && isQueued(message, at) };
+    const replays = subscriptions.filter(({ target, record }) => target.kind === 'replay' && record.qos > 0);
+    const selectors = [isQueued, ...replays.map(({ target }) => matching(target.filter))];
+    return {
+      from: ends(),
+      includes: (message, at) => message.publishedAtMs <= untilMs && selectors.some((selects) => selects(message, at)),
+    };
   }
 
   #add(reason: Reason, name: string, backlog: DeletedBacklog, tally?: Partial<QueueTally>): void {
@@ -325,7 +343,10 @@ function between(filter: string, from: readonly number[], to: readonly number[])
   return { inMemory: 0, stored, filters: [filter] };
 }
 
-const causeOf = (reason: Reason): DiscardCause => (isDiscardCause(reason) ? reason : 'operator');
+function causeOf(reason: Reason): DiscardCause {
+  if (reason === ABANDONED) return 'sessionEnded';
+  return isDiscardCause(reason) ? reason : 'operator';
+}
 
 const weightOf = ({ stored }: BacklogSnapshot): number =>
   stored.reduce<number>((sum, { ranges }) => sum + ranges.length, UNCOUNTED.perQueue);

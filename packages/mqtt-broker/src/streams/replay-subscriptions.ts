@@ -470,10 +470,18 @@ export class ReplaySubscriptions {
       offer: (message, { offset }, nowMs) => {
         if (!replay.wants(message, offset) || !checkExpiry(message, nowMs, this.#deps.stats, replay.session.clientId))
           return 'taken';
-        return this.#offer(replay, message, offset);
+        const outcome = this.#offer(replay, message, offset);
+        if (outcome === 'taken') this.#recordIfDenied(replay, message, offset);
+        return outcome;
       },
       moveTo: ({ offset }) => replay.moveTo(offset),
     });
+  }
+
+  #recordIfDenied({ session, shard, record }: ReplayCursor, { topicName, qos }: OutgoingMessage, offset: number): void {
+    const port = session.link?.port;
+    if (session.lifetime === 'durable' && lowerQoS(qos, record.qos) > 0 && port?.mayRead?.(topicName) === false)
+      this.#deps.stats.onUnreadable(port, topicName, { shard, offset });
   }
 
   /** Returns the next range to read, or undefined if the replay is caught up or its client has no capacity. */

@@ -19,7 +19,7 @@ export interface Entry {
   wasSent?: boolean;
   /** The consumer's connection, for the last delivery that it acknowledged. */
   delivery?: Period;
-  /** Whether the broker may still hold it after that delivery, as after a lost acknowledgement or a rewind. */
+  /** Whether the broker may still hold it after that delivery, because the acknowledgement may be lost. */
   mayRepeat?: boolean;
   wasRejected?: boolean;
   isDeadLetter?: boolean;
@@ -34,18 +34,18 @@ export class Account {
   readonly name: string;
   /** The first level of the topics. */
   readonly root: string;
-  readonly openedMs: number;
   readonly entries = new Map<string, Entry>();
   readonly events: DiscardEvent[] = [];
   /** The causes that a record may have, because something has happened that justifies them. */
   readonly causes = new Set<DiscardCause>();
   /** What was done to the queue, for the report of a violation. */
   readonly steps: string[] = [];
+  /** Whether a rewind or a new filter has moved its cursor back, so that settled messages may be queued again. */
+  isRewound = false;
 
-  constructor(name: string, root: string, openedMs: number) {
+  constructor(name: string, root: string) {
     this.name = name;
     this.root = root;
-    this.openedMs = openedMs;
   }
 
   /** Whether a record with this queue name is about this queue, under any of its filters. */
@@ -61,9 +61,5 @@ export class Account {
     // A delayed message is in no queue yet, and may become due while the subscription is gone.
     if (causes.length > 0) for (const entry of this.entries.values()) entry.isOwed &&= !entry.isDelayed;
     return event;
-  }
-
-  allowRepeats(): void {
-    for (const entry of this.entries.values()) if (entry.delivery) entry.mayRepeat = true;
   }
 }

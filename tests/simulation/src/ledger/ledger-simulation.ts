@@ -12,7 +12,7 @@ import { type BrokerSimulationOptions, type BrokerSimulationReport, describe } f
 import { SimNetwork } from '../brokers/sim-network.js';
 import { Deployment } from './deployment.js';
 import { drawFeatures, type Feature, type Run } from './features.js';
-import { Ledger } from './ledger.js';
+import { Ledger, RECORDED_MS } from './ledger.js';
 import { Operator } from './operator.js';
 import { Workload } from './workload.js';
 
@@ -26,7 +26,7 @@ export interface LedgerReport
 
 const SERVINGS: readonly Serving[] = ['alone', 'alone', 'embedded', 'together', 'together', 'one at a time'];
 /** Peers take over from a lost machine, and a group without members is deleted, within this time. */
-const SETTLED_MS = 15_000;
+const SETTLED_MS = 12_000;
 /** A run that takes this many times its duration is stuck. */
 const STUCK_FACTOR = 30;
 
@@ -58,7 +58,7 @@ export async function simulateLedger({
   };
   const { serving, features } = run;
   run.say('seed', `${serving}: ${[...features].join(', ')}`);
-  const ledger = new Ledger();
+  const ledger = new Ledger({ hasPeers: serving === 'together' });
   const deployment = new Deployment(run, ledger, prng.fork('deployment'));
   let isOver = false;
   void play({ ...run, deployment, ledger }, prng, seconds).then(() => (isOver = true), run.violate);
@@ -97,7 +97,7 @@ async function play(
   deployment.stopFaults();
   workload.stop();
   await used;
-  do await pause(SETTLED_MS);
+  do await pause(RECORDED_MS);
   while (deployment.isImpaired);
   await workload.drain();
   await pause(SETTLED_MS);

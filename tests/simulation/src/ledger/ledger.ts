@@ -40,6 +40,11 @@ export class Ledger {
   readonly counts = { recorded: 0, exempt: 0 };
   readonly #announced: Announcement[] = [];
   readonly #gaps: Gap[] = [];
+  readonly #hasPeers: boolean;
+
+  constructor({ hasPeers }: { readonly hasPeers: boolean }) {
+    this.#hasPeers = hasPeers;
+  }
 
   onDiscard(announcement: Announcement): void {
     this.#announced.push(announcement);
@@ -71,7 +76,7 @@ export class Ledger {
       const own = records.filter(({ name }) => account.isNamed(name));
       const report = (what: string) =>
         violations.push(`${what}: ${account.name} (${account.steps.join(', ')}); records: ${describe(own)}`);
-      const unjustified = own.find(({ code }) => code === undefined || !account.causes.has(code));
+      const unjustified = own.find((record) => !this.#isJustified(account, record));
       if (unjustified) report(`nothing justifies the cause ${unjustified.code}`);
       const excess = this.#overcounted(account, own);
       if (excess > 0) report(`exact records count ${excess} messages too many`);
@@ -86,6 +91,17 @@ export class Ledger {
       this.counts.exempt += missing.length - recorded;
     }
     return violations;
+  }
+
+  #isJustified({ causes, events, isRewound }: Account, { code, isExact }: QueueRecord): boolean {
+    if (code !== undefined && causes.has(code)) return true;
+    // A group has ended, and its coordinator cannot know why, or whether it had members elsewhere.
+    const endings = events.filter((event) => isRewound || event.causes.length > 0);
+    return (
+      code === 'sessionEnded' &&
+      !isExact &&
+      endings.some((event) => this.#hasPeers || this.#gaps.some((gap) => overlaps(event, gap)))
+    );
   }
 
   /** Whether a kill may have come between the discard of a message and its count. */
@@ -113,19 +129,28 @@ export class Ledger {
   /** Compares the exact counts with the messages that can have been discarded: at each discard, and in the end. */
   #overcounted(account: Account, records: readonly QueueRecord[]): number {
     const discardable = (atMs: number) =>
-      [...account.entries.values()].filter((entry) => this.#isDiscardable(entry, atMs)).length;
-    const stored = total(records.filter(({ isExact }) => isExact)) - total(this.#inGaps(account));
+      [...account.entries.values()].filter((entry) => this.#isDiscardable(account, entry, atMs)).length;
+    // A message that is queued again can expire again.
+    const isUnique = (cause: QueueRecord['code']) => !(account.isRewound && cause === 'expired');
+    const stored =
+      total(records.filter(({ isExact, code }) => isExact && isUnique(code))) - total(this.#inGaps(account));
     let excess = stored - discardable(Number.POSITIVE_INFINITY);
     let announced = 0;
     for (const one of this.#announced) {
-      if (!one.discard.isExact || !account.isNamed(one.discard.queue) || this.#isInGap(one)) continue;
+      if (
+        !one.discard.isExact ||
+        !isUnique(one.discard.cause) ||
+        !account.isNamed(one.discard.queue) ||
+        this.#isInGap(one)
+      )
+        continue;
       announced += one.discard.messages;
       excess = Math.max(excess, announced - discardable(one.atMs));
     }
     return excess;
   }
 
-  #isDiscardable({ sentMs, delivery, mayRepeat = false }: Entry, atMs: number): boolean {
+  #isDiscardable({ isRewound }: Account, { sentMs, delivery, mayRepeat = isRewound }: Entry, atMs: number): boolean {
     if (delivery === undefined) return sentMs <= atMs;
     // A kill can lose the consumer's acknowledgement.
     return (

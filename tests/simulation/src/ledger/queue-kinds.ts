@@ -77,7 +77,7 @@ const REWIND: QueueAction = {
   needs: ['commands', 'streams'],
   run: async ({ account, deps }) => {
     if (account.causes.size > 0) return; // it would bring back discarded messages, as it should
-    account.allowRepeats();
+    account.isRewound = true;
     await deps.deployment.commandAll(({ admin }) => admin.rewindClient(account.name, { from: 'earliest' }));
   },
 };
@@ -153,7 +153,7 @@ function declare({ account: { name }, filter, deps }: QueueClients): Promise<voi
 /** Messages that match both filters are published during the change. */
 function changeFilter(queue: QueueClients): Promise<void> {
   queue.scope = queue.scope === '#' ? 'a' : '#';
-  queue.account.allowRepeats(); // the queue restarts at its oldest unacknowledged message
+  queue.account.isRewound = true; // the queue restarts at its oldest unacknowledged message
   return queue.event(queue.scope === 'a' ? ['operator'] : [], () => Promise.all([declare(queue), queue.publish('a')]));
 }
 

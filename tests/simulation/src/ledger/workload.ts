@@ -9,7 +9,7 @@ import { SIZE_LIMIT_BYTES, STREAM_ROOT } from './settings.js';
 
 const CONCURRENT_QUEUES = 4;
 /** A queue counts as empty after this time without a message. */
-const QUIET_MS = 4_000;
+const QUIET_MS = 3_000;
 
 export class Workload {
   readonly #deps: QueueDeps;
@@ -69,11 +69,11 @@ export class Workload {
   }
 
   async #useQueue(): Promise<void> {
-    const { world, say, count, pause } = this.#deps;
+    const { say, count, pause } = this.#deps;
     const name = `q${this.#queues.size}`;
     const prng = this.#deps.prng.fork(name);
     const kind = prng.pick(enabled(QUEUE_KINDS, this.#deps));
-    const account = new Account(name, kind.root ?? prng.pick(['t', 't', STREAM_ROOT]), world.nowMs);
+    const account = new Account(name, kind.root ?? prng.pick(['t', 't', STREAM_ROOT]));
     const queue = new QueueClients(account, { ...this.#deps, prng });
     const note = (step: string) => {
       say(name, `STEP ${step}`);

@@ -38,7 +38,7 @@ export interface SessionReceiverDeps {
   readonly factory: SessionFactory;
   readonly subscriptions: SubscribeHandler;
   readonly dispatched: Pick<DispatchedOffsets, 'ends'>;
-  readonly replays: Pick<ReplaySubscriptions, 'pinned'>;
+  readonly replays: Pick<ReplaySubscriptions, 'pinned' | 'allOf'>;
   readonly pendingRetained: Pick<UndeliveredRetainedTracker, 'restored'>;
   readonly cursors: CursorCommitter;
   readonly sessionLog: Qos2SessionLog;
@@ -111,6 +111,8 @@ export class SessionReceiver {
     try {
       if (session.durable !== undefined) await writeTimeout.waitFor(lowWatermarks.lowerTo(session.durable.needed()));
       await this.#logState(session);
+      // The CONNECT may end the session, and the backlog of a replay cannot be counted without its cursor.
+      for (const replay of this.#deps.replays.allOf(session)) await replay.positioned?.catch(() => {});
     } catch (error) {
       lifecycle.release(session);
       throw error;
