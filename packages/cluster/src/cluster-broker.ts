@@ -35,7 +35,7 @@ export interface SafeCloseOptions {
 
 /**
  * One node of an embedded cluster. After a stall or a partition it rejoins by itself, and keeps its hooks, listeners,
- * subscriptions, consumers, workers and attached web servers. `admin` and `stats` describe the time since the last rejoin, so
+ * subscriptions, consumers, workers and attached web servers. `admin`, `queues` and `stats` describe the time since the last rejoin, so
  * read them for each use.
  */
 export interface ClusterBroker
@@ -49,6 +49,7 @@ export interface ClusterBroker
       | 'checkAccess'
       | 'cluster'
       | 'connectionCount'
+      | 'queues'
       | 'recheckPermissions'
       | 'reconfigure'
       | 'stats'

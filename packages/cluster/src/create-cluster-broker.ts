@@ -98,6 +98,9 @@ function handleOf(broker: RejoiningBroker, lifecycle: Lifecycle): ClusterBroker 
     get connectionCount() {
       return broker.latest.connectionCount;
     },
+    get queues() {
+      return broker.latest.queues;
+    },
     get stats() {
       return broker.latest.stats;
     },

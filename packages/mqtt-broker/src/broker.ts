@@ -12,9 +12,11 @@ import type { Access } from './access/auth-setup.js';
 import type { ClientIdentity } from './access/authorizer.js';
 import type { BanEnforcer } from './access/ban-enforcer.js';
 import type { Ban } from './access/ban-record-codec.js';
+import { identityOf } from './access/policy-permissions.js';
 import type { PermissionChanges } from './admin/acl-change-preview.js';
 import type { PreviewedDeletion } from './admin/deletion-preview.js';
 import type { EngineQueries } from './admin/engine-queries.js';
+import type { QueueAdmin } from './admin/queue-admin.js';
 import { type BrokerAedes, hostedAedes } from './aedes/broker-aedes.js';
 import { checkClient, checkDrainOptions, checkTransport } from './broker-arguments.js';
 import { BROKER_VERSION } from './broker-version.js';
@@ -181,6 +183,7 @@ export class Broker implements AsyncDisposable {
       isClosed: () => this.#state === 'closing' || this.#state === 'closed',
       open: this.#readers,
     });
+    engine.admin.shareGroups.enforceConsumers(() => void this.recheckPermissions());
     this.workerHost = new WorkerHost(engine.admin.shareGroups, engine.workerRegistry);
     this.#workers = new WorkerSet({ clock, logger, withHost: (act) => act(this.workerHost) });
     const numbers: BrokerNumbers = {
@@ -256,6 +259,11 @@ export class Broker implements AsyncDisposable {
     return this.#engine.stats;
   }
 
+  /** Manages the queues and their dead letters. */
+  get queues(): QueueAdmin {
+    return this.#engine.admin.queues;
+  }
+
   /** Administrative operations on the clients of this broker. */
   get admin(): EngineQueries {
     return this.#engine.admin;
@@ -312,6 +320,11 @@ export class Broker implements AsyncDisposable {
     const used = table.rulesOf(name).flatMap(claimsIn);
     const unknownClaims = used.filter((claim) => !this.#access.claims?.includes(claim));
     return { warnings: await storedRuleWarnings(table, name, this.#connectionDeps.clock), unknownClaims };
+  }
+
+  /** @internal Returns why the access rules do not let a user read a topic, if that is so. */
+  whyUnreadable(username: string, topicName: string): string | undefined {
+    return this.#access.acl.whyDenied(identityOf({ clientId: '', username }), 'subscribe', topicName);
   }
 
   /** Returns the ban that applies to this client, if any. Errors: INVALID_ARGUMENT. */

@@ -5,6 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
+import { Acl } from './access/acl.js';
 import type { AclRule } from './access/acl-rule.js';
 import { ruleWarnings } from './access/acl-rule-warnings.js';
 import type { AuthOptions } from './access/auth-options.js';
@@ -18,6 +19,8 @@ import { holdersOf, streamSetOf } from './log/message-shards.js';
 import { checkStreamChange, resolveStreamPolicies, type StreamPolicy } from './log/stream-config-parser.js';
 import { checkStorages } from './log/stream-shard-assignment.js';
 import { type BrokerOptions, type ListenerOptions, resolveBrokerOptions } from './options.js';
+import { openQueueWarning } from './queues/queue-consumers.js';
+import { resolveQueueEntries } from './routing/share-group-policy.js';
 import { TlsCredentials } from './transport/tls-credentials.js';
 import { TrustedAddressSet } from './transport/trusted-address-set.js';
 
@@ -66,7 +69,18 @@ export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps)
     await check(() => auth.passwordFile !== undefined && readPasswordFile(auth.passwordFile));
   }
   problems.push(...(await checkAuth(options.auth ?? {}, deps)));
+  if (problems.length === 0) warnOfOpenQueues(options, deps.logger);
   return problems;
+}
+
+function warnOfOpenQueues({ auth = {}, engine = {} }: BrokerOptions, logger: Logger): void {
+  const parse = configuredRuleParser(auth);
+  const acl = new Acl(
+    (auth.acl?.rules ?? []).map((rule) => parse(rule)),
+    auth.acl ?? {},
+  );
+  if (acl.leavesGroupsOpen)
+    for (const warning of resolveQueueEntries(engine).flatMap(openQueueWarning)) logger.warn(warning);
 }
 
 function checkHolders(given: NonNullable<BrokerOptions['engine']>, { storages }: CheckBrokerDeps): void {

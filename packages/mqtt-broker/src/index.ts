@@ -16,8 +16,9 @@ export type { ClientReport, ClientState, ClientsQuery } from './admin/client-sta
 export type { EngineQueries } from './admin/engine-queries.js';
 /** @internal */
 export type { InspectedMessage } from './admin/message-inspection.js';
+export type { QueueAdmin, QueueStatus } from './admin/queue-admin.js';
 export type { RewindOptions, RewindRefusal, RewindReport, RewindResult } from './admin/rewind-client.js';
-export type { ShareGroupAdmin, ShareGroupQuery, ShareGroupStatus } from './admin/share-group-admin.js';
+export type { JobCounts, ShareGroupAdmin, ShareGroupQuery, ShareGroupStatus } from './admin/share-group-admin.js';
 export {
   /** @deprecated Import it from the `internal` entry point. */
   installPlugins,
@@ -70,6 +71,13 @@ export type { Redirect, RedirectHook } from './connection/server-redirect.js';
 export { createBroker } from './create-broker.js';
 export type { CreateBrokerOptions } from './create-broker-options.js';
 export type { DeadLetterCount } from './dead-letters/dead-letter-resender.js';
+export type {
+  DeadLetter,
+  DeadLetterPage,
+  DeadLetterQuery,
+  DeadLetterResult,
+  DeadLetterSelection,
+} from './dead-letters/dead-letter-types.js';
 export type {
   DeliveredMessage,
   LocalMessage,

@@ -9,7 +9,7 @@
 //   - A shared subscription must be allowed in full. Otherwise a message that one member may not read would have to
 //     wait for another member.
 //   - If there are share rules, they must also allow a shared subscription. They are matched against
-//     `<group>/<filter>`.
+//     `<group>/<filter>`. So must the consumers of its group name, under any filter.
 //   - First-level wildcards do not match topics that start with `$` [MQTT-4.7.2-1], so `allow all #` does not allow
 //     them. However, `deny all #` denies them, except for `$SYS`.
 //   - A share group's dead letter is readable only if its original topic is too. A bridge's needs no allow rule for its
@@ -75,6 +75,8 @@ interface VerdictCache {
 }
 
 export class Acl implements Authorizer {
+  /** The users who may join, by the name of each group or queue that restricts them. */
+  consumers = new Map<string, readonly string[]>();
   readonly #default: Required<AclOptions>['default'];
   readonly #grants: 'part' | 'whole';
   #shareRules: Acl | undefined;
@@ -100,6 +102,7 @@ export class Acl implements Authorizer {
   with(changes: RuleChanges): Acl {
     const other = new Acl([], { default: this.#default, subscriptions: this.#grants });
     other.#shareRules = this.#shareRules;
+    other.consumers = this.consumers;
     other.#rules = this.#rules.with(changes);
     return other;
   }
@@ -141,7 +144,8 @@ export class Acl implements Authorizer {
   ): Verdict {
     const verdict = this.#mayReadAll(client, topicFilter);
     if (verdict === 'allow' && isRefusedMessage(topicFilter)) this.#cacheOf(client).readsPart = true;
-    if (request?.topicFilter.startsWith(SHARE)) return this.mayShare(client, request.topicFilter) ? verdict : 'deny';
+    if (request?.topicFilter.startsWith(SHARE))
+      return this.whyNotMember(client, request.topicFilter) === undefined ? verdict : 'deny';
     if (verdict === 'allow' || request === undefined) return verdict;
     if (this.#grants === 'whole' || !hasWildcard(topicFilter) || !this.#mayReadPart(client, topicFilter)) return 'deny';
     this.#cacheOf(client).readsPart = true;
@@ -152,6 +156,25 @@ export class Acl implements Authorizer {
   mayShare(client: ClientIdentity, topicFilter: string): boolean {
     if (this.#shareRules === undefined || !topicFilter.startsWith(SHARE)) return true;
     return this.#shareRules.maySubscribe(client, topicFilter.slice(SHARE.length)) === 'allow';
+  }
+
+  /** Returns the group name of a shared subscription if its consumers do not include the client's user. */
+  closedQueueOf({ username }: Pick<ClientIdentity, 'username'>, topicFilter: string): string | undefined {
+    const [, group = ''] = topicFilter.startsWith(SHARE) ? topicFilter.split('/', 2) : [];
+    return this.consumers.get(group)?.includes(username ?? '') === false ? group : undefined;
+  }
+
+  /** Returns why the client may not join a share group, whatever it may read. `topicFilter` includes its prefix. */
+  whyNotMember(client: ClientIdentity, topicFilter: string): string | undefined {
+    const queue = this.closedQueueOf(client, topicFilter);
+    if (queue !== undefined)
+      return `${client.username === undefined ? 'an anonymous client' : 'this user'} is not among the consumers of the queue ${queue}`;
+    return this.mayShare(client, topicFilter) ? undefined : 'mqtt.acl.share_rules does not allow this group and filter';
+  }
+
+  /** Whether there are access rules, but none about who may join a share group. */
+  get leavesGroupsOpen(): boolean {
+    return this.#shareRules === undefined && (this.#rules.size > 0 || this.#default === 'deny');
   }
 
   /** Returns up to 64 topics to which the client has tried to publish since the last rule change. */

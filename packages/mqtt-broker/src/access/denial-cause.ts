@@ -42,9 +42,8 @@ export class DenialCause {
     if (action === 'publish' && this.#reserved.mayPublish(client, topic, NO_PACKET) === 'deny')
       return `topics below ${topic.split('/', 1)[0]} are reserved for the broker`;
     const why = this.#acl?.whyDenied(client, action, topic);
-    if (why === undefined && action === 'subscribe' && this.#acl?.mayShare(client, requested) === false)
-      return 'mqtt.acl.share_rules does not allow this group and filter';
-    if (why === undefined) return 'a hook, an application authorizer or the HTTP authorizer denies it';
+    const ofGroup = action === 'subscribe' ? this.#acl?.whyNotMember(client, requested) : undefined;
+    if (why === undefined) return ofGroup ?? 'a hook, an application authorizer or the HTTP authorizer denies it';
     const { clientId, peer, version, loginPermissions, claimedName: username } = client;
     const isForName =
       username !== undefined &&

@@ -1,9 +1,11 @@
 // Remembers whose dead letters are at which offsets, because they cannot be read once retention has deleted them.
+// It omits the copies of the dead letters that a queue keeps.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { nextTurn } from '@robustmq/stdx/pause';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { bridgeClientId } from '../access/bridge-client-id.js';
-import { subscriptionOf } from '../dead-letters/group-dead-letter.js';
+import { isCopy, subscriptionOf } from '../dead-letters/group-dead-letter.js';
 import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import { readPrefix } from '../metadata/read-prefix.js';
@@ -17,8 +19,8 @@ interface DeadLetterIndexDeps extends LogInspectionDeps {
   readonly meta: MetaClient;
   readonly shards: { readonly streams: StreamShards };
   readonly endOf: (shard: number) => number;
-  /** Returns the resend checkpoints by `$share/GROUP/FILTER`. Errors: MetaError. */
-  readonly resentByGroup: () => Promise<Map<string, StreamCheckpoint>>;
+  /** Returns the first pending offset of each shard, by `$share/GROUP/FILTER`. Errors: MetaError. */
+  readonly resentByGroup: () => Promise<Map<string, (shard: number) => number>>;
 }
 
 interface IndexedShard {
@@ -35,13 +37,23 @@ const PAGES_MAX = 512;
 export class DeadLetterIndex {
   readonly #deps: DeadLetterIndexDeps;
   readonly #shards = new Map<number, IndexedShard>();
+  readonly #updates = new SerialQueue();
 
   constructor(deps: DeadLetterIndexDeps) {
     this.#deps = deps;
   }
 
   /** Indexes the new dead letters. Errors: StorageError. */
-  async update(signal: AbortSignal): Promise<void> {
+  update(signal: AbortSignal): Promise<void> {
+    return this.#updates.run(() => this.#indexNew(signal));
+  }
+
+  /** Returns whether pending() may list the queue. */
+  has(queue: string): boolean {
+    return [...this.#shards.values()].some(({ byQueue }) => byQueue.has(queue));
+  }
+
+  async #indexNew(signal: AbortSignal): Promise<void> {
     const { shards, endOf, clock } = this.#deps;
     for (const { shard, topicFilter } of [...shards.streams.active, ...shards.streams.former]) {
       if (!topicFilter.startsWith('$refused/')) continue;
@@ -50,7 +62,8 @@ export class DeadLetterIndex {
       for (let pages = 0; pages < PAGES_MAX && indexed.next < endOf(shard); pages++) {
         const page = await inspectRecords(this.#deps, { shard, offset: indexed.next }, READ_RECORDS_MAX);
         if (page.isDeleted) rangesOf(indexed, UNKNOWN).add(indexed.next, page.next);
-        for (const { offset, message } of page.records) if (message) rangesOf(indexed, queueOf(message)).add(offset);
+        for (const { offset, message } of page.records)
+          if (message && !isCopy(message)) rangesOf(indexed, queueOf(message)).add(offset);
         indexed.next = page.next;
         if (signal.aborted) break;
         await nextTurn(clock);
@@ -65,8 +78,7 @@ export class DeadLetterIndex {
     const found = [];
     for (const [shard, { next, byQueue }] of this.#shards) {
       for (const [queue, ranges] of byQueue) {
-        const checkpoint = resent?.get(queue);
-        ranges.dropBelow(Math.max(from[shard] ?? 0, checkpoint?.last?.shard === shard ? checkpoint.next : 0));
+        ranges.dropBelow(Math.max(from[shard] ?? 0, resent?.get(queue)?.(shard) ?? 0));
         if (ranges.isEmpty) byQueue.delete(queue);
         else found.push({ queue, shard, ranges: [...ranges.values()] });
       }
@@ -76,10 +88,12 @@ export class DeadLetterIndex {
     return found;
   }
 
-  async #readResent(): Promise<ReadonlyMap<string, StreamCheckpoint | undefined>> {
+  async #readResent(): Promise<ReadonlyMap<string, (shard: number) => number>> {
     const resent = await this.#deps.resentByGroup();
-    for (const [name, value] of (await readPrefix(this.#deps.meta, BRIDGE_QUEUES_PREFIX)).entries)
-      resent.set(bridgeClientId(name), JSON.parse(value.toString()).resent);
+    for (const [name, value] of (await readPrefix(this.#deps.meta, BRIDGE_QUEUES_PREFIX)).entries) {
+      const checkpoint: StreamCheckpoint | undefined = JSON.parse(value.toString()).resent;
+      resent.set(bridgeClientId(name), (shard) => (checkpoint?.last?.shard === shard ? checkpoint.next : 0));
+    }
     return resent;
   }
 }

@@ -6,6 +6,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import type { ClientIdentity } from '../access/authorizer.js';
 import { identityOf } from '../access/policy-permissions.js';
+import { shareName } from '../delivery/subscriber-queue.js';
 import { DistinctTopicSketch } from '../diagnostics/distinct-topic-sketch.js';
 import type { BrokerEvent, EventLog, EventQuery } from '../diagnostics/event-log.js';
 import type { Counting, LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
@@ -50,6 +51,7 @@ import {
 import type { DeletionPreview } from './deletion-preview.js';
 import type { DeletionRecorder } from './deletion-recorder.js';
 import type { OfflineSessions } from './offline-sessions.js';
+import type { QueueAdmin } from './queue-admin.js';
 import { peekQueue, type QueuePage, type QueueQuery } from './queue-queries.js';
 import { RetainedQueries } from './retained-queries.js';
 import type { RewindOptions, RewindResult } from './rewind-client.js';
@@ -68,6 +70,7 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly deletionPreview: DeletionPreview;
   readonly offlineSessions: OfflineSessions;
   readonly shareGroups: ShareGroupAdmin;
+  readonly queues: QueueAdmin;
   readonly discards: DiscardRecorder;
   readonly deletions: DeletionRecorder;
   readonly adoption: Pick<OrphanSessionAdoption, 'adoptNow'>;
@@ -131,7 +134,9 @@ export interface FlowTopic {
 
 export interface FlowReceiver {
   readonly group: string;
+  /** For a share group, its subscription. */
   readonly clientId: string;
+  readonly shareGroup?: { readonly queue: string | undefined; readonly memberCount: number } | undefined;
   readonly rate: number;
   readonly fate: ReceiverOutcome;
   readonly waiting: number;
@@ -191,6 +196,11 @@ export class EngineQueries {
   /** The shared subscriptions, with their members, backlog and dead letters. */
   get shareGroups(): ShareGroupAdmin {
     return this.#deps.shareGroups;
+  }
+
+  /** @internal */
+  get queues(): QueueAdmin {
+    return this.#deps.queues;
   }
 
   /** @internal */
@@ -432,19 +442,25 @@ export class EngineQueries {
       const message = { topicName: path, qos, payloadBytes, publisherId: '' };
       const { receivers, more } = reportReceivers(message, match, dispatcher.groupsOf(match), FLOW_RECEIVERS_MAX);
       most = Math.max(most, more);
-      for (const { clientId, fate, waiting, group: shared } of receivers) {
-        if (fate === 'no local' || fate === 'nobody' || shared?.members === 0) continue;
-        const share = rate / (shared?.members ?? 1);
+      for (const { clientId: member, fate, waiting, group: shared } of receivers) {
+        if (fate === 'no local' || fate === 'nobody') continue;
+        const clientId = shared?.name ?? member;
+        const shareGroup = shared && { queue: this.#queueOf(shared.name), memberCount: shared.members };
         const key = JSON.stringify([group, clientId]);
         const known = found.get(key);
-        if (known === undefined) found.set(key, { group, clientId, rate: share, fate, waiting });
+        if (known === undefined) found.set(key, { group, clientId, shareGroup, rate, fate, waiting });
         else {
-          known.rate += share;
+          known.rate += rate;
           if (known.fate === 'got') known.fate = fate;
         }
       }
     });
     return { receivers: [...found.values()], more: most };
+  }
+
+  #queueOf(subscription: string): string | undefined {
+    const queue = this.shareGroups.declaration(subscription.split('/', 2)[1] ?? '');
+    return queue && shareName(queue) === subscription ? queue.group : undefined;
   }
 
   #viewTopics(): Counting {

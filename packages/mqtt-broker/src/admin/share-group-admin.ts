@@ -3,9 +3,11 @@
 
 import { ageOf } from '@robustmq/stdx/clock';
 import { nextTurn, pause, waitAtMost } from '@robustmq/stdx/pause';
+import type { Acl } from '../access/acl.js';
 import type { DeadLetterCounter } from '../dead-letters/dead-letter-counter.js';
 import type { DeadLetterCount, DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
 import type { DeadLetterStore } from '../dead-letters/dead-letter-store.js';
+import type { QueueDeadLetters } from '../dead-letters/queue-dead-letters.js';
 import { CleanSessionDelivery } from '../delivery/clean-session-delivery.js';
 import { isConsumer } from '../delivery/share-group-member.js';
 import { shareName } from '../delivery/subscriber-queue.js';
@@ -14,6 +16,7 @@ import type { MessageShards } from '../log/message-shards.js';
 import { check } from '../protocol/errors.js';
 import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
 import type { DeclaredQueues } from '../queues/declared-queues.js';
+import { enforceConsumers, openQueueWarning } from '../queues/queue-consumers.js';
 import {
   type ConfiguredQueues,
   initialPolicy,
@@ -43,11 +46,25 @@ export interface ShareGroupAdminDeps {
   readonly shares: ShareDispatcher;
   readonly sharePolicies: ShareGroupPolicies;
   readonly queues: DeclaredQueues;
+  readonly acl: Acl | undefined;
   readonly defaultStrategy: ShareStrategyName;
   readonly deadLetters: DeadLetterStore;
   readonly deadLetterCounter: DeadLetterCounter;
   readonly resender: DeadLetterResender;
+  readonly queueLetters: QueueDeadLetters;
   readonly streamChanges: StreamChanges;
+}
+
+/** The unfinished jobs of a queue, by state. */
+export interface JobCounts {
+  /** Ready for a worker. This includes the dead letters that were retried. */
+  readonly waiting: number;
+  /** False if `waiting` is an estimate. */
+  readonly isExact: boolean;
+  /** Sent to a worker, and not yet acknowledged. */
+  readonly running: number;
+  /** Failed, and waiting for the retry delay. */
+  readonly retrying: number;
 }
 
 /** A shared subscription, with the members and the part of the backlog that one broker has. */
@@ -68,6 +85,8 @@ export interface ShareGroupStatus extends ShareGroupPolicy {
   readonly backlog: number;
   /** False if `backlog` is an estimate. */
   readonly isExact: boolean;
+  /** Set for a declared queue, on the broker that dispatches it. */
+  readonly jobs?: JobCounts | undefined;
   /** 0 without a backlog. */
   readonly oldestAgeMs: number;
   /** Acknowledged messages per second, since an earlier measurement that is at least four seconds old. */
@@ -88,6 +107,8 @@ export interface ShareGroupQuery {
   readonly after?: string | undefined;
   /** The maximum number of subscriptions. Default: all. */
   readonly limit?: number | undefined;
+  /** @internal Only the subscriptions whose group name is that of a queue. */
+  readonly onlyQueues?: boolean | undefined;
 }
 
 type BacklogFigures = Pick<ShareGroupStatus, 'backlog' | 'isExact' | 'oldestAgeMs'>;
@@ -122,21 +143,28 @@ export class ShareGroupAdmin {
 
   /** Sorted by name. In a cluster, add up the results of all brokers. Errors: INVALID_ARGUMENT. */
   async list(query: ShareGroupQuery = {}): Promise<ShareGroupStatus[]> {
-    const { group, after = '', limit } = check.object('query', query);
+    const { group, after = '', limit, onlyQueues } = check.object('query', query);
     check.string('group', group ?? '');
     check.string('after', after);
     check.integer('limit', limit ?? 0);
-    const { log, shares, deadLetterCounter } = this.#deps;
+    const { log, shares, deadLetterCounter, queueLetters } = this.#deps;
     const isCoordinator = shares.isCoordinator === 'here';
-    if (isCoordinator) await waitAtMost(log.clock, DEAD_LETTERS_MS_MAX, deadLetterCounter.update());
-    const names = [...(isCoordinator ? this.#namesWithInactive() : this.#names())]
+    if (isCoordinator)
+      await waitAtMost(
+        log.clock,
+        DEAD_LETTERS_MS_MAX,
+        Promise.allSettled([deadLetterCounter.update(), queueLetters.refresh()]),
+      );
+    const kept = isCoordinator ? queueLetters.bySubscription() : new Map<string, number>();
+    const names = [...(isCoordinator ? this.#namesWithInactive(kept) : this.#names())]
       .filter(([key, name]) => key > after && (group ?? name.group) === name.group)
+      .filter(([, name]) => !onlyQueues || this.#deps.queues.get(name.group) !== undefined)
       .sort(([one], [other]) => (one < other ? -1 : 1))
       .slice(0, limit)
       .map(([, name]) => name);
     const measured = new Map<GroupName, BacklogFigures>();
     await waitAtMost(log.clock, LIST_MS_MAX, this.#measureAll(names, LIST_MS_MAX, measured));
-    return names.map((name) => this.#statusOf(name, measured.get(name)));
+    return names.map((name) => this.#withQueueFigures(this.#statusOf(name, measured.get(name)), kept));
   }
 
   /**
@@ -150,7 +178,13 @@ export class ShareGroupAdmin {
       !filter && shareName({ group, filter: '' }) === subscription;
     if (this.#deps.sharePolicies.all.some(isUnused)) return { deadLetters: 0, isComplete: true };
     if (target.kind !== 'shared') throw check.error('subscription', subscription, '$share/<group>/<filter>');
-    return await this.#deps.resender.request(target);
+    const { sharePolicies, queueLetters, resender } = this.#deps;
+    if (!sharePolicies.isQueue(target)) return await resender.request(target);
+    const inStream = queueLetters.isEnabled ? { deadLetters: 0, isComplete: true } : await resender.request(target);
+    await queueLetters.refresh();
+    const pending = queueLetters.retries(target.group).total;
+    const { count } = await queueLetters.retry(target.group, 'all');
+    return { ...inStream, deadLetters: inStream.deadLetters + count + pending };
   }
 
   /**
@@ -192,11 +226,19 @@ export class ShareGroupAdmin {
     this.#deps.sharePolicies.onChange(listener);
   }
 
+  /** @internal `onChange` must authorize the existing subscriptions again. */
+  enforceConsumers(onChange: () => void): void {
+    const { sharePolicies, acl } = this.#deps;
+    if (acl !== undefined) enforceConsumers(sharePolicies, acl, onChange);
+  }
+
   /** @internal Throws what declare() would refuse on this broker, and returns the warnings. */
   checkDeclaration(given: QueueDeclaration): string[] {
     const queue = resolveQueue(given);
     this.#deps.queues.checkDeclaration(queue);
-    return this.#orderWarnings(queue, queue.strategy ?? this.configured(queue.group)?.strategy ?? undefined);
+    return this.#orderWarnings(queue, queue.strategy ?? this.configured(queue.group)?.strategy ?? undefined).concat(
+      this.#accessWarnings(queue),
+    );
   }
 
   /** @internal Errors: QUEUE_CONFLICT. */
@@ -259,12 +301,16 @@ export class ShareGroupAdmin {
   }
 
   /** Adds the subscriptions of which only dead letters are left, and the configured groups without a subscription. */
-  #namesWithInactive(): Map<string, GroupName> {
+  #namesWithInactive(kept: ReadonlyMap<string, number>): Map<string, GroupName> {
     const { deadLetterCounter, sharePolicies } = this.#deps;
     const names = this.#names();
-    for (const subscription of deadLetterCounter.subscriptions()) {
+    for (const subscription of [...deadLetterCounter.subscriptions(), ...kept.keys()]) {
       const name = parseTopicFilter(subscription, LIMITS);
-      if (name.kind === 'shared' && sharePolicies.get(name.group) && this.#deadLettersOf(name) > 0)
+      if (
+        name.kind === 'shared' &&
+        sharePolicies.get(name.group) &&
+        (kept.has(subscription) || this.#deadLettersOf(name) > 0)
+      )
         names.set(subscription, name);
     }
     const listed = new Set(Array.from(names.values(), ({ group }) => group));
@@ -274,7 +320,24 @@ export class ShareGroupAdmin {
   }
 
   #deadLettersOf(name: GroupName): number {
-    return this.#deps.deadLetterCounter.count(shareName(name), this.#deps.resender.resentUpTo(name));
+    return this.#deps.deadLetterCounter.count(shareName(name), (shard) => this.#deps.resender.pendingFrom(name, shard));
+  }
+
+  /** `kept` has the dead letters that queues keep, by subscription. */
+  #withQueueFigures(status: ShareGroupStatus, kept: ReadonlyMap<string, number>): ShareGroupStatus {
+    const { queueLetters } = this.#deps;
+    const { group, topicFilter: filter, isQueue, backlog, isExact } = status;
+    const deadLetters = status.deadLetters + (kept.get(status.name) ?? 0);
+    const counts = isQueue && this.hasBacklog(status) ? this.#backlogOf({ group, filter })?.queue.counts : undefined;
+    if (counts === undefined) return { ...status, deadLetters };
+    const [{ running, retrying }, retries] = [counts, queueLetters.retries(group)];
+    return {
+      ...status,
+      jobs: { waiting: Math.max(0, backlog - running - retrying) + retries.stored, isExact, running, retrying },
+      deadLetters,
+      areDeadLettersCounted: status.areDeadLettersCounted && queueLetters.isLoaded,
+      isResending: status.isResending || retries.total > 0,
+    };
   }
 
   #acknowledgedOf(name: GroupName): number {
@@ -292,7 +355,12 @@ export class ShareGroupAdmin {
         `${shareName(name)} is a separate group, because its filter differs from the queue ${shareName(queue)}.`,
       );
     warnings.push(...(this.#backlogOf(name)?.queue.warnings ?? []));
+    if (queue?.filter === name.filter) warnings.push(...this.#accessWarnings(queue));
     return warnings.concat((entry && queues.describeUnapplied(entry)) ?? []);
+  }
+
+  #accessWarnings(queue: QueueDeclaration): string[] {
+    return this.#deps.acl?.leavesGroupsOpen ? openQueueWarning(queue) : [];
   }
 
   #orderWarnings({ group, filter }: GroupName, strategy = this.#deps.defaultStrategy): string[] {

@@ -32,6 +32,8 @@ const REQUIRED_LEVELS = {
   deliveryDetails: 2,
   loginPermissions: 1,
   messageShards: 1,
+  queueConsumers: 3,
+  queueDeadLetters: 3,
   retentionCheckpoints: 2,
   sessionOwners: 2,
 } as const;

@@ -5,12 +5,14 @@ import { disconnectClient } from '../admin/disconnect-client.js';
 import { EngineQueries } from '../admin/engine-queries.js';
 import { prepareLowerRetention } from '../admin/lower-retention.js';
 import { OfflineSessions } from '../admin/offline-sessions.js';
+import { QueueAdmin } from '../admin/queue-admin.js';
 import { rewindClient } from '../admin/rewind-client.js';
 import { ShareGroupAdmin } from '../admin/share-group-admin.js';
 import { DeadLetterCounter } from '../dead-letters/dead-letter-counter.js';
 import { engineStats } from '../engine.js';
 import { StreamChanges } from '../shard-lifecycle/stream-changes.js';
 import type { ConnectComponents } from './connect-components.js';
+import type { DeadLetterComponents } from './dead-letter-components.js';
 import type { DeliveryComponents } from './delivery-components.js';
 import type { EngineContext } from './engine-context.js';
 import type { PublishingComponents } from './publishing-components.js';
@@ -28,6 +30,7 @@ export function createAdminComponents(
   deps: EngineContext &
     DeliveryComponents &
     PublishingComponents &
+    DeadLetterComponents &
     QueueComponents &
     SessionComponents &
     ConnectComponents,
@@ -36,7 +39,7 @@ export function createAdminComponents(
   const { retained, delayedStore, shards, layout, plan, dispatched, reader, cursors, knownEndOf, registry } = deps;
   const { sharePolicies, index, discards, stats, queueBudget, offlineIndex, shares, dispatcher, replays } = deps;
   const { consumers, liveTopics, publishPath, deadLetters, resender, delayed, silence, follower, writesSettled } = deps;
-  const { catchUp, groups, log, deletions, queues, rewinder, lifecycle, writeTimeout, adoption } = deps;
+  const { queueLetters, catchUp, groups, log, deletions, queues, rewinder, lifecycle, writeTimeout, adoption } = deps;
   const { streams } = shards;
 
   // Changes the streams and the number of message shards while the broker runs.
@@ -72,10 +75,12 @@ export function createAdminComponents(
     shares,
     sharePolicies,
     queues,
+    acl: permissions.acl,
     defaultStrategy: options.shareStrategy,
     deadLetters,
     deadLetterCounter: new DeadLetterCounter(streams, consumers),
     resender,
+    queueLetters,
     streamChanges,
   });
   const rewindDeps = {
@@ -111,6 +116,7 @@ export function createAdminComponents(
     log,
     deletions,
     shareGroups,
+    queues: new QueueAdmin(shareGroups, queueLetters),
     deletionPreview: new DeletionPreview({ log, sessions: registry, shares, queues, delayedStore }),
     offlineSessions: new OfflineSessions({ clock: log.clock, registry, lifecycle, deletions }),
     disconnectClient: (clientId, what) =>

@@ -10,6 +10,7 @@ import { SessionRegistry } from '../session-lifecycle/session-registry.js';
 import { createAdminComponents } from './admin-components.js';
 import { createCompaction } from './compaction-components.js';
 import { createConnectComponents } from './connect-components.js';
+import { createDeadLetterComponents } from './dead-letter-components.js';
 import { createDeliveryComponents, type DeliveryComponents } from './delivery-components.js';
 import type { CreateEngineDeps, EngineContext } from './engine-context.js';
 import { loadStoredState } from './load-stored-state.js';
@@ -58,11 +59,15 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
   };
 
   const delivery: DeliveryComponents = createDeliveryComponents(context, {
-    deadLetters: () => publishing.deadLetters,
+    deadLetters: () => letters.deadLetters,
     deletions: () => queues.deletions,
   });
   const publishing = createPublishingComponents({ ...context, ...delivery });
-  const messagePath = { ...context, ...delivery, ...publishing };
+  const letters = createDeadLetterComponents(
+    { ...context, ...delivery, ...publishing },
+    { queues: () => queues.queues },
+  );
+  const messagePath = { ...context, ...delivery, ...publishing, ...letters };
   const queues: QueueComponents = createQueueComponents(messagePath, { streamChanges: () => admin.streamChanges });
   const sessions = createSessionComponents({ ...messagePath, ...queues }, recoveredState);
   const connect = createConnectComponents({ ...messagePath, ...queues, ...sessions });

@@ -1,7 +1,5 @@
 // The components that accept, store and originate messages.
 
-import { DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
-import { DeadLetterStore } from '../dead-letters/dead-letter-store.js';
 import { DelayedPublisher } from '../delayed/delayed-publisher.js';
 import { LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
 import { Presence } from '../presence/presence.js';
@@ -15,8 +13,6 @@ import type { EngineContext } from './engine-context.js';
 export interface PublishingComponents {
   readonly liveTopics: LiveTopicCounters;
   readonly publishPath: PublishPath;
-  readonly deadLetters: DeadLetterStore;
-  readonly resender: DeadLetterResender;
   readonly delayed: DelayedPublisher;
   readonly silence: SilenceWatch;
   readonly presence: Presence;
@@ -28,11 +24,10 @@ export interface PublishingComponents {
 }
 
 export function createPublishingComponents(deps: EngineContext & DeliveryComponents): PublishingComponents {
-  const { options, storage, meta, clock, logger, permissions, events, ownership, cluster, newBacklog, retained } = deps;
-  const { delayedStore, shards, dispatched, reader, endOf, registry, sharePolicies, index, discards, stats } = deps;
-  const { queueBudget, shares, delegation, dispatcher, replays, consumers } = deps;
+  const { options, storage, clock, logger, permissions, events, ownership, cluster, newBacklog, retained } = deps;
+  const { delayedStore, shards, dispatched, reader, registry, index, stats } = deps;
+  const { queueBudget, delegation, dispatcher, replays, consumers } = deps;
   const { tenant } = options;
-  const { streams } = shards;
 
   // Counts messages by topic.
   const liveTopics = new LiveTopicCounters(clock);
@@ -64,28 +59,6 @@ export function createPublishingComponents(deps: EngineContext & DeliveryCompone
       replays.onStored(message, at);
       consumers.onGrown(at.shard);
     },
-  });
-  // Stores the messages that a share group gives up.
-  const deadLetters: DeadLetterStore = new DeadLetterStore({
-    clock,
-    logger,
-    events,
-    discards,
-    streams,
-    sharePolicies,
-    publishPath,
-  });
-  // Returns them to their group when an operator asks.
-  const resender = new DeadLetterResender({
-    clock,
-    logger,
-    meta,
-    tenant,
-    streams,
-    consumers,
-    sharePolicies,
-    endOf,
-    shares,
   });
   // Accepts `$delayed/` messages, and publishes them when they are due.
   const delayed = new DelayedPublisher({
@@ -144,8 +117,6 @@ export function createPublishingComponents(deps: EngineContext & DeliveryCompone
   return {
     liveTopics,
     publishPath,
-    deadLetters,
-    resender,
     delayed,
     silence,
     presence,

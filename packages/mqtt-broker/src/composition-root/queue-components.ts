@@ -3,7 +3,6 @@
 import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import type { BacklogCounterDeps } from '../admin/backlog-counter.js';
 import type { BacklogSnapshotDeps } from '../admin/backlog-snapshots.js';
-import { DeadLetterIndex } from '../admin/dead-letter-index.js';
 import { DeletionRecorder } from '../admin/deletion-recorder.js';
 import type { QueueQueriesDeps } from '../admin/queue-queries.js';
 import { RetentionMonitor } from '../admin/retention-monitor.js';
@@ -21,6 +20,7 @@ import { ForwardedMessageDelivery } from '../shared-subscriptions/forwarded-mess
 import { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 import { MemoryBacklogStore } from '../shared-subscriptions/memory-backlog-store.js';
 import { WorkerRegistry } from '../shared-subscriptions/worker-registry.js';
+import type { DeadLetterComponents } from './dead-letter-components.js';
 import type { DeliveryComponents } from './delivery-components.js';
 import type { EngineContext } from './engine-context.js';
 import type { PublishingComponents } from './publishing-components.js';
@@ -46,13 +46,13 @@ interface LaterComponents {
 }
 
 export function createQueueComponents(
-  deps: EngineContext & DeliveryComponents & PublishingComponents,
+  deps: EngineContext & DeliveryComponents & PublishingComponents & DeadLetterComponents,
   later: LaterComponents,
 ): QueueComponents {
   const { options, storage, meta, clock, logger, permissions, cluster, shards, sessionLogManager } = deps;
   const { lowWatermarks, dispatched, reader, cursors, handoverRecord, groupNames, endOf, registry } = deps;
   const { sharePolicies, index, discards, stats, offlineIndex, inboxes, shares, delegation, replays } = deps;
-  const { streamReader, publishPath, resender, logSize } = deps;
+  const { streamReader, publishPath, deadLetterIndex, logSize } = deps;
   const { tenant, indexCheckpointBytes, queuedBytesMax } = options;
   const { ids } = shards;
 
@@ -159,7 +159,7 @@ export function createQueueComponents(
     discards,
     sessions: () => registry.values(),
     groups: () => groups.owners(),
-    deadLetters: new DeadLetterIndex({ ...log, meta, resentByGroup: () => resender.checkpoints() }),
+    deadLetters: deadLetterIndex,
     checkpoints: new RetentionCheckpoints(cluster.fencedMeta(meta), tenant, cluster.epoch),
   });
   reader.onSkipped = (queue, range) => retention.onSkipped(queue, range);

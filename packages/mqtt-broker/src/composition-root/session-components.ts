@@ -99,6 +99,7 @@ export function createSessionComponents(
     exclusive,
     onInvalid: (session, subscription) => deletions.onInvalidSubscription(session, subscription),
     onEnding: (session, ended, cause) => deletions.beforeSubscriptionsEnd(session, ended, cause),
+    whyNotMember: (port, topicFilter) => permissions.acl?.whyNotMember(port, topicFilter),
     onGranting: (port) => recheck.granting(port), // created below
   });
   // Retries the deletion of an ended session's record.

@@ -90,6 +90,7 @@ export interface EngineComponents {
   readonly queueStore: Closable;
   readonly resender: Closable;
   readonly deadLetters: Closable;
+  readonly queueLetters: AsyncClosable;
   readonly presence: AsyncClosable & { stop(): void };
   readonly publishPath: PublishPath;
   readonly retained: RetainedStore;
@@ -176,6 +177,7 @@ export async function closeEngine(
     () => publishPath.unfollow(), // stops reading the peers' messages from the log; it can still publish
     () => engine.shares.close(),
     () => engine.deadLetters.close(), // a message whose dead letter is not stored holds back its group's cursor
+    () => engine.queueLetters.close(), // after the last acknowledgement of a retried job
     () => engine.replays.close(),
     () => engine.consumers.close(),
     () => engine.largeMessages.close(),

@@ -8,6 +8,7 @@ import type { ClusterFacade, PeerHandlers } from '../cluster/cluster-facade.js';
 import type { LowWatermarks } from '../cluster/low-watermarks.js';
 import type { LogCompaction } from '../compaction/log-compaction.js';
 import type { DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
+import type { QueueDeadLetters } from '../dead-letters/queue-dead-letters.js';
 import type { DelayedDuty, DelayedPublisher, StoreIncoming } from '../delayed/delayed-publisher.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
@@ -59,6 +60,7 @@ interface StartupComponents {
   readonly queueStore: QueueStore;
   readonly queues: DeclaredQueues;
   readonly resender: DeadLetterResender;
+  readonly queueLetters: QueueDeadLetters;
   readonly streamChanges: StreamChanges;
   readonly shards: MessageShards;
   readonly registry: SessionRegistry;
@@ -117,6 +119,7 @@ function startCursors(engine: StartupComponents): void {
       if (groups.hasAllCursors) void checkpoints.cleanUp();
       checkpoints.writeIfDue();
       engine.retention.pollIfDue();
+      engine.queueLetters.poll();
       engine.compaction.runIfDue();
       return engine.snapshotIfDue();
     },

@@ -25,6 +25,8 @@ export interface DryRunResult {
   readonly source?: string | undefined;
   /** Set if logins carry permissions. They are `unknown` unless this broker has the session of the client and user. */
   readonly login?: 'known' | 'unknown' | undefined;
+  /** Set if the subscription names a queue whose consumers do not include the user. */
+  readonly closedQueue?: string | undefined;
   /** The plug-ins that may still refuse an allowed request. */
   readonly plugins?: string | undefined;
 }
@@ -64,5 +66,6 @@ export async function dryRunRequest(
   const why = decision === 'deny' ? denialCause.of(client, { action, topic: final }) : undefined;
   const checked = { client, action, topic: withoutPrefix(final) };
   const source = decision === 'undecided' ? undefined : permissions?.acl.sourceOf(checked, decision);
-  return { decision, topic: final, why, source, plugins: extension.current?.pluginsFor(action) };
+  const closedQueue = decision === 'deny' ? permissions?.acl.closedQueueOf(client, final) : undefined;
+  return { decision, topic: final, why, source, closedQueue, plugins: extension.current?.pluginsFor(action) };
 }

@@ -1,9 +1,9 @@
-// Counts the dead letters of each shared subscription. It reads each one once, and only when an operator asks.
+// Counts the dead letters that each shared subscription has only in the stream. It reads each one once, and only when
+// an operator asks.
 
-import type { StoredAt } from '../log/message-position.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import type { InProcessConsumers } from '../streams/in-process-consumers.js';
-import { GROUP_DEAD_LETTERS, subscriptionOf } from './group-dead-letter.js';
+import { GROUP_DEAD_LETTERS, isCopy, subscriptionOf } from './group-dead-letter.js';
 
 /** Bounds the memory to 8 MB. Above it, the counts are incomplete. */
 const LETTERS_MAX = 1_000_000;
@@ -28,10 +28,10 @@ export class DeadLetterCounter {
     return this.#offsets.keys();
   }
 
-  /** Counts the dead letters from a position on. A position in another stream excludes none. */
-  count(subscription: string, from: StoredAt | undefined): number {
+  /** Counts the dead letters from the offset that `from` returns for the stream's shard. */
+  count(subscription: string, from: (shard: number) => number): number {
     const offsets = this.#offsets.get(subscription) ?? [];
-    return offsets.length - (from !== undefined && from.shard === this.#shard ? countBelow(offsets, from.offset) : 0);
+    return this.#shard === undefined ? 0 : offsets.length - countBelow(offsets, from(this.#shard));
   }
 
   /** Never rejects. */
@@ -57,12 +57,14 @@ export class DeadLetterCounter {
     const { value: oldest } = await lettersFrom(0).next();
     let letters = this.#forgetBelow(oldest ? oldest.position : this.#next);
     for await (const letter of lettersFrom(this.#next)) {
-      if (++letters > LETTERS_MAX) return;
+      if (letters >= LETTERS_MAX) return;
+      this.#next = letter.position + 1;
+      if (isCopy(letter)) continue;
+      letters++;
       const subscription = subscriptionOf(letter);
       const offsets = this.#offsets.get(subscription) ?? [];
       offsets.push(letter.position);
       this.#offsets.set(subscription, offsets);
-      this.#next = letter.position + 1;
     }
     this.isComplete = true;
   }

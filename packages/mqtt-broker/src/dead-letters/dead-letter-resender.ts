@@ -1,5 +1,5 @@
-// Resends the dead letters of a shared subscription. As with a bridge, they are read from their stream instead of
-// being republished, so no other subscriber receives them.
+// Resends the dead letters that a shared subscription has only in the stream. As with a bridge, they are read there
+// instead of being republished, so no other subscriber receives them.
 //
 //   mqtt/<tenant>/resends/<group>/<filter>    a ResendRecord as JSON; a long name is hashed in the key
 //
@@ -8,6 +8,7 @@
 
 import { setMaxListeners } from 'node:events';
 import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import { at } from '@robustmq/stdx/at';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -27,7 +28,7 @@ import { resumeOffset, type StreamCheckpoint } from '../protocol/stream-checkpoi
 import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
 import type { GroupName } from '../shared-subscriptions/share-groups.js';
 import type { InProcessConsumers, StreamMessage } from '../streams/in-process-consumers.js';
-import { fromDeadLetter, GROUP_DEAD_LETTERS, groupPrefix, hasDeliveryLimit } from './group-dead-letter.js';
+import { fromDeadLetter, GROUP_DEAD_LETTERS, groupPrefix, hasDeliveryLimit, isCopy } from './group-dead-letter.js';
 
 export interface DeadLetterResenderDeps {
   readonly clock: Clock;
@@ -35,6 +36,9 @@ export interface DeadLetterResenderDeps {
   readonly meta: MetaClient;
   readonly tenant: string;
   readonly streams: StreamShards;
+  readonly ids: readonly string[];
+  /** Lets the queues take over their dead letters, with any request to resend them. False during an upgrade. */
+  readonly importToQueues: () => Promise<boolean>;
   readonly consumers: InProcessConsumers;
   readonly sharePolicies: ShareGroupPolicies;
   /** Returns the offset up to which a shard has been dispatched. */
@@ -56,6 +60,8 @@ interface ResendRecord extends GroupName {
   readonly resent: StreamCheckpoint;
   /** The end of the stream when the resend was requested; absent once it is complete. */
   readonly until?: StoredAt | undefined;
+  /** By shard id, the offset below which the group's queue has imported the dead letters. Release 0.5 ignores it. */
+  readonly imported?: Readonly<Record<string, number>> | undefined;
 }
 
 const BATCH = { messages: 64, bytes: 4 * MiB } as const;
@@ -71,7 +77,7 @@ export class DeadLetterResender {
   /** The keys of the incomplete resends, and of those that have a loop. */
   readonly #requested = new Set<string>();
   readonly #running = new Set<string>();
-  readonly #resent = new Map<string, StoredAt>();
+  readonly #records = new Map<string, ResendRecord>();
   #watcher: Promise<PrefixWatcher | undefined> | undefined;
 
   constructor(deps: DeadLetterResenderDeps) {
@@ -95,16 +101,29 @@ export class DeadLetterResender {
     return this.#requested.has(this.#keyOf(name));
   }
 
-  /** Returns the position after the last dead letter that was resent. */
-  resentUpTo(name: GroupName): StoredAt | undefined {
-    return this.#resent.get(this.#keyOf(name));
+  /** Returns the offset after the last dead letter of a shard that was resent or imported. */
+  pendingFrom(name: GroupName, shard: number): number {
+    return this.#pendingFrom(this.#records.get(this.#keyOf(name)), shard);
   }
 
-  /** Returns how far the dead letters of each `$share/GROUP/FILTER` have been resent. Errors: MetaError. */
-  async checkpoints(): Promise<Map<string, StreamCheckpoint>> {
+  /** Like pendingFrom(), by `$share/GROUP/FILTER` and from the metadata. Errors: MetaError. */
+  async checkpoints(): Promise<Map<string, (shard: number) => number>> {
     const { entries } = await readPrefix(this.#deps.meta, this.#prefix);
     const records = [...entries.values()].flatMap((value) => decodeRecord(value) ?? []);
-    return new Map(records.map((record) => [shareName(record), record.resent]));
+    return new Map(records.map((record) => [shareName(record), (shard) => this.#pendingFrom(record, shard)]));
+  }
+
+  /** Returns the offset of a shard below which a resend is requested. Errors: MetaError. */
+  async requestedUpTo(name: GroupName, shard: number): Promise<number> {
+    const { until } = decodeRecord((await this.#deps.meta.get(this.#keyOf(name)))?.value) ?? {};
+    return until?.shard === shard ? until.offset : 0;
+  }
+
+  /** Errors: MetaError. */
+  async markImported(name: GroupName, { shard, offset }: StoredAt): Promise<void> {
+    const id = at(this.#deps.ids, shard);
+    const record = await this.#update(name, ({ imported }) => ({ imported: { ...imported, [id]: offset } }));
+    this.#records.set(this.#keyOf(name), record);
   }
 
   /** Resolves when the request is durable. Errors: STREAM_NOT_KEPT, MetaError. */
@@ -125,9 +144,17 @@ export class DeadLetterResender {
     return { ...count };
   }
 
+  #pendingFrom(record: ResendRecord | undefined, shard: number): number {
+    return Math.max(record?.resent.last?.shard === shard ? record.resent.next : 0, this.#importedTo(record, shard));
+  }
+
+  #importedTo(record: ResendRecord | undefined, shard: number): number {
+    return record?.imported?.[this.#deps.ids[shard] ?? ''] ?? 0;
+  }
+
   #watch(): void {
     const { meta, clock, logger, sharePolicies } = this.#deps;
-    if (!hasDeliveryLimit(sharePolicies.all)) return;
+    if (!hasDeliveryLimit(sharePolicies.all) && this.#deps.streams.covering(GROUP_DEAD_LETTERS) === undefined) return;
     const deps = { meta, clock, logger, onChange: (changes: Changes) => this.#onRecords(changes) };
     const options = { clock, delays: RETRY_MS, signal: this.#closed.signal };
     this.#watcher ??= retryUntilAborted(() => PrefixWatcher.open(this.#prefix, deps), options);
@@ -136,7 +163,7 @@ export class DeadLetterResender {
   #onRecords(changes: Changes): void {
     for (const [suffix, value] of changes) {
       const [key, record] = [this.#prefix + suffix, decodeRecord(value)];
-      if (record?.resent.last) this.#resent.set(key, { shard: record.resent.last.shard, offset: record.resent.next });
+      if (record !== undefined) this.#records.set(key, record);
       if (record?.until === undefined) this.#requested.delete(key);
       else {
         this.#requested.add(key);
@@ -164,10 +191,13 @@ export class DeadLetterResender {
   async #resendBatch(name: GroupName): Promise<'advanced' | 'wait'> {
     const { meta, streams, shares, endOf } = this.#deps;
     const { signal } = this.#closed;
+    const isImported = this.#deps.sharePolicies.isQueue(name) && (await this.#deps.importToQueues());
     const record = decodeRecord((await meta.get(this.#keyOf(name)))?.value);
     if (record?.until === undefined) return 'wait';
     const { shard, offset: end } = record.until;
-    if (streams.covering(GROUP_DEAD_LETTERS)?.shard !== shard || endOf(shard) < end) return 'wait';
+    const isFormer = streams.covering(GROUP_DEAD_LETTERS)?.shard !== shard;
+    if (isFormer && isImported) await this.#update(name, () => ({ until: undefined }));
+    if (isFormer || endOf(shard) < end) return 'wait';
     const batch: OutgoingMessage[] = [];
     let [bytes, resent, isFull] = [0, record.resent, false];
     for await (const letter of this.#pending(record, signal)) {
@@ -193,10 +223,11 @@ export class DeadLetterResender {
     const read = (_: string, from: Date | { readonly position: number }) =>
       this.#deps.consumers.consume(filter, { from, until: 'now', include: 'active', signal });
     const position = await resumeOffset(record.resent, { filter, read });
-    if (position === undefined) return;
+    if (position === undefined || record.until === undefined) return;
+    const importedTo = this.#importedTo(record, record.until.shard);
     for await (const letter of read(filter, { position })) {
-      if (letter.position >= (record.until?.offset ?? 0)) return;
-      yield letter;
+      if (letter.position >= record.until.offset) return;
+      if (letter.position >= importedTo && !isCopy(letter)) yield letter;
     }
   }
 

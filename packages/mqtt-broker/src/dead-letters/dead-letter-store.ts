@@ -1,4 +1,5 @@
-// Stores the dead letters of share groups in their stream.
+// Stores the dead letters of share groups in their stream. Those of a declared queue go to its own shard first, and the
+// stream gets a copy.
 
 import { setMaxListeners } from 'node:events';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -15,7 +16,15 @@ import type { DiscardRecorder } from '../losses/discard-recorder.js';
 import { MqttError } from '../protocol/errors.js';
 import type { PublishPath } from '../publish/publish-path.js';
 import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
-import { type FailedMessage, GROUP_DEAD_LETTERS, subscriptionOf, toDeadLetter } from './group-dead-letter.js';
+import type { DeadLetterShard } from './dead-letter-shard.js';
+import {
+  asCopy,
+  type DeadLetterMessage,
+  type FailedMessage,
+  GROUP_DEAD_LETTERS,
+  subscriptionOf,
+  toDeadLetter,
+} from './group-dead-letter.js';
 
 export interface DeadLetterStoreDeps {
   readonly clock: Clock;
@@ -25,6 +34,9 @@ export interface DeadLetterStoreDeps {
   readonly streams: StreamShards;
   readonly sharePolicies: ShareGroupPolicies;
   readonly publishPath: Pick<PublishPath, 'publishLocal'>;
+  readonly shard: DeadLetterShard;
+  /** Whether this broker may add to `shard`. If not, the group coordinator imports the dead letter from the stream. */
+  readonly mayAdd: () => boolean;
 }
 
 const RETRY_MS = 500;
@@ -48,45 +60,73 @@ export class DeadLetterStore {
    * in which case the group must keep the message.
    */
   async store(failed: FailedMessage): Promise<void> {
-    const { clock, events, sharePolicies } = this.#deps;
+    const { clock, events } = this.#deps;
     const { name, message, reason, attempts } = failed;
     const fields = { group: name.group, topic: shortText(message.topicName), reason, attempts };
     // A dead letter is already stored. Another would return to the group that consumes them, without end.
     const isStored = isRefusedMessage(message.topicName);
     if (!isStored) {
-      await retry(() => this.#publish(failed), {
+      const progress = { isAdded: false }; // a second append would undo a dismissal
+      await retry(() => this.#publish(failed, progress), {
         clock,
         delays: RETRY_MS,
         signal: this.#closed.signal,
-        isRetryable: () => sharePolicies.get(name.group)?.deliveriesMax !== undefined,
+        isRetryable: () => this.#hasLimit(failed),
         onRetry: (error) => this.#log.log(fields, `a dead letter cannot be stored yet: ${errorMessage(error)}`),
       });
       this.counts.set(name.group, 1 + (this.counts.get(name.group) ?? 0));
     }
     const outcome = isStored ? 'remains a dead letter' : 'is stored as a dead letter';
     this.#log.log(fields, `a message of a share group ${outcome}`);
-    events.add('dropped', { client: shareName(name), topic: message.topicName, reason: `${reason}; it ${outcome}` });
+    events.add('dropped', {
+      client: shareName(name),
+      topic: message.topicName,
+      action: 'dead letter',
+      reason: `${reason}; it ${outcome}`,
+    });
   }
 
   close(): void {
     this.#closed.abort();
   }
 
-  async #publish(failed: FailedMessage): Promise<void> {
-    const { streams, publishPath, discards } = this.#deps;
-    // Without the stream, a dead letter would reach only its current subscribers.
-    if (streams.coveringThroughout(GROUP_DEAD_LETTERS) === undefined)
-      throw new MqttError('STREAM_NOT_KEPT', 'its stream is not active; give all nodes the same share group settings');
+  async #publish(failed: FailedMessage, progress: { isAdded: boolean }): Promise<void> {
+    const { publishPath, discards } = this.#deps;
+    const { jobId } = failed;
     let letter = toDeadLetter(failed, 'whole');
     try {
-      await publishPath.publishLocal(letter);
+      progress.isAdded ||= await this.#addToQueue(failed, letter);
+      // A queue without a delivery limit may have no stream.
+      if (!progress.isAdded || this.#hasLimit(failed)) this.#checkStream();
+      await publishPath.publishLocal(progress.isAdded && jobId ? asCopy(letter, jobId) : letter);
     } catch (error) {
       if (!(error instanceof StorageError && error.code === 'RECORD_TOO_LARGE')) throw error;
+      this.#checkStream();
       letter = toDeadLetter(failed, 'truncated');
       await publishPath.publishLocal(letter);
     }
     // A truncated dead letter cannot be resent.
-    if (subscriptionOf(letter) === '')
+    if (!progress.isAdded && subscriptionOf(letter) === '')
       discards.record({ queue: shareName(failed.name), cause: 'tooLarge', details: TRUNCATED });
+  }
+
+  #hasLimit({ name }: FailedMessage): boolean {
+    return this.#deps.sharePolicies.get(name.group)?.deliveriesMax !== undefined;
+  }
+
+  /** Without the stream, a dead letter would reach only its current subscribers. */
+  #checkStream(): void {
+    if (this.#deps.streams.coveringThroughout(GROUP_DEAD_LETTERS) === undefined)
+      throw new MqttError('STREAM_NOT_KEPT', 'its stream is not active; give all nodes the same queues and streams');
+  }
+
+  /** Resolves with false if only the stream can keep the dead letter. */
+  async #addToQueue({ name, jobId: id }: FailedMessage, letter: DeadLetterMessage): Promise<boolean> {
+    const { shard, sharePolicies, mayAdd, clock } = this.#deps;
+    const isWhole = subscriptionOf(letter) !== '';
+    if (id === undefined || !isWhole || !sharePolicies.isQueue(name) || shard.isFull || !mayAdd()) return false;
+    const stored = { ...letter, publisherId: '', publishedAtMs: Math.floor(clock.wallTime()), expiresAtMs: undefined };
+    await shard.add(name.group, [{ id, letter: stored }]);
+    return true;
   }
 }

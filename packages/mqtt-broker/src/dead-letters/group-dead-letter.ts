@@ -2,7 +2,7 @@
 
 import { shareName } from '../delivery/subscriber-queue.js';
 import type { ResolvedStreamPolicy } from '../log/stream-config-parser.js';
-import { deadLetterPrefix, splitRejection, withRejection } from '../protocol/dead-letter-format.js';
+import { deadLetterPrefix, isGroupDeadLetter, splitRejection, withRejection } from '../protocol/dead-letter-format.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';
 import { TEXT_BYTES_MAX } from '../protocol/packet-writer.js';
@@ -15,9 +15,10 @@ export interface FailedMessage {
   readonly message: Message;
   readonly reason: string;
   readonly attempts: number;
+  readonly jobId?: string | undefined;
 }
 
-type DeadLetter = Pick<Message, 'topicName' | 'payload' | 'qos' | 'retain' | 'properties'>;
+export type DeadLetterMessage = Pick<Message, 'topicName' | 'payload' | 'qos' | 'retain' | 'properties'>;
 
 export const GROUP_DEAD_LETTERS = '$refused/$share/#';
 
@@ -31,6 +32,8 @@ export const DEAD_LETTER_STREAM: ResolvedStreamPolicy = {
 
 /** The length to which the payload and the topic are cut if the dead letter cannot be stored whole. */
 const TRUNCATED_LENGTH = 16_384;
+
+const JOB_ID = 'job-id';
 
 export const hasDeliveryLimit = (policies: readonly QueueEntry[]): boolean =>
   policies.some(({ deliveriesMax }) => typeof deliveriesMax === 'number');
@@ -54,7 +57,7 @@ export function withDeadLetterStream(
 export const groupPrefix = ({ group }: GroupName): string => deadLetterPrefix(`$share/${group}`);
 
 /** A dead letter does not expire with its message, because an operator may look for it days later. */
-export function toDeadLetter(failed: FailedMessage, size: 'whole' | 'truncated'): DeadLetter {
+export function toDeadLetter(failed: FailedMessage, size: 'whole' | 'truncated'): DeadLetterMessage {
   const { name, message, attempts } = failed;
   const [topicName, subscription] = [groupPrefix(name) + message.topicName, shareName(name)];
   const isWhole =
@@ -77,15 +80,26 @@ export function toDeadLetter(failed: FailedMessage, size: 'whole' | 'truncated')
 }
 
 /** Returns `$share/<group>/<filter>`, or an empty string if the dead letter is truncated. */
-export const subscriptionOf = ({ properties }: DeadLetter): string =>
+export const subscriptionOf = ({ properties }: DeadLetterMessage): string =>
   splitRejection(properties?.userProperties ?? []).before.at(-3)?.[1] ?? '';
 
-/** Restores the original message. Returns undefined if the dead letter is truncated or of another subscription. */
-export function fromDeadLetter(name: GroupName, { topicName, payload, properties }: DeadLetter): Message | undefined {
-  const { before, acceptedAt = 0 } = splitRejection(properties?.userProperties ?? []);
-  const [subscription, publisherId = ''] = before.slice(-3).map(([, value]) => value);
-  if (subscription !== shareName(name)) return undefined;
-  return {
+/** Returns the dead letter as the stream gets it, when its queue keeps the original. */
+export function asCopy(letter: DeadLetterMessage, jobId: string): DeadLetterMessage {
+  const userProperties = [...(letter.properties?.userProperties ?? []), [JOB_ID, jobId] as const];
+  return { ...letter, properties: { ...letter.properties, userProperties } };
+}
+
+export const isCopy = ({ topicName, properties }: DeadLetterMessage): boolean =>
+  isGroupDeadLetter(topicName) && properties?.userProperties?.at(-1)?.[0] === JOB_ID;
+
+/** The inverse of toDeadLetter(). Returns undefined if the dead letter is truncated. */
+export function parseDeadLetter({ topicName, payload, properties }: DeadLetterMessage): FailedMessage | undefined {
+  const { before, acceptedAt = 0, reason = '' } = splitRejection(properties?.userProperties ?? []);
+  const [subscription = '', publisherId = '', attempts] = before.slice(-3).map(([, value]) => value);
+  const [, group, filter = ''] = /^\$share\/([^/]+)\/(.*)$/s.exec(subscription) ?? [];
+  if (group === undefined) return undefined;
+  const name = { group, filter };
+  const message: Message = {
     topicName: topicName.slice(groupPrefix(name).length),
     payload,
     qos: 1,
@@ -95,4 +109,9 @@ export function fromDeadLetter(name: GroupName, { topicName, payload, properties
     publishedAtMs: Number(acceptedAt),
     expiresAtMs: undefined,
   };
+  return { name, message, reason, attempts: Number(attempts) };
 }
+
+/** Restores the original message. Returns undefined if the dead letter is truncated or of another subscription. */
+export const fromDeadLetter = (name: GroupName, letter: DeadLetterMessage): Message | undefined =>
+  subscriptionOf(letter) === shareName(name) ? parseDeadLetter(letter)?.message : undefined;

@@ -91,9 +91,14 @@ export const MQTT_ERRORS = {
     when: 'a queue is declared with another filter than its stored one, or a request contradicts its configured entry',
     reasonCode: ReasonCode.implementationSpecificError,
   },
+  QUEUE_NOT_FOUND: {
+    next: 'never',
+    when: 'the name belongs to no queue, nor to a deleted queue that has dead letters',
+    reasonCode: ReasonCode.implementationSpecificError,
+  },
   QUEUE_UNAVAILABLE: {
     next: 'later',
-    when: 'a node runs a release without declared queues, or a change of a queue is stored but not yet complete',
+    when: 'a node runs an earlier release that lacks the feature, or a change of a queue is stored but not yet complete',
     reasonCode: ReasonCode.serverUnavailable,
   },
   INVALID_ARGUMENT: {

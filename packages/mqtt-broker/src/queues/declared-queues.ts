@@ -77,6 +77,7 @@ export class DeclaredQueues {
   checkDeclaration(queue: QueueDeclaration): void {
     checkAgainstEntry(queue, this.#deps.sharePolicies.configured.get(queue.group));
     this.#deps.checkStreams(queue);
+    this.#checkConsumers(queue);
     if (this.get(queue.group) === undefined) this.#checkCreation(queue.group);
   }
 
@@ -156,7 +157,7 @@ export class DeclaredQueues {
   describeUnapplied({ group, filter }: QueueEntry): string | undefined {
     const stored = this.get(group)?.filter;
     if (filter === undefined || stored === undefined || stored === filter) return undefined;
-    return `The queue ${group} keeps its filter ${stored}, because a change can delete messages. To apply the configured ${filter}, declare the queue with that filter (groups declare).`;
+    return `The queue ${group} keeps its filter ${stored}, because a change can delete messages. To apply the configured ${filter}, pass it to queues add ${group} --filter.`;
   }
 
   async #request(
@@ -168,6 +169,7 @@ export class DeclaredQueues {
       const before = await store.request(group, (stored) => {
         const next = change(stored);
         if (next !== stored) this.#checkVersions();
+        if (next !== undefined) this.#checkConsumers(next.queue);
         if (next?.state !== 'creating') return next;
         this.#checkCreation(group);
         this.#creating.add(group);
@@ -185,6 +187,12 @@ export class DeclaredQueues {
     this.#checkVersions();
     if (records.size + [...this.#creating].filter((one) => one !== group && !records.has(one)).length >= QUEUES_MAX)
       throw new MqttError('QUOTA_EXCEEDED', `at most ${QUEUES_MAX} queues can be declared: delete an unused one first`);
+  }
+
+  /** A broker of release 0.5 would admit any reader. */
+  #checkConsumers({ group, consumers }: QueueDeclaration): void {
+    if (consumers && !this.get(group)?.consumers && !this.#deps.cluster.allSupport('queueConsumers'))
+      throw new MqttError('QUEUE_UNAVAILABLE', 'a node runs release 0.5, which ignores consumers: finish the upgrade');
   }
 
   #checkVersions(): void {

@@ -5,6 +5,7 @@
 // Any broker requests a change by writing another state than `active`. The group coordinator carries it out, and then
 // writes `active` or deletes the key. Every step can be repeated, so the next coordinator completes it after a crash.
 
+import { isDeepStrictEqual } from 'node:util';
 import { withoutUndefined } from '@robustmq/stdx/without-undefined';
 import { MqttError } from '../protocol/errors.js';
 import {
@@ -46,7 +47,7 @@ export function subscriptionsOf(record: QueueRecord | undefined): GroupName[] {
 
 /** Returns the options that differ, by their names in an entry. */
 export const differences = (one: ShareGroupPolicy, other: ShareGroupPolicy): string[] =>
-  SHARE_GROUP_OPTIONS.flatMap(({ name, field }) => (one[field] === other[field] ? [] : name));
+  SHARE_GROUP_OPTIONS.flatMap(({ name, field }) => (isDeepStrictEqual(one[field], other[field]) ? [] : name));
 
 /** Applies an entry, except for its filter. */
 export const withEntry = (queue: QueueDeclaration, entry: QueueEntry | undefined): QueueDeclaration => ({

@@ -23,6 +23,8 @@ export interface ShareGroupPolicy {
   readonly inflightMax?: number | undefined;
   /** The delay before the first retry of a failed or rejected message. 10 ms to 1 hour. Default: no delay. */
   readonly retryDelayMs?: number | undefined;
+  /** The users who may subscribe, up to 1,000. It does not restrict work(). Default: all who may read the topics. */
+  readonly consumers?: readonly string[] | undefined;
 }
 
 /** The policy of a declared queue. */
@@ -60,6 +62,7 @@ export const SHARE_GROUP_OPTIONS = [
   { name: 'max_deliveries', field: 'deliveriesMax' },
   { name: 'max_inflight', field: 'inflightMax' },
   { name: 'retry_delay', field: 'retryDelayMs' },
+  { name: 'consumers', field: 'consumers' },
 ] as const;
 
 /** Also limits the entries of the configuration. */
@@ -67,6 +70,7 @@ export const QUEUES_MAX = 2000;
 /** Small, so that the first worker leaves a backlog to those that start after it. */
 export const QUEUE_INFLIGHT_MAX = 16;
 const FILTER_LIMITS = { bytesMax: 512, levelsMax: 128 };
+const CONSUMERS_MAX = 1000;
 const NAME_CHARACTERS_MAX = 256;
 const FIELDS = ['group', ...SHARE_GROUP_OPTIONS.map(({ field }) => field)];
 
@@ -191,7 +195,7 @@ function resolvePolicy(option: string, entry: ShareGroupPolicy | string): ShareG
   const policy = parsed as ShareGroupPolicy; // whyInvalid() checks the strategy
   const why = whyInvalid(policy);
   if (why !== undefined) throw invalid(why);
-  return policy;
+  return policy.consumers === undefined ? policy : { ...policy, consumers: Object.freeze([...policy.consumers]) };
 }
 
 /** Returns a warning if the strategy orders each topic, which several shards do only for each publisher. */
@@ -217,7 +221,14 @@ function whyInvalid(policy: ShareGroupPolicy): string | undefined {
   if (isOutside(deliveriesMax, 1, 1000)) return 'the delivery limit must be an integer from 1 to 1000';
   if (isOutside(inflightMax, 1, 65_535)) return 'the limit of messages in flight must be an integer from 1 to 65535';
   if (isOutside(retryDelayMs, 10, 3_600_000)) return 'the retry delay must be a time from 10ms to 1h';
-  return filter === undefined ? undefined : whyInvalidFilter(filter);
+  return whyInvalidConsumers(policy) ?? (filter === undefined ? undefined : whyInvalidFilter(filter));
+}
+
+function whyInvalidConsumers({ consumers = [] }: ShareGroupPolicy): string | undefined {
+  const isName = (name: unknown) => typeof name === 'string' && name !== '' && name.length <= NAME_CHARACTERS_MAX;
+  if (!Array.isArray(consumers) || consumers.length > CONSUMERS_MAX || !consumers.every(isName))
+    return `consumers must be a list of up to ${CONSUMERS_MAX} user names, each of 1 to ${NAME_CHARACTERS_MAX} characters`;
+  return consumers.includes('*') ? 'consumers has no wildcards; omit it to let every reader consume' : undefined;
 }
 
 function whyInvalidFilter(filter: string): string | undefined {

@@ -68,6 +68,8 @@ export interface SubscribeHandlerDeps {
   readonly changedSubscriptions: ChangedSubscriptions;
   /** The cluster-wide ownership of exclusive filters. */
   readonly exclusive: ExclusiveSubscriptionLocks;
+  /** Returns why the client may not join a share group. Unlike the access rules, that is disclosed to it. */
+  readonly whyNotMember: (port: SessionPort, topicFilter: string) => string | undefined;
   readonly onGranting: (port: SessionPort) => void;
 }
 
@@ -169,7 +171,8 @@ export class SubscribeHandler {
     for (const [i, asked] of subscriptions.entries()) {
       const request = packetId === NO_PACKET ? besideOwn(asked, session) : { identifier, ...asked };
       const refusal = refusals?.[i];
-      const outcome = refusal === undefined ? this.#grant(session, request, since) : refused(refusal);
+      const outcome =
+        refusal === undefined ? this.#grant(session, request, since) : this.#explain(refusal, session, asked);
       if ('why' in outcome) {
         codes.push(outcome.reasonCode);
         reasonString ??= `${JSON.stringify(shortText(asked.topicFilter))}: ${outcome.why}`;
@@ -180,6 +183,11 @@ export class SubscribeHandler {
     }
     assert(codes.length === subscriptions.length, 'each filter needs a reason code [MQTT-3.8.4-6]');
     return { codes, granted, reasonString };
+  }
+
+  #explain(reasonCode: ReasonCode, { link }: Session, { topicFilter }: SubscriptionRequest): Refused {
+    const why = link && reasonCode === ReasonCode.notAuthorized && this.#deps.whyNotMember(link.port, topicFilter);
+    return why ? { reasonCode, why } : refused(reasonCode);
   }
 
   /** Starts replays, shared deliveries and retained messages once SUBACK is queued. */

@@ -32,6 +32,10 @@ const queue = z.strictObject({
     rangeOrOff(100, DAY_MS),
     'How long a worker may take for its oldest job before it is disconnected.',
   ),
+  consumers: setting(z.array(z.string()).optional(), {
+    description: 'The users who may consume the queue. They also need permission to read its topics.',
+    defaultText: 'every client that may read the topics',
+  }),
   max_inflight: setting(z.int().min(1).max(65_535).optional(), {
     description: 'The maximum number of unacknowledged jobs per worker.',
     defaultText: '`16` for a queue',

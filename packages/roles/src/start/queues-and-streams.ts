@@ -23,6 +23,7 @@ export function configuredQueues({ queues }: Config): Record<string, QueueOption
     retryDelayMs: nullIfOff(queue.retry_delay_ms),
     ackTimeoutMs: nullIfOff(queue.ack_timeout_ms),
     inflightMax: queue.max_inflight,
+    consumers: queue.consumers,
   });
   return Object.fromEntries(Object.entries(queues).map(([name, queue]) => [name, optionsOf(queue)]));
 }

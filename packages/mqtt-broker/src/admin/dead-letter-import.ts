@@ -1,0 +1,60 @@
+// Gives a declared queue those of its dead letters that exist only in a stream: the ones from release 0.5, and from the
+// time when it was an ordinary group. The stream keeps them, for replays and for a downgrade.
+//
+// The checkpoint is written after each page. A page that is repeated after a crash replaces itself, because the id of
+// such a dead letter is derived from its position.
+
+import type { DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
+import type { DeadLetterShard } from '../dead-letters/dead-letter-shard.js';
+import { isCopy, subscriptionOf } from '../dead-letters/group-dead-letter.js';
+import { shareName } from '../delivery/subscriber-queue.js';
+import type { UnreadRange } from '../log/unread-offset-tracker.js';
+import { isGroupDeadLetter } from '../protocol/dead-letter-format.js';
+import type { DeclaredQueues } from '../queues/declared-queues.js';
+import type { JobIds } from '../shared-subscriptions/job-id.js';
+import type { GroupName } from '../shared-subscriptions/share-groups.js';
+import type { DeadLetterIndex } from './dead-letter-index.js';
+import { inspectRecords, type LogInspectionDeps } from './message-inspection.js';
+
+interface DeadLetterImportDeps {
+  readonly log: LogInspectionDeps;
+  readonly queues: Pick<DeclaredQueues, 'all'>;
+  readonly index: DeadLetterIndex;
+  readonly target: DeadLetterShard;
+  readonly resender: DeadLetterResender;
+  readonly jobIds: JobIds;
+}
+
+/** Reads nothing unless a stream has new or pending dead letters. Errors: StorageError, MetaError. */
+export async function importDeadLetters(deps: DeadLetterImportDeps, signal: AbortSignal): Promise<void> {
+  const { queues, index, target } = deps;
+  if (queues.all.length === 0 || target.isFull) return;
+  await index.update(signal);
+  const owners = queues.all.filter((queue) => index.has(shareName(queue)));
+  if (owners.length === 0) return;
+  for (const { queue, shard, ranges } of await index.pending([])) {
+    const owner = owners.find((one) => shareName(one) === queue);
+    let offset = 0;
+    const end = ranges.at(-1)?.to ?? 0;
+    for (const { from, to } of ranges)
+      while (owner !== undefined && offset < to && !signal.aborted && !target.isFull)
+        offset = await importPage(owner, { shard, offset: Math.max(offset, from), to: end }, deps);
+  }
+}
+
+/** Returns the offset after the page. */
+async function importPage(name: GroupName, range: UnreadRange, deps: DeadLetterImportDeps): Promise<number> {
+  const { log, target, resender, jobIds } = deps;
+  const { shard } = range;
+  const { records, next } = await inspectRecords(log, range, range.to - range.offset);
+  const resendTo = await resender.requestedUpTo(name, shard);
+  const letters = records.flatMap(({ offset, message: letter }) =>
+    letter && isGroupDeadLetter(letter.topicName) && !isCopy(letter) && subscriptionOf(letter) === shareName(name)
+      ? { id: jobIds.of(letter, { shard, offset }), letter, isRequested: offset < resendTo }
+      : [],
+  );
+  await target.add(name.group, letters);
+  await resender.markImported(name, { shard, offset: next });
+  await target.catchUp();
+  return next;
+}

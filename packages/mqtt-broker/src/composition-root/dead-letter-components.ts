@@ -1,0 +1,93 @@
+// The components that store, list and retry dead letters.
+
+import { importDeadLetters } from '../admin/dead-letter-import.js';
+import { DeadLetterIndex } from '../admin/dead-letter-index.js';
+import { DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
+import { DeadLetterShard } from '../dead-letters/dead-letter-shard.js';
+import { DeadLetterStore } from '../dead-letters/dead-letter-store.js';
+import { QueueDeadLetters } from '../dead-letters/queue-dead-letters.js';
+import type { DeclaredQueues } from '../queues/declared-queues.js';
+import { JobIds } from '../shared-subscriptions/job-id.js';
+import type { DeliveryComponents } from './delivery-components.js';
+import type { EngineContext } from './engine-context.js';
+import type { PublishingComponents } from './publishing-components.js';
+
+export interface DeadLetterComponents {
+  readonly deadLetters: DeadLetterStore;
+  readonly resender: DeadLetterResender;
+  readonly deadLetterIndex: DeadLetterIndex;
+  readonly queueLetters: QueueDeadLetters;
+}
+
+/** Components that are created after these, and so are available only in callbacks. */
+interface LaterComponents {
+  readonly queues: () => DeclaredQueues;
+}
+
+export function createDeadLetterComponents(
+  deps: EngineContext & DeliveryComponents & PublishingComponents,
+  later: LaterComponents,
+): DeadLetterComponents {
+  const { options, storage, meta, clock, logger, events, cluster, losses, shards, endOf } = deps;
+  const { sharePolicies, discards, shares, consumers, publishPath } = deps;
+  const { tenant } = options;
+  const { ids, streams } = shards;
+  const log = { clock, storage, ids };
+  const jobIds = new JobIds(ids);
+
+  // The dead letters of the declared queues.
+  const shard = new DeadLetterShard({ storage, clock, losses, tenant });
+  // Lists, retries, dismisses and expires them.
+  const queueLetters: QueueDeadLetters = new QueueDeadLetters({
+    clock,
+    logger,
+    storage,
+    cluster,
+    shards,
+    shard,
+    sharePolicies,
+    shares,
+    discards,
+    importFromStreams: (signal) =>
+      importDeadLetters(
+        { log, queues: later.queues(), index: deadLetterIndex, target: shard, resender, jobIds },
+        signal,
+      ),
+  });
+  // Stores the messages that a queue or a share group gives up.
+  const deadLetters = new DeadLetterStore({
+    clock,
+    logger,
+    events,
+    discards,
+    streams,
+    sharePolicies,
+    publishPath,
+    shard,
+    mayAdd: () => queueLetters.isCoordinator && queueLetters.isEnabled,
+  });
+  // Resends the dead letters that are only in the stream.
+  const resender = new DeadLetterResender({
+    clock,
+    logger,
+    meta,
+    tenant,
+    streams,
+    ids,
+    consumers,
+    sharePolicies,
+    endOf,
+    shares,
+    importToQueues: () => queueLetters.refresh().then(() => queueLetters.isEnabled),
+  });
+  // Where those are, by owner.
+  const deadLetterIndex = new DeadLetterIndex({
+    ...log,
+    meta,
+    shards,
+    endOf,
+    resentByGroup: () => resender.checkpoints(),
+  });
+
+  return { deadLetters, resender, deadLetterIndex, queueLetters };
+}
