@@ -73,7 +73,7 @@ it('does not count the time in the backup toward retention', async () => {
   clock.suspend(6 * DAY_MS);
   await journal.runMaintenance();
   expect(await readAll(journal, shard)).toEqual(expected);
-  clock.suspend(DAY_MS);
+  clock.standStill(DAY_MS);
   await journal.runMaintenance();
   expect(await readAll(journal, shard)).toEqual([]);
 });
@@ -84,7 +84,7 @@ it('counts neither the time in the backup nor a later clock step toward retentio
   clock.suspend(6 * DAY_MS);
   await journal.runMaintenance();
   expect(await readAll(journal, shard)).toEqual(expected);
-  clock.suspend(DAY_MS);
+  clock.standStill(DAY_MS);
   await journal.runMaintenance();
   expect(await readAll(journal, shard)).toEqual([]);
 });

@@ -13,6 +13,7 @@ export {
   type TrackedBatch as KeptBatch,
 } from './contract/idempotent-producer-table.js';
 export { EndListeners, type EndListenersOptions } from './contract/log-end-listeners.js';
+export { ProducerExpiry } from './contract/producer-expiry.js';
 export type { AppendedPage, AppendListener, FeedFilter, PageDemand } from './contract/read-types.js';
 export { countReclaimable, type ReclaimRequest, type ShardSpace, SizeRetentionDelay } from './contract/reclaim.js';
 export type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './contract/record.js';
@@ -47,6 +48,7 @@ export {
   type WatchOptions,
 } from './contract/shard-storage.js';
 export type { FollowHandler, FollowListener } from './contract/shard-tailer.js';
+export { StartupGrace } from './contract/startup-grace.js';
 export {
   type Claim,
   type ClaimedEpochs,

@@ -8,13 +8,14 @@
 import { assert } from '@robustmq/stdx/assert';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
-import { type ProducerState, ProducerTable } from '@robustmq/storage-adapter';
+import { ProducerExpiry, type ProducerState, ProducerTable } from '@robustmq/storage-adapter';
 import { readProducer } from './batch-decoder.js';
 import { BATCH_HEADER_BYTES, type BatchHeader } from './batch-format.js';
 import { fromEncodedProducer, toEncodedProducer } from './producer-codec.js';
 
 export class StoredProducers extends ProducerTable {
   readonly #producersMax: number;
+  readonly #expiry = new ProducerExpiry();
 
   constructor(producersMax: number) {
     super(producersMax);
@@ -32,6 +33,12 @@ export class StoredProducers extends ProducerTable {
       // admit() rejects a stored batch only if an earlier range of the log is corrupt, so that the table has missed
       // some batches. Ignore the error and keep the producer's current state.
     }
+  }
+
+  /** Forgets the producers that can no longer retry. Replicas follow at the next opening batch. */
+  expire(nowMs: number, committedEnd: number): void {
+    const isExpired = this.#expiry.advance(nowMs, committedEnd);
+    if (isExpired) this.load([...this.entries()].filter(([id, state]) => !isExpired(id, state)));
   }
 
   /** Returns a snapshot for restore(). */

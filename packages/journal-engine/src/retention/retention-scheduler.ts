@@ -70,6 +70,7 @@ export class RetentionScheduler {
   async #runOnce(): Promise<void> {
     for (const handle of [...this.#deps.shards.all()]) {
       try {
+        handle.log.producers.expire(this.#deps.clock.now(), handle.log.committedEnd);
         await this.#rollByAge(handle);
         await this.#deps.trimmer.enforce(handle);
         await this.#deps.compactor.compactIfDirty(handle);

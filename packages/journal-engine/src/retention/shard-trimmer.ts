@@ -11,7 +11,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { type Claim, SizeRetentionDelay } from '@robustmq/storage-adapter';
+import { type Claim, SizeRetentionDelay, StartupGrace } from '@robustmq/storage-adapter';
 import type { NodeDiskSet } from '../disk/node-disk-set.js';
 import { OFFSETS_OF_SEGMENT_MAX } from '../lost-nodes/node-loss-plan.js';
 import { JournalError } from '../model/errors.js';
@@ -52,11 +52,13 @@ export class ShardTrimmer {
   readonly #deps: ShardTrimmerDeps;
   /** Trims with an unknown outcome, which the next round completes. */
   readonly #unconfirmed = new WeakMap<ShardLog, Trim>();
+  readonly #grace: StartupGrace;
   readonly #quietUntilMs = new WeakMap<ShardLog, number>();
   readonly #sizeDelays = new WeakMap<ShardLog, SizeRetentionDelay>();
 
   constructor(deps: ShardTrimmerDeps) {
     this.#deps = deps;
+    this.#grace = new StartupGrace(deps.clock);
   }
 
   /**
@@ -127,6 +129,7 @@ export class ShardTrimmer {
     if (unconfirmed) await this.#trim(handle, unconfirmed);
     const { cleanup, retentionBytes } = log.config;
     if (cleanup !== 'delete' || retentionBytes === undefined) return;
+    await this.#measureOpenings(log, retentionBytes);
     const before = this.#withinBytes(log, retentionBytes);
     const records = before - log.logStart;
     if (this.#sizeDelays.get(log)?.defers(records, this.#deps.clock.now()) || records <= 0) return;
@@ -146,7 +149,14 @@ export class ShardTrimmer {
   async #youngerThan({ log, registration }: ShardHandle, retentionMs: number): Promise<number> {
     const { clock, reader } = this.#deps;
     const { pauses } = registration.current.record;
-    return await reader.offsetAtTime(log, retentionCutoff(clock.wallTime(), retentionMs, pauses, clock.steps?.all));
+    const last = log.segments.findLast(
+      ({ isEmpty, lastTimestampMs }) => !isEmpty && lastTimestampMs < this.#grace.startedAtMs,
+    );
+    const cutoffMs = retentionCutoff(clock.wallTime(), retentionMs, pauses, clock.steps?.all);
+    return await reader.offsetAtTime(
+      log,
+      Math.min(cutoffMs, this.#grace.trustedUntil(last?.lastTimestampMs) - retentionMs),
+    );
   }
 
   /** Deletes files that have a tombstone. On failure they remain until the next startup. */
@@ -169,16 +179,25 @@ export class ShardTrimmer {
     }
   }
 
+  /** Reads the unknown sizes of opening batches, if the shard seems to exceed its limit. */
+  async #measureOpenings(log: ShardLog, retentionBytes: number): Promise<void> {
+    if (this.#withinBytes(log, retentionBytes) <= log.logStart) return;
+    for (const segment of log.segments.filter(({ state }) => state === 'closed')) {
+      // An unreadable segment counts in full, so that it cannot suspend the limit. Its readers report the error.
+      segment.openingBytes ??= await this.#deps.reader.openingBytesOf(segment).catch(() => 0);
+    }
+  }
+
   /**
    * Returns the segment boundary to trim to, so that the shard fits its size limit. If the limit was lowered, one
    * large, older segment may hold all recent records. Such a segment is retained until newer segments fill half of the
    * limit.
    */
   #withinBytes(log: ShardLog, retentionBytes: number): number {
-    let bytes = log.segments.reduce((sum, segment) => sum + segment.bytes, 0);
+    let bytes = log.segments.reduce((sum, segment) => sum + recordBytesOf(segment), 0);
     const gone = this.#leadingClosed(log, (segment) => {
       const tooMuch = bytes > retentionBytes;
-      bytes -= segment.bytes;
+      bytes -= recordBytesOf(segment);
       return tooMuch && bytes >= retentionBytes / 2;
     });
     return gone.at(-1)?.endOffset ?? log.logStart;
@@ -201,4 +220,9 @@ function beforeGap({ segments, logStart }: ShardLog, offset: number): number {
   const index = segments.findIndex(({ baseOffset }) => baseOffset === offset);
   const start = index < 0 ? offset : (segments[index - 1]?.endOffset ?? logStart);
   return offset - start < OFFSETS_OF_SEGMENT_MAX ? Math.min(start, offset) : offset;
+}
+
+/** The producer table does not count toward a size limit, because it would displace records. */
+function recordBytesOf({ bytes, openingBytes = 0 }: Segment): number {
+  return Math.max(0, bytes - openingBytes);
 }

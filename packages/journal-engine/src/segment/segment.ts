@@ -56,6 +56,8 @@ export class Segment {
   readonly generation: number;
   readonly baseOffset: number;
   readonly fileName: string;
+  /** The size of the opening batch, which holds the producer table. Undefined until it is written or read. */
+  openingBytes: number | undefined;
   #state: 'open' | 'closed' = 'open';
   #openedAtMs = 0;
   #index: SparseIndex | undefined;

@@ -45,6 +45,11 @@ export class ActiveSegment {
     return this.#position;
   }
 
+  /** The size of the accepted batches, without the opening batch. */
+  get recordBytes(): number {
+    return Math.max(0, this.#position - (this.#segment.openingBytes ?? 0));
+  }
+
   /** Switches to a new, empty segment. */
   begin(segment: Segment): void {
     assert(segment.bytes === 0, 'a shard continues in an empty segment');
@@ -78,6 +83,7 @@ export class ActiveSegment {
   addOpening(producers: Buffer, timestampMs = this.#nextTimestampMs()): StoredBatch {
     const { baseOffset } = this.#segment;
     const buffer = Buffer.allocUnsafe(BATCH_HEADER_BYTES + producers.length);
+    this.#segment.openingBytes = buffer.length;
     buffer.set(producers, BATCH_HEADER_BYTES);
     return this.#place(buffer, { kind: 'opening', baseOffset, recordCount: 0, hasProducer: false, timestampMs });
   }

@@ -135,7 +135,7 @@ export class ShardLog implements BatchSource {
 
   /** Whether the next segment should be registered now. */
   get wantsPrepared(): boolean {
-    return this.preparedEpoch === undefined && this.#open.position >= this.#options.segmentBytes * PREPARE_AT;
+    return this.preparedEpoch === undefined && this.#open.recordBytes >= this.#options.segmentBytes * PREPARE_AT;
   }
 
   /** The hot path. Never throws; rejects with a StorageError. */
@@ -215,8 +215,7 @@ export class ShardLog implements BatchSource {
 
   /**
    * Seals the active segment at `end` and switches to the prepared one. Does nothing if no segment is prepared. Also
-   * does nothing if the active segment has no records: its opening batch alone can exceed the segment size, and may
-   * still be in flight.
+   * does nothing if the active segment has no records: its opening batch may still be in flight.
    */
   #beginNext(end: number): void {
     const old = this.active;
@@ -318,7 +317,7 @@ export class ShardLog implements BatchSource {
       return new StorageError('UNAVAILABLE', `another writer has taken shard ${this.id} over`, {
         cause: this.#ownership.cause,
       });
-    if (this.#open.position > Math.max(this.#options.segmentBytes * OVERRUN_FACTOR, OVERRUN_BYTES_MIN))
+    if (this.#open.recordBytes > Math.max(this.#options.segmentBytes * OVERRUN_FACTOR, OVERRUN_BYTES_MIN))
       return new StorageError(
         'UNAVAILABLE',
         `shard ${this.id} cannot open its next segment because the metadata service does not respond; retry later`,
@@ -373,7 +372,8 @@ export class ShardLog implements BatchSource {
 
   #rollIfFull(): void {
     // The gathered records already have offsets, and go into the next segment.
-    if (this.#open.position >= this.#options.segmentBytes) this.#beginNext(this.#nextOffset - this.#gathered.records);
+    if (this.#open.recordBytes >= this.#options.segmentBytes)
+      this.#beginNext(this.#nextOffset - this.#gathered.records);
   }
 
   #sendOpening(producers: Buffer, timestampMs?: number): void {

@@ -112,6 +112,15 @@ export class ShardReader {
     );
   }
 
+  /** Returns the size of a segment's opening batch, or 0 if it is damaged. Errors: StorageError, JournalError. */
+  async openingBytesOf(segment: Segment): Promise<number> {
+    if (this.#remote && !segment.isLocal && segment.holders.length > 0)
+      return (await this.#remote.read(segment, { position: 0 }, 1))[0]?.length ?? 0;
+    for await (const step of scanDurable(this.#bytesOf(segment), segment, { from: 0, chunkBytes: CHUNK_BYTES_MIN }))
+      return step.kind === 'batch' && step.header.kind === 'opening' ? step.batch.length : 0;
+    return 0;
+  }
+
   #clamp(log: ShardLog, offset: number): number {
     return Math.max(offset, log.logStart);
   }

@@ -11,6 +11,7 @@ const EXPIRY_MS = 3_600_000;
 /** A longer time without appends may have been downtime. */
 const IDLE_MS_MAX = 600_000;
 
+/** @internal */
 export class ProducerExpiry {
   #last: { readonly atMs: number; readonly end: number } | undefined;
   /** The entries below this offset are at least `#ageMs` old. */

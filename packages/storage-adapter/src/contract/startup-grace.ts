@@ -1,7 +1,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { STARTUP_GRACE } from '@robustmq/stdx/clock-steps';
 
-/** Keeps a clock that is ahead at startup from expiring records before NTP has corrected it. */
+/** @internal Keeps a clock that is ahead at startup from expiring records before NTP has corrected it. */
 export class StartupGrace {
   /** The wall-clock time of the start. */
   readonly startedAtMs: number;

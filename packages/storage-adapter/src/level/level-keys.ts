@@ -87,6 +87,14 @@ export function producerKey(shard: number, id: string): Buffer {
   return start('P', shard).raw(Buffer.from(id)).finish();
 }
 
+export function producerOfKey(key: Buffer): string {
+  return key.toString('utf8', 5);
+}
+
+export function producerRange(shard: number): KeyRange {
+  return prefixRange(producerKey(shard, ''));
+}
+
 export function groupKey(group: string, shard: string): Buffer {
   return groupPrefix(group).raw(Buffer.from(shard)).finish();
 }

@@ -29,6 +29,7 @@ import {
   ShardStorage,
   type TagQuery,
 } from '../contract/shard-storage.js';
+import { StartupGrace } from '../contract/startup-grace.js';
 import { LevelCatalogue } from './level-catalogue.js';
 import { LevelCommitQueue } from './level-commit-queue.js';
 import { LevelConsumerGroups } from './level-consumer-groups.js';
@@ -75,6 +76,8 @@ export class LevelShardStorage extends ShardStorage {
   readonly #catalogue: LevelCatalogue;
   readonly #queue: LevelCommitQueue;
   readonly #groups: LevelConsumerGroups;
+  readonly #grace: StartupGrace;
+  readonly #lastAppendAtStart: WeakMap<LevelShard, number>;
   readonly #trimming: LevelTrimming;
   readonly #retention: PeriodicTask;
 
@@ -119,6 +122,10 @@ export class LevelShardStorage extends ShardStorage {
     this.#queue = new LevelCommitQueue({ database, clock: deps.clock, shards, options });
     this.#groups = new LevelConsumerGroups(database, this.#queue, generations);
     this.#trimming = new LevelTrimming(database, this.#queue, this.#logger);
+    this.#grace = new StartupGrace(deps.clock);
+    this.#lastAppendAtStart = new WeakMap(
+      [...shards()].filter(({ head }) => head.end > head.logStart).map((shard) => [shard, shard.head.lastTimestampMs]),
+    );
     const intervalMs = options.retentionIntervalMs;
     this.#retention = new PeriodicTask(() => this.#enforceRetention(), { clock: deps.clock, intervalMs });
     this.#retention.start();
@@ -246,7 +253,8 @@ export class LevelShardStorage extends ShardStorage {
     for (const shard of [...this.#catalogue.shards.values()]) {
       if (this.state !== 'open') return;
       try {
-        await this.#trimming.enforce(shard, this.#clock);
+        await this.#trimming.enforce(shard, this.#clock, this.#grace.trustedUntil(this.#lastAppendAtStart.get(shard)));
+        await this.#trimming.expireProducers(shard, this.#clock.now());
       } catch (error) {
         this.#logger.warn({ shard: shard.name, err: error }, 'level storage: retention failed; will retry');
       }

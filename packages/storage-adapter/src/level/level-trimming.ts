@@ -1,5 +1,6 @@
 import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
+import { ProducerExpiry } from '../contract/producer-expiry.js';
 import { countReclaimable, type ReclaimRequest } from '../contract/reclaim.js';
 import { TOMBSTONE_MS } from '../contract/shard-storage.js';
 import type { LevelCommitQueue } from './level-commit-queue.js';
@@ -9,13 +10,15 @@ import {
   newestKey,
   offsetOfRecordKey,
   offsetOfTombstoneKey,
+  producerOfKey,
+  producerRange,
   recordKey,
   recordRange,
   tagKey,
   tombstoneRange,
 } from './level-keys.js';
 import { type LevelShard, moveHead } from './level-shard-state.js';
-import { decodeNewest, decodeRecord, encodeHead, type ShardHead } from './level-values.js';
+import { decodeNewest, decodeProducer, decodeRecord, encodeHead, type ShardHead } from './level-values.js';
 
 /** The deletion limit per step. The queue runs other work between steps, so an append waits for at most one step. */
 const STEP = { limit: 256, bytesMax: 4 * 1024 * 1024 } as const;
@@ -29,6 +32,7 @@ export class LevelTrimming {
   readonly #queue: LevelCommitQueue;
   readonly #logger: Logger;
   readonly #sweeps = new Set<Promise<void>>();
+  readonly #producerExpiries = new WeakMap<LevelShard, ProducerExpiry>();
   #state: 'running' | 'stopped' = 'running';
 
   constructor(database: LevelDatabase, queue: LevelCommitQueue, logger: Logger) {
@@ -99,8 +103,25 @@ export class LevelTrimming {
     if (bounds[0] !== undefined) await this.#database.compact(recordRange(shard.number, bounds[0], examinedTo));
   }
 
-  /** Applies a shard's retention policy. */
-  async enforce(shard: LevelShard, clock: Clock): Promise<void> {
+  /** Deletes the entries of producers that can no longer retry. */
+  async expireProducers(shard: LevelShard, nowMs: number): Promise<void> {
+    const expiry = this.#producerExpiries.get(shard) ?? new ProducerExpiry();
+    this.#producerExpiries.set(shard, expiry);
+    const isExpired = expiry.advance(nowMs, shard.head.end);
+    for (let range = producerRange(shard.number); isExpired && this.#state === 'running' && shard.state === 'live'; ) {
+      const entries = await this.#database.entries(range, STEP);
+      const last = entries.at(-1);
+      if (last === undefined) return;
+      const operations = entries
+        .filter(([key, value]) => isExpired(producerOfKey(key), decodeProducer(value)))
+        .map(([key]): LevelOperation => ({ type: 'del', key }));
+      if (operations.length > 0) await this.#queue.runExclusive(() => this.#database.write(operations, 'later'));
+      range = { ...range, gte: Buffer.concat([last[0], Buffer.of(0)]) };
+    }
+  }
+
+  /** Applies a shard's retention policy. Records do not age beyond the wall-clock time `trustedUntilMs`. */
+  async enforce(shard: LevelShard, clock: Clock, trustedUntilMs: number): Promise<void> {
     const { cleanup, retentionMs, retentionBytes } = shard.config;
     if (cleanup === 'delete' && (retentionMs !== undefined || retentionBytes !== undefined)) {
       while (this.#state === 'running') {
@@ -108,7 +129,7 @@ export class LevelTrimming {
         // Records below logStart still count in payloadBytes. Such records can remain after stop() or a concurrent
         // trim.
         if (shard.cleanFrom < shard.head.logStart) break;
-        const before = await this.#expired(shard, clock);
+        const before = await this.#expired(shard, clock, trustedUntilMs);
         if (before <= shard.head.logStart) break;
         await this.trimTo(shard, before);
       }
@@ -141,10 +162,15 @@ export class LevelTrimming {
   }
 
   /** Returns the offset after one step of expired records, or logStart if none has expired. */
-  async #expired({ number, head, config, sizeDelay }: LevelShard, clock: Clock): Promise<number> {
+  async #expired(
+    { number, head, config, sizeDelay }: LevelShard,
+    clock: Clock,
+    trustedUntilMs: number,
+  ): Promise<number> {
     const { logStart, end, payloadBytes } = head;
     const { retentionMs, retentionBytes = Number.POSITIVE_INFINITY } = config;
-    const oldestMs = retentionMs === undefined ? 0 : timeAgo(clock, retentionMs);
+    const oldestMs =
+      retentionMs === undefined ? 0 : Math.min(timeAgo(clock, retentionMs), trustedUntilMs - retentionMs);
     const bytesMax = sizeDelay?.defers(payloadBytes - retentionBytes, clock.now()) ? payloadBytes : retentionBytes;
     let keepFrom = logStart;
     let bytes = payloadBytes;
