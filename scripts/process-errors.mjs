@@ -27,7 +27,7 @@ const TODO = {
   BACKUP_REFUSED: 'Follow the advice in the message.',
   BACKUP_RUNNING: 'Wait until the other backup has ended.',
   BACKUP_FAILED: 'Correct the cause, then run the command again. Earlier backups are unchanged.',
-  BACKUP_DAMAGED: 'Use another backup from `backup list`. If the cluster still runs, create a new one.',
+  BACKUP_DAMAGED: 'Use another backup from `backups list`. If the cluster still runs, create a new one.',
   INTERRUPTED: 'None.',
   ACCESS_DENIED: 'Use a valid token that has the required role, or the `grpc.secret` of the cluster.',
   OPERATION_FAILED: 'Check the log of the server.',

@@ -15,7 +15,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 import { apiReference } from './api-reference.mjs';
 import { BUNDLED } from './bundling.mjs';
-import { commandsReference } from './commands-reference.mjs';
+import { commandsReference, earlierCommandsReference } from './commands-reference.mjs';
 import { metricsReference } from './metrics-reference.mjs';
 import { nativeIn } from './native-addons.mjs';
 import { placeholder } from './placeholder.mjs';
@@ -45,7 +45,7 @@ try {
   await settle('packages/node-runtime/src/config/broker-options.ts', () => brokerOptions(options));
   await settle('packages/mqtt-broker/src/limits/option-docs.ts', () => optionDocs(options));
   await settleSettings();
-  await settle('docs/reference/commands.md', programsReference);
+  await settleCommands();
   await settle('docs/reference/http-api.md', routesReference);
 } finally {
   rmSync(scratch, { recursive: true });
@@ -137,12 +137,16 @@ async function settleSettings() {
   await settle('config/robust-server.schema.json', () => formatted('json', JSON.stringify(configurationJsonSchema())));
 }
 
-async function programsReference() {
+async function settleCommands() {
   const { programOf: server } = await load('packages/admin/src/cli/command-line.ts');
   const { programOf: bench } = await load('apps/robust-bench/src/command-line.ts');
   const { bySection } = await load('packages/admin/src/cli-parser/help-sections.ts');
   const app = { name: 'robust-server', summary: 'The server. `meta-only` and `broker-only` have the same commands.' };
-  return commandsReference([server(app, { environment: {} }), bench({})], bySection);
+  const program = server(app, { environment: {} });
+  await settle('docs/reference/commands.md', () => commandsReference([program, bench({})], bySection));
+  await settle('docs/reference/earlier-forms.md', (written) =>
+    written.replace(/^\| Earlier command .*(\n\|.*)*/m, () => earlierCommandsReference(program)),
+  );
 }
 
 async function routesReference() {

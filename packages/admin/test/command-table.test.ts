@@ -18,6 +18,7 @@ import {
   startMetaRole,
   startRegistration,
 } from '@robustmq/roles';
+import { nameOf } from '../src/cli-parser/help-sections.js';
 import { AdminClient } from '../src/client/admin-client.js';
 import { httpTransport } from '../src/client/http-transport.js';
 import { answerQueries, startHttp } from '../src/http-api/http-server.js';
@@ -81,7 +82,7 @@ beforeAll(async () => {
   node = await startNode();
   targets.local = ['--data-path', join(directory, 'data')];
   const tokenFile = join(directory, 'token');
-  await writeFile(tokenFile, `${(await json('tokens create deploy --role admin')).token}\n`);
+  await writeFile(tokenFile, `${(await json('tokens add deploy --role admin')).token}\n`);
   targets.remote = ['--url', `http://${node.addresses.get('http')}/`, '--token-file', tokenFile];
 }, 60_000);
 
@@ -109,15 +110,14 @@ async function subscriber(id: string) {
 }
 
 const { commands } = commandTable();
-const nameOf = ({ typed }: { readonly typed: string }) => typed.replace(/ [<[].*/, '');
 
 /** In an order in which each succeeds. ID is a connected client. */
 const LINES = [
-  ...['status', 'reload', 'users add ann', 'users list', 'users remove ann', 'bans add client x', 'bans list'],
-  ...['bans remove client x', 'acl try open', 'acl set open RULE', 'acl list', 'acl remove open', 'audit'],
+  ...['status', 'reload', 'users add ann', 'users list', 'users delete ann', 'bans add client x', 'bans list'],
+  ...['bans delete client x', 'acls try open', 'acls add open RULE', 'acls list', 'acls delete open', 'audit'],
   ...['losses list', 'losses confirm', 'publish orders/1 new --retain', 'retained list', 'topics orders/#'],
   ...[
-    'retained remove # --yes',
+    'retained delete # --yes',
     'why ID get orders/1',
     'why ID receive orders/1',
     'events',
@@ -126,7 +126,7 @@ const LINES = [
     'silent list',
   ],
   ...['silent forget orders/#', 'silent resume orders/#', 'clients rewind ID --from earliest --dry-run'],
-  ...['clients kick ID', 'clients forget ID', 'tokens create other --role view', 'tokens list', 'tokens revoke other'],
+  ...['clients kick ID', 'clients delete ID', 'tokens add other --role view', 'tokens list', 'tokens delete other'],
   ...[
     'members list',
     'journal nodes',
@@ -134,8 +134,9 @@ const LINES = [
     'clients prune --offline-for 30d',
     'brokers list',
     'bridges list',
-    'brokers balance',
+    'nodes balance',
   ],
+  ...['nodes list', 'clients list --offline', 'streams list', 'streams show orders'],
   'journal replication',
   'groups list',
 ];
@@ -143,12 +144,12 @@ const LINES = [
 it('every command with a result has --json, and every other server command is run below or needs a cluster', () => {
   expect(commands.filter(({ flags }) => !('json' in flags)).map(nameOf)).toEqual(['start']);
   const untested = commands
-    .filter(({ flags }) => 'url' in flags)
+    .filter(({ flags, replacedBy }) => 'url' in flags && replacedBy === undefined)
     .map(nameOf)
     .filter((name) => !LINES.some((line) => `${line} `.startsWith(`${name} `)));
   expect(
-    untested.filter((name) => !/^(members|meta|journal|brokers|bridges|backup|kafka|groups) /.test(name)).sort(),
-  ).toEqual(['decommission', 'stop', 'subscribe', 'trace', 'users provision']);
+    untested.filter((name) => !/^(members|meta|journal|nodes|bridges|backups|kafka|groups) /.test(name)).sort(),
+  ).toEqual(['stop', 'streams read', 'subscribe', 'trace', 'users provision']);
 });
 
 describe.each([
@@ -177,14 +178,14 @@ describe.each([
       const output = (await calls.mock.results.at(-1)?.value) as { items?: object[] } | undefined;
       const [expected, actual] = Array.isArray(printed) ? [output?.items?.[0], printed[0]] : [output, printed];
       const fields = Object.keys(JSON.parse(JSON.stringify(expected ?? {})));
-      // `acl list` has one item for each rule, not for each set.
+      // `acls list` has one item for each rule, not for each set.
       expect(Object.keys(actual ?? {})).toEqual(
-        expect.arrayContaining(line === 'acl list' ? ['name', 'rule'] : fields),
+        expect.arrayContaining(line === 'acls list' ? ['name', 'rule'] : fields),
       );
 
       if (operation?.preview !== undefined && operation.method === 'DELETE')
         expect(Object.keys(flags)).toEqual(expect.arrayContaining(['yes', 'dry-run']));
-      const isNoOp = line === 'brokers balance' || printed.confirmed?.length === 0;
+      const isNoOp = line === 'nodes balance' || printed.confirmed?.length === 0;
       const isChange = operation?.audit !== undefined && !isNoOp;
       const latest = await latestEntry();
       if (isChange) expect([latest?.id === before?.id, latest?.who]).toEqual([false, user]);
@@ -198,7 +199,7 @@ describe.each([
     await once((await subscriber(id)).end().resume(), 'close');
     await run('publish orders/2 new');
     const forget = (flags: string, input: string) =>
-      run(`clients forget ${id}${flags}`, { isTerminal: true, input }, targets[target]);
+      run(`clients delete ${id}${flags}`, { isTerminal: true, input }, targets[target]);
     await expect(forget('', 'n\n')).rejects.toMatchObject({ code: 'DECLINED' });
     expect(await json(`clients show ${id}`)).toMatchObject({ id, waiting: 1, queuedMessages: 1 });
     const { lines } = await (target === 'local' ? forget('', 'y\n') : forget(' --yes', ''));
@@ -227,6 +228,45 @@ describe.each([
     changedSettings = [];
     expect(await preview()).not.toContain('permanent');
   });
+
+  it('reads a stream, and a replay continues with new messages', async () => {
+    const type = (line: string, more?: RunOptions) => run(line, more, targets[target]);
+    const topic = `orders/${target}`;
+    const { nextOffset } = await json('streams show orders');
+    for (const line of [`${topic} a`, 'orders/other b', `${topic} c`]) await run(`publish ${line}`);
+    const read = async (flags: string) =>
+      (await type(`streams read orders ${flags}`)).lines.map((line) => line.replace(/ +\d{4}-[\d-]+T[\d:]+Z +/, ' '));
+    expect(await read(`--from 1h --filter ${topic}`)).toEqual([
+      `${nextOffset} ${topic} a`,
+      `${nextOffset + 2} ${topic} c`,
+    ]);
+    expect(await read(`--from offset-${nextOffset + 1} --count 1`)).toEqual([`${nextOffset + 1} orders/other b`]);
+    const onRemark = () => void run(`publish ${topic} d`);
+    const { lines } = await type(`subscribe $replay/earliest/${topic} --count 3`, { onRemark });
+    expect(lines).toEqual(['a', 'c', 'd'].map((payload) => `${topic} ${payload}`));
+    await expect(type('subscribe $replay/earliest/#')).rejects.toThrow('no stream stores all of #');
+    await expect(type('subscribe $replay/soon/orders/#')).rejects.toMatchObject({ code: 'USAGE' });
+    await expect(type('subscribe $share/g/orders/#')).rejects.toThrow('omit $share/g/');
+  }, 30_000);
+
+  it('lists nodes and offline clients, and prints one time format on a terminal', async () => {
+    const type = async (line: string, isTerminal = false) => (await run(line, { isTerminal }, targets[target])).lines;
+    const id = `${target}-away`;
+    await once((await subscriber(id)).end().resume(), 'close');
+    await run('publish orders/2 new');
+    const TIME = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ/;
+    expect((await type(`clients list --offline --matching ${id}`))[1]?.split(/ +/)).toEqual([
+      id,
+      '-',
+      '1',
+      expect.stringMatching(TIME),
+      '1',
+    ]);
+    expect((await type('nodes')).slice(1)).toEqual([expect.stringMatching(/^1 .*journal.* 1\.2\.3 .* ready$/)]);
+    expect(await type('nodes show 1')).toContainEqual(expect.stringMatching(/State +ready/));
+    for (const line of ['events', 'audit', `clients show ${id}`]) expect((await type(line, true)).at(-1)).toMatch(TIME);
+    expect((await type('events'))[0]).toMatch(/^\d\d:\d\d:\d\d /);
+  }, 30_000);
 
   it('subscribe prints one JSON line for each message', async () => {
     const onRemark = () => void run('publish news/1 hello');
@@ -259,7 +299,7 @@ it('existing JSON keeps its fields', async () => {
 });
 
 it('a token has only its role, and a wrong target is refused', async () => {
-  const { token } = await json('tokens create viewer --role view');
+  const { token } = await json('tokens add viewer --role view');
   const url = targets.remote.slice(0, 2);
   const variables = { ROBUSTMQ_TOKEN: token };
   expect((await run('events', { variables }, url)).exitCode).toBe(0);

@@ -140,7 +140,7 @@ it('the "why" route names the reason and a remedy', async () => {
       { outcome: 'no', what: 'Access rules', say: 'An access rule denies x/#. Decided by rule 1 of mqtt.acl.rules.' },
     ],
   });
-  expect(denied.todo[1].command).toBe("robust-server acl set 00-sensor 'allow publish client=sensor x/y'");
+  expect(denied.todo[1].command).toBe("robust-server acls add 00-sensor 'allow publish client=sensor x/y'");
   expect((await why({ client: 'sensor', does: 'subscribe', topic: 'x/y' })).say).toBe('sensor may subscribe to x/y.');
   expect((await why({ client: 'sensor', does: 'connect' })).say).toBe('sensor is connected.');
   expect((await why({ client: 'ghost', does: 'connect' })).say).toMatch(/^The events show no rejection of ghost/);
@@ -171,7 +171,7 @@ it('"why" warns that new rules will delete the queue of an offline client', asyn
   expect((await why('garden/lamp')).message).toBe('Delivery to reader is delayed: it is offline.');
   expect(await why('garden/valve')).toMatchObject({
     message: expect.stringMatching(/may not read garden\/valve.*before it reconnects/),
-    recommendations: [{ command: 'robust-server acl list' }, { command: expect.stringContaining('acl set') }],
+    recommendations: [{ command: 'robust-server acls list' }, { command: expect.stringContaining('acls add') }],
   });
 });
 

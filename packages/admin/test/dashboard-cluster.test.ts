@@ -100,6 +100,6 @@ it.each([
   const who = kind === 'client' ? { clientId: value } : { clientId: 'pump', username: value };
   for (const action of ['connect', 'publish'] as const) {
     const { recommendations } = await getDiagnosis.run({ action, topic: 'a', ...who }, context as never);
-    expect(recommendations).toMatchObject([{ command: `robust-server bans remove ${target}` }]);
+    expect(recommendations).toMatchObject([{ command: `robust-server bans delete ${target}` }]);
   }
 });

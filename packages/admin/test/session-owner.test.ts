@@ -19,7 +19,7 @@ it('"why" names the owner of a client id, and deleting the session releases it',
     await expect(connect('guest')).rejects.toThrow('0x85');
     expect(await why()).toMatchObject({
       message: `billing is ${state}, and its session belongs to the user backend. The user guest was refused this client id.`,
-      recommendations: [{ command: expect.stringContaining('clients forget billing') }],
+      recommendations: [{ command: expect.stringContaining('clients delete billing') }],
     });
     owner.link.cut();
     await api.broker.idle();

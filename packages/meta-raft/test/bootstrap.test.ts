@@ -152,7 +152,7 @@ describe('a node that lost its directory', () => {
     const four = await nodes.node(4, three_.port);
     await expect(nodes.start(four, [one, two, four], { join: true })).rejects.toMatchObject({
       code: 'MEMBER_EXISTS',
-      message: expect.stringMatching(/address of node 3\. If that node is lost, remove it first .*members remove 3`/),
+      message: expect.stringMatching(/address of node 3\. If that node is lost, remove it first .*nodes delete 3`/),
     });
     await call((done) => nodes.cluster(one).memberRemove({ ID: '3' }, done));
     const again = await nodes.again(four);

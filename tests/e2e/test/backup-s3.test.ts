@@ -13,7 +13,7 @@ import { repositoryRoot, runCommand, ServerProcess } from '../src/server-process
 
 const PAGE = 'docs/backup.md';
 const LOCATION = 's3://my-bucket/robustmq';
-const CREATE = `robust-server backup create --to ${LOCATION}`;
+const CREATE = `robust-server backups add --to ${LOCATION}`;
 const PAYLOADS = Array.from({ length: 600 }, (_, at) => `${at} ${'x'.repeat(10_000)}`);
 
 afterEach(cleanUp);
@@ -104,7 +104,7 @@ function newBytesIn(output: string): number {
     expect(settings?.toString()).not.toContain(secret);
     const createdSeconds = (backups[0]?.createdMs ?? 0) / 1000;
     expect(await original.metric()).toBe(createdSeconds);
-    expect(await reader.type(PAGE, `robust-server backup check --from ${LOCATION}`)).toMatch(/ is valid: /);
+    expect(await reader.type(PAGE, `robust-server backups check --from ${LOCATION}`)).toMatch(/ is valid: /);
 
     await original.server.end('SIGKILL');
     await rm(join(directory, 'data'), { recursive: true });

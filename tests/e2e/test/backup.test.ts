@@ -16,8 +16,8 @@ import { freePort, PRECOMPILED, repositoryRoot } from '../src/server-process.js'
 import { canMount, fill, mountSmall, unmount } from '../src/small-disk.js';
 
 const PAGE = 'docs/backup.md';
-const CREATE = 'robust-server backup create';
-const CHECK = 'robust-server backup check --from /backup';
+const CREATE = 'robust-server backups add';
+const CHECK = 'robust-server backups check --from /backup';
 const RESTORE = 'robust-server restore --config';
 const READY = /"msg":"ready"/;
 const DAY_SECONDS = 86_400;
@@ -171,7 +171,7 @@ it(
       expect({ ...(await typed.ended), output: typed.output }).toMatchObject({ code: 0 });
       return typed.output;
     };
-    const [token] = /rmq_\w+/.exec(await output(old.run('robust-server tokens create job --role admin'))) ?? [];
+    const [token] = /rmq_\w+/.exec(await output(old.run('robust-server tokens add job --role admin'))) ?? [];
     const remote = (line: string) =>
       output(old.reader.run(`robust-server ${line} --url http://${http} --token ${token}`));
     const first = JSON.parse(await remote('backup create --json'));
@@ -208,7 +208,7 @@ it(
 
     const restored = await (await Machine.configure(2, [])).withPreload(EIGHT_DAYS_LATER);
     const [manifest = ''] = await manifestsIn(backups);
-    expect(await restored.type('robust-server backup list')).toContain(manifest.replace('.json', ''));
+    expect(await restored.type('robust-server backups list')).toContain(manifest.replace('.json', ''));
     await restored.type(CHECK);
     await restored.type(`${CHECK} --restore`);
     await restored.type(RESTORE);
@@ -218,7 +218,7 @@ it(
 
     // The restored cluster has a new id, so its backups do not replace those of the original.
     await restored.type(CREATE, { '--keep 7': '--keep 1' });
-    expect(await restored.type('robust-server backup list')).toContain('another cluster');
+    expect(await restored.type('robust-server backups list')).toContain('another cluster');
     expect((await restored.type(CHECK)).match(/ is valid: /g)).toHaveLength(2);
     expect(await (await Machine.configure(3, [])).fail(RESTORE, backups)).toContain(`${backups}/${manifest}`);
 

@@ -72,7 +72,7 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
     await root.run(`printf '[log]\\nlevel = "debug"\\n' >> ${CONFIG}`);
     for (const start of ['robust-server status', 'systemctl reload', 'systemctl enable --now robustmq-backup'])
       await root.run(fromManual(start));
-    await root.run('systemctl start robustmq-backup && robust-server backup check --from /var/backups/robustmq');
+    await root.run('systemctl start robustmq-backup && robust-server backups check --from /var/backups/robustmq');
 
     for (const command of ['users add eve --role admin', 'backup create --to /tmp/stolen', 'dashboard'])
       await expect(root.run(`echo a-long-password | runuser -u nobody -- robust-server ${command}`)).rejects.toThrow(

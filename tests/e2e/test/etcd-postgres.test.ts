@@ -84,7 +84,7 @@ afterEach(cleanUp);
     await type('psql -h db.example.net -U postgres');
     await start();
     await until(
-      async () => (await reader.type(PAGE, 'broker-only brokers list', at(1))).match(/is active/g)?.length === 3,
+      async () => (await reader.type(PAGE, 'broker-only nodes list', at(1))).match(/ ready$/gm)?.length === 3,
     );
     await reader.type(PAGE, 'broker-only users add', at(1));
     await type('mosquitto_sub -h node1');

@@ -297,7 +297,7 @@ it('Dashboard: a link, a query, and the HTTP API', async () => {
   await run('exec robust-server start').until(READY);
   expect(await reader.type(page, 'robust-server dashboard')).toMatch(/^http:.*#in=/);
   expect(await reader.type(page, 'robust-server why')).toContain('What to do');
-  const token = run('robust-server tokens create script --role operate 2>/dev/null');
+  const token = run('robust-server tokens add script --role operate 2>/dev/null');
   await token.ended;
   const own = { '127.0.0.1:8080': `127.0.0.1:${ports.http}`, $TOKEN: token.output.trim() };
   const [list = '', publish = ''] = commandsIn(root, 'docs/http-api.md');
@@ -390,9 +390,9 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     await nodes[2]?.end('SIGKILL');
     expect(await reader.type(PAGE, 'robust-server members list')).toMatch(/^3 .* unreachable.*\n4 .* healthy$/m);
     await reader.type(PAGE, 'robust-server members update 3', { own: { 'node3.example.net': addressOf(5) } });
-    expect(await reader.type(PAGE, 'robust-server decommission 3')).toContain('node 3 is decommissioned');
+    expect(await reader.type(PAGE, 'robust-server nodes delete 3')).toContain('node 3 is decommissioned');
     await reader.type('docs/recovery.md', 'robust-server meta snapshot');
-    await reader.type(PAGE, 'robust-server decommission 3', { own: { 'decommission 3': 'decommission 2' } });
+    await reader.type(PAGE, 'robust-server nodes delete 3', { own: { 'delete 3': 'delete 2' } });
     await nodes[1]?.ended;
     expect(await reader.type(PAGE, 'robust-server members list')).toContain('2 of 2 voters');
   }, 300_000);

@@ -161,7 +161,7 @@ async function sitAt(node: number): Promise<Reader> {
     }
     for (const node of META) await at(1).type(PAGE, `robust-server journal serve ${node}`);
     for (const node of BROKERS)
-      expect(await at(1).type(PAGE, `robust-server decommission ${node}`)).toContain(`node ${node} is decommissioned`);
+      expect(await at(1).type(PAGE, `robust-server nodes delete ${node}`)).toContain(`node ${node} is decommissioned`);
     await feed.goesOn();
     await feed.endsWhole();
 

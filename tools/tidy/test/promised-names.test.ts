@@ -77,8 +77,11 @@ const metrics = matches(read('docs/reference/metrics.md'), /^\| ([^|]+) \|/gm)
 
 /** The flags of each command. A flag with a row of its own is listed under the name of its program. */
 const commands: Record<string, string[]> = {};
-for (const section of read('docs/reference/commands.md').split(/^## /m).slice(1)) {
-  commands[section.slice(0, section.indexOf('\n'))] = matches(section, /^\| `--([\w-]+)/gm);
+const sectionsOf = (page: string): string[] => read(`docs/reference/${page}.md`).split(/^## /m).slice(1);
+const earlierCommands = sectionsOf('earlier-forms').filter((section) => section.startsWith('Commands\n'));
+for (const section of [...sectionsOf('commands'), ...earlierCommands]) {
+  if (!earlierCommands.includes(section))
+    commands[section.slice(0, section.indexOf('\n'))] = matches(section, /^\| `--([\w-]+)/gm);
   for (const [row, name = ''] of section.matchAll(/^\| `(\w[\w -]*?)(?: [<[].*?)?` .*/gm))
     commands[name] = [...(commands[name] ?? []), ...matches(row, /(?:\| |<br>)`--([\w-]+)`/g)];
 }

@@ -8,7 +8,7 @@ import yargs, {
   type Options,
   type PositionalOptions,
 } from 'yargs';
-import { firstWord, formatSections, type Listed, type Section } from './help-sections.js';
+import { firstWord, formatSections, type Listed, nameOf, type Section } from './help-sections.js';
 import { knownFlag, splitArguments } from './split-arguments.js';
 import { explainUsageError } from './usage-errors.js';
 
@@ -28,6 +28,10 @@ export interface Command<Result> {
   readonly flags: Readonly<Record<string, Options>>;
   readonly examples: readonly Example[];
   readonly epilogue?: string;
+  /** Whether only --help-all lists it. */
+  readonly isAdvanced?: boolean;
+  /** For the command of an earlier release, the name of the current one. Only --help-all lists it. */
+  readonly replacedBy?: string | undefined;
   readonly run: (given: object) => Result;
 }
 
@@ -73,6 +77,10 @@ const MARGINS = 4;
 
 const COMPLETION = { typed: 'completion', about: 'print a shell completion script for bash or zsh' };
 
+const HELP_ALL = '--help-all';
+
+const isCommon = ({ isAdvanced, replacedBy }: Command<unknown>): boolean => !isAdvanced && replacedBy === undefined;
+
 const columns = (): number => Math.min(process.stdout.columns || PIPE_COLUMNS, COLUMNS_MAX);
 
 /**
@@ -83,6 +91,7 @@ export async function parseCommand<Result>(
   program: Program<Result>,
   typed: readonly string[],
 ): Promise<(() => Result) | undefined> {
+  if (typed[0] === HELP_ALL) return void process.stdout.write(`${fullHelp(program)}\n`);
   const argv = withDefaultCommand(program, typed);
   const { name } = program;
   const whole = new UnwrappedLines();
@@ -95,12 +104,24 @@ export async function parseCommand<Result>(
   const parser = yargs().scriptName(program.name).usage(`$0 <command>\n\n${program.about}`).detectLocale(false);
   for (const [word, members] of byFirstWord(program)) {
     const about = program.groups[word];
-    if (about === undefined)
-      for (const one of members) addCommand(parser, one, { name, whole, typed: one.typed, choose });
+    // A group lists its current commands, if it has any. A hidden command still describes itself in its own help.
+    const hasCurrent = members.some(({ replacedBy }) => replacedBy === undefined);
+    const isNamed = (one: Command<Result>) =>
+      nameOf(one)
+        .split(' ')
+        .every((part) => argv.includes(part));
+    const add = (to: Argv, one: Command<Result>, syntax: string) =>
+      addCommand(to, one, {
+        name,
+        whole,
+        choose,
+        typed: syntax,
+        isHidden: hasCurrent && !!one.replacedBy && !isNamed(one),
+      });
+    if (about === undefined) for (const one of members) add(parser, one, one.typed);
     else
       parser.command(word, about, (group) => {
-        for (const one of members)
-          addCommand(group, one, { name, whole, typed: one.typed.slice(word.length + 1), choose });
+        for (const one of members) add(group, one, one.typed.slice(word.length + 1));
         return group.demandCommand(1).hide('version');
       });
   }
@@ -128,9 +149,33 @@ function withSections(program: Program<unknown>, output: string): string {
   if (sections === undefined || !output.startsWith(`${name} <command>\n`)) return output;
   const listed = [...byFirstWord(program)].flatMap(([word, members]): readonly Listed[] => {
     const about = groups[word];
+    if (!members.some(isCommon)) return [];
     return about === undefined ? members : [{ typed: `${word} <command>`, about }];
   });
-  return output.replace(/^Commands:(\n.+)+/m, () => formatSections(sections, [...listed, COMPLETION], columns()));
+  const more = program.commands.every(isCommon)
+    ? ''
+    : `\n\nAll commands, including those for a single role: ${name} ${HELP_ALL}`;
+  return output.replace(
+    /^Commands:(\n.+)+/m,
+    () => formatSections(sections, [...listed, COMPLETION], columns()) + more,
+  );
+}
+
+function fullHelp({ name, sections = [], commands }: Program<unknown>): string {
+  const current = commands
+    .filter(({ replacedBy }) => replacedBy === undefined)
+    .map((one) => ({ ...one, typed: nameOf(one) }));
+  const earlier = commands.flatMap((one) =>
+    one.replacedBy ? { typed: nameOf(one), about: `see ${one.replacedBy}` } : [],
+  );
+  const words = [...new Set(earlier.map(firstWord))].sort();
+  return [
+    `${name} <command>`,
+    formatSections(sections, [...current, COMPLETION], columns()),
+    ...(earlier.length > 0
+      ? [formatSections([{ title: 'Earlier commands, which keep working', words }], earlier, columns())]
+      : []),
+  ].join('\n\n');
 }
 
 /** No command-line argument can contain NUL. */
@@ -179,6 +224,7 @@ interface AddOptions<Result> {
   readonly whole: UnwrappedLines;
   /** The command syntax without the group name. */
   readonly typed: string;
+  readonly isHidden: boolean;
   readonly choose: (one: Command<Result>, given: object) => void;
 }
 
@@ -189,7 +235,9 @@ function addCommand<Result>(parser: Argv, one: Command<Result>, options: AddOpti
     for (const [flag, options] of Object.entries(one.flags)) sub.option(flag, withValue(options));
     return withExamples(sub, one, { name, whole }).hide('version');
   };
-  parser.command(typed, one.about, build, (given) => choose(one, given));
+  const handler = (given: object) => choose(one, given);
+  if (options.isHidden) parser.command(typed, false, build, handler);
+  else parser.command(typed, one.about, build, handler);
 }
 
 /**

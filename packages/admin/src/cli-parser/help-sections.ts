@@ -13,6 +13,9 @@ export interface Listed {
 
 export const firstWord = ({ typed }: Pick<Listed, 'typed'>): string => typed.split(' ')[0] ?? '';
 
+/** Returns the words of a command, without its arguments. */
+export const nameOf = ({ typed }: Pick<Listed, 'typed'>): string => typed.replace(/ [<[].*/, '');
+
 /** Sorts commands into sections. A last section has the commands that no section names. */
 export function bySection<Item extends Listed>(
   sections: readonly Section[],

@@ -15,7 +15,16 @@ interface KnownCommand {
   readonly typed: string;
   readonly args: Readonly<Record<string, { readonly describe?: string | undefined }>>;
   readonly flags: FlagTable;
+  readonly replacedBy?: string | undefined;
 }
+
+/** The verbs that other tools use for ours. */
+const SYNONYMS = {
+  list: ['ls'],
+  show: ['describe', 'get', 'info'],
+  add: ['create', 'declare', 'set'],
+  delete: ['del', 'remove', 'rm'],
+};
 
 /**
  * Builds the message for a usage error. `found` is the parser's own message, which lacks suggestions and does not name
@@ -24,14 +33,16 @@ interface KnownCommand {
 export function explainUsageError(program: KnownCommands, argv: readonly string[], found = ''): string {
   const typed = splitArguments(argv, Object.assign({}, ...program.commands.map(({ flags }) => flags)));
   const [first, second] = typed.words;
-  const firstWords = [...new Set(program.commands.map((command) => wordOf(command, 0)))];
+  const firstWords = suggestedWords(program.commands, 0);
   if (first === undefined) return withHelpHint(program, `missing command: ${listOf(firstWords)}`);
-  if (!firstWords.includes(first)) return unknownCommand(program, first, { among: firstWords });
+  const members = program.commands.filter((one) => wordOf(one, 0) === first);
+  if (members.length === 0) return unknownCommand(program, first, { among: firstWords });
   const isGroup = program.groups[first] !== undefined;
   if (isGroup) {
-    const among = program.commands.filter((one) => wordOf(one, 0) === first).map((one) => wordOf(one, 1));
+    const among = suggestedWords(members, 1);
     if (second === undefined) return withHelpHint(program, `missing subcommand for ${first}: ${listOf(among)}`, first);
-    if (!among.includes(second)) return unknownCommand(program, second, { among, group: first });
+    if (!members.some((one) => wordOf(one, 1) === second))
+      return unknownCommand(program, second, { among, group: first });
   }
   const name = isGroup ? `${first} ${second}` : first;
   const command = program.commands.find(({ typed: whole }) => whole === name || whole.startsWith(`${name} `));
@@ -45,6 +56,12 @@ export function explainUsageError(program: KnownCommands, argv: readonly string[
 }
 
 const wordOf = ({ typed }: KnownCommand, at: number): string => typed.split(' ')[at] ?? '';
+
+/** Earlier commands are suggested only if there are no others. */
+function suggestedWords(commands: readonly KnownCommand[], at: number): string[] {
+  const current = commands.filter(({ replacedBy }) => replacedBy === undefined);
+  return [...new Set((current.length > 0 ? current : commands).map((one) => wordOf(one, at)))];
+}
 
 /** Terminates a sentence, unless it is a question, and appends a pointer to the help. */
 function withHelpHint({ name }: KnownCommands, sentence: string, command = ''): string {
@@ -68,7 +85,8 @@ function unknownCommand(
   { among, group }: { readonly among: readonly string[]; readonly group?: string },
 ): string {
   const within = group === undefined ? '' : `${group} `;
-  const nearest = nearestWord(word, among);
+  const [verb] = Object.entries(SYNONYMS).find(([ours, others]) => among.includes(ours) && others.includes(word)) ?? [];
+  const nearest = verb ?? nearestWord(word, among);
   const hint = nearest === undefined ? `; available: ${among.join(', ')}` : `; did you mean "${within}${nearest}"?`;
   return withHelpHint(program, `unknown command "${within}${word}"${hint}`, group);
 }

@@ -1,4 +1,4 @@
-// The `users`, `acl` and `bans` commands.
+// The `users`, `acls` and `bans` commands.
 
 import { BAN_KINDS, USER_ROLES } from '@robustmq/mqtt-broker/access';
 import { EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
@@ -11,15 +11,17 @@ import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 import { readPassword } from './password-input.js';
+import { table, timeText } from './text-output.js';
 
 const ALL = { limit: 1_000_000 };
 const ROLES = [...USER_ROLES, 'none'] as const;
 
 const SCRAM = {
-  enabled: { json: 'kept', note: '' },
-  disabled: { json: 'none', note: ' (without SCRAM-SHA-256)' },
+  enabled: { json: 'kept', cell: 'enabled', note: '' },
+  disabled: { json: 'none', cell: 'disabled', note: ' (without SCRAM-SHA-256)' },
   enabledAfterNextLogin: {
     json: 'not yet',
+    cell: 'after the next password login',
     note: ' (SCRAM-SHA-256 is enabled by the next password authentication, or by "users add")',
   },
 } as const;
@@ -121,15 +123,15 @@ export const accessCommands: readonly AdminCommand[] = [
     run: async (given, context) => (await import('./provision-users.js')).provisionUsers(given, context),
   }),
   serverCommand({
-    typed: 'users remove <name>',
-    about: 'remove a user and close its connections on all nodes',
+    typed: 'users delete <name>',
+    about: 'delete a user and close its connections on all nodes',
     args: USER_ARG,
     flags: {
       ...PREVIEW_FLAGS,
       'keep-connections': { type: 'boolean', describe: 'do not close the connections of the user' },
       'revoke-tokens': { type: 'boolean', describe: 'also revoke the API tokens that the user created' },
     },
-    examples: [{ typed: 'users remove ann', does: 'remove and disconnect ann' }],
+    examples: [{ typed: 'users delete ann', does: 'remove and disconnect ann' }],
     run: async (given, context) => {
       const { deleteUser } = await import('../operations/users.js');
       const { name: username, keepConnections, revokeTokens } = given;
@@ -147,15 +149,21 @@ export const accessCommands: readonly AdminCommand[] = [
   serverCommand({
     typed: 'users list',
     about: 'list users',
-    examples: [{ typed: 'users list', does: 'print one name per line' }],
-    run: async (_, { client, result, remark }) => {
+    examples: [{ typed: 'users list', does: 'show each user with its dashboard role' }],
+    run: async (_, { client, result, remark, isOutputTerminal }) => {
       const { listUsers } = await import('../operations/users.js');
       const { items } = await client.call(listUsers, ALL);
       result(
         items.map((user) => ({ name: user.username, scram: SCRAM[user.scramStatus].json, ...user })),
-        items.map(
-          ({ username, role, scramStatus }) => `${username}${role ? ` (role ${role})` : ''}${SCRAM[scramStatus].note}`,
-        ),
+        isOutputTerminal
+          ? table(
+              ['USER', 'ROLE', 'SCRAM-SHA-256'],
+              items.map((user) => [user.username, user.role, SCRAM[user.scramStatus].cell]),
+            )
+          : items.map(
+              ({ username, role, scramStatus }) =>
+                `${username}${role ? ` (role ${role})` : ''}${SCRAM[scramStatus].note}`,
+            ),
       );
       if (items.length === 0)
         remark(
@@ -164,7 +172,7 @@ export const accessCommands: readonly AdminCommand[] = [
     },
   }),
   serverCommand({
-    typed: 'acl set <name> <rules..>',
+    typed: 'acls add <name> <rules..>',
     about: 'create or replace a rule set',
     args: {
       name: RULE_SET,
@@ -177,9 +185,9 @@ export const accessCommands: readonly AdminCommand[] = [
     },
     flags: PREVIEW_FLAGS,
     examples: [
-      { typed: "acl set 10-ann 'allow all user=ann #'", does: 'give one user full access' },
+      { typed: "acls add 10-ann 'allow all user=ann #'", does: 'give one user full access' },
       {
-        typed: "acl set 20-rest 'allow subscribe news/#' 'deny all #'",
+        typed: "acls add 20-rest 'allow subscribe news/#' 'deny all #'",
         does: 'allow all other clients to read only news/#',
       },
     ],
@@ -191,11 +199,11 @@ export const accessCommands: readonly AdminCommand[] = [
     },
   }),
   serverCommand({
-    typed: 'acl remove <name>',
-    about: 'remove a rule set',
+    typed: 'acls delete <name>',
+    about: 'delete a rule set',
     args: { name: RULE_SET },
     flags: PREVIEW_FLAGS,
-    examples: [{ typed: 'acl remove 10-ann', does: 'remove only this set' }],
+    examples: [{ typed: 'acls delete 10-ann', does: 'remove only this set' }],
     run: async (given, context) => {
       const { deleteRuleSet } = await import('../operations/access-rules.js');
       return context.client.call(deleteRuleSet, { name: given.name }).then(
@@ -205,29 +213,35 @@ export const accessCommands: readonly AdminCommand[] = [
     },
   }),
   serverCommand({
-    typed: 'acl list',
+    typed: 'acls list',
     about: 'list rules in evaluation order',
-    examples: [{ typed: 'acl list', does: 'list all rules; the first match applies' }],
-    run: async (_, { client, result, remark }) => {
+    examples: [{ typed: 'acls list', does: 'list all rules; the first match applies' }],
+    run: async (_, { client, result, remark, isOutputTerminal }) => {
       const { listRuleSets } = await import('../operations/access-rules.js');
       const all = (await client.call(listRuleSets, ALL)).items.flatMap((set) =>
         set.rules.map((rule) => ({ name: set.name, rule })),
       );
       result(
         all,
-        all.map((one) => `${one.name}: ${one.rule}`),
+        isOutputTerminal
+          ? table(
+              ['SET', 'RULE'],
+              all.map(({ name, rule }) => [name, rule]),
+            )
+          : all.map((one) => `${one.name}: ${one.rule}`),
       );
       if (all.length === 0) remark('no rules in the metadata; see mqtt.acl.rules for rules in the configuration');
     },
   }),
   serverCommand({
-    typed: 'acl try <name> [rules..]',
-    about: 'dry run: show which clients `acl set` would deny or allow; without rules, show the effect of `acl remove`',
+    typed: 'acls try <name> [rules..]',
+    about:
+      'dry run: show which clients `acls add` would deny or allow; without rules, show the effect of `acls delete`',
     args: {
-      name: { type: 'string', demandOption: true, describe: 'same as for acl set' },
-      rules: { type: 'string', array: true, describe: 'same as for acl set' },
+      name: { type: 'string', demandOption: true, describe: 'same as for acls add' },
+      rules: { type: 'string', array: true, describe: 'same as for acls add' },
     },
-    examples: [{ typed: "acl try 05-secret 'deny all secret/#'", does: 'preview the rule without applying it' }],
+    examples: [{ typed: "acls try 05-secret 'deny all secret/#'", does: 'preview the rule without applying it' }],
     run: async (given, { client, result, remark, warn }) => {
       const { setRuleSet } = await import('../operations/access-rules.js');
       const { toV1TriedRules } = await import('../http-api/v1/access-control.js');
@@ -263,10 +277,11 @@ export const accessCommands: readonly AdminCommand[] = [
     },
   }),
   serverCommand({
-    typed: 'bans remove <kind> <value>',
-    about: 'remove a ban',
+    typed: 'bans delete <kind> <value>',
+    about: 'delete a ban',
     args: BAN_ARGS,
-    examples: [{ typed: 'bans remove client press-4', does: 'allow the client to connect again' }],
+    flags: PREVIEW_FLAGS,
+    examples: [{ typed: 'bans delete client press-4', does: 'allow the client to connect again' }],
     run: async (given, context) => {
       const { deleteBan } = await import('../operations/bans.js');
       const { kind, value } = given;
@@ -280,12 +295,14 @@ export const accessCommands: readonly AdminCommand[] = [
     typed: 'bans list',
     about: 'list bans',
     examples: [{ typed: 'bans list', does: 'show each ban with its expiry and reason' }],
-    run: async (_, { client, result, remark }) => {
+    run: async (_, { client, result, remark, isOutputTerminal }) => {
       const { listBans } = await import('../operations/bans.js');
       const { items } = await client.call(listBans, { includeExpired: true, limit: ALL.limit });
       result(
         items.map((ban) => ({ ...ban, untilMs: ban.expiresAt && Date.parse(ban.expiresAt) })),
-        items.map((ban) => formatBan(ban, systemClock.wallTime())),
+        isOutputTerminal
+          ? table(['KIND', 'VALUE', 'EXPIRES', 'REASON'], items.map(banCells))
+          : items.map((ban) => formatBan(ban, systemClock.wallTime())),
       );
       if (items.length === 0) remark('no bans');
     },
@@ -296,6 +313,12 @@ export const accessCommands: readonly AdminCommand[] = [
 export function formatBan(ban: Ban, nowMs: number): string {
   const isOver = ban.expiresAt !== undefined && Date.parse(ban.expiresAt) <= nowMs;
   return `${describeBan(ban)}${isOver ? ', expired according to the clock of this machine' : ''}: ${ban.reason}`;
+}
+
+function banCells({ kind, value, expiresAt, reason }: Ban): (string | undefined)[] {
+  if (expiresAt === undefined) return [kind, value, 'never', reason];
+  const isOver = Date.parse(expiresAt) <= systemClock.wallTime();
+  return [kind, value, `${timeText(expiresAt)}${isOver ? ' (expired)' : ''}`, reason];
 }
 
 const describeBan = ({ kind, value, expiresAt }: Ban): string =>

@@ -14,7 +14,7 @@ export const auditReloadCommands: readonly AdminCommand[] = [
       'without-publishes': { type: 'boolean', describe: 'omit the messages that were published without --retain' },
     },
     examples: [{ typed: 'audit', does: 'show changes to users, rules, bans and nodes, oldest first' }],
-    run: async (flags, { client, result, remark }) => {
+    run: async (flags, { client, result, remark, times }) => {
       const { listAuditEntries } = await import('../operations/audit-entries.js');
       const { toV1Change } = await import('../http-api/v1/access-control.js');
       const { items } = await client.call(listAuditEntries, {
@@ -22,7 +22,8 @@ export const auditReloadCommands: readonly AdminCommand[] = [
         includePublishes: !flags.withoutPublishes,
       });
       const lines = items.map(
-        ({ createdAt, user, sourceHost, message }) => `${createdAt}  ${user}, from ${sourceHost}, ${message}`,
+        ({ createdAt, user, sourceHost, message }) =>
+          `${times.timestamp(createdAt)}  ${user}, from ${sourceHost}, ${message}`,
       );
       result(withV1Fields(items, items.map(toV1Change)), lines.reverse());
       if (items.length === 0) remark('the audit log is empty');

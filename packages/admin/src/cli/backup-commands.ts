@@ -12,7 +12,7 @@ const FROM_FLAG = {
 
 export const backupCommands: readonly AdminCommand[] = [
   serverCommand({
-    typed: 'backup create',
+    typed: 'backups add',
     about: 'back up the messages, sessions, users and rules of a running cluster',
     flags: {
       ...YES_FLAG,
@@ -26,22 +26,22 @@ export const backupCommands: readonly AdminCommand[] = [
       },
     },
     examples: [
-      { typed: 'backup create --to /backup', does: 'add a backup to the directory' },
-      { typed: 'backup create --to /backup --keep 7', does: 'and retain the newest seven' },
-      { typed: 'backup create --to s3://my-bucket/robustmq', does: 'use a bucket, with the settings in [backup.s3]' },
-      { typed: 'backup create --url https://node1:8080', does: 'let that node write to its backup.location' },
+      { typed: 'backups add --to /backup', does: 'add a backup to the directory' },
+      { typed: 'backups add --to /backup --keep 7', does: 'and retain the newest seven' },
+      { typed: 'backups add --to s3://my-bucket/robustmq', does: 'use a bucket, with the settings in [backup.s3]' },
+      { typed: 'backups add --url https://node1:8080', does: 'let that node write to its backup.location' },
     ],
     run: async (flags, context) => (await import('./backup-handlers.js')).createBackup(flags, context),
   }),
   serverCommand({
-    typed: 'backup list',
+    typed: 'backups list',
     about: 'list the backups in a directory or bucket, newest first',
     flags: FROM_FLAG,
-    examples: [{ typed: 'backup list --from /backup', does: 'show what each backup contains' }],
+    examples: [{ typed: 'backups list --from /backup', does: 'show what each backup contains' }],
     run: async (flags, context) => (await import('./backup-handlers.js')).showBackups(flags, context),
   }),
   localCommand({
-    typed: 'backup check',
+    typed: 'backups check',
     about: 'read a backup completely, and verify it',
     flags: {
       ...CONFIG_FLAGS,
@@ -52,7 +52,7 @@ export const backupCommands: readonly AdminCommand[] = [
         describe: 'also restore it into a temporary directory (TMPDIR), and count the restored sessions and messages',
       },
     },
-    examples: [{ typed: 'backup check --from /backup', does: 'verify the newest backup' }],
+    examples: [{ typed: 'backups check --from /backup', does: 'verify the newest backup' }],
     run: async (flags, context) => (await import('@robustmq/backup')).checkCommand(context.load(), flags, context),
   }),
 ];

@@ -1,4 +1,4 @@
-// `backup create` and `backup list`. They run in the command's own process, so that they can use any location of this
+// `backups add` and `backups list`. They run in the command's own process, so that they can use any location of this
 // machine. With `--url`, the server uses its backup.location instead.
 
 import {
@@ -77,7 +77,7 @@ async function createOnServer({ client, remark, result }: CommandContext): Promi
     if (run?.startedAt !== startedAt)
       throw new RuntimeError(
         'BACKUP_FAILED',
-        'another backup has started, so the outcome is unknown. See `backup list`',
+        'another backup has started, so the outcome is unknown. See `backups list`',
       );
   }
   if (run.backup === undefined) throw new RuntimeError('BACKUP_FAILED', run.error ?? 'the backup has failed');

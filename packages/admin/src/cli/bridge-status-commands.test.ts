@@ -20,7 +20,7 @@ it('names the dead letters of a removed bridge whose queue is empty', () => {
 it('names bridges that no node runs, as on a partitioned node', () => {
   const erp = { name: 'erp', state: 'connected', behindMs: 0, refused: 0 } as const;
   expect(allBridges({ answers: [], bridges: [{ node: 1, bridges: [erp] }] }, ['cloud', 'erp'])).toMatchObject([
-    { name: 'cloud', say: 'cloud  not running on any reachable node; see `brokers list`' },
+    { name: 'cloud', say: 'cloud  not running on any reachable node; see `nodes list`' },
     { ...erp, node: 1, nodeId: 1, say: 'erp  connected  lag 0 s' },
   ]);
   expect(allBridges({ answers: [] }, ['cloud'])).toHaveLength(1);

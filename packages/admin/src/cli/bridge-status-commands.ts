@@ -50,7 +50,7 @@ export function allBridges(
     })),
     ...idle.map((name) => ({
       name,
-      say: `${name}  not running on any reachable node; see \`brokers list\``,
+      say: `${name}  not running on any reachable node; see \`nodes list\``,
     })),
   ];
   return described.sort((one, other) => (one.name < other.name ? -1 : 1));

@@ -1,4 +1,4 @@
-// The `brokers` commands: list, drain, serve, balance, remove and forget. Also `decommission`.
+// The `nodes` commands that change a node, and the earlier commands that list and remove brokers.
 
 import { type ExitCode, RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
@@ -26,27 +26,27 @@ export const brokerCommands: readonly AdminCommand[] = [
     run: list,
   }),
   serverCommand({
-    typed: 'brokers drain <node>',
+    typed: 'nodes drain <node>',
     about: 'move the clients of a node to its peers, and refuse new connections',
     args: NODE_ARG,
-    examples: [{ typed: 'brokers drain 2', does: 'prepare node 2 for maintenance' }],
+    examples: [{ typed: 'nodes drain 2', does: 'prepare node 2 for maintenance' }],
     run: async ({ node: nodeId }, { client, result }) => {
       const output = await client.call((await operations()).drainNode, { nodeId });
-      return result(output, `${asLine(output.message)}. \`brokers list\` shows the remaining clients`);
+      return result(output, `${asLine(output.message)}. \`nodes list\` shows the remaining clients`);
     },
   }),
   serverCommand({
-    typed: 'brokers serve <node>',
+    typed: 'nodes resume <node>',
     about: 'let a drained node accept clients again',
     args: NODE_ARG,
-    examples: [{ typed: 'brokers serve 2', does: 'accept new connections; `brokers balance` moves existing clients' }],
+    examples: [{ typed: 'nodes resume 2', does: 'accept new connections; `nodes balance` moves existing clients' }],
     run: async ({ node: nodeId }, { client, report }) =>
       report(await client.call((await operations()).resumeNode, { nodeId }), asLine),
   }),
   serverCommand({
-    typed: 'brokers balance',
+    typed: 'nodes balance',
     about: 'disconnect clients from nodes above the average until the distribution is even',
-    examples: [{ typed: 'brokers balance', does: 'rebalance after a node has joined or restarted' }],
+    examples: [{ typed: 'nodes balance', does: 'rebalance after a node has joined or restarted' }],
     run: (_, context) => balance(context),
   }),
   serverCommand({
@@ -58,10 +58,10 @@ export const brokerCommands: readonly AdminCommand[] = [
     run: ({ node: nodeId, force }, context) => remove({ nodeId, ...(force && { force }) }, context),
   }),
   serverCommand({
-    typed: 'brokers forget <node>',
-    about: 'stop reporting an unreachable node that will not return',
+    typed: 'nodes forget <node>',
+    about: 'release the id of a deleted node, or stop reporting an unreachable one without deleting it',
     args: NODE_ARG,
-    examples: [{ typed: 'brokers forget 3', does: 'forget node 3; it is listed again if it restarts' }],
+    examples: [{ typed: 'nodes forget 3', does: 'forget node 3; it is listed again if it restarts' }],
     run: async ({ node: nodeId }, { client, result, print }) => {
       const { forgetNode } = await operations();
       const output = await onceOffline(nodeId, () => client.call(forgetNode, { nodeId }), { print });
@@ -69,11 +69,11 @@ export const brokerCommands: readonly AdminCommand[] = [
     },
   }),
   serverCommand({
-    typed: 'decommission <node>',
+    typed: 'nodes delete <node>',
     about: 'move the messages and clients off a running or dead node, and remove it for good; safe to repeat',
     args: NODE_ARG,
     flags: REMOVAL_FLAGS,
-    examples: [{ typed: 'decommission 3', does: 'remove node 3, whatever its roles, and show the progress' }],
+    examples: [{ typed: 'nodes delete 3', does: 'remove node 3, whatever its roles, and show the progress' }],
     run: async ({ node: nodeId, force = false }, context) =>
       (await import('./decommission-command.js')).decommission({ nodeId, force }, context),
   }),
@@ -123,7 +123,7 @@ async function remove(
   if (removedFromMetadata) print(`node ${nodeId} is no longer a metadata member`);
   const isJournalNode = step.replicasLeftToMove !== undefined;
   if (isJournalNode)
-    print('if too few nodes remain for all replicas, start the replacement node now, or use `decommission`');
+    print('if too few nodes remain for all replicas, start the replacement node now, or use `nodes delete`');
   let [least, sinceMs] = [Number.POSITIVE_INFINITY, clock.now()];
   while (!step.done) {
     const { replicasLeftToMove: count = 0 } = step;

@@ -2,6 +2,7 @@
 
 import { NOTHING_CHANGED, unlessInterrupted } from '@robustmq/roles';
 import type { Command } from '../cli-parser/command-table-parser.js';
+import { nameOf } from '../cli-parser/help-sections.js';
 
 /** These commands watch the signal themselves, because they must clean up or complete a write to the disk first. */
 const WATCH_THE_SIGNAL: readonly string[] = [
@@ -10,8 +11,9 @@ const WATCH_THE_SIGNAL: readonly string[] = [
   'subscribe',
   'trace',
   'import',
-  'backup create',
-  'backup check',
+  'streams read',
+  'backups add',
+  'backups check',
   'restore',
   'repair',
   'recover',
@@ -29,7 +31,7 @@ export function cancellable<Result>(
   commands: readonly Command<Promise<Result>>[],
 ): Command<Promise<Result>>[] {
   return commands.map((command) => {
-    const name = command.typed.replace(/ [<[].*/, '');
+    const name = command.replacedBy ?? nameOf(command);
     if (WATCH_THE_SIGNAL.includes(name)) return command;
     const isReadOnly = /^(status|audit|events|topics|why|dashboard)$| (list|show|nodes|replication|check|try)$/.test(
       name,

@@ -12,19 +12,23 @@ import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 import { asUnreachable } from './node-commands.js';
 import { pruneCommand } from './prune-command.js';
-import { eventLine } from './text-output.js';
+import { eventLines, type TimeFormats, table, timeText } from './text-output.js';
 
 const args = { client: { type: 'string', demandOption: true, describe: 'the client id' } } as const;
 
 export const clientCommands: readonly AdminCommand[] = [
   serverCommand({
     typed: 'clients list',
-    about: 'list the connected clients of all nodes',
+    about: 'list the connected clients of all nodes, or the offline ones with their queue lengths',
     flags: {
       matching: { type: 'string', describe: 'only clients whose client id, user name or address contains this text' },
+      offline: { type: 'boolean', describe: 'list up to 1,000 offline sessions instead, longest queue first' },
     },
-    examples: [{ typed: 'clients list --matching press', does: 'list the clients that match "press"' }],
-    run: listClients,
+    examples: [
+      { typed: 'clients list --matching press', does: 'list the clients that match "press"' },
+      { typed: 'clients list --offline', does: 'show for whom messages are waiting' },
+    ],
+    run: (flags, context) => (flags.offline ? listOffline(flags.matching, context) : listClients(flags, context)),
   }),
   serverCommand({
     typed: 'clients kick <client>',
@@ -41,21 +45,21 @@ export const clientCommands: readonly AdminCommand[] = [
     about: 'show the subscriptions, queued messages and events of a client',
     args,
     examples: [{ typed: 'clients show press-4', does: 'show a client, connected or offline' }],
-    run: async ({ client: clientId }, { client, result, warn }) => {
+    run: async ({ client: clientId }, { client, result, warn, times }) => {
       const { getClient } = await import('../operations/clients.js');
       const { toV1Client } = await import('../http-api/v1/clients.js');
       const found = await client.call(getClient, { clientId });
       const v1 = toV1Client(found);
-      result(withV1Fields(found, v1), formatClient(found, v1.say));
+      result(withV1Fields(found, v1), formatClient(found, times, v1.say));
       warn(found);
     },
   }),
   serverCommand({
-    typed: 'clients forget <client>',
+    typed: 'clients delete <client>',
     about: 'delete the session of a client, with its subscriptions and queued messages',
     args,
     flags: PREVIEW_FLAGS,
-    examples: [{ typed: 'clients forget press-4', does: 'delete the session of a decommissioned device' }],
+    examples: [{ typed: 'clients delete press-4', does: 'delete the session of a decommissioned device' }],
     run: async ({ client: clientId }, { client, report }) =>
       report(await client.call((await import('../operations/clients.js')).deleteSession, { clientId })),
   }),
@@ -103,16 +107,37 @@ async function listClients(
   const { total, clients, missing } = await client.report('clients', matching);
   const details =
     json && total > 0 ? await detailsOf(matching, clients.length, context).catch(() => undefined) : undefined;
+  const rows = clients.map(({ clientId, username, address, mqtt, node }) => [clientId, username, address, mqtt, node]);
+  const lines = clients.map(({ clientId, username, address, mqtt, node }) => {
+    const where = node === undefined ? '' : `, on node ${node}`;
+    return `${clientId}${username === undefined ? '' : ` (${username})`} from ${address}, MQTT ${mqtt}${where}`;
+  });
   result(
     clients.map((one) => ({ ...details?.get(one.clientId), ...one })),
-    clients.map(({ clientId, username, address, mqtt, node }) => {
-      const where = node === undefined ? '' : `, on node ${node}`;
-      return `${clientId}${username === undefined ? '' : ` (${username})`} from ${address}, MQTT ${mqtt}${where}`;
-    }),
+    context.isOutputTerminal ? table(['CLIENT', 'USER', 'ADDRESS', 'MQTT', 'NODE'], rows) : lines,
   );
   if (total === 0) remark(`no client is connected${missing.length > 0 ? ' to the nodes that responded' : ''}`);
   else if (total > clients.length) remark(`and ${total - clients.length} more: see --matching`);
   warn(asUnreachable(missing));
+}
+
+async function listOffline(
+  search: string | undefined,
+  { client, result, remark, warn }: CommandContext,
+): Promise<void> {
+  const { listClients: operation } = await import('../operations/clients.js');
+  const list = await client.call(operation, { search, connected: false, sortBy: 'queuedMessages', limit: 1000 });
+  const rows = list.items.map((one) => [
+    one.clientId,
+    one.username,
+    countText(one.queuedMessages, { isExact: one.queuedMessagesIsExact }),
+    one.disconnectedAt && timeText(one.disconnectedAt),
+    one.sessionNodeId,
+  ]);
+  result(list.items, table(['CLIENT', 'USER', 'QUEUED', 'OFFLINE SINCE', 'NODE'], rows));
+  if (list.total === 0) remark('no offline sessions');
+  else if (list.total > rows.length) remark(`and ${list.total - rows.length} more: see --matching`);
+  warn(list);
 }
 
 /** Returns the fields of the API for the first `count` connected clients. */
@@ -166,7 +191,11 @@ export function formatKickResult(clientId: string, found: Reports['clients'] | u
 const countText = (count: number, { isExact }: { readonly isExact: boolean | undefined }): string =>
   isExact || count === 0 ? String(count) : `up to ${count}`;
 
-function formatClient(client: Client, state = `connected to node ${client.sessionNodeId}`): string[] {
+function formatClient(
+  client: Client,
+  times: TimeFormats,
+  state = `connected to node ${client.sessionNodeId}`,
+): string[] {
   const {
     protocolVersion,
     keepAliveSeconds,
@@ -174,9 +203,7 @@ function formatClient(client: Client, state = `connected to node ${client.sessio
     oldestQueuedMessageAt,
     sessionExpirySeconds: expiry,
   } = client;
-  const oldest = oldestQueuedMessageAt
-    ? `, the oldest since ${new Date(oldestQueuedMessageAt).toLocaleString('en-GB')}`
-    : '';
+  const oldest = oldestQueuedMessageAt ? `, the oldest since ${times.dateAndTime(oldestQueuedMessageAt)}` : '';
   const session = expiry === 0 ? 'ends with the connection' : `expires ${expiry} s after disconnect`;
   const queues = [
     ...(queuedMessages === 0
@@ -203,6 +230,6 @@ function formatClient(client: Client, state = `connected to node ${client.sessio
     client.clientId,
     ...facts.flatMap(([name, value]) => (value === undefined ? [] : [`  ${name.padEnd(8)} ${value}`])),
     ...client.subscriptions.map(({ topicFilter, qos }) => `  subscribed to ${topicFilter}, QoS ${qos}`),
-    ...client.recentEvents.toReversed().map((event) => `  ${eventLine(event)}`),
+    ...eventLines(client.recentEvents, times).map((line) => `  ${line}`),
   ];
 }

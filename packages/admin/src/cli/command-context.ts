@@ -19,11 +19,15 @@ import { AdminClient } from '../client/admin-client.js';
 import { auditWarning, isAuditWarning } from '../operations/audit-warning.js';
 import type { ConfigFlags, RemoteFlags } from './config-flags.js';
 import type { App } from './server-app-interface.js';
+import { PIPED_TIMES, TERMINAL_TIMES, type TimeFormats } from './text-output.js';
 
 export interface CommandContext extends Terminal {
   readonly app: App;
   readonly runContext: Required<RunContext>;
   readonly client: AdminClient;
+  /** If so, a list is a table. Piped output keeps the lines that scripts may parse. */
+  readonly isOutputTerminal: boolean;
+  readonly times: TimeFormats;
   /** The system user, for the audit log. */
   readonly user: LocalUser;
   /** Prints warnings, and the nodes that did not respond. */
@@ -52,7 +56,7 @@ interface LocalUser {
 export function commandContext(
   flags: ConfigFlags & RemoteFlags & { readonly dryRun?: boolean },
   terminal: Terminal,
-  { app, runContext, load }: Pick<CommandContext, 'app' | 'runContext' | 'load'>,
+  { app, runContext, load, isOutputTerminal }: Pick<CommandContext, 'app' | 'runContext' | 'load' | 'isOutputTerminal'>,
 ): CommandContext {
   const { environment } = runContext;
   const { url, token = environment.token, tokenFile, caFile } = flags;
@@ -76,6 +80,8 @@ export function commandContext(
     app,
     runContext,
     client: new AdminClient(connect, terminal, flags.dryRun === true),
+    isOutputTerminal,
+    times: isOutputTerminal ? TERMINAL_TIMES : PIPED_TIMES,
     user,
     warn,
     report: (output, format) => terminal.result(output, format?.(output.message) ?? output.message) ?? warn(output),

@@ -25,11 +25,12 @@ import { cancellable } from './cancellation.js';
 import { clientCommands } from './client-commands.js';
 import { commandContext } from './command-context.js';
 import { type AdminCommand, localCommand, type Outcome, serverCommand } from './command-definition.js';
-import { GROUPS, sectionsOf } from './command-sections.js';
+import { GROUPS, isAdvanced, sectionsOf } from './command-sections.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, type RemoteFlags, START_FLAGS } from './config-flags.js';
 import { dashboardCommand } from './dashboard-login-command.js';
 import { lossCommands } from './data-loss-commands.js';
 import { diagnosticCommands } from './diagnostic-commands.js';
+import { withEarlierNames } from './earlier-commands.js';
 import { ignoredFileNotice } from './ignored-config-file.js';
 import { importCommand } from './import-command-line.js';
 import { journalCommands } from './journal-commands.js';
@@ -38,12 +39,14 @@ import { watchCommands } from './live-traffic-commands.js';
 import { localNode } from './local-cluster-config.js';
 import { memberCommands } from './member-commands.js';
 import { withErrorLines } from './node-commands.js';
+import { nodeListCommands } from './node-list-commands.js';
 import { recoveryCommands } from './recovery-commands.js';
 import { retainedCommands } from './retained-commands.js';
 import type { App } from './server-app-interface.js';
 import { shareGroupCommands } from './share-group-commands.js';
 import { silentCommands } from './silent-commands.js';
 import { showStatus } from './status-command.js';
+import { streamCommands } from './stream-commands.js';
 import { tokenCommands } from './token-commands.js';
 
 export type CommandStreams = Omit<Parameters<typeof createTerminal>[1], 'stop'>;
@@ -75,8 +78,9 @@ export function programOf(app: App, context: Required<RunContext>, streams = pro
     version: app.version,
     groups: GROUPS,
     sections: sectionsOf(app),
-    commands: COMMANDS.map((command) => ({
+    commands: withEarlierNames(COMMANDS).map((command) => ({
       ...command,
+      isAdvanced: isAdvanced(command),
       run: (given) => run(command, given, { app, context, streams }),
     })),
     examples: [
@@ -115,7 +119,12 @@ async function run(
   });
   const load = (named: ConfigFlags = flags) =>
     (command.onlyLocatesServer ? loadToFind : loadFor)(app, runContext, named);
-  const context = commandContext(flags, terminal, { app, runContext, load });
+  const context = commandContext(flags, terminal, {
+    app,
+    runContext,
+    load,
+    isOutputTerminal: streams.isOutputTerminal,
+  });
   try {
     return await command.run(flags, context);
   } catch (error) {
@@ -224,6 +233,8 @@ const COMMANDS: readonly AdminCommand[] = [
   ...silentCommands,
   ...configCommands,
   ...clientCommands,
+  ...streamCommands,
+  ...nodeListCommands,
   ...withErrorLines(brokerCommands),
   ...memberCommands,
   ...shareGroupCommands,

@@ -1,17 +1,21 @@
 // The headings of --help and the command reference.
 
-import type { Section } from '../cli-parser/help-sections.js';
+import { firstWord, type Listed, nameOf, type Section } from '../cli-parser/help-sections.js';
 import type { App } from './server-app-interface.js';
 
 /** The descriptions of command groups, by the first word of their commands. */
 export const GROUPS = {
   config: 'check or print the configuration',
   users: 'manage the users of a running cluster',
-  acl: 'manage the access rules of a running cluster',
+  acl: 'the earlier name of acls',
+  acls: 'manage the access rules of a running cluster',
   bans: 'manage the bans of a running cluster',
-  backup: 'create, list and verify backups',
+  backup: 'the earlier name of backups',
+  backups: 'add, list and verify backups',
   bridges: 'manage bridges, which forward messages to other systems',
-  brokers: 'manage the nodes that serve MQTT clients',
+  brokers: 'the earlier form of nodes',
+  nodes: 'list, drain and delete the nodes of the cluster',
+  streams: 'list streams, and read their messages',
   clients: 'list, inspect, disconnect and rewind clients',
   groups: 'list share groups, declare queues, and resend dead letters',
   losses: 'list and confirm damaged data and discarded messages',
@@ -19,7 +23,7 @@ export const GROUPS = {
   kafka: 'list, reset or delete Kafka consumer groups',
   members: 'manage the members of the metadata service',
   meta: 'save, repair or restore the metadata',
-  retained: 'list or remove retained messages',
+  retained: 'list or delete retained messages',
   silent: 'list, forget or resume topics that are no longer published',
   tokens: 'manage API tokens, for scripts and for commands with --url',
 };
@@ -28,14 +32,18 @@ const SERVER = {
   title: 'Run the server',
   words: ['start', 'status', 'stop', 'dashboard', 'config', 'reload', 'import'],
 };
-const ACCESS = { title: 'Control access', words: ['users', 'acl', 'bans', 'tokens', 'audit'] };
+const ACCESS = { title: 'Control access', words: ['users', 'acls', 'bans', 'tokens', 'audit'] };
 const MESSAGES = {
   title: 'Work with messages and clients',
-  words: ['publish', 'subscribe', 'clients', 'groups', 'topics', 'retained', 'bridges', 'kafka'],
+  words: ['publish', 'subscribe', 'clients', 'groups', 'streams', 'topics', 'retained', 'bridges', 'kafka'],
 };
 const DIAGNOSIS = { title: 'Troubleshoot', words: ['why', 'events', 'trace', 'silent', 'losses'] };
-const CLUSTER = { title: 'Manage the cluster', words: ['members', 'meta', 'brokers', 'journal', 'decommission'] };
-const RECOVERY = { title: 'Back up and recover', words: ['backup', 'restore', 'repair', 'recover'] };
+const CLUSTER = { title: 'Manage the cluster', words: ['nodes', 'members', 'meta', 'journal'] };
+const RECOVERY = { title: 'Back up and recover', words: ['backups', 'restore', 'repair', 'recover'] };
+
+/** Only --help-all lists the commands that concern a single role, or that are rarely needed. */
+export const isAdvanced = (command: Listed): boolean =>
+  ['members', 'meta', 'journal'].includes(firstWord(command)) || nameOf(command) === 'nodes forget';
 
 /** Returns the most used tasks first. A program without a broker is mostly used to manage the cluster. */
 export function sectionsOf({ fixed }: Pick<App, 'fixed'>): readonly Section[] {

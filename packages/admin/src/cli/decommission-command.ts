@@ -1,4 +1,4 @@
-// `decommission`: repeats the operation until the node has left, and prints its progress.
+// `nodes delete`: repeats the operation until the node has left, and prints its progress.
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';

@@ -4,7 +4,7 @@ import type { Diagnosis } from '../api-schemas/v2/index.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { YES_FLAG } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
-import { eventLine, timeOf } from './text-output.js';
+import { eventLines, TERMINAL_TIMES } from './text-output.js';
 
 const EVENTS_MAX = 100;
 
@@ -22,10 +22,10 @@ export const diagnosticCommands: readonly AdminCommand[] = [
       topic: { type: 'string', describe: 'the topic or filter; omit for connect' },
     },
     examples: [
-      { typed: 'why app-9 get garden/valve', does: 'show why app-9 does not receive these messages' },
+      { typed: 'why app-9 receive garden/valve', does: 'show why app-9 does not receive these messages' },
       { typed: 'why sensor-8 publish plant/recipe', does: 'show the rule that denies the publish' },
     ],
-    run: async ({ client: clientId, does, topic }, { client, result, warn }) => {
+    run: async ({ client: clientId, does, topic }, { client, result, warn, times }) => {
       const { getDiagnosis } = await import('../operations/diagnosis.js');
       const { toV1Why } = await import('../http-api/v1/clients.js');
       const diagnosis = await client.call(getDiagnosis, {
@@ -33,7 +33,7 @@ export const diagnosticCommands: readonly AdminCommand[] = [
         action: does === 'get' ? 'receive' : does,
         topic,
       });
-      result(withV1Fields(diagnosis, toV1Why(diagnosis)), formatDiagnosis(diagnosis));
+      result(withV1Fields(diagnosis, toV1Why(diagnosis)), formatDiagnosis(diagnosis, times));
       warn(diagnosis);
     },
   }),
@@ -71,17 +71,17 @@ export const diagnosticCommands: readonly AdminCommand[] = [
     about: 'show recent events: connects, disconnects, rejections and dropped messages, with reasons',
     args: { client: { type: 'string', describe: 'only events of this client id' } },
     examples: [{ typed: 'events press-4', does: 'show the events of one client, oldest first' }],
-    run: async ({ client: clientId }, { client, result, remark, warn }) => {
+    run: async ({ client: clientId }, { client, result, remark, warn, times }) => {
       const { listEvents } = await import('../operations/events.js');
       const { toV1Event } = await import('../http-api/v1/events.js');
       const page = await client.call(listEvents, { clientId, limit: EVENTS_MAX });
       const { items, historyCompleteSince } = page;
-      result(withV1Fields(items, items.map(toV1Event)), items.toReversed().map(eventLine));
-      const since =
-        historyCompleteSince === undefined ? '' : ` since ${new Date(historyCompleteSince).toLocaleString('en-GB')}`;
+      result(withV1Fields(items, items.map(toV1Event)), eventLines(items, times));
+      const since = historyCompleteSince === undefined ? '' : ` since ${times.dateAndTime(historyCompleteSince)}`;
       if (items.length === 0) remark(`no events${since}; the nodes do not retain earlier events`);
+      if (clientId === 'list') remark('"list" was taken for a client id; `events` lists the events of all clients');
       for (const { nodeId, startedAt } of page.recentlyStartedNodes)
-        remark(`node ${nodeId} started at ${timeOf(startedAt)}: its earlier events are not available`);
+        remark(`node ${nodeId} started at ${times.timeOfDay(startedAt)}: its earlier events are not available`);
       warn(page);
     },
   }),
@@ -90,13 +90,10 @@ export const diagnosticCommands: readonly AdminCommand[] = [
 const MARKS = { passed: '+', pending: '~', failed: '-' } as const;
 const OUTCOMES = { delivered: 'delivered', queued: 'queued', dropped: 'not delivered' } as const;
 
-export function formatDiagnosis({
-  message,
-  recentEvents,
-  discards = [],
-  checks,
-  recommendations,
-}: Diagnosis): string[] {
+export function formatDiagnosis(
+  { message, recentEvents, discards = [], checks, recommendations }: Diagnosis,
+  times = TERMINAL_TIMES,
+): string[] {
   const part = (title: string, lines: readonly string[]) =>
     lines.length === 0 ? [] : ['', title, ...lines.map((line) => `  ${line}`)];
   return [
@@ -105,7 +102,7 @@ export function formatDiagnosis({
       'Discarded messages',
       discards.toReversed().map((one) => one.message),
     ),
-    ...part('Recent events', recentEvents.toReversed().map(eventLine)),
+    ...part('Recent events', eventLines(recentEvents, times)),
     ...part(
       'Current checks',
       checks.map((check) => `${MARKS[check.result]} ${check.name}: ${check.message}`),

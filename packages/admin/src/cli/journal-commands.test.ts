@@ -32,6 +32,6 @@ it('names the next step for a node that is no longer needed', () => {
     'node 2 is draining: 4 segments, writer of 1 shards',
   );
   expect(describeDrained({ segmentReplicaCount: 4, shardsLedCount: 1, online: false })).toBe(
-    'node 2 is offline, and all its data is replicated elsewhere. It rejoins when it restarts; to remove it, run `journal forget 2`',
+    'node 2 is offline, and all its data is replicated elsewhere. It rejoins when it restarts; to remove it, run `nodes delete 2`',
   );
 });

@@ -129,7 +129,7 @@ export function describeNode(node: JournalNode): string {
     return `node ${nodeId} is draining: all its data is replicated elsewhere, and ${filesAwaitingDeletion} files remain to be deleted`;
   }
   if (fullyReplicatedOnOtherNodes && !online)
-    return `node ${nodeId} is offline, and all its data is replicated elsewhere. It rejoins when it restarts; to remove it, run \`journal forget ${nodeId}\``;
+    return `node ${nodeId} is offline, and all its data is replicated elsewhere. It rejoins when it restarts; to remove it, run \`nodes delete ${nodeId}\``;
   if (fullyReplicatedOnOtherNodes && draining && shardsLedCount === 0)
     return `node ${nodeId} is drained: all its data is replicated elsewhere, and no further node is available for its replicas. Stop it`;
   const status = draining ? 'is draining' : 'is active';

@@ -19,9 +19,13 @@ const RESET_FLAGS = {
 
 export const kafkaCommand = serverCommand({
   typed: 'kafka groups [action] [group]',
-  about: 'list consumer groups with their lag, or describe, reset or delete one',
+  about: 'list consumer groups with their lag, or show, reset or delete one',
   args: {
-    action: { type: 'string', choices: ['list', 'describe', 'reset', 'delete'], describe: 'default: list' },
+    action: {
+      type: 'string',
+      choices: ['list', 'show', 'reset', 'delete', 'describe'],
+      describe: 'default: list; describe is the earlier name of show',
+    },
     group: { type: 'string', describe: 'the group.id of the consumers' },
   },
   flags: {
@@ -30,19 +34,19 @@ export const kafkaCommand = serverCommand({
     'dry-run': { type: 'boolean', describe: 'reset and delete: show the effect, and change nothing' },
   },
   examples: [
-    { typed: 'kafka groups describe lake', does: 'show the member and lag of each partition' },
+    { typed: 'kafka groups show lake', does: 'show the member and lag of each partition' },
     { typed: 'kafka groups reset lake --to 2h', does: 'read the last two hours again' },
     { typed: 'kafka groups delete lake', does: 'forget the group and its offsets' },
   ],
   run: async ({ action = 'list', group: groupId, to, stream, partition }, context) => {
     if (action !== 'reset' && (to ?? stream ?? partition) !== undefined)
       throw usage('--to, --stream and --partition apply only to kafka groups reset');
-    if (action === 'list' && groupId !== undefined) throw usage('to show one group, use kafka groups describe');
+    if (action === 'list' && groupId !== undefined) throw usage('to show one group, use kafka groups show');
     if (action === 'list') return await listGroups(context);
     if (groupId === undefined) throw usage(`name the group: kafka groups ${action} GROUP`);
     const { client, result, report, parseTime } = context;
     const { deleteKafkaGroup, getKafkaGroup, resetKafkaGroup } = await import('../operations/kafka-groups.js');
-    if (action === 'describe') {
+    if (action === 'show' || action === 'describe') {
       const group = await client.call(getKafkaGroup, { groupId });
       return result(group, formatGroup(group));
     }

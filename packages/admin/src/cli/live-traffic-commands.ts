@@ -1,5 +1,6 @@
 // The `subscribe`, `topics` and `trace` commands, which show live traffic.
 
+import { RuntimeError } from '@robustmq/node-runtime';
 import { interrupted, NOTHING_CHANGED, unlessInterrupted } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
@@ -8,7 +9,7 @@ import { hasCode } from '../client/admin-client.js';
 import type { CommandContext } from './command-context.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { withV1Fields } from './json-output.js';
-import { payloadText, timeOf } from './text-output.js';
+import { payloadText, type TimeFormats } from './text-output.js';
 
 const POLL_INTERVAL_MS = 250;
 const TRACE_PAGE_ITEMS = 1000;
@@ -23,8 +24,19 @@ export const watchCommands: readonly AdminCommand[] = [
     flags: { count: { type: 'number', describe: 'exit after this many messages' } },
     examples: [
       { typed: "subscribe 'hello/#'", does: 'subscribe, then run `publish hello/world hi` in another terminal' },
+      { typed: "subscribe '$replay/2h/sensors/#'", does: 'start with the last two hours of a stream' },
     ],
-    run: subscribe,
+    run: async (flags, context) => {
+      const { filter, count } = flags;
+      if (filter.startsWith('$replay/')) return (await import('./read-stream.js')).replay(filter, count, context);
+      const [prefix] = /^\$(?:share\/[^/]*|queue|exclusive)\//.exec(filter) ?? [];
+      if (prefix !== undefined)
+        throw new RuntimeError(
+          'USAGE',
+          `this command only watches messages, and takes none from other subscribers: omit ${prefix}`,
+        );
+      return subscribe(flags, context);
+    },
   }),
   serverCommand({
     typed: 'topics [filter]',
@@ -99,6 +111,7 @@ async function listTopics(
   });
   result(withV1Fields(items, items.map(toV1TopicRow)), lines);
   if (items.length === 0) remark('no messages were published during sampling, and none are retained');
+  if (search === 'list') remark('only topics that contain "list" were sampled; `topics` lists all');
   warn({ unreachableNodes });
 }
 
@@ -114,7 +127,7 @@ interface TraceFlags {
 
 async function trace(
   { value, of: type = /[#+]/.test(value) ? 'topic' : 'client', payloads: includePayloads }: TraceFlags,
-  { client, item, remark, stop }: CommandContext,
+  { client, item, remark, stop, times }: CommandContext,
 ): Promise<void> {
   const { listTraceEntries, startTrace, stopTrace } = await import('../operations/traces.js');
   const { toV1TraceEntry } = await import('../http-api/v1/traces.js');
@@ -130,7 +143,7 @@ async function trace(
     const input = { traceId, cursor, limit: TRACE_PAGE_ITEMS };
     const page = await untilStopped(stop, () => client.call(listTraceEntries, input));
     if (page === undefined) break;
-    for (const entry of page.items) item(withV1Fields(entry, toV1TraceEntry(entry)), formatTraceEntry(entry));
+    for (const entry of page.items) item(withV1Fields(entry, toV1TraceEntry(entry)), formatTraceEntry(entry, times));
     cursor = page.nextCursor;
     if (page.items.length < TRACE_PAGE_ITEMS) await pause(systemClock, POLL_INTERVAL_MS, stop);
   }
@@ -141,5 +154,8 @@ async function trace(
 
 const ARROWS = { inbound: '→', outbound: '←', internal: '·' } as const;
 
-const formatTraceEntry = ({ time, clientId, direction, message, payload }: TraceEntry): string =>
-  `${timeOf(time)}  ${clientId || '(no client id)'} ${ARROWS[direction]} ${message}${payload === undefined ? '' : `: ${payloadText(payload)}`}`;
+const formatTraceEntry = (
+  { time, clientId, direction, message, payload }: TraceEntry,
+  { timeOfDay }: TimeFormats,
+): string =>
+  `${timeOfDay(time)}  ${clientId || '(no client id)'} ${ARROWS[direction]} ${message}${payload === undefined ? '' : `: ${payloadText(payload)}`}`;

@@ -22,12 +22,12 @@ export const retainedCommands: readonly AdminCommand[] = [
     },
   }),
   serverCommand({
-    typed: 'retained remove <filter>',
+    typed: 'retained delete <filter>',
     about: 'remove the matching retained messages; without a terminal, --yes or --confirm, only count them',
     args: { filter: { type: 'string', demandOption: true, describe: "a topic filter, such as 'garden/#'" } },
     flags: { ...PREVIEW_FLAGS, confirm: { type: 'number', describe: 'the expected number of messages' } },
     examples: [
-      { typed: "retained remove 'old/#' --confirm 412", does: 'remove the messages only if exactly 412 match' },
+      { typed: "retained delete 'old/#' --confirm 412", does: 'remove the messages only if exactly 412 match' },
     ],
     run: async ({ filter: topicFilter, confirm: expected, ...flags }, { client, result, asks, confirm }) => {
       const { deleteRetainedMessages } = await import('../operations/retained-messages.js');

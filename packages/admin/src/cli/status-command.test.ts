@@ -104,11 +104,11 @@ it('names in the first line the unreachable nodes, the start of the outage, and 
   };
   expect(first({ silentNodes: [] })).toBe('ready');
   expect(first({ silentNodes: [silent(3, 22, 2)] })).toBe(
-    'ready, with 1 problem: node 3 unreachable since 02:14 (4 min). If it is running, check its network; it rejoins automatically. Otherwise, start it, or replace it if its disk is lost; run `brokers forget 3` if node 3 will not return',
+    'ready, with 1 problem: node 3 unreachable since 02:14 (4 min). If it is running, check its network; it rejoins automatically. Otherwise, start it, or replace it if its disk is lost; run `nodes delete 3` if node 3 will not return',
   );
   const four = [silent(2, 21, 23), silent(3, 20, 9), silent(4, 1, 9), silent(5, 22, 2)];
   expect(first({ silentNodes: four })).toMatch(
-    /^ready, with 4 problems: node 2 unreachable since 2026-12-21 23:14 \(3 h\), node 3 unreachable since 2026-12-20 09:14 \(41 h\), node 4 unreachable since 2026-12-01 09:14 \(20 days\), 1 more \(`brokers list`\)\. Check the network of running nodes/,
+    /^ready, with 4 problems: node 2 unreachable since 2026-12-21 23:14 \(3 h\), node 3 unreachable since 2026-12-20 09:14 \(41 h\), node 4 unreachable since 2026-12-01 09:14 \(20 days\), 1 more \(`nodes list`\)\. Check the network of running nodes/,
   );
 });
 

@@ -136,12 +136,12 @@ function unreachableRows(silentNodes: NonNullable<ServerStatus['silentNodes']>, 
   const first = silentNodes[0]?.node;
   const named = silentNodes.slice(0, NAMED_MAX).map((unreachable) => describeUnreachable(unreachable, nowMs));
   const more = silentNodes.length - named.length;
-  const who = [...named, ...(more > 0 ? [`${more} more (\`brokers list\`)`] : [])].join(', ');
+  const who = [...named, ...(more > 0 ? [`${more} more (\`nodes list\`)`] : [])].join(', ');
   const advice =
     silentNodes.length === 1
       ? 'If it is running, check its network; it rejoins automatically. Otherwise, start it, or replace it if its disk is lost'
       : 'Check the network of running nodes; they rejoin automatically. Start stopped nodes, and replace those whose disks are lost';
-  return { who, todo: `${advice}; run \`brokers forget ${first}\` if node ${first} will not return` };
+  return { who, todo: `${advice}; run \`nodes delete ${first}\` if node ${first} will not return` };
 }
 
 const ON_STANDBY = 'standing by: ';

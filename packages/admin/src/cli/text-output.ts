@@ -15,8 +15,32 @@ export function columns(rows: readonly (readonly string[])[]): string[] {
   );
 }
 
-/** Formats an RFC 3339 time in the local time zone. */
-export const timeOf = (time: string): string => new Date(time).toLocaleTimeString('en-GB');
+type Cell = string | number | undefined;
 
-export const eventLine = ({ firstOccurredAt, message }: BrokerEvent): string =>
-  `${timeOf(firstOccurredAt)}  ${message}`;
+/** Formats the result of a `list` command. A table without rows has no lines. */
+export const table = (headings: readonly string[], rows: readonly (readonly Cell[])[]): string[] =>
+  rows.length === 0 ? [] : columns([headings, ...rows.map((row) => row.map((cell) => String(cell ?? '') || '-'))]);
+
+/** Formats the result of a `show` command, without the fields that have no value. */
+export const fields = (title: string, rows: readonly (readonly [name: string, value: Cell])[]): string[] => [
+  title,
+  ...columns(rows.flatMap(([name, value]) => (value === undefined ? [] : [[`  ${name}`, String(value)]]))),
+];
+
+/** The time format of all commands: RFC 3339 in UTC, as in the log. Every flag that takes a time accepts it. */
+export const timeText = (time: string): string => time.replace(/\.\d+Z$/, 'Z');
+
+/** How a command prints a time of the API. */
+export type TimeFormats = Readonly<Record<'timeOfDay' | 'dateAndTime' | 'timestamp', (time: string) => string>>;
+
+export const TERMINAL_TIMES: TimeFormats = { timeOfDay: timeText, dateAndTime: timeText, timestamp: timeText };
+
+/** Scripts may parse the piped output of released commands, so it keeps its formats. */
+export const PIPED_TIMES: TimeFormats = {
+  timeOfDay: (time) => new Date(time).toLocaleTimeString('en-GB'),
+  dateAndTime: (time) => new Date(time).toLocaleString('en-GB'),
+  timestamp: (time) => time,
+};
+
+export const eventLines = (newestFirst: readonly BrokerEvent[], { timeOfDay }: TimeFormats): string[] =>
+  newestFirst.toReversed().map(({ firstOccurredAt, message }) => `${timeOfDay(firstOccurredAt)}  ${message}`);

@@ -7,7 +7,7 @@ import type { ApiToken } from '../api-schemas/v2/index.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { asLine } from './node-commands.js';
-import { columns } from './text-output.js';
+import { columns, timeText } from './text-output.js';
 
 const NAME_ARG = { name: { type: 'string', demandOption: true, describe: 'the name of the token' } } as const;
 const LIFETIME_MS_MAX = 100 * 365 * 86_400_000;
@@ -16,7 +16,7 @@ const operations = () => import('../operations/tokens.js');
 
 export const tokenCommands: readonly AdminCommand[] = [
   serverCommand({
-    typed: 'tokens create <name>',
+    typed: 'tokens add <name>',
     about: 'create an API token, and print its secret once',
     args: NAME_ARG,
     flags: {
@@ -31,7 +31,7 @@ export const tokenCommands: readonly AdminCommand[] = [
         describe: 'a duration such as 12h or 90d, or a time such as 2030-01-31T00:00:00Z; never if omitted',
       },
     },
-    examples: [{ typed: 'tokens create deploy --role admin --expires 90d', does: 'print a token for 90 days' }],
+    examples: [{ typed: 'tokens add deploy --role admin --expires 90d', does: 'print a token for 90 days' }],
     run: async ({ name, role, expires }, { client, result, remark }) => {
       const expiresAt = expires === undefined ? undefined : expiryOf(expires);
       const output = await client.call((await operations()).createToken, { name, role, expiresAt });
@@ -51,11 +51,11 @@ export const tokenCommands: readonly AdminCommand[] = [
     },
   }),
   serverCommand({
-    typed: 'tokens revoke <name>',
+    typed: 'tokens delete <name>',
     about: 'revoke an API token on all nodes',
     args: NAME_ARG,
     flags: PREVIEW_FLAGS,
-    examples: [{ typed: 'tokens revoke deploy', does: 'also closes its event streams' }],
+    examples: [{ typed: 'tokens delete deploy', does: 'also closes its event streams' }],
     run: async ({ name }, { client, report }) =>
       report(await client.call((await operations()).revokeToken, { id: name }), asLine),
   }),
@@ -69,12 +69,10 @@ function expiryOf(given: string): string {
   throw new RuntimeError('USAGE', `--expires "${given}" is neither a duration, such as 90d, nor an RFC 3339 time`);
 }
 
-const inSeconds = (time: string): string => time.replace(/\.\d+Z$/, 'Z');
-
 const cellsOf = ({ name, role, createdAt, createdBy, expiresAt, expired }: ApiToken): string[] => [
   name,
   role,
-  expiresAt === undefined ? 'never' : `${inSeconds(expiresAt)}${expired ? ' (expired)' : ''}`,
-  inSeconds(createdAt),
+  expiresAt === undefined ? 'never' : `${timeText(expiresAt)}${expired ? ' (expired)' : ''}`,
+  timeText(createdAt),
   createdBy,
 ];

@@ -36,7 +36,7 @@ interface Request {
 
 /** All commands with one token share its rate limit, so a script can exceed it. */
 const RATE_LIMIT_RETRIES = 5;
-const TOKEN_HINT = 'Give an API token with --token-file, --token or ROBUSTMQ_TOKEN; `tokens create` makes one.';
+const TOKEN_HINT = 'Give an API token with --token-file, --token or ROBUSTMQ_TOKEN; `tokens add` makes one.';
 
 /** Errors: USAGE; CONFIG_UNREADABLE. */
 export function httpTransport(options: HttpOptions, warn: (line: string) => unknown): Transport {

@@ -59,7 +59,7 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
     const identity = await throttle.attempt(safeAddress(request), account, () => logins().identityOfToken(token));
     if (identity !== undefined) return identity;
     throw new OperationError('INVALID_CREDENTIALS', 'The API token is unknown, revoked or expired.', {
-      hint: 'Create a token on any node: robust-server tokens create NAME --role view',
+      hint: 'Create a token on any node: robust-server tokens add NAME --role view',
       headers: { 'www-authenticate': 'Bearer realm="RobustMQ", error="invalid_token"' },
     });
   };

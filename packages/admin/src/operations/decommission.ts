@@ -88,7 +88,7 @@ async function planDecommission(request: RemovalRequest, context: Context<'metad
   const isMarked = (await readDecommission(await context.meta(), node)) !== undefined;
   if (!isKnown && !isMarked)
     throw notFound(
-      `Node ${node} not found; see \`brokers list\`.`,
+      `Node ${node} not found; see \`nodes list\`.`,
       'A stopped broker that stores nothing has already left.',
     );
   const running = registered.find((one) => one.nodeId === node);

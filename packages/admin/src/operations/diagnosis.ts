@@ -261,7 +261,7 @@ function permissionChecks(
 /** `ban` is `KIND VALUE: REASON`. The value is taken from the request, because it may contain a colon. */
 function banAdvice(ban: string, { client = '', user = '' }: DiagnosisRequest): Recommendation {
   const target = ban.startsWith('user ') ? `user ${shellQuoted(user)}` : `client ${shellQuoted(client)}`;
-  return { message: 'Remove the ban.', command: `robust-server bans remove ${target}` };
+  return { message: 'Remove the ban.', command: `robust-server bans delete ${target}` };
 }
 
 function permissionAdvice(
@@ -276,12 +276,12 @@ function permissionAdvice(
   return [
     {
       message: 'Review the stored rules, which follow those of mqtt.acl.rules. The first matching rule applies.',
-      command: 'robust-server acl list',
+      command: 'robust-server acls list',
     },
     {
       message:
         'Add an allow rule before the rule that denies it: in mqtt.acl.rules if that rule is there, or else with a command.',
-      command: `robust-server acl set ${shellQuoted(`00-${client}`)} ${shellQuoted(allowRuleFor(client, action, topic))}`,
+      command: `robust-server acls add ${shellQuoted(`00-${client}`)} ${shellQuoted(allowRuleFor(client, action, topic))}`,
     },
   ];
 }

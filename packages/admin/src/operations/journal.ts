@@ -106,7 +106,7 @@ function planDrain(node: number, nodes: readonly JournalNodeUsage[]): JournalDra
   const until = 'when `journal nodes` reports that nothing is left, or that all its data is replicated elsewhere';
   const message =
     standing === 'gone'
-      ? `Node ${node} is offline: its data is being replicated to other nodes. Run \`journal forget ${node}\` ${until}.`
+      ? `Node ${node} is offline: its data is being replicated to other nodes. Run \`nodes delete ${node}\` ${until}.`
       : `Node ${node} is draining. Stop it ${until}.`;
   return { message };
 }
@@ -152,7 +152,7 @@ export const removeJournalNode = defineOperation({
         forced.length === 0 &&
         'Empty its journal directory before you restart it: the cluster no longer uses that data.',
       context.config().meta.backend === 'embedded' &&
-        `If node ${node} is still a metadata member, it still counts toward the quorum: remove it with \`members remove ${node}\`.`,
+        `If node ${node} is still a metadata member, it still counts toward the quorum: remove it with \`nodes delete ${node}\`.`,
     ];
     return { message: `Node ${node} is no longer on the list.`, warnings: warnings.filter((one) => one !== false) };
   },
@@ -168,7 +168,7 @@ async function planRemoval(request: RemovalRequest, context: Context<'metadata'>
   const warnings = await previewRemoval(request, context);
   if (isSpare || request.force) return { segments, warnings };
   throw unsafe(
-    `Node ${node} still holds replicas; run \`decommission ${node}\`, which moves them first.`,
+    `Node ${node} still holds replicas; run \`nodes delete ${node}\`, which moves them first.`,
     undefined,
     'temporary',
   );

@@ -190,7 +190,7 @@ async function planRemoval({ nodeId: id }: RemovalRequest, context: Context<'met
       `Node ${id} has the only replica of ${plural(journal.alone, 'shard')}. Those messages are unavailable until it runs again without the meta role: keep its data directory.`,
     );
   else if (journal !== undefined && journal.mode === 'serves')
-    warnings.push(`Node ${id} is still a journal node. To finish its removal, run \`decommission ${id}\`.`);
+    warnings.push(`Node ${id} is still a journal node. To finish its removal, run \`nodes delete ${id}\`.`);
   return { member, warnings };
 }
 

@@ -88,6 +88,6 @@ async function planRemoval(request: RemovalRequest, context: Context<'metadata'>
   const meta = await context.meta();
   const journal = (await listJournalNodes(meta)).find((one) => one.node === node);
   if (!member && !journal && !(await isTrackedNode(meta, node)))
-    throw notFound(`Node ${node} not found; see \`brokers list\`.`);
+    throw notFound(`Node ${node} not found; see \`nodes list\`.`);
   return { leader: member && membership?.leader, journal, warnings: await previewRemoval(request, context) };
 }

@@ -129,7 +129,7 @@ export const forgetNode = defineOperation({
     if (await untrackNode(meta, node)) return { message: `Node ${node} is no longer on the list.` };
     if (await clearDecommission(meta, node))
       return { message: `Node ${node} was decommissioned. A node without the meta role can use its id again.` };
-    throw notFound(`Node ${node} is not listed as unreachable; see \`brokers list\`.`);
+    throw notFound(`Node ${node} is not listed as unreachable; see \`nodes list\`.`);
   },
   audit: (input) => `forgot the unreachable node ${input.nodeId}`,
 });

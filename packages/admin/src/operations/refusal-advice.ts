@@ -19,18 +19,18 @@ export function adviceForCause(
     session_owner: {
       message:
         'Give the client an id of its own. To release this id, delete the session of its owner, with its queued messages.',
-      command: `robust-server clients forget ${names.client}`,
+      command: `robust-server clients delete ${names.client}`,
     },
     will: {
       message: 'Correct the will of the client, or allow it to publish to that topic.',
-      command: 'robust-server acl list',
+      command: 'robust-server acls list',
     },
     banned: { message: 'Check for a ban of its user or address.', command: 'robust-server bans list' },
     connections: { message: 'Raise mqtt.limits.max_connections and the open files limit, or add a node.' },
     listener_connections: { message: 'Raise max_connections of that listener in mqtt.listeners.' },
     connect_rate: { message: 'Raise mqtt.limits.connects_per_second, or make the client retry.' },
     address_connect_rate: { message: 'Raise mqtt.limits.connects_per_second_per_address, or make the client retry.' },
-    sessions: { message: 'Raise mqtt.limits.max_sessions, or delete unused sessions with `clients forget`.' },
+    sessions: { message: 'Raise mqtt.limits.max_sessions, or delete unused sessions with `clients delete`.' },
     memory: {
       message: 'Give the node with the memory alarm more memory, or delete unused sessions and retained messages.',
       command: status,

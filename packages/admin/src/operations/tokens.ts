@@ -83,7 +83,7 @@ export const tokensCreatedBy = async (caller: string, { meta, clock }: Context<'
 export const remainingTokensWarning = (
   creator: string,
   tokens: readonly string[],
-  remedy = 'To revoke one, run `tokens revoke NAME`',
+  remedy = 'To revoke one, run `tokens delete NAME`',
 ): string | undefined =>
   tokens.length === 0
     ? undefined

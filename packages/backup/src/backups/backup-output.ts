@@ -31,7 +31,7 @@ export function formatContent({ sessions, messages, retained, users, rules }: Ba
   ].join(', ');
 }
 
-/** The output of `backup create`. */
+/** The output of `backups add`. */
 export function formatResult(result: BackupResult, tookMs: number): string[] {
   const { manifest, counts, sizeBytes, newBytes, notIncluded, deleted, warnings } = result;
   return [

@@ -84,7 +84,7 @@ export async function openBackup(store: BackupStore, name?: string): Promise<Man
   if (hidden)
     throw new RuntimeError('BACKUP_REFUSED', `${hidden.advice}. For another backup, pass its manifest to --from`);
   if (!names.includes(chosen))
-    throw new RuntimeError('BACKUP_REFUSED', `${store.location} has no backup ${chosen}. See \`backup list\``);
+    throw new RuntimeError('BACKUP_REFUSED', `${store.location} has no backup ${chosen}. See \`backups list\``);
   const { manifest, problem } = await inspect(store, chosen, sizes);
   if (problem || !manifest) throw problem;
   return manifest;
@@ -108,10 +108,10 @@ export async function noBackup(store: BackupStore, entries: readonly StoreEntry[
   const sizes = sizesOf(entries);
   const writers = entries.flatMap(({ name }) => writerOf(name) ?? []);
   const finished = writers.find((writer) => sizes.has(snapshotOf(writer)) && !sizes.has(markerOf(writer)));
-  let why = 'specify the location that was passed to `backup create --to`, and unpack an archive first';
+  let why = 'specify the location that was passed to `backups add --to`, and unpack an archive first';
   if (finished !== undefined)
     why = `it has files but no manifest. If ${finished}.json was moved or renamed, put it back`;
-  else if (writers.length > 0) why = 'it has files but no manifest, so `backup create` did not finish';
+  else if (writers.length > 0) why = 'it has files but no manifest, so `backups add` did not finish';
   return new RuntimeError('BACKUP_REFUSED', `${store.location} contains no backup: ${why}`);
 }
 

@@ -1,4 +1,4 @@
-// The commands that read a backup: `backup list`, `backup check` and `restore --from`. None needs a running cluster.
+// The commands that read a backup: `backups list`, `backups check` and `restore --from`. None needs a running cluster.
 
 import { snapshotChanges } from '@robustmq/meta-raft';
 import { EXIT_CODES, type ExitCode, type LoadedConfig, printConfig, RuntimeError } from '@robustmq/node-runtime';
@@ -104,7 +104,7 @@ function rowOf({ name, manifest, problem }: ListedBackup) {
   const createdAt = new Date(createdMs ?? (timeOfBackupName(name) || 0)).toISOString();
   const clusterId = clusterIdOf(name);
   const row = { name, cluster, clusterId, createdAt, version, counts, sizeBytes: bytes, problem: problem?.message };
-  return { ...row, createdMs, bytes }; // `backup list --json` also has these aliases
+  return { ...row, createdMs, bytes }; // `backups list --json` also has these aliases
 }
 
 function formatRow({ name, counts, sizeBytes = 0, problem }: ListedRow): string {

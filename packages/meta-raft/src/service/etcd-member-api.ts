@@ -169,7 +169,7 @@ function holderOf(context: ServiceContext, address: string): NodeId | undefined 
 }
 
 function addressTaken(address: string, holder: NodeId): MetaError {
-  const todo = `If that node is lost, remove it first with \`members remove ${holder}\`, and try again. If not, choose another address.`;
+  const todo = `If that node is lost, remove it first with \`nodes delete ${holder}\`, and try again. If not, choose another address.`;
   return new MetaError('MEMBER_EXISTS', `${address} is the address of node ${holder}. ${todo}`);
 }
 

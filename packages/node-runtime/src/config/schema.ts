@@ -206,7 +206,7 @@ const backup = z
     }),
     pace: setting(
       z.number().min(0.01).max(1).prefault(0.25),
-      'The fraction of time that `backup create` spends reading messages from the servers. It pauses for the rest, to limit its load. With 1 it never pauses.',
+      'The fraction of time that `backups add` spends reading messages from the servers. It pauses for the rest, to limit its load. With 1 it never pauses.',
     ),
     max_age_ms: setting(
       z

@@ -19,7 +19,7 @@ import { writeJsonFile } from './atomic-json-write.js';
 const FILE = 'server.json';
 
 export const EMBEDDED_ADVICE =
-  'it is embedded in an application, and serves only commands for the metadata and the journal, such as `members list` and `backup create`. In the application, use broker.health() for the status, broker.admin.clients() for the clients, and broker.admin.shareGroups for the queues';
+  'it is embedded in an application, and serves only commands for the metadata and the journal, such as `members list` and `backups add`. In the application, use broker.health() for the status, broker.admin.clients() for the clients, and broker.admin.shareGroups for the queues';
 
 export interface RunningServer {
   readonly pid: number;

@@ -62,7 +62,7 @@ function checkDeparture(topology: ClusterTopology, node: number, kind: Departure
   const reason = `Without node ${node}, ${outages.map(describeOutage).join(', and ')}.`;
   const offline = topology.nodes.filter((one) => !one.isOnline).map(({ id }) => id);
   if (!isOnline) {
-    const advice = `Start ${offline.map((id) => `node ${id}`).join(' or ')} if its disk is intact, and then run \`decommission ${node}\`.`;
+    const advice = `Start ${offline.map((id) => `node ${id}`).join(' or ')} if its disk is intact, and then run \`nodes delete ${node}\`.`;
     return { needs: 'nodes', reason, advice };
   }
   const lasting = outagesIn(caughtUp(withAllNodes(own)));

@@ -49,7 +49,7 @@ export class BrokerDrain implements AsyncDisposable {
     if (!this.#broker.hasAvailablePeer) throw new RuntimeError('USAGE', 'no other node can accept its clients');
     const times = { delayMs: delay * 1000, durationMs: drainSeconds * 1000, serverReference };
     if (order.kind === 'drain') {
-      health.standBy(`drained: other nodes serve its clients until \`brokers serve ${config.node_id}\``);
+      health.standBy(`drained: other nodes serve its clients until \`nodes resume ${config.node_id}\``);
       this.#isDrained = true;
       this.#drained.abort();
       this.#drained = new AbortController();
@@ -77,7 +77,7 @@ export class BrokerDrain implements AsyncDisposable {
       alone = 0;
       try {
         await this.#serve();
-        const again = `\`brokers drain ${config.node_id}\``;
+        const again = `\`nodes drain ${config.node_id}\``;
         log.warn(`no other node accepts clients, so this node accepts them again. To drain it again: ${again}`);
       } catch (error) {
         log.error(`no other node accepts clients, and this node cannot resume: ${errorMessage(error)}; retrying`);
