@@ -36,9 +36,10 @@ const SECTIONS = {
   backup: 30,
   silence: 20,
   million: 15,
+  backlog: 45,
 };
 /** Slow sections that run only when they are named. */
-const ON_REQUEST = ['backup', 'silence', 'million'];
+const ON_REQUEST = ['backlog', 'backup', 'silence', 'million'];
 const ROUNDS = 5;
 /** The fewest rounds whose median excludes an outlier. */
 const PUBLISHED_ROUNDS_MIN = 3;

@@ -97,6 +97,8 @@ export class LevelTrimming {
       }
       if (unneeded.length > 0) await this.#delete(shard, unneeded);
     };
+    // This flushes the write buffer. A record that is flushed together with its deletion would escape the compaction.
+    if (bounds.length > 0) await this.#database.compact(recordRange(shard.number, examinedTo, examinedTo));
     while (next < examinedTo) await this.#queue.runExclusive(step);
     if (!isActive()) return;
     shard.sizeDelay?.onReclaimed(examinedTo, keptBytes - (shard.config.retentionBytes ?? Number.POSITIVE_INFINITY));
