@@ -5,6 +5,7 @@ export { installPlugins } from './aedes/plugin-chaining.js';
 export { currentPlugin, passedErrors, runAsPlugin } from './aedes/plugin-context.js';
 export { BROKER_VERSION } from './broker-version.js';
 export type { GivenStores } from './default-stores.js';
+export { resolveEngineOptions } from './engine-api/engine-options.js';
 export { type Deletion, DeletionStore } from './losses/deletion-store.js';
 export { type BrokerSettings, CHANGEABLE_SETTINGS, optionsFromSettings } from './options-from-settings.js';
 export { type ResolvedCreateOptions, resolveCreateOptions } from './resolve-create-options.js';

@@ -60,7 +60,11 @@ it('a pod waits for full replication before it stops, and still has time to shut
 it('the server accepts the rendered settings', async () => {
   const example = blocksIn(repositoryRoot, PAGE).find(({ language }) => language === 'yaml')?.text;
   const single = 'nodeIds: [1]\nfounders: [1]\nsettings: { meta: { disk_reserve_bytes: 100000000 } }';
-  for (const values of [example, single]) {
+  const tables = `settings:
+  start: { deadline: 5m }
+  queues: { workers: { filter: "jobs/#", max_deliveries: 5, retry_delay: "off" } }
+  streams: { sensors: { filter: "sensors/#", retention: 30d, max_size: 50GiB } }`;
+  for (const values of [example, single, tables]) {
     const file = join(directory, 'settings.toml');
     await writeFile(file, renderChart(values).settings.data['robustmq-0.toml'] ?? '');
     const env = { ROBUSTMQ_GRPC__SECRET: 'a long random text' };

@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { checkComments, type HasFile } from './comments.js';
+import { earlierSettingsCheck, messagesOf } from './earlier-settings.js';
 import { checkEnvironment } from './environment.js';
 import type { Finding } from './finding.js';
 import { checkMarkdown } from './markdown.js';
@@ -14,20 +15,33 @@ export function checkRepository(root: string): Finding[] {
   const paths = trackedFiles(root);
   const hasFile = endingsOf(paths);
   const sources = paths.filter((path) => /\.tsx?$/.test(path) && !/\/gen\/|\.d\.ts$/.test(path));
+  const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+  const checkSettings = earlierSettingsCheck(read('config/robust-server.schema.json'));
   const members = new Set<string>();
   // One file at a time, so that its syntax tree is freed before the next is parsed.
   const inSources = sources.flatMap((path) => {
     const file = SourceFile.read(root, path);
     if (!file.isTest) for (const [member] of file.text.matchAll(/#[a-z]\w*/g)) members.add(member);
-    return [...checkEnvironment(file), ...checkStatements(file), ...checkComments(file, hasFile)];
+    return [
+      ...checkEnvironment(file),
+      ...checkStatements(file),
+      ...checkComments(file, hasFile),
+      ...messagesOf(file).flatMap(checkSettings),
+    ];
   });
   const documents = paths.filter(
     (path) => path.endsWith('.md') && !/CHANGELOG|^\.changeset\/|^docs\/reference\/api\/|api-report/.test(path),
   );
+  const samples = paths.filter((path) => /^(config|docker|examples|packaging)\/(?!.*\.(md|schema\.json)$)/.test(path));
   return [
     ...inSources,
+    ...[...documents, ...samples].flatMap((path) =>
+      read(path)
+        .split('\n')
+        .flatMap((text, n) => checkSettings({ path, line: n + 1, text })),
+    ),
     ...documents.flatMap((path) =>
-      checkMarkdown(path, readFileSync(join(root, path), 'utf8'), {
+      checkMarkdown(path, read(path), {
         leadsTo: (target) => existsSync(join(root, dirname(path), target)),
         hasFile,
         hasMember: (name) => members.has(name),

@@ -49,14 +49,14 @@ export const DROPS: Readonly<Record<string, string>> = {
 /** Advice for a client that loses messages, by the labels of `DROPS`. */
 export const DROP_ADVICE: Readonly<Record<string, Recommendation[]>> = {
   congested: [
-    { message: 'Make the client read faster, or subscribe at QoS 1. For bursts, raise mqtt.limits.max_burst_bytes.' },
+    { message: 'Make the client read faster, or subscribe at QoS 1. For bursts, raise mqtt.limits.max_burst_size.' },
   ],
   queueFull: [
     {
       message:
         'Make the client read faster, or use a persistent session, whose messages are queued on disk instead of in memory.',
     },
-    { message: 'If the queue is too small, raise mqtt.limits.max_queued_messages and max_queued_bytes.' },
+    { message: 'If the queue is too small, raise mqtt.limits.max_queued_messages and max_queued_size.' },
   ],
   tooLarge: [
     { message: 'Raise the Maximum Packet Size that the client sends in CONNECT, or publish smaller messages.' },

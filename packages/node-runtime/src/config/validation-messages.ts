@@ -11,7 +11,9 @@ export function explainIssue(issue: Issue, key: string, origin: string | undefin
 }
 
 function describeIssue(issue: Issue, path: readonly string[]): string {
-  const given = quoteInput(issue.input, path) + unitHint(issue.input, path);
+  const word = settingAt(path)?.word;
+  const given =
+    (word === undefined ? '' : `, or "${word}"`) + quoteInput(issue.input, path) + unitHint(issue.input, path);
   switch (issue.code) {
     case 'invalid_type':
       if (issue.input === undefined) return 'is required';
