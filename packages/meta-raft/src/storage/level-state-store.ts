@@ -50,11 +50,11 @@ const SYNCED: { readonly sync: true } = Object.defineProperty({ sync: true }, 's
 const PENDING_BYTES_MAX = 16 * MiB;
 /**
  * A batch is written when it reaches this size, or when the delay below has passed since its first change. The log has
- * all changes, so the delay costs only a second of replay at startup. The delay saves fsyncs that would compete with
- * those of the log. It also keeps short-lived records, such as settled requests, from being written at all.
+ * all changes, so the delay costs only the replay of one batch after a crash. It saves fsyncs that would wear the disk.
+ * It also keeps short-lived records, such as settled requests, from being written at all.
  */
 const BATCH_BYTES = MiB;
-const BATCH_DELAY_MS = 1000;
+const BATCH_DELAY_MS = 60_000;
 /** The per-record overhead in the pending byte count. */
 const RECORD_OVERHEAD_BYTES = 64;
 

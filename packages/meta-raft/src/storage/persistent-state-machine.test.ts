@@ -321,13 +321,13 @@ describe('MetaStateMachine', () => {
     }
   });
 
-  it('writes a batch after a second, without short-lived records', async () => {
+  it('writes a batch after a minute, without short-lived records', async () => {
     const db = await openMemoryDatabase();
     const machine = await MetaStateMachine.open(db, clock);
     const keys = async () => (await db.iterator({ lt: 'current' }).nextv(100)).map(([key]) => key);
     await machine.apply({ entries: entries([put('a', '1'), put('b', '2')]), membership });
     await machine.apply({ entries: entries([{ kind: 'compact', revision: 3 }, put('a', '3')], 3), membership });
-    await clock.advanceAndSettle(999);
+    await clock.advanceAndSettle(59_999);
     expect(await keys()).toEqual([]);
     await clock.advanceAndSettle(1);
     expect((await keys()).filter((key) => key.includes('/v/')).length).toBe(3);

@@ -79,6 +79,7 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
     RetainedStore.open({
       options: { tenant, retainedMessagesMax, retainedBytesMax, retainedAgeSecondsMax, presence: options.presence },
       uptime,
+      hasPeers: () => cluster.listed.length > 1,
       storage,
       clock,
       logger,

@@ -194,6 +194,7 @@ function peerHandlers(engine: StartupComponents): PeerHandlers {
     onActivityFrame: (content, from) => silence.onFrame(content, from),
     onChange: () => {
       silence.onBrokersChanged();
+      retained.onBrokersChanged();
       engine.presence.onBrokersChanged();
       groups.onBrokersChanged();
       adoption.check();

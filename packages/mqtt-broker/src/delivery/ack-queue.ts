@@ -25,6 +25,8 @@ export class AckQueue implements OrderedAcks {
   waitingQoS1 = 0;
   /** Number of QoS 0 messages queued after other messages. They get no ack, but must not be overtaken. */
   waitingQoS0 = 0;
+  /** Number of QoS 0 messages whose write to the retained shard is pending. They delay no other message. */
+  retainingQoS0 = 0;
   /** The wall-clock time at which a message of this connection was last appended. */
   lastAppendMs = 0;
   /**
@@ -53,6 +55,13 @@ export class AckQueue implements OrderedAcks {
   /** True if neither an ack nor a QoS 0 message is queued. */
   get isClear(): boolean {
     return this.#waiting === undefined && this.waitingQoS0 === 0;
+  }
+
+  /** Counts a write in `retainingQoS0` until it succeeds or fails. */
+  countRetaining(written: Promise<void>): void {
+    this.retainingQoS0++;
+    const onSettled = () => this.retainingQoS0--;
+    written.then(onSettled, onSettled);
   }
 
   /**

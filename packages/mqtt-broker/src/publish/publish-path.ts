@@ -13,8 +13,8 @@
 //   - Messages from one publisher to one topic are delivered in arrival order. A message that needs no storage
 //     therefore waits until earlier messages are stored. The protocol requires no order across QoS levels
 //     [MQTT-4.6.0-6], but clients rely on it.
-//   - A publisher that uses only QoS 0 never waits for storage, except for retained messages. Retained messages are
-//     delivered in one order across all publishers, so that subscribers end up with the value that is retained.
+//   - A publisher that uses only QoS 0 waits for storage only in a stream, or behind a retained message of the same
+//     topic. Those are delivered in one order, so that subscribers end up with the value that is retained.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -62,6 +62,7 @@ import { feedHintsFor } from './feed-hints.js';
 import { PendingPublish } from './pending-publish.js';
 import { PublishAckTracker } from './publish-ack-tracker.js';
 import { birthCertificateOf } from './sparkplug-birth-certificate.js';
+import { UndispatchedMessages } from './undispatched-messages.js';
 
 export interface PublishPathDeps {
   readonly clock: Clock;
@@ -110,6 +111,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   readonly acks: AckLatency;
   readonly gate = new AppendGate();
   readonly #deps: PublishPathDeps;
+  readonly #undispatched = new UndispatchedMessages();
   readonly #commitDelay: CommitDelay;
   readonly #follower: OrderedLogDispatcher;
   /** Failed appends, counted by error code. */
@@ -223,11 +225,12 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     { message, match, audience }: Matched,
     order?: 'after will',
   ): void {
-    const mustFollow = order !== undefined || packet.retain || !link.acks.isClear;
+    const mustFollow = order !== undefined || (packet.retain && packet.qos > 0) || !link.acks.isClear;
     if (packet.qos === 0) {
       link.acks.waitingQoS0++; // until settled, possibly at once
       this.#publish(new PendingPublish(message, { acks: link.acks }), { match, mustFollow });
-      this.#applyBackpressure(link, audience, packet); // streams also store QoS 0
+      if (link.acks.waitingQoS0 > 0) this.#backlogOf(audience).holdIfFull(link); // streams also store QoS 0
+      if (link.acks.retainingQoS0 > 0) this.#deps.retained.backlog.holdIfFull(link);
       return;
     }
     const publication = new PendingPublish(message, {
@@ -328,7 +331,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       else if (liveTopics.isOn) liveTopics.count(message, dispatcher.audience(match));
       this.#publish(
         new PendingPublish(message, { waiter: { resolve, reject }, producerId: producer?.id }),
-        { match, mustFollow: true },
+        { match, mustFollow: message.qos > 0 || message.publisherId !== '' },
         producer,
       );
     });
@@ -349,7 +352,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
         const shard = this.#shardOf(dispatcher.audience(dispatcher.match(message.topicName)), message.publisherId);
         if (this.log.isBusy(shard)) return this.#enqueueAfterPending(shard, publication);
         this.settlement.begin(publication);
-        this.onReleased(publication);
+        this.#release(publication);
       };
       if (this.gate.isPaused) this.gate.hold(release);
       else release();
@@ -401,7 +404,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const isStored = this.#needsStorage(message.qos, audience) || needsDeduplication(publication);
     if (producer !== undefined && !isStored) this.#deliveredUnstored.add(producer);
     if (isStored) this.#store(publication, shard, producer);
-    else if (mustFollow && this.log.isBusy(shard))
+    else if ((mustFollow || this.#undispatched.precede(message)) && this.log.isBusy(shard))
       this.#enqueueAfterPending(shard, publication); // preserve the publisher's order
     else {
       if (!match.isEmpty || dispatcher.hasListeners()) this.#dispatch(publication, match, 'all');
@@ -426,6 +429,11 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       publication.answer = ReasonCode.quotaExceeded;
       return false;
     }
+    if (message.qos === 0 && publication.acks !== undefined) {
+      const written = isFull ? retained.removeOlder(message) : retained.storeLater(message);
+      if (written !== undefined) publication.acks.countRetaining(written);
+      return true;
+    }
     const isKept = isFull ? retained.removeOlder(message) : retained.store(message, () => this.onOverdue(publication));
     this.settlement.waitFor(publication, isKept);
     return true;
@@ -440,6 +448,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       message.qos === 2 && session?.lifetime === 'durable' ? { packetId, sessionEpoch: session.epoch } : undefined;
     const payload = encodeStoredMessage(message, origin);
     message.ownFrom(payload);
+    this.#undispatched.add(message);
     const delayMs = acks === undefined ? 0 : this.#commitDelay.next(acks, message.publishedAtMs);
     if (producer === undefined) this.log.enqueue(shard, { payload }, publication, delayMs);
     else this.log.enqueueOnce(producer.shard ?? shard, { payload }, { publication, producer });
@@ -448,6 +457,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   #enqueueAfterPending(shard: number, publication: PendingPublish): void {
     publication.message.own();
     this.settlement.begin(publication);
+    this.#undispatched.add(publication.message);
     this.log.enqueueAfterPending(shard, publication, publication.message.heldBytes);
   }
 
@@ -461,6 +471,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   // Called by the appender when a message is stored.
 
   onStored(publication: PendingPublish, shard: number, offset: number, dispatch: 'now' | 'later'): void {
+    this.#undispatched.remove(publication.message);
     assert(publication.at === undefined, 'a message must have only one position');
     const { message } = publication;
     const place = { shard, offset };
@@ -474,6 +485,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   onRepeated(publication: PendingPublish, shard: number, offset: number): void {
+    this.#undispatched.remove(publication.message);
     assert(publication.producerId !== undefined, 'only an idempotent append can be a duplicate');
     assert(publication.at === undefined, 'a message must have only one position');
     publication.at = { shard, offset };
@@ -489,6 +501,11 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
    * sessions that do not read the log.
    */
   onReleased(publication: PendingPublish): void {
+    this.#undispatched.remove(publication.message);
+    this.#release(publication);
+  }
+
+  #release(publication: PendingPublish): void {
     if (!isRefusedToo(publication)) {
       this.#dispatchLater(publication, publication.at === undefined ? 'all' : 'direct');
       this.#sendToBrokers(publication);
@@ -497,6 +514,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   onFailed(publication: PendingPublish, error: unknown): void {
+    this.#undispatched.remove(publication.message);
     assert(publication.at === undefined, 'a stored message must not fail');
     publication.failure = error; // takes precedence: it shows if the message may be stored
     if (publication.packetId !== 0 && publication.acks !== undefined)

@@ -19,6 +19,7 @@ afterEach(() => storage.close());
 /** Opens the store as a starting broker would. */
 const open = (own: ShardStorage = storage) =>
   RetainedStore.open({
+    hasPeers: () => false,
     uptime: { defers: () => false },
     storage: own,
     clock,

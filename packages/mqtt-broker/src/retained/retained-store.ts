@@ -5,7 +5,9 @@
 //
 // Invariants:
 //   - The trie changes only after the append is stored (compacted-shard-cache.ts), so subscribers see only state that
-//     survives a restart.
+//     survives a restart. The exception is storeLater(), which changes the trie at once.
+//   - A deferred change is newer than every record and pending write of its topic. It becomes an ordinary write before
+//     any other change of the topic, and when a peer joins, so it never overwrites a later change.
 //   - A subscription made after a publish sees its result. settled() waits for the pending writes; settledSoon() waits
 //     at most one second.
 //   - In a cluster, a subscriber also waits until the peers have stored their pending retained messages and the trie
@@ -37,6 +39,7 @@ import type { Message } from '../protocol/message.js';
 import type { QoS } from '../protocol/packets.js';
 import { isTight } from '../protocol/publish-frame.js';
 import type { Uptime } from '../uptime/uptime.js';
+import { DeferredChanges } from './deferred-changes.js';
 import { deleteOldest } from './evict-oldest-map-entry.js';
 import { ExpirySweep } from './expiry-sweep.js';
 import { type ExpiredRemoval, PendingTombstones } from './pending-tombstones.js';
@@ -65,6 +68,8 @@ interface StoreCallbacks extends Change {
   /** The promise that `resolve` and `reject` settle. */
   readonly done: Promise<void>;
   readonly onOverdue: (() => void) | undefined;
+  /** Whether the trie already has the change, so that it is not counted as pending. */
+  readonly isDeferred?: boolean;
 }
 
 /** The pending changes of one topic. */
@@ -86,6 +91,8 @@ export interface RetainedStoreDeps extends CompactedShardCacheDeps {
   };
   readonly limitReporter: LimitViolationReporter;
   readonly uptime: Pick<Uptime, 'defers'>;
+  /** Returns whether another broker is listed, and so may change a topic. */
+  readonly hasPeers: () => boolean;
   /** Stops the loading. */
   readonly signal?: AbortSignal;
 }
@@ -118,6 +125,7 @@ export class RetainedStore {
   readonly #changes = new Map<string, Changes>();
   /** Messages from peers that local subscribers have received, but that are not in the trie yet. */
   readonly #inTransit: UnappliedPeerRetained;
+  readonly #deferred: DeferredChanges<Change>;
   readonly #expired: PendingTombstones;
   /** Resolves when the peers have stored their pending retained messages. */
   #awaitPeerWrites = () => Promise.resolve();
@@ -138,13 +146,18 @@ export class RetainedStore {
       mirror: {
         onRecord: (record) => this.#onRecord(record),
         onPage: () => this.#expired.write(),
-        onStored: ({ topicName, resolve }) => {
-          this.#countOut(topicName);
+        onStored: ({ topicName, resolve, isDeferred }) => {
+          if (!isDeferred) this.#countOut(topicName);
           resolve();
         },
-        onFailed: (store, error) => this.#onFailed(store, error),
+        onFailed: (store, error) => (store.isDeferred ? store.reject(error) : this.#onFailed(store, error)),
         onOverdue: ({ onOverdue }) => onOverdue?.(),
       },
+    });
+    this.#deferred = new DeferredChanges(clock, (change) => {
+      const store = { ...storeCallbacksOf(change, undefined), isDeferred: true };
+      this.#shard.append(recordOf(change), store);
+      return store.done;
     });
     const onExpired = (expired: readonly StoredMessage[]) => this.expire(...expired);
     const expiryOf = (message: StoredMessage) => this.expiryOf(message);
@@ -272,6 +285,32 @@ export class RetainedStore {
   }
 
   /**
+   * Retains a message now, and stores it within seconds unless it is replaced. If the write cannot be deferred, returns
+   * the result of store().
+   */
+  storeLater(message: Message): Promise<void> | undefined {
+    if (this.#state === 'closed' || this.#deferred.isFull || this.#deps.hasPeers()) return this.store(message);
+    // If a pending QoS 1 or 2 write of the topic fails, #onFailed() needs the outcome of this one.
+    if (this.#changes.get(message.topicName)?.last.qos) return this.store(message);
+    const { topicName, publishedAtMs, qos, retained } = changeOf(message);
+    this.#repeats.delete(topicName);
+    this.#expired.forget(topicName);
+    if (retained === undefined) this.#removals.record(topicName, publishedAtMs);
+    this.#mirrorStored(topicName, retained);
+    this.#deferred.add({ topicName, publishedAtMs, qos, retained: this.#trie.get(topicName) }); // shares the trie's copy
+    return undefined;
+  }
+
+  onBrokersChanged(): void {
+    if (this.#deps.hasPeers()) for (const change of this.#deferred.takeAll()) this.#writeNow(change);
+  }
+
+  /** Turns a deferred change into an ordinary write. It has QoS 0, so a failure is reported to nobody. */
+  #writeNow(change: Change | undefined): void {
+    if (change !== undefined) this.#change(change).catch(() => {});
+  }
+
+  /**
    * Removes the topic's retained message. Called when a newer message is delivered but cannot be retained. Subscribers
    * would otherwise mistake the old message for the latest. Resolves when the removal is stored. [MQTT-3.3.1-7] of MQTT
    * 3.1.1, [MQTT-3.3.1-5] of MQTT 5
@@ -327,6 +366,7 @@ export class RetainedStore {
     for (;;) {
       await this.#mirrored();
       if (this.isChangedSince(topicName, sinceMs)) return;
+      this.#writeNow(this.#deferred.take(topicName));
       if (this.#changes.has(topicName)) {
         await this.settled(); // check again after the topic's pending writes
         continue;
@@ -392,6 +432,7 @@ export class RetainedStore {
       this.#sweep.expect(); // until then, the message is kept but not delivered
       return undefined;
     }
+    this.#writeNow(this.#deferred.take(topicName));
     // Use the expiry time rather than the current time, because a message published in between is newer.
     const removedAtMs = Math.min(this.expiryOf(message), this.#deps.clock.wallTime());
     this.#removals.record(topicName, removedAtMs);
@@ -416,8 +457,8 @@ export class RetainedStore {
    * full. Resolves with `some` if messages may be missing.
    */
   async settledSoon(): Promise<'all' | 'some'> {
-    if (!this.#shard.isShared && !this.#shard.isBusy) return 'all';
-    const isKnown = this.settled().then(() => this.#mirrored());
+    if (!this.#shard.isShared && this.#changes.size === 0) return 'all';
+    const isKnown = (this.#changes.size > 0 ? this.settled() : Promise.resolve()).then(() => this.#mirrored());
     const outcome = await waitAtMost(this.#deps.clock, SUBSCRIBERS_WAIT_MS, isKnown).catch(() => 'late');
     return outcome === 'done' ? 'all' : 'some';
   }
@@ -445,11 +486,12 @@ export class RetainedStore {
     }
   }
 
-  /** Stops removing expired messages and retrying appends, and resolves when no write is pending. */
+  /** Writes the deferred changes, stops removing expired messages and retrying appends, and resolves when no write is pending. */
   close(): Promise<void> {
     this.#state = 'closed';
     this.#sweep.close();
     this.#expired.close();
+    for (const change of this.#deferred.takeAll()) this.#writeNow(change);
     return this.#shard.stopRetriesAndDrain();
   }
 
@@ -465,6 +507,7 @@ export class RetainedStore {
 
   /** Returns whether subscribers may have received a newer message than the one in the trie. */
   isBeingReplaced(topicName: string): boolean {
+    if (this.#deferred.has(topicName)) return false;
     return this.#changes.has(topicName) || this.#inTransit.has(topicName);
   }
 
@@ -486,6 +529,7 @@ export class RetainedStore {
 
   /** Like `changedAtMs()`, but includes pending writes. */
   lastChangeMs(topicName: string): number | undefined {
+    if (this.#deferred.has(topicName)) return this.changedAtMs(topicName);
     return this.#changes.get(topicName)?.last.publishedAtMs ?? this.changedAtMs(topicName);
   }
 
@@ -519,6 +563,7 @@ export class RetainedStore {
   /** Resolves when the change is stored, or a later change of the topic has superseded it. */
   #change(change: Change, onOverdue?: () => void): Promise<void> {
     const { topicName } = change;
+    this.#writeNow(this.#deferred.take(topicName)); // also if it is replaced, because this write may fail
     const store = storeCallbacksOf(change, onOverdue);
     this.#repeats.delete(topicName);
     this.#expired.forget(topicName); // the tombstone would also delete this change
@@ -554,6 +599,7 @@ export class RetainedStore {
 
   #onRecord(record: KeyedRecord): void {
     const { key, payload } = record;
+    if (this.#deferred.has(key)) return;
     if (!this.#changes.has(key)) this.#repeats.delete(key); // a peer made the change
     if (payload.length === 0) this.#removals.record(key, timeOfRemoval(record));
     try {

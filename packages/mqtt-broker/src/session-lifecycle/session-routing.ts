@@ -81,7 +81,8 @@ export class SessionRouting {
   }
 
   #recordUnanswered(link: LinkToClient): void {
-    if (!link.acks.isClear) this.#deps.pendingWrites.add(link.session.clientId, this.#deps.writesSettled());
+    if (!link.acks.isClear || link.acks.retainingQoS0 > 0)
+      this.#deps.pendingWrites.add(link.session.clientId, this.#deps.writesSettled());
   }
 
   /**
