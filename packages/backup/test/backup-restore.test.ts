@@ -152,8 +152,8 @@ describe('a restore', () => {
     expect(differingSettings({ backup, here: printConfig(loaded) })).toEqual([
       '  node_id: 1 in the backup, 5 here',
       expect.stringMatching(/^ {2}data_path: /),
-      '  mqtt.topics.streams: [] in the backup, ["a a/#"] here',
       '  storage.redis.url: not set in the backup, "********" here',
+      '  streams.a.filter: not set in the backup, "a/#" here',
     ]);
   });
 

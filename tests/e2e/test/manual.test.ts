@@ -243,7 +243,7 @@ it('Silent topics: list, subscribe and forget', async () => {
 
 it('Work queues: a worker, its group and the dead letters', async () => {
   const page = 'docs/work-queues.md';
-  await writeSettings(await arrive('work-queues'), page, 'share_groups');
+  await writeSettings(await arrive('work-queues'), page, 'queues.workers');
   await run('exec robust-server start --config robust-server.toml').until(READY);
   await reader.type(page, 'mosquitto_pub');
   expect(await reader.type(page, 'robust-server groups list')).toMatch(/workers +jobs\/# +0 of 0 +1 /);

@@ -5,7 +5,6 @@
 
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { nearestKey } from '@robustmq/stdx/spelling-suggestion';
 import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import { RuntimeError } from '../errors.js';
 import { isLoopback, isWildcard } from './address.js';
@@ -13,9 +12,9 @@ import { type Environment, readEnvironment, settingOfVariable } from './environm
 import { withLocalSecret } from './local-secret.js';
 import { expandPaths } from './path-expansion.js';
 import { configSchema, ROLES, type Settings } from './schema.js';
-import { allSettings, isTable, namedAs, settingsOfKeysIn, valueAt } from './schema-key-tree.js';
+import { settingsOfKeysIn, valueAt } from './schema-key-tree.js';
 import type { Assignment, SettingForm } from './setting-assignment.js';
-import { existsInForm, isSetting, toDeclaredForm } from './setting-forms.js';
+import { toDeclaredForm } from './setting-forms.js';
 import {
   environmentAssignments,
   fileAssignments,
@@ -26,6 +25,7 @@ import {
 import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning } from './suspicious-value-warnings.js';
 import { publicName } from './units.js';
+import { unknownKeys } from './unknown-keys.js';
 import { explainIssue } from './validation-messages.js';
 
 /**
@@ -134,54 +134,6 @@ export function originOf(origins: ReadonlyMap<string, string>, path: readonly st
     if (origin !== undefined) return origin;
   }
   return undefined;
-}
-
-function unknownKeys(assignments: readonly Omit<Assignment, 'value'>[]): readonly string[] {
-  return assignments.flatMap(({ path, origin }) => {
-    if (isSetting(path)) return [];
-    const key = path.join('.');
-    if (isTable(path)) return [`${origin}: ${key} is a table of settings and cannot have a value`];
-    const suggestions = suggestKeys(path, candidatesFor(path));
-    const hint =
-      suggestions.length > 0 ? `did you mean ${suggestions.join(', or ')}?` : '`config print` lists all settings';
-    return [`${origin}: unknown setting ${key}; ${hint}`];
-  });
-}
-
-/** Returns the settings that an unknown key may mean. Those of named listeners and overrides need `listeners` in it. */
-function candidatesFor(path: readonly string[]): string[] {
-  const isInListener = path[1] === 'listeners' && path.length > 3;
-  return allSettings()
-    .filter((setting) => existsInForm(setting, 'current'))
-    .flatMap(({ path: own, reserved }) => {
-      const isSpecific = reserved !== undefined || (own[1] === 'listeners' && own[3] === 'auth');
-      if (isSpecific && (!isInListener || reserved?.includes(path[2] ?? ''))) return [];
-      return publicName(namedAs(own, path).join('.'));
-    });
-}
-
-/** The maximum number of suggestions for an unknown key. */
-const SUGGESTIONS_MAX = 3;
-/** Names that other servers use for their bind address. */
-const BIND_SYNONYMS = new Set(['port', 'host', 'address', 'listen', 'listener']);
-
-/**
- * Suggests settings for an unknown key. Prefers settings that contain all segments of the key in order. For example,
- * `tcp.bind` suggests only `mqtt.listeners.tcp.bind`. If there is no such setting, suggests the closest spelling.
- */
-function suggestKeys(path: readonly string[], keys: readonly string[]): readonly string[] {
-  const last = path.at(-1) ?? '';
-  const names = [...path.slice(0, -1), BIND_SYNONYMS.has(last) ? 'bind' : publicName(last)];
-  const found = keys.filter((key) => hasInOrder(key.split('.'), names));
-  if (found.length > 0) return found.slice(0, SUGGESTIONS_MAX);
-  const nearest = nearestKey(publicName(path.join('.')), keys);
-  return nearest === undefined ? [] : [nearest];
-}
-
-function hasInOrder(all: readonly string[], names: readonly string[]): boolean {
-  let at = 0;
-  for (const one of all) if (one === names[at]) at++;
-  return at === names.length && all.at(-1) === names.at(-1);
 }
 
 function throwIfAny(problems: readonly string[]): void {

@@ -121,7 +121,8 @@ function readQuantity(value: unknown, setting: Setting, unit: Unit): number | st
   if (amount === undefined) {
     const { symbols, example } = QUANTITIES[unit.quantity];
     const suggestion = suggestQuantity(value, unit);
-    const advice = suggestion === undefined ? `write it like "${example}"` : `write "${suggestion}"`;
+    const isUsable = suggestion !== undefined && typeof readQuantity(suggestion, setting, unit) === 'number';
+    const advice = isUsable ? `write "${suggestion}"` : `write it like "${example}"`;
     return `must be a ${unit.quantity} with a unit (${Object.keys(symbols).reverse().join(', ')})${rest}: ${advice}`;
   }
   if (amount < minimum) return `must be at least ${publicValue(unit.suffix, minimum)}${rest}`;
