@@ -207,6 +207,7 @@ const CLUSTER: Samples = {
   },
   retryBridge: ofBridge,
   resendDeadLetters: ofBridge,
+  getBacklogs: { input: {} },
   listShareGroups: { input: {} },
   declareQueue: { input: { group: 'workers', topicFilter: 'jobs/#' } },
   deleteQueue: async (api) => {

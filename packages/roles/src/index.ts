@@ -36,6 +36,7 @@ export {
   type ReplicaCount,
   replicationFactorForNewShards,
 } from './node/actual-replica-count.js';
+export { describeBacklogs, localBacklogs, mayNameClients, reportBacklogs } from './node/backlog-report.js';
 export { BACKUP_KEYS, type BackupSuccess, readBackupStatus, writeBackupStatus } from './node/backup-status.js';
 export { BridgeMetadataStore } from './node/bridge-metadata-store.js';
 export { describeBridge, formatDuration } from './node/bridge-status.js';

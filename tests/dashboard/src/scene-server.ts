@@ -90,6 +90,20 @@ const search = <Item>(all: readonly Item[], input: URLSearchParams, nameOf: (ite
 /** Each response is validated against the schema of its route, so that the scenes stay realistic. */
 const HANDLERS: Readonly<Record<string, Handler>> = {
   'GET /overview': (scene) => checked(api.Overview, scene.overview),
+  'GET /backlogs': ({ clients }) =>
+    checked(api.BacklogSummary, {
+      backlogs: clients.slice(-1).map(({ clientId: name }) => ({
+        kind: 'session' as const,
+        name,
+        messages: 41_200,
+        bytes: 380_000_000,
+        isEstimated: true,
+        oldestMessageAgeMs: 200_000_000,
+        advice: 'Let its client catch up, or delete the session',
+        command: `robust-server clients delete ${name}`,
+      })),
+      unreachableNodes: [],
+    }),
   'GET /metrics/history': (scene) => checked(api.MetricsHistory, metricsHistoryOf(scene)),
   'GET /clients': ({ clients }, input) => {
     const found = search(clients, input, ({ clientId }) => clientId);

@@ -1,6 +1,7 @@
 import type { JSX, TargetedPointerEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { linePath } from '../charts/line-geometry.js';
+import { BacklogTable } from '../components/backlog-table.js';
 import { closest } from '../components/closest-ancestor.js';
 import { Command } from '../components/copyable-command.js';
 import { nowMs } from '../components/current-time.js';
@@ -45,6 +46,7 @@ function Welcome({ state }: { state: State }): JSX.Element {
       </h1>
       <FirstSteps state={state} />
       {state.backup?.lastSuccess && <LastBackup backup={state.backup} />}
+      <BacklogTable />
       <h2>What you will see here</h2>
       <FlowDiagram flow={EXAMPLE} label="Example of publishers and subscribers" />
     </div>
@@ -125,6 +127,7 @@ function ActiveOverview({ state }: { state: State }): JSX.Element {
           </button>
         )}
       </section>
+      <BacklogTable />
       <div class="two">
         <NodeSummary state={state} />
         <RecentEvents events={recentEvents.value} />

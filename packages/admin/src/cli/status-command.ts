@@ -2,6 +2,7 @@
 
 import { EXIT_CODES, type ExitCode, isWildcard, parseAddress } from '@robustmq/node-runtime';
 import {
+  describeBacklogs,
   describeBackup,
   describeBackupProblem,
   describeBrokers,
@@ -52,6 +53,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs)],
     ['Messages', messages ?? ''],
     ['Shards', describeShards(status)],
+    ...backlogRows(status),
     ...toleranceRows(status),
     ...streams.map((line, n): Row => [n === 0 ? 'Streams' : '', line]),
     ['Clients', [count, clients].filter((one) => one !== undefined).join('; ')],
@@ -68,6 +70,17 @@ function describeShards({
   const count = `${active} message ${active === 1 ? 'shard' : 'shards'}`;
   if (reason === undefined) return active === 1 ? '' : count;
   return `${count}; ${configured > active ? `the change to ${configured} is pending: ` : ''}${reason}`;
+}
+
+function backlogRows({ backlogs, node }: ServerStatus): Row[] {
+  const { items = [], unreachableNodes = [] } = backlogs ?? {};
+  const found = describeBacklogs(items).flatMap(({ text, command }, n): Row[] => [
+    [n === 0 ? 'Backlog' : '', text],
+    ['', command, 'whole'],
+  ]);
+  const missing = unreachableNodes.map(({ nodeId }) => nodeId);
+  if (found.length === 0) return missing.includes(node) ? [['Backlog', 'not measured yet; try again']] : [];
+  return missing.length === 0 ? found : [...found, ['', `without the backlogs on node ${missing.join(', ')}`]];
 }
 
 function toleranceRows({ faultTolerance }: ServerStatus): Row[] {

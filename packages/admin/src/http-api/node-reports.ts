@@ -7,9 +7,14 @@ import {
   describeStorage,
   hasDashboard,
   localState,
+  mayNameClients,
   type Node,
+  reportBacklogs,
 } from '@robustmq/roles';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
+
+/** The status must not wait long for a broker that hangs. */
+const BACKLOGS_MS_MAX = 1_000;
 
 export const nodeReports = (node: Node, cluster: () => Promise<PeerQueryFanOut>) => ({
   status: () => statusOf(node),
@@ -49,10 +54,11 @@ async function connectedClients(cluster: PeerQueryFanOut, matching: string) {
 
 async function statusOf(node: Node): Promise<object> {
   const { app, config, roles, steps, directory, health, facts } = node;
-  const [silentNodes, backup, faultTolerance] = await Promise.all([
+  const [silentNodes, backup, faultTolerance, backlogs] = await Promise.all([
     facts.silentNodes?.refresh(),
     facts.backups?.report(),
     facts.faultTolerance?.report(),
+    mayNameClients(config, 'status') ? reportBacklogs(node, BACKLOGS_MS_MAX) : undefined,
   ]);
   const { activeBroker, serving } = facts.brokerInstance ?? {};
   const metadata = facts.clusterHealth?.metadata;
@@ -82,6 +88,7 @@ async function statusOf(node: Node): Promise<object> {
     faultTolerance: facts.faultTolerance?.isSingleNode ? undefined : faultTolerance,
     silentNodes,
     backup,
+    backlogs,
     dashboard: hasDashboard(node),
     ...(serving
       ? {

@@ -145,7 +145,13 @@ const diskFull = ({ nodeId: node, fullestDiskUsageRatio = 0 }: NodeSummary): Ala
   severity: 'warning',
   message: `The disk of node ${node} is ${Math.floor(100 * fullestDiskUsageRatio)} % full`,
   details: 'A node with a full disk rejects messages that must be stored.',
-  recommendations: [{ message: 'Free disk space, or shorten the retention period. See docs/disks.md.' }],
+  recommendations: [
+    { message: 'Free disk space, or shorten the retention period. See docs/disks.md.' },
+    {
+      message: 'Find the largest and the oldest backlog, which the overview also lists.',
+      command: 'robust-server status',
+    },
+  ],
 });
 
 /** A health check detail may end with a suggested command. */

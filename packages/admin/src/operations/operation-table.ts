@@ -2,6 +2,7 @@
 
 import { accessRuleOperations } from './access-rules.js';
 import { listAuditEntries } from './audit-entries.js';
+import { getBacklogs } from './backlogs.js';
 import { backupOperations } from './backups.js';
 import { banOperations } from './bans.js';
 import { bridgeOperations } from './bridges.js';
@@ -41,6 +42,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   ...subscriptionOperations,
   ...shareGroupOperations,
   ...queueOperations,
+  getBacklogs,
   ...topicOperations,
   getTopicHistory,
   getMessageFlow,

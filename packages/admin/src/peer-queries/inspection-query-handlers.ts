@@ -1,7 +1,7 @@
 // Handles the queries of inspection-query-schemas.ts.
 
 import type { InspectedMessage, RunningBroker, ShareGroupStatus } from '@robustmq/mqtt-broker';
-import { runningBroker } from '@robustmq/roles';
+import { localBacklogs, runningBroker } from '@robustmq/roles';
 import { toTimestamp } from '../api-schemas/v2/common-fields.js';
 import type { ShareGroup, Stream, WatchedTopic } from '../api-schemas/v2/index.js';
 import type { INSPECTION_QUERIES, PeerMessage } from './inspection-query-schemas.js';
@@ -29,6 +29,7 @@ export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
     const broker = runningBroker(node);
     return { deletion: broker && (await previewDeletion(input, broker)) };
   },
+  backlogs: () => localBacklogs(node),
   'offline sessions': async ({ limit, ...selector }) => {
     const found = await brokerOf(node).admin.offlineSessions.find(selector);
     return { total: found.length, clientIds: found.slice(0, limit).map(({ clientId }) => clientId) };

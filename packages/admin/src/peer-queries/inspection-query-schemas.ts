@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import { TopicMessage } from '../api-schemas/index.js';
+import { Backlog } from '../api-schemas/v2/backlogs.js';
 import { PendingStreamChange, ShareGroup, Stream, WatchedTopic, WatchRule } from '../api-schemas/v2/index.js';
 import { QUEUE_FIELDS } from '../api-schemas/v2/share-groups.js';
 
@@ -52,6 +53,14 @@ export const INSPECTION_QUERIES = {
           delayed: z.object({ messages: z.number(), unchecked: z.number() }).optional(),
         })
         .optional(),
+    }),
+  },
+  backlogs: {
+    input: z.object({}),
+    answer: z.object({
+      items: z.array(
+        Backlog.omit({ oldestMessageAgeMs: true, advice: true, command: true }).extend({ oldestAtMs: z.number() }),
+      ),
     }),
   },
   'offline sessions': {

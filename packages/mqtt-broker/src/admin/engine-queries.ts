@@ -39,6 +39,7 @@ import type { Session } from '../session/session.js';
 import type { OrphanSessionAdoption } from '../session-lifecycle/migration/orphan-session-adoption.js';
 import type { SilenceWatch } from '../silence/silence-watch.js';
 import { comparePermissions, type PermissionChanges, type PermissionComparison } from './acl-change-preview.js';
+import type { BacklogRanking } from './backlog-ranking.js';
 import type { BacklogSnapshotDeps } from './backlog-snapshots.js';
 import { BridgeSessionQueries, type BridgeSessionQueriesDeps } from './bridge-session-queries.js';
 import type { ClientReport } from './client-status-queries.js';
@@ -69,6 +70,7 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly events: EventLog;
   readonly deletionPreview: DeletionPreview;
   readonly offlineSessions: OfflineSessions;
+  readonly backlogRanking: BacklogRanking;
   readonly shareGroups: ShareGroupAdmin;
   readonly queues: QueueAdmin;
   readonly discards: DiscardRecorder;
@@ -201,6 +203,11 @@ export class EngineQueries {
   /** @internal */
   get queues(): QueueAdmin {
     return this.#deps.queues;
+  }
+
+  /** @internal */
+  get backlogRanking(): BacklogRanking {
+    return this.#deps.backlogRanking;
   }
 
   /** @internal */

@@ -1,5 +1,6 @@
 // The components that serve an operator's queries and changes.
 
+import { BacklogRanking } from '../admin/backlog-ranking.js';
 import { DeletionPreview } from '../admin/deletion-preview.js';
 import { disconnectClient } from '../admin/disconnect-client.js';
 import { EngineQueries } from '../admin/engine-queries.js';
@@ -118,6 +119,12 @@ export function createAdminComponents(
     shareGroups,
     queues: new QueueAdmin(shareGroups, queueLetters),
     deletionPreview: new DeletionPreview({ log, sessions: registry, shares, queues, delayedStore }),
+    backlogRanking: new BacklogRanking({
+      log,
+      shards,
+      sessions: () => registry.values(),
+      groups: () => groups.owners(),
+    }),
     offlineSessions: new OfflineSessions({ clock: log.clock, registry, lifecycle, deletions }),
     disconnectClient: (clientId, what) =>
       disconnectClient(clientId, what, { registry, lifecycle, deletions, adoption }),

@@ -55,6 +55,11 @@ export class StorageHealth {
     storage.observeAppends(this.#monitor.track);
   }
 
+  get isFull(): boolean {
+    const { failure } = this.#monitor;
+    return failure?.kind === 'refused' && failure.error.code === 'DISK_FULL';
+  }
+
   /** Probes the storage, then checks its writes. Never rejects. */
   async check(): Promise<CheckResult> {
     const storage = this.#storage;
@@ -85,8 +90,7 @@ export class StorageHealth {
       return { ok: false, reason: withAdvice(`publishers are blocked: ${stall}`, advice.failing) };
     const { failure } = this.#monitor;
     if (failure === undefined) return { ok: true };
-    const isFull = failure.kind === 'refused' && failure.error.code === 'DISK_FULL';
-    const text = describeFailure(`the storage ${this.#type}`, failure, isFull ? advice.full : advice.failing);
+    const text = describeFailure(`the storage ${this.#type}`, failure, this.isFull ? advice.full : advice.failing);
     // LevelDB is on this node's own disk, so a failure makes the node unready, like a failed journal disk.
     if (this.#type === 'level' && isOngoing(failure)) return { ok: false, reason: text, serves: 'reads' };
     return { ok: true, degraded: true, detail: text };

@@ -32,6 +32,7 @@ import type { FaultToleranceReport } from '../fault-tolerance/fault-tolerance-mo
 import type { BrokenLink } from '../node-state/broken-links.js';
 import type { NodeState } from '../node-state/node-state.js';
 import { reachable } from '../rpc-clients/bind-to-connect-address.js';
+import type { BacklogReport } from './backlog-report.js';
 import type { BackupReport } from './backup-monitor.js';
 import type { MetadataStatus, ServingBrokers } from './status-descriptions.js';
 
@@ -79,6 +80,8 @@ export interface ServerStatus {
   readonly messageShards?: MessageShardsStatus;
   /** Absent until the node has read the metadata. */
   readonly backup?: BackupReport;
+  /** Absent if the route must not name clients, and in responses from earlier versions. */
+  readonly backlogs?: BacklogReport;
   /** Whether the HTTP server has a dashboard. */
   readonly dashboard?: boolean;
   readonly health: HealthReport;

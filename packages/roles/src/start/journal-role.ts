@@ -9,12 +9,14 @@ import {
 } from '@robustmq/journal-engine/client';
 import { loadClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
 import type { RpcServer } from '@robustmq/node-runtime';
+import { PeriodicTask } from '@robustmq/stdx/periodic-task';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { assertNotDecommissioned } from '../departure/decommission-record.js';
 import { checkJournal } from '../health/journal-health.js';
 import { replicationFactorForNewShards } from '../node/actual-replica-count.js';
 import { type Node, pathOf, runsRole } from '../node/node.js';
 import { readRestoreRecord } from '../node/restore-record.js';
+import { FULL_DISK_POLL_MS, FullDiskReport } from './full-disk-report.js';
 import { JournalNodeCache } from './journal-node-cache.js';
 import { LostRecords } from './lost-message-report.js';
 import type { MetaRole } from './meta-role.js';
@@ -103,7 +105,14 @@ export async function startJournalRole(
       directory,
       status: status.kind === 'read-only' ? 'readOnly' : status.kind,
     }));
-  node.health.bind('storage', () => lost.appendTo(checkJournal(journal)));
+  const fullDisk = new FullDiskReport(node, () =>
+    journal.disks.some(
+      ({ status, freeBytes }) => status.kind === 'read-only' && freeBytes < 2 * node.config.journal.disk_reserve_bytes,
+    ),
+  );
+  const fullDiskPoll = new PeriodicTask(async () => fullDisk.refresh(), { clock, intervalMs: FULL_DISK_POLL_MS });
+  fullDiskPoll.start();
+  node.health.bind('storage', () => lost.appendTo(fullDisk.appendTo(checkJournal(journal))));
   return {
     storage,
     handOver: (removed) => journal.handOver(removed),
@@ -111,6 +120,7 @@ export async function startJournalRole(
     isStandalone: alone,
     [Symbol.asyncDispose]: async () => {
       service.close();
+      await fullDiskPoll.stop();
       await journal.close();
       await transport?.close();
       objects?.close();

@@ -19,6 +19,7 @@ import type { BrokerInstance } from '../node/broker-instance.js';
 import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
 import { readRestoreRecord, storageNamespaces } from '../node/restore-record.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
+import { FullDiskReport } from './full-disk-report.js';
 import { JournalNodeCache } from './journal-node-cache.js';
 import type { MetaRole } from './meta-role.js';
 import { StorageRollbackDetector } from './storage-rollback-detector.js';
@@ -86,9 +87,10 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
     // A node with the journal role already has a health check for its local journal.
     if (!runsRole(node, 'journal') || type !== 'journal') {
       const health = new StorageHealth(type, main, node.clock);
+      const fullDisk = new FullDiskReport(node, () => health.isFull);
       deps.instance.checks.bind(
         'storage',
-        cachedProbe(() => health.check(), node.clock),
+        cachedProbe(async () => fullDisk.appendTo(await health.check()), node.clock),
       );
     } else if (main instanceof RemoteShardStorage) {
       const health = new StorageHealth(type, main, node.clock);

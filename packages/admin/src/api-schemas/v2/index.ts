@@ -25,6 +25,7 @@ export {
   ReloadResult,
   ShutdownResult,
 } from './administration.js';
+export { Backlog, BacklogSummary } from './backlogs.js';
 export { Backup, BackupList, BackupProgress, BackupRun, CreatedBackup } from './backups.js';
 export { Bridge, BridgeList, OrphanedBridgeQueue } from './bridges.js';
 export {

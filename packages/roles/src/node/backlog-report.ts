@@ -1,0 +1,119 @@
+// Names the largest and the oldest queues of the cluster, with the commands that free their space.
+
+import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { Config } from '@robustmq/node-runtime';
+import { formatByteSize, MiB } from '@robustmq/stdx/byte-size';
+import { ageOf } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import { shellQuoted } from '../terminal/format-shell-command.js';
+import { formatDuration } from './bridge-status.js';
+import { runningBroker } from './broker-instance.js';
+import type { Node } from './node.js';
+
+type Measured = Awaited<ReturnType<RunningBroker['admin']['backlogRanking']['find']>>[number];
+
+export interface Backlog extends Omit<Measured, 'oldestAtMs'> {
+  readonly oldestMessageAgeMs: number;
+  readonly advice: string;
+  readonly command: string;
+}
+
+export interface BacklogReport {
+  /** The largest queues, and then the oldest of the others, by size. */
+  readonly items: Backlog[];
+  readonly unreachableNodes: { readonly nodeId: number; readonly reason: string }[];
+}
+
+type ReportingNode = Pick<Node, 'app' | 'clock' | 'config' | 'facts'>;
+
+const LISTED_MAX = 3;
+/** A queue below both limits is ordinary traffic. */
+const NOTABLE = { bytes: MiB, ageMs: 60_000 } as const;
+
+const REMEDIES = {
+  session: { advice: 'Let its client catch up, or delete the session', command: 'clients delete' },
+  bridge: { advice: 'Restore its connection, or remove the bridge and delete its queue', command: 'bridges discard' },
+  queue: { advice: 'Start workers, or delete the queue', command: 'queues delete' },
+  group: {
+    advice: 'Start workers, or delete the sessions of its members with `clients delete`',
+    command: 'queues show',
+  },
+} as const;
+
+const byAge = (one: Backlog, other: Backlog): number => other.oldestMessageAgeMs - one.oldestMessageAgeMs;
+
+/** Reports the brokers that respond within `timeoutMs`. Never rejects. */
+export async function reportBacklogs(node: ReportingNode, timeoutMs: number): Promise<BacklogReport> {
+  const { clock, config, facts } = node;
+  const measured: Measured[] = [];
+  const missing = new Map<number, string>();
+  const collect = async (nodeId: number, ask: () => Promise<readonly Measured[]>): Promise<void> => {
+    missing.set(nodeId, 'no response yet');
+    try {
+      measured.push(...(await ask()));
+      missing.delete(nodeId);
+    } catch (error) {
+      missing.set(nodeId, errorMessage(error));
+    }
+  };
+  const askPeers = async ({ nodes } = facts): Promise<void> => {
+    if (nodes === undefined) return;
+    const brokers = (await nodes.list()).filter(
+      (one) => one.nodeId !== config.node_id && one.roles?.includes('broker'),
+    );
+    const requests = brokers.map((peer) =>
+      // The response is that of localBacklogs().
+      collect(
+        peer.nodeId,
+        async () => ((await nodes.ask(peer, 'backlogs', {}, timeoutMs)) as { items: Measured[] }).items,
+      ),
+    );
+    await Promise.all(requests);
+  };
+  const local = collect(config.node_id, async () => (await localBacklogs(node)).items);
+  await waitAtMost(clock, timeoutMs, Promise.allSettled([local, askPeers()]));
+  const all = measured
+    .map((one) => withRemedy(one, node))
+    .filter(({ bytes, oldestMessageAgeMs }) => bytes >= NOTABLE.bytes || oldestMessageAgeMs >= NOTABLE.ageMs)
+    .sort((one, other) => other.bytes - one.bytes);
+  const oldest = all.toSorted(byAge).slice(0, LISTED_MAX);
+  return {
+    items: all.filter((one, rank) => rank < LISTED_MAX || oldest.includes(one)),
+    unreachableNodes: Array.from(missing, ([nodeId, reason]) => ({ nodeId, reason })),
+  };
+}
+
+/** Errors: StorageError. */
+export async function localBacklogs(node: Pick<Node, 'facts'>): Promise<{ items: Measured[] }> {
+  return { items: (await runningBroker(node)?.admin.backlogRanking.find()) ?? [] };
+}
+
+function withRemedy({ oldestAtMs, ...backlog }: Measured, { app, clock }: ReportingNode): Backlog {
+  const { kind, name } = backlog;
+  const { advice, command } = REMEDIES[kind];
+  return {
+    ...backlog,
+    oldestMessageAgeMs: Math.max(0, Math.round(ageOf(clock, oldestAtMs))),
+    advice,
+    command: `${app.name} ${command} ${name.startsWith('-') ? '-- ' : ''}${shellQuoted(name)}`,
+  };
+}
+
+/** Describes the largest and the oldest queue. */
+export function describeBacklogs(items: readonly Backlog[]): { readonly text: string; readonly command: string }[] {
+  const [[largest], [oldest]] = [items, items.toSorted(byAge)];
+  if (largest === undefined || oldest === undefined) return [];
+  const ranked = largest === oldest ? { 'Largest and oldest': largest } : { Largest: largest, Oldest: oldest };
+  return Object.entries<Backlog>(ranked).map(([rank, one]) => {
+    const count = `${one.messages.toLocaleString('en-US')} ${one.messages === 1 ? 'message' : 'messages'}`;
+    const size = `${one.isEstimated ? 'about ' : ''}${formatByteSize(one.bytes)} in ${count}`;
+    const age = `waiting for ${formatDuration(one.oldestMessageAgeMs)}`;
+    const text = `${rank} backlog: ${one.kind} ${JSON.stringify(one.name)}, ${size}, ${age}. ${one.advice}:`;
+    return { text, command: one.command };
+  });
+}
+
+/** A route without a login must not reveal client ids if /clients requires one. */
+export const mayNameClients = ({ http: { open } }: Pick<Config, 'http'>, route: 'health' | 'status'): boolean =>
+  !open.includes(route) || open.includes('clients');
