@@ -250,7 +250,7 @@ it('the objects match each other, and the ports and directories of the server', 
     });
 
     await pods.lose(1);
-    const remove = () => pods.exec(0, commandWith('brokers remove').split('robust-server ')[1]?.split(' ') ?? []);
+    const remove = () => pods.exec(0, commandWith('nodes delete').split('robust-server ')[1]?.split(' ') ?? []);
     // As the manual says, the command may be retried. It exits with 69 if the cluster is briefly unavailable.
     const retry = (result: Awaited<ReturnType<typeof remove>>) => (result.code === 69 ? remove() : result);
     const removal = remove().then(retry).then(retry);
