@@ -30,6 +30,7 @@ const REQUIRED_LEVELS = {
   compaction: 3,
   declaredQueues: 2,
   deliveryDetails: 2,
+  jobState: 3,
   loginPermissions: 1,
   messageShards: 1,
   queueConsumers: 3,

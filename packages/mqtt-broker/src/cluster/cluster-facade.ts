@@ -119,6 +119,8 @@ const GROUP_FRAMES: readonly number[] = [
   FrameType.volatileAssignment,
   FrameType.assignmentOutcome,
   FrameType.delegation,
+  FrameType.handover,
+  FrameType.runningJob,
 ];
 
 /**

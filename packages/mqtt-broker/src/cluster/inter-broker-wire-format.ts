@@ -24,6 +24,7 @@
 //   28 unstored    like 5                                  QoS 1 or 2 message that is not in the log
 //   30 stored once u32 shard, u64 offset, then like 26
 //   31 delegation  JSON                                    delegation-frames.ts
+//   32 handover, 33 runningJob                             share-group-frames.ts
 //   40 compaction  JSON                                    compaction/round-frames.ts
 //
 // Frames of type 16 and above are numbered. The sequence number is implicit: both sides count these frames, starting at
@@ -65,6 +66,8 @@ export const FrameType = {
   areRetained: 29,
   storedOnce: 30,
   delegation: 31,
+  handover: 32,
+  runningJob: 33,
   compaction: 40,
 } as const;
 

@@ -8,6 +8,9 @@
 //                          client id, client id, stored-message.ts
 //   6  volatileAssignment  like 23, for QoS 0; it has no number and no outcome is reported
 //   24 assignmentOutcome   u32 number, u8 outcome; optionally u8 1 if the member is excluded, and JSON: OutcomeDetails
+//   32 handover            JSON: HandedOverJobs[]; from a stopping coordinator (shared-subscriptions/inherited-job.ts)
+//   33 runningJob          like 23, but to the next coordinator; the details name the queue, and the sender chooses a
+//                          number above ASSIGNMENT_NUMBER_MAX. Both need the feature `jobState`
 //
 // Flags: 0x03 the member's QoS, 0x04 Retain As Published, 0x08 has a subscription identifier, 0x10 the message is
 // stored in a message shard, 0x20 monitored, 0x40 a suspect, 0x80 has details. A monitored message has u32
@@ -33,7 +36,7 @@ import { MqttError } from '../protocol/errors.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
-import { object, text, wholeNumber } from '../session/json-field-validators.js';
+import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
 
 export interface GroupName {
   readonly group: string;
@@ -76,6 +79,13 @@ export type GroupUpdate =
   | (GroupMembership & { readonly is: 'left'; readonly cause?: string | undefined })
   | (MemberLimits & { readonly is: 'capacity'; readonly clientId: string })
   | { readonly is: 'all' };
+
+export const ASSIGNMENT_NUMBER_MAX = 0x7fff_ffff;
+
+/** The numbers of a queue's open assignments. */
+export interface HandedOverJobs extends GroupName {
+  readonly numbers: readonly number[];
+}
 
 export interface ForwardedMessage {
   /** 0 if no outcome is reported to the coordinator. */
@@ -162,6 +172,17 @@ export function decodeGroupUpdate(content: Buffer): GroupUpdate {
 /** Errors: TypeError, SyntaxError. */
 export const decodeMembership = (content: Buffer): GroupMembership =>
   membershipOf(object(JSON.parse(content.toString('utf8')), 'member'));
+
+export const encodeHandover = (queues: readonly HandedOverJobs[]): Buffer => Buffer.from(JSON.stringify(queues));
+
+/** Errors: TypeError, SyntaxError. */
+export function decodeHandover(content: Buffer): HandedOverJobs[] {
+  return list(JSON.parse(content.toString('utf8')), 'handover').map((given) => {
+    const { group, filter, numbers } = object(given, 'queue');
+    const parsed = list(numbers, 'numbers').map((number) => wholeNumber(number, 'number'));
+    return { group: text(group, 'group'), filter: text(filter, 'filter'), numbers: parsed };
+  });
+}
 
 function limitsOf({ room, connection, packetBytesMax, isWorker }: Readonly<Record<string, unknown>>): MemberLimits {
   return {
@@ -287,6 +308,7 @@ function codeOf(details: OutcomeDetails): number {
     case 'timeout':
       return OUTCOMES.indexOf(details.suspects > 1 ? 'suspected' : details.cause);
     case 'orderly':
+    case 'crashed':
       return OUTCOMES.indexOf('returned');
     case 'abandoned':
       return OUTCOMES.indexOf('abandoned');

@@ -20,7 +20,10 @@ import { ShareGroupPolicies } from '../routing/share-group-policy.js';
 import { createShareStrategy } from '../routing/share-strategy.js';
 import { SubscriptionIndex } from '../routing/subscription-index.js';
 import type { Session } from '../session/session.js';
+import { CrashGuard } from '../shared-subscriptions/crash-guard.js';
 import { JobIds } from '../shared-subscriptions/job-id.js';
+import { JobRecovery } from '../shared-subscriptions/job-recovery.js';
+import { JobStore } from '../shared-subscriptions/job-store.js';
 import { MemberInboxes } from '../shared-subscriptions/member-inboxes.js';
 import { ShardDelegation } from '../shared-subscriptions/shard-delegation.js';
 import { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
@@ -39,6 +42,7 @@ export interface DeliveryComponents {
   readonly offlineIndex: OfflineIndex;
   readonly inboxes: MemberInboxes;
   readonly jobIds: JobIds;
+  readonly jobs: JobRecovery;
   readonly shares: ShareDispatcher;
   readonly delegation: ShardDelegation;
   readonly changedSubscriptions: ChangedSubscriptions;
@@ -105,6 +109,17 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
   // Queues and monitors the share group messages of each local member.
   const inboxes = new MemberInboxes({ clock, stats, options: { inflightMax, queuedBytesMax } });
   const jobIds = new JobIds(shards.ids);
+  // The attempts and due times of the jobs that have failed.
+  const jobStore = new JobStore({
+    tenant,
+    clock,
+    logger,
+    storage,
+    losses,
+    isSupported: () => cluster.allSupport('jobState'),
+  });
+  // Isolates a job that ends the process of its worker.
+  const crashGuard = new CrashGuard(clock, jobStore);
   // Picks the member of a share group that receives a message.
   const shares = new ShareDispatcher({
     options,
@@ -120,10 +135,14 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     groupsOf: (member) => index.groupsOf(member),
     inboxes,
     jobIds,
+    jobStore,
+    crashGuard,
     policies: sharePolicies,
     strategyFor,
     deadLetter: (letter): Promise<void> => later.deadLetters().store(letter),
   });
+  // Carries the state of jobs from one group coordinator to the next.
+  const jobs = new JobRecovery({ clock, logger, cluster, sharePolicies, shares, jobIds, jobStore, crashGuard });
   // Spreads the shards of share groups over the brokers.
   const delegation = new ShardDelegation({
     clock,
@@ -201,6 +220,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     offlineIndex,
     inboxes,
     jobIds,
+    jobs,
     shares,
     delegation,
     changedSubscriptions,

@@ -164,7 +164,13 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
     shards,
   });
   // What a group coordinator leaves for its successor.
-  const handoverRecord = new HandoverRecord(cluster.fencedMeta(meta), { tenant, clock, logger, shards });
+  const handoverRecord = new HandoverRecord(cluster.fencedMeta(meta), {
+    tenant,
+    clock,
+    logger,
+    shards,
+    mayPack: () => cluster.allSupport('jobState'),
+  });
   // The names of the groups that have a cursor.
   const groupNames = new StoredGroupNames(cluster.fencedMeta(meta), tenant);
   // Deletes the queued messages that have waited too long.

@@ -112,6 +112,7 @@ export function createQueueComponents(
     cursors,
     groupNames,
     handoverRecord,
+    jobs: deps.jobs,
     memoryBacklogs: new MemoryBacklogStore({ tenant, clock, logger, storage, losses: deps.losses, discards }),
     checkpoints,
     forwarded,

@@ -52,9 +52,12 @@ export function handlerRejection(handler: NonNullable<Rejection['handler']>, tex
 /** Why a message is settled without being handled. `abandoned`: it has QoS 2, and ended with its session. */
 export type Undelivered = Rejection | { readonly cause: 'abandoned' } | { readonly cause: 'expired' };
 
-/** The member's connection ended with the message in flight. `orderly`: it ended with DISCONNECT. */
+/**
+ * The member's connection ended with the message in flight. `orderly`: it ended with DISCONNECT. `crashed`: the member
+ * was a worker of work(), and its broker has vanished.
+ */
 export interface ConnectionLoss {
-  readonly cause: 'disconnected' | 'timeout' | 'orderly';
+  readonly cause: 'disconnected' | 'timeout' | 'orderly' | 'crashed';
   /** The number of messages that may have caused it. */
   readonly suspects: number;
   /** Whether this was the member's oldest message. */
@@ -114,6 +117,8 @@ export interface Assignment {
   /** Whether another client can get the message if this one is excluded. If not, it is settled. */
   readonly isShared?: boolean;
   readonly monitoring?: Monitoring | undefined;
+  /** Set on the dispatching broker for a job of a declared queue. */
+  readonly queue?: { readonly group: string; readonly filter: string } | undefined;
 }
 
 /** `refused`: the client cannot take the message now. Only a shared message has an exclusion. */

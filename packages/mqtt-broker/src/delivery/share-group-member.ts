@@ -51,6 +51,8 @@ export interface ConsumerChannel {
   readonly isLeaving: boolean;
   /** Whether acknowledgements may have arrived that the broker has not read. */
   readonly isBehind?: boolean;
+  /** `awaitsMemory`: the broker holds back a large message until it has the memory to send it. */
+  readonly writeBuffer?: { readonly awaitsMemory: boolean };
   /** Set before the unacknowledged messages are returned. */
   readonly closeCause?: CloseCause | undefined;
 }

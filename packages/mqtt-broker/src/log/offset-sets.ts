@@ -29,6 +29,13 @@ export class OffsetSets {
     return undefined;
   }
 
+  /** Returns Infinity if the shard has none. */
+  lowestOf(shard: number): number {
+    let lowest = Number.POSITIVE_INFINITY;
+    for (const offset of this.#sets?.get(shard) ?? []) if (offset < lowest) lowest = offset;
+    return lowest;
+  }
+
   delete({ shard, offset }: StoredAt): void {
     const offsets = this.#sets?.get(shard);
     if (offsets?.delete(offset) && offsets.size === 0) this.#sets?.delete(shard);

@@ -21,6 +21,8 @@ interface DeliveredOffsets {
 export class AckedOffsetTracker {
   readonly #to: number[];
   #left: ReadonlySet<number>[];
+  /** The part of `#left` that a reader has yet to pass, in descending order. */
+  readonly #ahead: (number[] | undefined)[] = [];
 
   constructor({ to, left }: DeliveredOffsetsByShard) {
     this.#to = [...to];
@@ -29,6 +31,15 @@ export class AckedOffsetTracker {
 
   has({ shard, offset }: StoredAt): boolean {
     return offset < (this.#to[shard] ?? 0) && this.#left[shard]?.has(offset) !== true;
+  }
+
+  /** Returns the first offset from this position on that is not settled. Positions must not decrease. */
+  nextOpen(at: StoredAt): number {
+    if (!this.has(at)) return at.offset;
+    const ahead = this.#ahead[at.shard] ?? this.from(at).left.toReversed();
+    this.#ahead[at.shard] = ahead;
+    while ((ahead.at(-1) ?? at.offset) < at.offset) ahead.pop();
+    return ahead.at(-1) ?? this.#to[at.shard] ?? at.offset;
   }
 
   /** Returns the tracked offsets of one shard from a position on, in order. */

@@ -20,6 +20,8 @@ export interface DeliveryHistory {
   /** All orderly returns, and those in which the message was the member's oldest. */
   readonly returns: number;
   readonly returnsAsOldest: number;
+  /** The failures in which the process of a worker of work() ended. */
+  readonly crashes: number;
   /** Set for a suspect: the size of the largest batch in which it may be sent. */
   readonly batchMax: number | undefined;
 }
@@ -29,6 +31,7 @@ export const NO_FAILURES: DeliveryHistory = {
   attempts: 0,
   returns: 0,
   returnsAsOldest: 0,
+  crashes: 0,
   batchMax: undefined,
 };
 
@@ -46,7 +49,11 @@ const BACKOFF = { factorMax: 32, msMax: 3_600_000 };
 /** The delay with which a declared queue without dead letters keeps a message that is too large. */
 const TOO_LARGE_DELAY_MS = 1_000;
 
-export const isOfHandler = (failure: Failure): boolean => 'handler' in failure;
+export const isOfHandler = (failure: Failure): boolean => 'handler' in failure || failure.cause === 'crashed';
+
+/** Returns how many jobs all workers of work() may run together with this one, including itself (crash-guard.ts). */
+export const crashBatchMax = ({ crashes, batchMax }: DeliveryHistory): number =>
+  crashes > 0 && batchMax !== undefined ? batchMax : Number.POSITIVE_INFINITY;
 
 function withHandlerDefaults(policy: RetryPolicy): RetryPolicy {
   if (policy.retryDelayMs !== undefined) return policy;
@@ -63,8 +70,11 @@ export function judgeFailure(before: DeliveryHistory, failure: Failure, policy: 
   const mustKeep = failure.cause === 'tooLarge' && isDeclared && deliveriesMax === undefined;
   const firstMs = retryDelayMs ?? (mustKeep ? TOO_LARGE_DELAY_MS : 0);
   if (firstMs === 0 && !('suspects' in failure)) return { history, next: 'giveUp' }; // [MQTT-4.8.2-6]
-  const factor = Math.min(2 ** (history.failures - 1), BACKOFF.factorMax);
-  return { history, next: 'retry', delayMs: Math.min(firstMs * factor, BACKOFF.msMax) };
+  return { history, next: 'retry', delayMs: backoffMs(firstMs, history) };
+}
+
+export function backoffMs(firstMs: number, { failures }: DeliveryHistory): number {
+  return Math.min(firstMs * Math.min(2 ** (failures - 1), BACKOFF.factorMax), BACKOFF.msMax);
 }
 
 function withFailure(before: DeliveryHistory, failure: Failure): DeliveryHistory {
@@ -73,6 +83,11 @@ function withFailure(before: DeliveryHistory, failure: Failure): DeliveryHistory
   if (!('suspects' in failure)) return { ...attempted, batchMax: undefined };
   const { cause, suspects, isOldest } = failure;
   const batchMax = isOldest ? 1 : Math.ceil((suspects - 1) / BATCHES_PER_ROUND);
+  if (cause === 'crashed') {
+    // Only while a suspect runs are all other jobs known.
+    const wasAlone = suspects === 1 && crashBatchMax(before) === 1;
+    return { ...(wasAlone ? attempted : failed), crashes: before.crashes + 1, batchMax };
+  }
   if (cause !== 'orderly') return { ...(suspects === 1 ? attempted : failed), batchMax };
   const returns = before.returns + 1;
   const returnsAsOldest = before.returnsAsOldest + (isOldest ? 1 : 0);
@@ -90,6 +105,8 @@ export function describeFailure(failure: Failure): string {
       return 'the member did not acknowledge the message within ack_timeout';
     case 'disconnected':
       return 'the member disconnected without acknowledging the message';
+    case 'crashed':
+      return "the worker's process ended while it ran only this job";
     case 'orderly':
       return `members sent DISCONNECT more than ${FREE_RETURNS_MAX} times without acknowledging the message`;
     case 'abandoned':

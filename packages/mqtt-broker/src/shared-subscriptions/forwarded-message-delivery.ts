@@ -6,22 +6,33 @@ import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { FrameType } from '../cluster/inter-broker-wire-format.js';
 import type { LowWatermarks } from '../cluster/low-watermarks.js';
 import type { PeerConnection } from '../cluster/peer-connection.js';
-import { decodeForwarded, encodeOutcome, type ForwardOutcome } from '../cluster/share-group-frames.js';
+import {
+  ASSIGNMENT_NUMBER_MAX,
+  decodeForwarded,
+  decodeHandover,
+  encodeForwarded,
+  encodeOutcome,
+  type ForwardOutcome,
+} from '../cluster/share-group-frames.js';
 import { type AssignmentOwner, NO_OWNER } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
 import type { Consumer } from '../delivery/share-group-member.js';
 import { StoredMessage } from '../log/stored-message.js';
+import { MqttError } from '../protocol/errors.js';
 import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
 import { Session } from '../session/session.js';
+import { InheritedJob, type RunningJob } from './inherited-job.js';
 import type { MemberInboxes } from './member-inboxes.js';
+import { type RemoteMembers, reportOutcome } from './remote-members.js';
+import type { GroupName } from './share-groups.js';
 
 export interface ForwardedMessageDeliveryDeps {
   readonly clock: Clock;
   readonly stats: DeliveryStats;
-  readonly cluster: Pick<ClusterFacade, 'allSupport'>;
+  readonly cluster: Pick<ClusterFacade, 'allSupport' | 'isListed'>;
   readonly inboxes: MemberInboxes;
   readonly lowWatermarks: Pick<LowWatermarks, 'lowerTo'>;
   readonly consumerOf: (clientId: string) => Consumer | undefined;
@@ -29,11 +40,23 @@ export interface ForwardedMessageDeliveryDeps {
 
 type Answer = (outcome: ForwardOutcome) => void;
 
+/** An assignment from a peer, until its outcome is reported. */
+interface OpenAssignment {
+  readonly consumer: Consumer;
+  readonly job: Omit<RunningJob, 'queue'>;
+  /** Reports to the broker that is now responsible for the message. */
+  answer: Answer;
+  /** Set once that broker has announced its stop. The outcome is then kept for its successor too. */
+  handover: { readonly queue: GroupName; outcome?: ForwardOutcome } | undefined;
+}
+
 const RETRY_MS = 500;
 
 export class ForwardedMessageDelivery {
   readonly #deps: ForwardedMessageDeliveryDeps;
   readonly #ended = new AbortController();
+  /** The monitored QoS 1 assignments, by the epoch of their broker and their number. */
+  readonly #open = new Map<number, Map<number, OpenAssignment>>();
 
   constructor(deps: ForwardedMessageDeliveryDeps) {
     this.#deps = deps;
@@ -41,10 +64,9 @@ export class ForwardedMessageDelivery {
 
   /** Errors: RangeError, CORRUPT_STORED_MESSAGE. */
   onForwarded(content: Buffer, from: PeerConnection): void {
-    const { clock, stats, inboxes, consumerOf } = this.#deps;
+    const { stats, inboxes, consumerOf } = this.#deps;
     const { number, clientId, terms, at, connection, monitoring, stored } = decodeForwarded(content);
-    const sent = new StoredMessage(stored);
-    const message = new OutgoingMessage(sent, expiryNow(clock, sent), 'chunk');
+    const message = this.#decode(stored);
     const consumer = consumerOf(clientId);
     const session = consumer instanceof Session ? consumer : undefined;
     if (number === 0) {
@@ -60,8 +82,102 @@ export class ForwardedMessageDelivery {
       answer('returned');
       return;
     }
-    const owner = this.#ownerFor(session?.durable, lowerQoS(message.qos, terms.qos), answer, monitoring !== undefined);
+    const qos = lowerQoS(message.qos, terms.qos);
+    const open: OpenAssignment = { consumer, job: { message, terms, at, monitoring }, answer, handover: undefined };
+    if (monitoring !== undefined && qos === 1) this.#track(open, from, number);
+    const owner = this.#ownerFor(session?.durable, qos, (outcome) => open.answer(outcome), monitoring !== undefined);
     inbox.add({ owner, message, terms, at, onDetach: 'return', isBurst: false, isShared: true, monitoring });
+  }
+
+  /** Errors: TypeError, SyntaxError. */
+  onHandover(content: Buffer, from: PeerConnection): void {
+    for (const { numbers, ...queue } of decodeHandover(content))
+      for (const number of numbers) {
+        const open = this.#open.get(from.epoch)?.get(number);
+        if (open !== undefined) open.handover = { queue };
+      }
+  }
+
+  /** Aborts the jobs that a stopped broker has not handed over, because its successor assigns them again. */
+  onBrokersChanged(): void {
+    const { cluster } = this.#deps;
+    for (const [epoch, assignments] of this.#open) {
+      if (cluster.isListed(epoch)) continue;
+      for (const [number, { consumer, handover }] of assignments) {
+        if (handover !== undefined && cluster.allSupport('jobState')) continue;
+        assignments.delete(number);
+        if (consumer.worker !== undefined) consumer.evict('broker', 'the node that dispatched its jobs has failed');
+      }
+      if (assignments.size === 0) this.#open.delete(epoch);
+    }
+  }
+
+  /** Reports the jobs that were handed over to the peer that has become the coordinator. */
+  reportRunning(to: PeerConnection): void {
+    let number = ASSIGNMENT_NUMBER_MAX;
+    this.#redirect((open, group) => {
+      const { message, terms, at, monitoring } = open.job;
+      const fields = { number: ++number, clientId: open.consumer.clientId, terms, at, connection: 0 };
+      const details = { timeoutMs: 0, ...monitoring, group };
+      to.send(
+        FrameType.runningJob,
+        encodeForwarded(message, { ...fields, monitoring: details }, () => true),
+      );
+      this.#track(open, to, number);
+    });
+  }
+
+  /** Returns those jobs instead, because this broker has become the coordinator. */
+  takeRunning(): InheritedJob[] {
+    const jobs: InheritedJob[] = [];
+    this.#redirect((open, queue) => {
+      const job = new InheritedJob(open.consumer, { ...open.job, queue });
+      open.answer = (outcome) => reportOutcome(job.assignment, open.consumer.clientId, outcome);
+      jobs.push(job);
+    });
+    return jobs;
+  }
+
+  /** Reads a report of reportRunning(). Errors: PROTOCOL_ERROR, RangeError, CORRUPT_STORED_MESSAGE. */
+  onRunningJob(content: Buffer, members: RemoteMembers): InheritedJob {
+    const { number, clientId, terms, at, monitoring, stored } = decodeForwarded(content);
+    if (monitoring?.group === undefined)
+      throw new MqttError('PROTOCOL_ERROR', 'a peer reported a job without its queue');
+    const message = this.#decode(stored);
+    message.own();
+    return members.inherit(number, clientId, { message, terms, at, monitoring, queue: monitoring.group });
+  }
+
+  /** Lets `connect` replace the `answer` of each job that was handed over, and repeats its outcome. */
+  #redirect(connect: (open: OpenAssignment, queue: GroupName) => void): void {
+    for (const [epoch, assignments] of [...this.#open]) {
+      if (this.#deps.cluster.isListed(epoch)) continue;
+      this.#open.delete(epoch);
+      for (const open of assignments.values()) {
+        const { queue, outcome } = open.handover ?? {};
+        // A resent dead letter that has failed may be a dead letter again, which leaves no trace in the queue.
+        if (queue === undefined || (open.job.at === undefined && (outcome ?? 'done') !== 'done')) continue;
+        open.handover = undefined;
+        connect(open, queue);
+        if (outcome !== undefined) open.answer(outcome);
+      }
+    }
+  }
+
+  #track(open: OpenAssignment, peer: PeerConnection, number: number): void {
+    const assignments = this.#open.get(peer.epoch) ?? new Map<number, OpenAssignment>();
+    this.#open.set(peer.epoch, assignments.set(number, open));
+    open.job.message.own();
+    open.answer = (outcome) => {
+      if (open.handover === undefined) assignments.delete(number);
+      else open.handover.outcome = outcome;
+      peer.send(FrameType.assignmentOutcome, encodeOutcome(number, outcome));
+    };
+  }
+
+  #decode(stored: Buffer): OutgoingMessage {
+    const sent = new StoredMessage(stored);
+    return new OutgoingMessage(sent, expiryNow(this.#deps.clock, sent), 'chunk');
   }
 
   close(): void {

@@ -15,6 +15,7 @@ it('A member stays in the group if it reconnects before its previous local sessi
     shares: { isCoordinator: 'elsewhere' },
     index: { groupOf: () => ({}) },
     delegation: { onBrokersChanged: () => {} },
+    forwarded: { onBrokersChanged: () => {}, reportRunning: () => {} },
     cluster,
   } as never);
   groups.onBrokersChanged();

@@ -45,6 +45,7 @@ import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { ForwardedMessageDelivery } from './forwarded-message-delivery.js';
 import type { HandoverRecord } from './handover-record.js';
+import type { JobRecovery } from './job-recovery.js';
 import type { MemberInboxes } from './member-inboxes.js';
 import type { MemoryBacklogStore } from './memory-backlog-store.js';
 import { MigratingMembers } from './migrating-members.js';
@@ -67,6 +68,7 @@ export interface GroupCoordinatorDeps {
   readonly groupNames: StoredGroupNames;
   readonly handoverRecord: HandoverRecord;
   readonly memoryBacklogs: MemoryBacklogStore;
+  readonly jobs: JobRecovery;
   readonly checkpoints: {
     /** Loads the index checkpoints of stopped brokers. Never rejects. */
     loadStopped(): Promise<void>;
@@ -130,7 +132,7 @@ interface OwnMember {
 }
 
 const RETRY_MS = 20;
-/** How long a stopping coordinator waits for acknowledgements. Its successor redelivers the unacknowledged messages. */
+/** How long a stopping coordinator waits for acknowledgements. Its successor adopts or redelivers the rest. */
 const UNACKNOWLEDGED_MS_MAX = 1_000;
 /** How long a stopping coordinator waits for the deletion of cursors. Its successor deletes the rest. */
 const DELETIONS_MS_MAX = 1_000;
@@ -270,7 +272,7 @@ export class GroupCoordinator {
   async restore(onProgress?: (text: string) => void): Promise<void> {
     const { cluster, index, shares, cursors, queues } = this.#deps;
     this.#coordinatorEpoch = cluster.epoch;
-    await this.#readHandover();
+    await Promise.all([this.#readHandover(), this.#deps.jobs.load()]);
     const groups = [...index.sharedGroups()];
     for (const [done, group] of groups.entries()) {
       onProgress?.(`reading the cursors of share groups, ${done} of ${groups.length} so far`);
@@ -295,10 +297,11 @@ export class GroupCoordinator {
     if (queues.isRewound(backlog.name, places)) {
       checkpoints.scanFrom(places);
       backlog.becomeDurable(places);
-      return;
+    } else {
+      checkpoints.restoreGroup(backlog, places);
+      backlog.becomeDurable(places, handoverRecord.of(backlog.name));
     }
-    checkpoints.restoreGroup(backlog, places);
-    backlog.becomeDurable(places, handoverRecord.of(backlog.name));
+    this.#deps.jobs.resume(backlog);
   }
 
   /** Yields the groups that have a cursor. */
@@ -313,6 +316,7 @@ export class GroupCoordinator {
   review(): void {
     const { clock, index, cluster, shares } = this.#deps;
     this.#deps.handoverRecord.writeIfDue(this);
+    this.#deps.jobs.review(this);
     void this.#deps.memoryBacklogs.saveAll([...this.owners()].filter(({ committedAt }) => committedAt !== undefined));
     for (const backlog of shares.backlogs()) this.#dropCursor(backlog);
     if (clock.now() - this.#reviewedMs < REACHABLE_MS) return; // gives peers time to report members
@@ -344,6 +348,7 @@ export class GroupCoordinator {
   onBrokersChanged(): void {
     const { cluster, shares, delegation } = this.#deps;
     delegation.onBrokersChanged();
+    this.#deps.forwarded.onBrokersChanged();
     for (const [epoch, members] of this.#remote) {
       if (cluster.isListed(epoch)) continue;
       if (members.state !== 'ended') {
@@ -368,6 +373,9 @@ export class GroupCoordinator {
     if (type === FrameType.assignment || type === FrameType.volatileAssignment)
       this.#deps.forwarded.onForwarded(content, from);
     else if (type === FrameType.delegation) this.#deps.delegation.onFrame(content, from);
+    else if (type === FrameType.handover) this.#deps.forwarded.onHandover(content, from);
+    else if (type === FrameType.runningJob)
+      this.#deps.jobs.inherit(this.#deps.forwarded.onRunningJob(content, this.#membersOf(from)));
     else if (type === FrameType.memberConfirmed) this.#onConfirmed(decodeMembership(content));
     else if (type === FrameType.member) this.#onUpdate(decodeGroupUpdate(content), from);
     else {
@@ -385,7 +393,9 @@ export class GroupCoordinator {
     shares.pause();
     this.#begin(); // pending members must not block the shutdown
     for (const { waiters } of this.#own.values()) for (const resolve of waiters.splice(0)) resolve();
+    for (const members of this.#remote.values()) if (this.#deps.cluster.allSupport('jobState')) members.handOver();
     await delegation.close(this.#awaitAcks());
+    await this.#deps.jobs.close();
     // The next coordinator would take a remaining cursor for an abandoned backlog.
     await waitAtMost(clock, DELETIONS_MS_MAX, Promise.all(this.#taking.values()));
     await memoryBacklogs.close([...this.owners()]);
@@ -420,14 +430,18 @@ export class GroupCoordinator {
 
   /** Takes over the cursors of all groups after the previous coordinator has stopped. */
   async #takeOver(): Promise<void> {
-    const { clock, logger, cluster, shares, catchUp, queues } = this.#deps;
+    const { clock, logger, cluster, shares, catchUp, queues, jobs, forwarded } = this.#deps;
     const { signal } = this.#ended;
+    for (const job of forwarded.takeRunning()) jobs.inherit(job);
     const load = async (): Promise<void> => {
       while (cluster.isSettling && !signal.aborted) await pause(clock, RETRY_MS, signal);
       signal.throwIfAborted();
       await queues.load(); // a lagging watch could miss a queue, whose cursor would then be deleted
+      while (jobs.hasQueues && this.#awaitsReports && !signal.aborted) await pause(clock, RETRY_MS, signal);
       await catchUp(); // advance past all group cursors
       await Promise.all([this.#readHandover(), this.#deps.checkpoints.loadStopped()]);
+      signal.throwIfAborted();
+      await jobs.load();
     };
     const onRetry = (error: unknown): void =>
       logger.debug({ error: errorMessage(error) }, 'share group messages cannot be dispatched yet');
@@ -440,6 +454,15 @@ export class GroupCoordinator {
       void this.ensureCursor(membership, 'known').then(() => {
         for (const resolve of waiters.splice(0)) resolve();
       });
+  }
+
+  /** Whether a peer may run jobs that it has neither reported nor aborted. An unreachable one is soon evicted. */
+  get #awaitsReports(): boolean {
+    const { cluster } = this.#deps;
+    return cluster.listed.some(
+      ({ epoch, state }) =>
+        epoch !== cluster.epoch && state !== 'joining' && this.#remote.get(epoch)?.state !== 'known',
+    );
   }
 
   /** Reads the state that the previous coordinator left. Errors: MetaError, StorageError. */
@@ -608,6 +631,7 @@ export class GroupCoordinator {
     const { shares, cursors } = this.#deps;
     const { consumer, name, group } = backlog;
     if (!backlog.isDurable || shares.needsCursor(group) || backlog.hasUnread || this.#taking.has(consumer)) return;
+    if (backlog.queue.hasDelayed) return; // their payloads are only in the log
     backlog.becomeVolatile();
     cursors.release(backlog);
     this.#deleteCursor(consumer, name);
@@ -628,12 +652,18 @@ export class GroupCoordinator {
     void this.#track(consumer, deleting);
   }
 
-  #onUpdate(update: GroupUpdate, from: PeerConnection): void {
-    const { options, cluster, index, shares } = this.#deps;
+  #membersOf(from: PeerConnection): RemoteMembers {
+    const { options, cluster } = this.#deps;
     const members =
       this.#remote.get(from.epoch) ??
       new RemoteMembers(from, options.queuedBytesMax, () => cluster.allSupport('deliveryDetails'));
     this.#remote.set(from.epoch, members);
+    return members;
+  }
+
+  #onUpdate(update: GroupUpdate, from: PeerConnection): void {
+    const { index, shares } = this.#deps;
+    const members = this.#membersOf(from);
     if (update.is === 'all') members.state = 'known';
     else if (update.is === 'capacity') {
       const member = members.get(update.clientId);
@@ -696,7 +726,10 @@ export class GroupCoordinator {
     await forEachTimeSliced(this.#deps.clock, this.#own.values(), (member) =>
       this.#announceMember(member, 'known', [coordinatorEpoch]),
     );
-    if (this.#coordinatorEpoch === coordinatorEpoch) this.#sendUpdate({ is: 'all' }, [coordinatorEpoch]);
+    const peer = this.#deps.cluster.peerOf(coordinatorEpoch);
+    if (this.#coordinatorEpoch !== coordinatorEpoch || peer === undefined) return;
+    this.#deps.forwarded.reportRunning(peer);
+    this.#sendUpdate({ is: 'all' }, [coordinatorEpoch]);
   }
 
   #copyToNewPeers(): void {

@@ -22,7 +22,7 @@ export interface GroupOutcomes {
 /**
  *   - `available`: waits for a member.
  *   - `acquired`: a member has it, or it is on its way there.
- *   - `delayed`: waits for its retry.
+ *   - `delayed`: waits for its retry, or behind a retry of its key. If it is in the log, it is unloaded meanwhile.
  *   - `archiving`: its dead letter is being stored.
  *   - `settled`: acknowledged, discarded or stored as a dead letter.
  */
@@ -31,14 +31,14 @@ export type MessageState = 'available' | 'acquired' | 'delayed' | 'archiving' | 
 const TRANSITIONS: Readonly<Record<MessageState, readonly MessageState[]>> = {
   available: ['acquired', 'delayed', 'archiving', 'settled'],
   acquired: ['available', 'delayed', 'archiving', 'settled'],
-  delayed: ['available'],
+  delayed: ['available', 'settled'],
   archiving: ['available', 'delayed', 'settled'],
   settled: [],
 };
 
 /** One message of a share group, from its first dispatch until it is settled. */
 export class GroupMessage implements AssignmentOwner {
-  readonly message: OutgoingMessage;
+  #message: OutgoingMessage | undefined;
   /** Undefined for a message that was not stored. */
   readonly at: StoredAt | undefined;
   /** The position in the order of dispatch. */
@@ -52,12 +52,44 @@ export class GroupMessage implements AssignmentOwner {
   member: GroupMember | undefined;
   /** Whether a persistent session owns the message, so that it does not hold back the group's cursor. */
   isTransferred = false;
+  /** While it is delayed: the time of Clock.now() from which it may be sent. */
+  dueMs = 0;
+  /** Set once it has been the head or a follower of a blocked key (retry-schedule.ts). */
+  blockedKey: string | undefined;
 
-  constructor(message: OutgoingMessage, at: StoredAt | undefined, sequence: number, outcomes: GroupOutcomes) {
-    this.message = message;
+  constructor(
+    message: OutgoingMessage | undefined,
+    at: StoredAt | undefined,
+    sequence: number,
+    outcomes: GroupOutcomes,
+  ) {
+    this.#message = message;
     this.at = at;
     this.sequence = sequence;
     this.#outcomes = outcomes;
+  }
+
+  get state(): MessageState {
+    return this.#state;
+  }
+
+  get isLoaded(): boolean {
+    return this.#message !== undefined;
+  }
+
+  get message(): OutgoingMessage {
+    assert(this.#message !== undefined, 'a delayed message must be loaded before it is used');
+    return this.#message;
+  }
+
+  load(message: OutgoingMessage): void {
+    message.own();
+    this.#message = message;
+  }
+
+  unload(): void {
+    assert(this.#state === 'delayed' && this.at !== undefined, 'only a delayed message in the log can be unloaded');
+    this.#message = undefined;
   }
 
   transitionTo(state: MessageState): void {

@@ -6,12 +6,15 @@
 //     and are discarded with its session [MQTT-4.8.2-5].
 //   - A failed message is retried or given up (delivery-failures.ts). With a delivery limit, it then becomes a dead
 //     letter. It holds back the cursor while it waits for either.
-//   - A message that is withheld from a member, or too large for it, goes to another. Only connected members are
-//     considered, because waiting for an offline member would block the group.
+//   - A retry waits outside the queue (retry-schedule.ts). Once due, it takes turns with new messages.
+//   - A message that is withheld from a member, or too large for it, goes to another (member-eligibility.ts).
 
+import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
-import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { ageOf } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { isRefusedMessage } from '../access/reserved-topics.js';
 import type { ConnectionLoss, Exclusion, Monitoring, Undelivered } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
@@ -23,20 +26,34 @@ import type { StoredAt } from '../log/message-position.js';
 import type { DiscardCause } from '../losses/discard.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
-import type { ShareGroupPolicy } from '../routing/share-group-policy.js';
+import { NEW_QUEUE_DEFAULTS, type ShareGroupPolicy } from '../routing/share-group-policy.js';
+import type { ShareMessage } from '../routing/share-strategy.js';
 import type { SharedGroup, SharedSubscription } from '../routing/shared-group.js';
-import { describeFailure, type Failure, isOfHandler, judgeFailure, NO_FAILURES } from './delivery-failures.js';
+import type { CrashGuard, GuardedQueue } from './crash-guard.js';
+import {
+  backoffMs,
+  crashBatchMax,
+  describeFailure,
+  type Failure,
+  isOfHandler,
+  judgeFailure,
+  NO_FAILURES,
+} from './delivery-failures.js';
 import { GroupMessage, type GroupOutcomes, type MessageState } from './group-message.js';
-import type { JobIds } from './job-id.js';
+import type { InheritedJob } from './inherited-job.js';
+import { JobHistory, type JobHistoryDeps } from './job-history.js';
+import type { JobRecord } from './job-record.js';
 import { KeyOrder } from './key-order.js';
+import { MemberEligibility } from './member-eligibility.js';
 import type { MemberInboxes } from './member-inboxes.js';
+import { RetrySchedule } from './retry-schedule.js';
 import type { GroupName } from './share-groups.js';
 
-export interface GroupQueueDeps {
-  readonly clock: Clock;
+export interface GroupQueueDeps extends JobHistoryDeps {
+  readonly logger: Logger;
   readonly stats: DeliveryStats;
   readonly options: { readonly queuedMessagesMax: number; readonly queuedBytesMax: number };
-  readonly jobIds: JobIds;
+  readonly crashGuard: CrashGuard;
   readonly inboxes: Pick<MemberInboxes, 'canTake' | 'offer'>;
   /** Resolves when the dead letter is stored. If it rejects, the message is delivered again. */
   readonly deadLetter: (letter: {
@@ -51,15 +68,27 @@ export interface GroupQueueDeps {
 
 /** State that all groups of a broker share. */
 export interface NodeQueueState {
+  /** Set for good when the broker stops. Outcomes are still handled, but nothing is sent. */
   isPaused: boolean;
-  /** Bytes of the messages that wait for their member, their retry or their dead letter. */
+  /** The sum of the groups' held bytes. */
   heldBytes: number;
+  /** The number of messages in the groups' retry schedules. */
+  scheduled: number;
 }
+
+/** `deleted`: by retention. `absent`: it was settled and compacted, or its loss has been reported. */
+export type Reread = OutgoingMessage | 'deleted' | 'absent' | 'failed';
 
 /** The group's backlog. A message is assigned from when the queue takes it until it is settled. */
 interface QueueSource {
   readonly name: GroupName;
   readonly group: SharedGroup<GroupMember>;
+  /** Whether messages wait to be offered. */
+  readonly hasUnoffered: boolean;
+  readonly canReread: boolean;
+  reread(at: StoredAt): Promise<Reread>;
+  unsettledPositions(): (at: StoredAt) => boolean;
+  claim<Job extends { readonly at: StoredAt }>(jobs: readonly Job[]): Job[];
   assign(at: StoredAt | undefined): void;
   settle(at: StoredAt | undefined): void;
   /** Called when a cursor may have advanced. */
@@ -68,9 +97,13 @@ interface QueueSource {
   wake(): void;
 }
 
-/** Bounds the messages that wait for their member, their retry or their dead letter. Further messages stay in the backlog. */
+/** Bounds the messages that wait with their payload. Further messages stay in the backlog. */
 const HELD_MAX = { messages: 10_000, bytes: 16 * MiB, nodeBytes: 128 * MiB };
 
+/** At the node's limit, a group takes no new messages, unless it has fewer than `reserved` in its own schedule. */
+const SCHEDULED_MAX = { node: 250_000, reserved: 100 };
+/** The delay of a dead letter that no member of a declared queue may read. */
+const UNREADABLE_RETRY_MS = 5_000;
 /** The delay of a handler's job whose dead letter was refused. */
 const DEAD_LETTER_RETRY_MS = 60_000;
 
@@ -82,56 +115,117 @@ const DISCARDED_AS: Partial<Record<Failure['cause'], DiscardCause>> = {
 
 type SendOutcome = 'taken' | 'refused' | 'excluded';
 
-export class GroupQueue implements GroupOutcomes {
+export class GroupQueue implements GroupOutcomes, GuardedQueue {
   /** The number of messages that members have acknowledged. */
   acknowledged = 0;
   /** The number of QoS 0 messages that a declared queue could not pass to a member. */
   droppedAtQoS0 = 0;
   /** The unsettled messages that are not in the log, oldest first. Resent dead letters are not among them. */
   readonly unlogged = new Set<OutgoingMessage>();
+  readonly history: JobHistory;
   readonly #source: QueueSource;
   readonly #deps: GroupQueueDeps;
   readonly #node: NodeQueueState;
+  readonly #eligibility: MemberEligibility;
+
+  // What configure() sets.
+
+  /** The options for the group's name. They also apply to groups with another filter than the declared queue's. */
   #policy: ShareGroupPolicy | undefined;
+  /** Shared by all first deliveries. Undefined if no option depends on what a member has in flight. */
   #monitoring: Monitoring | undefined;
-  /** Holds all waiting messages if the strategy has keys. */
+  /** Set under a hash strategy, and then so is `#keys`. */
+  #keyOf: ((message: ShareMessage) => string) | undefined;
+
+  // Where the unsettled messages are, by their MessageState.
+
+  /** With keys: all `available` messages. It also follows the acquired ones, which tie their key to a member. */
   #keys: KeyOrder<GroupMessage, GroupMember> | undefined;
-  #keyOf: ((message: OutgoingMessage) => string) | undefined;
-  /** Otherwise, the returned messages. Bounded by the members' send windows. */
+  /**
+   * Without keys: the `available` messages, which members have returned or whose delay has ended. A new message never
+   * waits here; it is refused, and stays in the backlog. So the members' send windows bound this queue.
+   */
   readonly #returned = new BoundedQueue<GroupMessage>(Number.MAX_SAFE_INTEGER);
-  readonly #delayed = new Map<GroupMessage, Timer>();
-  /** The number of acquired messages of each member. */
+  /**
+   * The number of `acquired` messages of each member. Unlike the member's own count, it leaves out other groups, and
+   * includes messages that wait in its inbox or in the crash guard.
+   */
   readonly #acquired = new WeakMap<GroupMember, number>();
-  /** The client ids of the members that cannot get a message. */
-  #excluded: WeakMap<OutgoingMessage, Map<string, Exclusion>> | undefined;
-  #resends: Map<GroupMessage, (isSettled: boolean) => void> | undefined;
-  readonly #held = { messages: 0, bytes: 0, deadLetters: 0 };
+  /** The sum of `#acquired`, including members that have left. */
   #running = 0;
+  /** The `delayed` messages. */
+  readonly #schedule: RetrySchedule;
+  /** Those of them that keep their payload, because they cannot be read again. */
+  readonly #delayedInMemory = new Set<GroupMessage>();
+  /** The number of `archiving` messages. */
+  #archiving = 0;
+  /** What counts towards HELD_MAX: the messages that wait in `#keys`, `#delayedInMemory`, and the archiving ones. */
+  readonly #held = { messages: 0, bytes: 0 };
+  /** The resent dead letters in any state, each with the callback of its resend(). */
+  #resends: Map<GroupMessage, (isSettled: boolean) => void> | undefined;
+  /** The inherited jobs that offer() or resend() will bring a second time, by id. An entry is removed at that call. */
+  #adopted: Map<string, GroupMessage> | undefined;
+
+  // The progress of dispatching.
+
+  /** The next GroupMessage.sequence. It orders the messages of a key, which offsets cannot do across shards. */
   #sequence = 0;
+  /** False from the release of a retry until a new message has had its chance, so that neither starves the other. */
+  #isRetryTurn = true;
+  /** Whether keys may belong to other members now. Rerouting visits every key, so it waits for the next dispatch. */
   #mustReroute = false;
+  /** Whether a wake-up is scheduled. One serves all changes of an event-loop iteration. */
   #isWaking = false;
+  /** Once set, nothing is queued. Unsettled messages stay assigned, so the final cursor does not pass them. */
   #isClosed = false;
+  #limitLog: RateLimitedLog | undefined;
   readonly #canTake = (member: GroupMember): boolean => !this.#isFull(member) && this.#deps.inboxes.canTake(member);
 
   constructor(source: QueueSource, deps: GroupQueueDeps, node: NodeQueueState) {
     this.#source = source;
     this.#deps = deps;
     this.#node = node;
+    this.history = new JobHistory(source.name.group, deps);
+    this.#eligibility = new MemberEligibility(source);
+    const { clock } = deps;
+    this.#schedule = new RetrySchedule({
+      clock,
+      node,
+      reload: (item) => this.#reload(item),
+      wake: () => source.wake(),
+      wakeSoon: () => this.#wakeSoon(),
+    });
   }
 
   get hasWaiting(): boolean {
-    return this.#returned.length > 0 || (this.#keys?.size ?? 0) > 0;
+    return this.#returned.length > 0 || (this.#keys?.size ?? 0) > 0 || this.#schedule.hasDue;
+  }
+
+  get hasDelayed(): boolean {
+    return this.#schedule.size > 0;
+  }
+
+  get awaitsOutcomes(): boolean {
+    return this.#running + this.#archiving > 0;
+  }
+
+  /** Whether a successor needs the group's progress for resume(). */
+  get hasJobsToResume(): boolean {
+    return this.#isDeclared && (this.hasDelayed || (this.#node.isPaused && this.#running > 0));
   }
 
   /** The messages that members have, that wait for a retry, and that are resent dead letters in any state. */
   get counts(): { readonly running: number; readonly retrying: number; readonly resent: number } {
-    return { running: this.#running, retrying: this.#delayed.size, resent: this.#resends?.size ?? 0 };
+    return { running: this.#running, retrying: this.#schedule.retrying, resent: this.#resends?.size ?? 0 };
   }
 
   get warnings(): string[] {
     const { group } = this.#source.name;
     const dropped = `The queue ${group} cannot keep QoS 0 messages, and has dropped ${this.droppedAtQoS0}. Publish jobs at QoS 1.`;
-    return this.droppedAtQoS0 > 0 ? [dropped] : [];
+    return [
+      ...(this.droppedAtQoS0 > 0 ? [dropped] : []),
+      ...(this.#isScheduleFull ? [describeFullSchedule(group)] : []),
+    ];
   }
 
   get hasCapacity(): boolean {
@@ -148,8 +242,13 @@ export class GroupQueue implements GroupOutcomes {
     return this.#policy?.filter === this.#source.name.filter;
   }
 
+  get #isScheduleFull(): boolean {
+    return this.#node.scheduled >= SCHEDULED_MAX.node && this.#schedule.size >= SCHEDULED_MAX.reserved;
+  }
+
+  /** Yields the messages that wait with their payload. */
   *waiting(): Generator<GroupMessage> {
-    yield* this.#delayed.keys();
+    yield* this.#delayedInMemory;
     yield* this.#keys?.waiting() ?? [];
     for (let i = 0, item = this.#returned.at(0); item !== undefined; item = this.#returned.at(++i)) yield item;
   }
@@ -159,23 +258,33 @@ export class GroupQueue implements GroupOutcomes {
     const { keyOf } = this.#source.group.strategy;
     const { ackTimeoutMs, deliveriesMax, inflightMax, retryDelayMs } = policy ?? {};
     const isMonitored = (keyOf ?? ackTimeoutMs ?? deliveriesMax ?? inflightMax ?? retryDelayMs) !== undefined;
-    if (retryDelayMs !== this.#policy?.retryDelayMs || keyOf !== this.#keyOf) this.#endDelays();
+    if (retryDelayMs !== this.#policy?.retryDelayMs) this.#schedule.endDelays();
     this.#policy = policy;
+    this.history.isStored = this.#eligibility.needsAcknowledgements = this.#isDeclared;
     this.#monitoring = isMonitored ? { timeoutMs: ackTimeoutMs ?? 0 } : undefined;
     if (keyOf !== this.#keyOf) this.#orderBy(keyOf);
-    if (this.#keys !== undefined) this.#keys.isSerial = retryDelayMs !== undefined;
+    this.#updateKeys();
+  }
+
+  /** A key has one message in flight if that may be retried later. */
+  #updateKeys(): void {
+    if (this.#keys === undefined) return;
+    const { members } = this.#source.group;
+    this.#keys.isSerial = this.#policy?.retryDelayMs !== undefined || members.some(({ session }) => session.worker);
     this.#mustReroute = true;
   }
 
-  #orderBy(keyOf: ((message: OutgoingMessage) => string) | undefined): void {
+  #orderBy(keyOf: ((message: ShareMessage) => string) | undefined): void {
     const waiting = this.#takeWaiting();
+    this.#schedule.forgetKeys();
+    this.history.hasKeys = keyOf !== undefined;
     this.#keyOf = keyOf;
     this.#keys =
       keyOf &&
       new KeyOrder({
         keyOf: ({ message }) => keyOf(message),
         memberFor: ({ message }) => this.#memberFor(message),
-        isUndeliverable: ({ message }) => this.#isUndeliverable(message),
+        isUndeliverable: ({ message }) => this.#eligibility.whyUndeliverable(message) !== undefined,
         send: (item, member) => this.#sendKeyed(item, member),
         onWaiting: (item, change) => this.#hold(item, change),
       });
@@ -185,16 +294,104 @@ export class GroupQueue implements GroupOutcomes {
   /** Offers the next QoS 1 or 2 message. A message that is dropped counts as taken. */
   offer(message: OutgoingMessage, at: StoredAt | undefined): 'taken' | 'refused' {
     if (this.#node.isPaused || this.#isClosed || this.#returned.length > 0) return 'refused';
-    if (this.#held.deadLetters + this.#delayed.size > 0 && !this.#canHold(at)) return 'refused';
-    const item = new GroupMessage(message, at, this.#sequence++, this);
+    if (at !== undefined && this.#adopted?.size && this.#adopted.delete(this.#deps.jobIds.of(message, at)))
+      return 'taken';
+    const outcome = this.#admits(at) ? this.#take(new GroupMessage(message, at, this.#sequence++, this)) : 'refused';
+    if (this.hasDelayed && (outcome === 'taken' || this.hasCapacity)) {
+      this.#isRetryTurn = true;
+      this.#releaseRetries();
+      if (outcome === 'refused' && this.#canReleaseRetry) this.#wakeSoon(); // no acknowledgement may follow
+    }
+    return outcome;
+  }
+
+  #admits(at: StoredAt | undefined): boolean {
+    if (this.#isScheduleFull) {
+      const { clock, logger } = this.#deps;
+      this.#limitLog ??= new RateLimitedLog(clock, logger, { level: 'warn', linesMax: 1, windowMs: 60_000 });
+      this.#limitLog.log({}, () => describeFullSchedule(this.#source.name.group));
+      return false;
+    }
+    if (this.hasDelayed && this.#schedule.isReordering) return false;
+    return this.#archiving + (at === undefined ? this.#delayedInMemory.size : 0) === 0 || this.#canHold(at);
+  }
+
+  #take(item: GroupMessage): 'taken' | 'refused' {
+    const { message, at } = item;
     this.#source.assign(at);
     if (at === undefined) this.unlogged.add(message);
+    if (this.#applyRecord(item) === 'handled' || this.#delayIfBlocked(item)) return 'taken';
     const outcome =
       this.#keys === undefined ? this.#sendToAny(item) : this.#keys.offer(item, this.#canHold(at) && this.hasCapacity);
     if (outcome === 'taken') return outcome;
     this.#source.settle(at);
     this.unlogged.delete(message);
     return outcome;
+  }
+
+  /** Continues a job from the record of an earlier coordinator. */
+  #applyRecord(item: GroupMessage): 'handled' | 'available' {
+    const record = this.history.find(item);
+    if (record === undefined) return 'available';
+    item.history = record.history;
+    const delayMs = this.#remainingDelayMs(record);
+    if (record.status.state === 'done') this.#finish(item);
+    else if (record.status.state === 'dead') void this.#deadLetter(item, record.status.failure);
+    else if (delayMs > 0 && this.#keys?.isSerial !== false) this.#delay(item, delayMs);
+    else return 'available';
+    return 'handled';
+  }
+
+  /** Neither a wrong clock nor an earlier, longer retry delay extends the wait. */
+  #remainingDelayMs({ status, history, writtenAtMs }: JobRecord): number {
+    if (status.state !== 'waiting') return 0;
+    const delayMsMax = backoffMs(this.#policy?.retryDelayMs ?? NEW_QUEUE_DEFAULTS.retryDelayMs, history);
+    return Math.min(status.delayMs, delayMsMax) - Math.max(0, ageOf(this.#deps.clock, writtenAtMs));
+  }
+
+  /** Takes over the running jobs and the waiting retries of the previous coordinator, without reading the log. */
+  resume(inherited: readonly InheritedJob[]): void {
+    const isUnsettled = this.#source.unsettledPositions();
+    const running = inherited.flatMap((job) => {
+      const item = this.#adopt(job, isUnsettled);
+      return item === undefined ? [] : { job, item, id: this.history.idOf(item) };
+    });
+    this.#adopted = new Map(running.map(({ id, item }) => [id, item]));
+    const known: { id: string; at: StoredAt; record?: JobRecord }[] = [];
+    for (const { id, item } of running) if (item.at !== undefined) known.push({ id, at: item.at });
+    for (const [id, record] of this.history.records ?? []) {
+      const at = this.#deps.jobIds.positionOf(id);
+      const isDelayed = record.status.state === 'waiting' && record.status.delayMs > 0 && !record.isUnlogged;
+      const keepsOrder = this.#keys === undefined || (this.#keys.isSerial && record.origin !== undefined);
+      if (at !== undefined && isDelayed && keepsOrder && !this.#adopted.has(id)) known.push({ id, at, record });
+    }
+    for (const { id, at, record } of this.#source.claim(known))
+      if (record === undefined) this.#adopted.delete(id);
+      else this.#restoreRetry(id, at, record);
+    for (const { job, item } of running) job.bind(item);
+  }
+
+  /** Returns undefined if the previous coordinator has already handled the job's outcome. */
+  #adopt({ assignment, member }: InheritedJob, isUnsettled: (at: StoredAt) => boolean): GroupMessage | undefined {
+    const { message, at, monitoring } = assignment;
+    const item = new GroupMessage(message, at, this.#sequence++, this);
+    item.id = monitoring?.jobId;
+    item.history = this.history.find(item)?.history ?? NO_FAILURES;
+    if ((at !== undefined && !isUnsettled(at)) || item.history.failures > (monitoring?.failures ?? 0)) return undefined;
+    this.#source.assign(at);
+    this.#move(item, 'acquired', member);
+    this.#keys?.acquired(item, member);
+    if (member.worker !== undefined) this.#deps.crashGuard.adopt(item, this);
+    return item;
+  }
+
+  #restoreRetry(id: string, at: StoredAt, record: JobRecord): void {
+    const item = new GroupMessage(undefined, at, this.#sequence++, this);
+    item.id = id;
+    item.history = record.history;
+    this.#source.assign(at);
+    this.#markDelayed(item, this.#remainingDelayMs(record));
+    this.#schedule.add(item, record.origin && this.#keyOf?.(record.origin));
   }
 
   /** Sends a QoS 0 message, which never waits. */
@@ -205,7 +402,7 @@ export class GroupQueue implements GroupOutcomes {
     const holder = this.#keys?.holderOf(this.#keyOf(message));
     for (;;) {
       const member =
-        this.#subscriptionOf(holder && this.#isEligible(holder, message) ? holder : undefined) ??
+        this.#subscriptionOf(holder && this.#eligibility.allows(holder, message) ? holder : undefined) ??
         this.#subscriptionOf(this.#memberFor(message));
       const outcome = member === undefined ? this.#failIfUndeliverable(item) : this.#send(item, member, true);
       if (outcome !== 'excluded') return outcome;
@@ -223,39 +420,70 @@ export class GroupQueue implements GroupOutcomes {
 
   /** Queues a message that is not in the log. Resolves with true when it is settled, or false if the group ends. */
   resend(message: OutgoingMessage, jobId?: string): Promise<boolean> {
-    const item = new GroupMessage(message, undefined, this.#sequence++, this);
-    item.id = jobId;
-    message.own();
-    this.#source.assign(undefined);
-    this.#requeue(item);
+    const adopted = this.#adopted?.get(jobId ?? '');
+    const item = adopted ?? new GroupMessage(message, undefined, this.#sequence++, this);
+    this.#adopted?.delete(jobId ?? '');
+    if (item.state === 'settled') return Promise.resolve(true);
     return new Promise((resolve) => {
       this.#resends = (this.#resends ?? new Map()).set(item, resolve);
+      if (item === adopted) return;
+      item.id = jobId;
+      message.own();
+      this.#source.assign(undefined);
+      if (this.#applyRecord(item) === 'available') this.#requeue(item);
     });
   }
 
   /** Sends the waiting messages. Returns `refused` if newer messages must wait behind them. */
   dispatchWaiting(): 'taken' | 'refused' {
     if (this.#node.isPaused) return 'refused';
+    this.#sendAvailable();
+    if (this.hasDelayed) this.#releaseRetries();
+    return this.#returned.length > 0 ? 'refused' : 'taken';
+  }
+
+  #sendAvailable(): void {
     if (this.#mustReroute) this.#keys?.reroute();
     this.#mustReroute = false;
     this.#keys?.drain();
     for (let next = this.#returned.peek(); next !== undefined; next = this.#returned.peek()) {
-      if (!this.#dropIfExpired(next) && this.#sendToAny(next) === 'refused') return 'refused';
+      if (!this.#dropIfExpired(next) && this.#sendToAny(next) === 'refused') return;
       this.#returned.shift();
     }
-    return 'taken';
+  }
+
+  get #canReleaseRetry(): boolean {
+    if (!this.#schedule.hasReady || this.#returned.length > 0 || !this.hasCapacity) return false;
+    // With keys, a retry may have to wait for its member although another has capacity.
+    return this.#keys?.isSerial !== true || this.#keys.size === 0 || this.#isWithinHeldMax;
+  }
+
+  #releaseRetries(): void {
+    while (this.#canReleaseRetry && (this.#isRetryTurn || !this.#source.hasUnoffered || this.#isScheduleFull)) {
+      const item = this.#schedule.shift();
+      assert(item !== undefined, 'a ready retry must be available');
+      this.#isRetryTurn = false;
+      if (this.#delayedInMemory.delete(item)) this.#hold(item, -1);
+      this.#move(item, 'available');
+      if (item.blockedKey !== undefined && this.#keys !== undefined) this.#keys.offer(item, true);
+      else if (!this.#delayIfBlocked(item)) this.#requeue(item);
+      this.#sendAvailable();
+    }
+    this.#schedule.prepare();
   }
 
   /** Called when a member has joined, left, connected or disconnected, or its permissions have changed. */
   onMembersChanged(): void {
     if (this.#keys === undefined) return;
-    this.#mustReroute = true;
+    this.#updateKeys();
     this.#wakeSoon();
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#endDelays();
+    this.#schedule.close();
+    for (const item of this.#delayedInMemory) this.#hold(item, -1);
+    this.#delayedInMemory.clear();
     this.#takeWaiting();
     for (const resolve of this.#resends?.values() ?? []) resolve(false);
   }
@@ -269,20 +497,22 @@ export class GroupQueue implements GroupOutcomes {
   }
 
   returned(item: GroupMessage, loss: ConnectionLoss | undefined): void {
+    if (loss?.cause === 'crashed') this.#deps.crashGuard.onCrash();
     if (item.isTransferred) this.#finish(item);
-    else if (loss === undefined) this.#release(item);
+    else if (loss === undefined || (loss.cause === 'crashed' && !this.history.isStarted(item))) this.#release(item);
     else this.#fail(item, loss);
   }
 
   excluded(item: GroupMessage, clientId: string, why: Exclusion): void {
-    this.#exclude(item.message, clientId, why);
+    this.#eligibility.exclude(item.message, clientId, why);
     if (this.#failIfUndeliverable(item) === 'refused') this.#release(item);
   }
 
-  transferred({ at, message }: GroupMessage): void {
+  transferred(item: GroupMessage): void {
+    const { at } = item;
     this.#source.settle(at);
     if (at !== undefined) this.#source.moved(at.shard);
-    else this.unlogged.delete(message);
+    else this.unlogged.delete(item.message);
   }
 
   /** `member` is the one that acquires the message. */
@@ -291,22 +521,22 @@ export class GroupQueue implements GroupOutcomes {
     const holder = member ?? item.member;
     if (holder !== undefined) this.#acquired.set(holder, (this.#acquired.get(holder) ?? 0) + (member ? 1 : -1));
     if (holder !== undefined) this.#running += member ? 1 : -1;
+    if (item.member?.worker !== undefined) this.#deps.crashGuard.onEnded(item);
     item.member = member;
-  }
-
-  #idOf(item: GroupMessage): string {
-    item.id ??= this.#deps.jobIds.of(item.message, item.at);
-    return item.id;
   }
 
   #isFull(member: GroupMember): boolean {
     const limit = this.#policy?.inflightMax;
-    return limit !== undefined && (this.#acquired.get(member) ?? 0) >= limit;
+    if (limit === undefined) return false;
+    return (this.#acquired.get(member) ?? 0) >= Math.min(limit, member.worker?.concurrency ?? limit);
   }
 
   #fail(item: GroupMessage, failure: Failure): void {
     const verdict = judgeFailure(item.history, failure, { ...this.#policy, isDeclared: this.#isDeclared });
+    // An application may close its broker because of a job, so the orderly returns of a worker are stored too.
+    const mustSave = verdict.history.failures > item.history.failures || item.member?.worker !== undefined;
     item.history = verdict.history;
+    if (mustSave && verdict.next === 'retry') this.history.save(item, { state: 'waiting', delayMs: verdict.delayMs });
     // The cursor has passed a transferred message, so a crash would lose its retry.
     if (verdict.next === 'retry' && !item.isTransferred) this.#retry(item, verdict.delayMs);
     else if (this.#policy?.deliveriesMax !== undefined || isOfHandler(failure)) void this.#deadLetter(item, failure);
@@ -318,25 +548,57 @@ export class GroupQueue implements GroupOutcomes {
       this.#release(item);
       return;
     }
-    this.#move(item, 'delayed');
+    this.#markDelayed(item, delayMs);
+    item.message.own();
     this.#keys?.delayed(item);
-    this.#hold(item, 1);
-    this.#delayed.set(
-      item,
-      this.#deps.clock.setTimer(delayMs, () => this.#endDelay(item)),
-    );
+    queueMicrotask(() => this.#addToSchedule(item)); // the message may still be being dispatched
   }
 
-  #endDelay(item: GroupMessage): void {
-    this.#delayed.get(item)?.cancel();
-    this.#delayed.delete(item);
-    this.#excluded?.delete(item.message); // the members may have reconnected with other limits
-    this.#hold(item, -1);
-    this.#release(item);
+  #markDelayed(item: GroupMessage, delayMs: number): void {
+    this.#move(item, 'delayed');
+    item.dueMs = this.#deps.clock.now() + delayMs;
   }
 
-  #endDelays(): void {
-    for (const item of this.#delayed.keys()) this.#endDelay(item);
+  #delay(item: GroupMessage, delayMs: number): void {
+    this.#markDelayed(item, delayMs);
+    this.#addToSchedule(item);
+  }
+
+  #delayIfBlocked(item: GroupMessage): boolean {
+    const isBlocked = this.#keyOf !== undefined && this.#schedule.isBlocked(this.#keyOf(item.message));
+    if (isBlocked) this.#delay(item, 0);
+    return isBlocked;
+  }
+
+  /** The message takes its key along. A key with several messages in flight stays in `#keys`, which blocks it. */
+  #addToSchedule(item: GroupMessage): void {
+    if (this.#isClosed) return;
+    const key = this.#keyOf?.(item.message);
+    const takesKey = key !== undefined && (this.#keys?.isSerial || this.#schedule.isBlocked(key));
+    this.#eligibility.forget(item.message); // the members may reconnect with other limits
+    if (item.at !== undefined && this.#source.canReread) item.unload();
+    else {
+      this.#delayedInMemory.add(item);
+      this.#hold(item, 1);
+    }
+    this.#schedule.add(item, takesKey ? key : undefined);
+    const followers = (takesKey && this.#keys?.evict(item)) || [];
+    for (const follower of followers) this.#delay(follower, 0);
+    if (followers.length > 0) this.#wakeSoon();
+  }
+
+  async #reload(item: GroupMessage): Promise<'loaded' | 'gone' | 'failed'> {
+    assert(item.at !== undefined, 'an unloaded message must be in the log');
+    const found = await this.#source.reread(item.at);
+    if (found === 'failed' || this.#isClosed) return 'failed';
+    if (typeof found !== 'string') {
+      item.load(found);
+      return 'loaded';
+    }
+    if (found === 'deleted')
+      this.#deps.stats.discards.record({ queue: shareName(this.#source.name), cause: 'retention' });
+    this.#finish(item);
+    return 'gone';
   }
 
   /** Handles a message that is given up by a group without dead letters. */
@@ -356,7 +618,9 @@ export class GroupQueue implements GroupOutcomes {
 
   #finish(item: GroupMessage): void {
     this.#move(item, 'settled');
-    if (item.message.qos > 0 && !item.isTransferred) this.transferred(item);
+    if ((item.at !== undefined || item.message.qos > 0) && !item.isTransferred) this.transferred(item);
+    this.history.onSettled(item);
+    this.#schedule.onEnded(item);
     if (this.#keys?.settled(item)) this.#wakeSoon();
     this.#resends?.get(item)?.(true);
     this.#resends?.delete(item);
@@ -366,8 +630,11 @@ export class GroupQueue implements GroupOutcomes {
     if (this.#isClosed && !item.isTransferred) return; // the cursor has not passed the message
     const { message, history } = item;
     this.#move(item, 'archiving');
+    this.history.save(item, { state: 'dead', failure });
+    this.#schedule.onEnded(item);
+    this.#adopted?.delete(item.id ?? ''); // a later resend() is a new delivery
     if (this.#keys?.settled(item)) this.#wakeSoon();
-    this.#held.deadLetters++;
+    this.#archiving++;
     this.#hold(item, 1);
     if (failure.cause === 'tooLarge') await Promise.resolve(); // the message may still be being dispatched
     try {
@@ -376,7 +643,7 @@ export class GroupQueue implements GroupOutcomes {
         message,
         reason: describeFailure(failure),
         attempts: history.attempts,
-        jobId: this.#idOf(item),
+        jobId: this.history.idOf(item),
       });
       this.#finish(item);
     } catch {
@@ -384,7 +651,7 @@ export class GroupQueue implements GroupOutcomes {
       else if (isOfHandler(failure)) this.#retry(item, DEAD_LETTER_RETRY_MS);
       else this.#discardOrRelease(item, failure); // the limit was removed
     }
-    this.#held.deadLetters--;
+    this.#archiving--;
     this.#hold(item, -1);
     this.#wakeSoon();
   }
@@ -423,6 +690,11 @@ export class GroupQueue implements GroupOutcomes {
     const { messages, bytes } = this.#held;
     const { queuedMessagesMax, queuedBytesMax } = this.#deps.options;
     if (at === undefined && (messages >= queuedMessagesMax || bytes >= queuedBytesMax)) return false;
+    return this.#isWithinHeldMax;
+  }
+
+  get #isWithinHeldMax(): boolean {
+    const { messages, bytes } = this.#held;
     return messages < HELD_MAX.messages && bytes < HELD_MAX.bytes && this.#node.heldBytes < HELD_MAX.nodeBytes;
   }
 
@@ -442,7 +714,8 @@ export class GroupQueue implements GroupOutcomes {
     for (let left = group.members.length; left > 0; left--) {
       const member = group.pick(message, tried, this.#canTake);
       if (member === undefined) break;
-      if (this.#isEligible(member.session, message) && this.#send(item, member, isBurst) === 'taken') return 'taken';
+      if (this.#eligibility.allows(member.session, message) && this.#send(item, member, isBurst) === 'taken')
+        return 'taken';
       tried = (tried ?? new Set<GroupMember>()).add(member.session);
     }
     return this.#failIfUndeliverable(item);
@@ -455,13 +728,30 @@ export class GroupQueue implements GroupOutcomes {
   }
 
   #send(item: GroupMessage, member: SharedSubscription<GroupMember>, isBurst: boolean): SendOutcome {
+    const { session } = member;
+    const isAcknowledged = item.message.qos > 0 && member.qos > 0;
+    const isGuarded = isAcknowledged && session.worker !== undefined;
+    if (isGuarded ? !this.#canTake(session) : isAcknowledged && this.#isFull(session)) return 'refused';
+    this.#move(item, 'acquired', session); // first, because the offer may settle it
+    if (!isGuarded || this.#deps.crashGuard.admit(item, this) === 'now') return this.#deliver(item, member, isBurst);
+    item.message.own();
+    return 'taken';
+  }
+
+  start(item: GroupMessage): void {
+    const member = this.#isClosed || this.#node.isPaused ? undefined : this.#subscriptionOf(item.member);
+    if (member === undefined) this.#release(item);
+    else if (this.#dropIfExpired(item)) this.#wakeSoon();
+    else if (this.#deliver(item, member, false) !== 'taken') this.#requeue(item);
+  }
+
+  /** Offers an acquired message to its member. Unless it is taken, it is available again. */
+  #deliver(item: GroupMessage, member: SharedSubscription<GroupMember>, isBurst: boolean): SendOutcome {
     const { session, retainAsPublished, subscriptionIdentifier } = member;
     const { message, at } = item;
     const qos = this.#isDeclared ? lowerQoS(member.qos, 1) : member.qos; // it may have subscribed before the declaration
     const sentQoS = lowerQoS(message.qos, qos);
-    if (sentQoS > 0 && this.#isFull(session)) return 'refused';
     const subscriptionIdentifiers = subscriptionIdentifier === undefined ? undefined : [subscriptionIdentifier];
-    this.#move(item, 'acquired', session); // first, because the offer may settle it
     const outcome = this.#deps.inboxes.offer(session, {
       owner: item,
       message,
@@ -471,68 +761,41 @@ export class GroupQueue implements GroupOutcomes {
       isBurst,
       isShared: true,
       monitoring: this.#monitoringOf(item, sentQoS),
+      queue: this.#isDeclared && (at !== undefined || !this.unlogged.has(message)) ? this.#source.name : undefined,
     });
     if (outcome !== 'taken') this.#move(item, 'available');
     else if (sentQoS === 0) this.#finish(item);
     if (outcome === 'taken' || outcome === 'refused') return outcome;
-    this.#exclude(message, session.clientId, outcome);
+    this.#eligibility.exclude(message, session.clientId, outcome);
     return 'excluded';
   }
 
   #monitoringOf(item: GroupMessage, qos: QoS): Monitoring | undefined {
     const { history, at } = item;
-    const jobId = at === undefined && qos > 0 && this.#isDeclared ? this.#idOf(item) : undefined;
+    const jobId = at === undefined && qos > 0 && this.#isDeclared ? this.history.idOf(item) : undefined;
     if (this.#monitoring === undefined || (history === NO_FAILURES && qos < 2 && !jobId)) return this.#monitoring;
     const { failures, batchMax } = history;
-    if (this.#policy?.deliveriesMax === undefined) return { ...this.#monitoring, failures, jobId };
+    const isGuarded = item.member?.worker !== undefined && crashBatchMax(history) === batchMax;
+    if (isGuarded || this.#policy?.deliveriesMax === undefined) return { ...this.#monitoring, failures, jobId };
     return { ...this.#monitoring, failures, jobId, batchMax, group: qos === 2 ? this.#source.name : undefined };
   }
 
   #memberFor(message: OutgoingMessage): GroupMember | undefined {
-    return this.#source.group.pickWhere(message, (member) => this.#isEligible(member, message))?.session;
+    return this.#source.group.pickWhere(message, (member) => this.#eligibility.allows(member, message))?.session;
   }
 
   #subscriptionOf(member: GroupMember | undefined): SharedSubscription<GroupMember> | undefined {
     return member && this.#source.group.members.find(({ session }) => session === member);
   }
 
-  /** A declared queue entrusts no job to a member that subscribed at QoS 0 before the declaration. */
-  #isConsumer(member: GroupMember, { qos }: OutgoingMessage): boolean {
-    return member.isConnected && !(qos > 0 && this.#isDeclared && this.#source.group.isAtQoS0(member));
-  }
-
-  #isEligible(member: GroupMember, message: OutgoingMessage): boolean {
-    return (
-      this.#isConsumer(member, message) &&
-      !this.#isExcluded(member, message) &&
-      member.mayRead?.(message.topicName) !== false
-    );
-  }
-
-  #isExcluded(member: GroupMember, message: OutgoingMessage): boolean {
-    if (member.mayRead?.(message.topicName) === false && isRefusedMessage(message.topicName)) return true;
-    return this.#excluded?.get(message)?.has(member.clientId) === true;
-  }
-
-  #exclude(message: OutgoingMessage, clientId: string, why: Exclusion): void {
-    this.#excluded ??= new WeakMap();
-    this.#excluded.set(message, (this.#excluded.get(message) ?? new Map<string, Exclusion>()).set(clientId, why));
-  }
-
-  #isUndeliverable(message: OutgoingMessage): boolean {
-    if (this.#excluded?.has(message) !== true && !isRefusedMessage(message.topicName)) return false;
-    const consumers = this.#source.group.members.filter(({ session }) => this.#isConsumer(session, message));
-    return consumers.length > 0 && consumers.every(({ session }) => this.#isExcluded(session, message));
-  }
-
   #failIfUndeliverable(item: GroupMessage): 'taken' | 'refused' {
     const { message } = item;
-    if (this.#isClosed || !this.#isUndeliverable(message)) return 'refused';
-    if ([...(this.#excluded?.get(message)?.values() ?? [])].includes('tooLarge'))
-      this.#fail(item, { cause: 'tooLarge' });
-    else if (isRefusedMessage(message.topicName))
-      this.#finish(item); // it remains a dead letter
-    else this.#discard(item, 'hook');
+    const why = this.#isClosed ? undefined : this.#eligibility.whyUndeliverable(message);
+    if (why === undefined) return 'refused';
+    if (why === 'tooLarge') this.#fail(item, { cause: 'tooLarge' });
+    else if (!isRefusedMessage(message.topicName)) this.#discard(item, 'hook');
+    else if (this.#isDeclared && message.qos > 0) this.#retry(item, UNREADABLE_RETRY_MS);
+    else this.#finish(item); // it remains a dead letter
     return 'taken';
   }
 
@@ -548,3 +811,6 @@ export class GroupQueue implements GroupOutcomes {
     return true;
   }
 }
+
+const describeFullSchedule = (group: string): string =>
+  `The queue ${group} starts no new jobs, because ${SCHEDULED_MAX.node} jobs of all queues wait for a retry or behind one. Fix the cause of the failures, or lower max_deliveries or retry_delay.`;

@@ -23,3 +23,20 @@ it('skips no message of a renumbered shard, or at an offset that the log has reu
     { to: 0, left: [] },
   ]);
 });
+
+it('stores 250,000 scattered open offsets, in a form that an earlier release reads as no progress', async () => {
+  const clock = new ManualClock();
+  const meta = createMemoryMeta({ clock });
+  const deps = { tenant: 't', clock, logger: nullLogger, shards: { ids: ['a'] as never }, mayPack: () => true };
+  const left = Array.from({ length: 250_000 }, (_, i) => 1e9 + 1000 * i + (((i * i) % 99_991) % 1000));
+  const backlog = { name, deliveredAhead: () => ({ to: [2e9], left: [left.toReversed()] }) };
+  const record = new HandoverRecord(meta, deps);
+  await record.load([2e9]);
+  await record.leave({ owners: () => [backlog as never], hasAllCursors: true });
+  await record.load([2e9]);
+  expect(record.of(name).from({ shard: 0, offset: 0 }).left.join() === left.join()).toBe(true);
+  expect(JSON.parse(String((await meta.get('mqtt/t/handed-ahead'))?.value))['g/jobs']).toMatchObject({
+    to: [],
+    left: [],
+  });
+});

@@ -4,10 +4,13 @@
 //   mqtt/<tenant>/handed-ahead    {"<group>/<filter>": {"to": [908], "left": [[765, 782]]}, …}    by message shard
 //
 // The entry with the empty name also has `shards`, the ids of the message shards, because a restart may renumber them.
+// An entry with many open messages is {"to": [], "left": [], "packed": …}, which earlier releases read as no progress.
+// `packed` is the entry with the differences between its sorted `left` offsets, deflated and in base 64.
 //
 // The record is written at shutdown, and periodically while a cursor lags. Settling is final, so an old record stays
 // true, unless the log loses its end and reuses the offsets. A successor therefore first cuts it to the log ends.
 
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -25,6 +28,8 @@ interface HandoverRecordDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly shards: { readonly ids: readonly ShardId[] };
+  /** Whether all brokers read packed entries. */
+  readonly mayPack?: () => boolean;
 }
 
 /** The groups that this broker coordinates. */
@@ -41,6 +46,9 @@ const BYTES_MAX = MiB;
 /** Limits the rate of the periodic writes, because the metadata service keeps recent versions in memory. */
 const BYTES_PER_MS = 32;
 const INTERVAL_MS_MIN = 1_500;
+/** Limits the CPU time of the checks while many retries wait. */
+const OPEN_MESSAGES_PER_MS = 25;
+const UNPACKED_MAX = { total: 20_000, entry: 100 };
 
 export class HandoverRecord {
   readonly #meta: MetaClient;
@@ -66,7 +74,7 @@ export class HandoverRecord {
     const { ids } = this.#deps.shards;
     this.#stored = (await this.#meta.get(this.#key))?.value.toString('utf8') ?? '';
     const entries = decode(this.#stored, ids, ends);
-    await this.#store(encode(entries, ids));
+    await this.#store(encode(entries, this.#deps));
     this.#entries = entries;
   }
 
@@ -83,7 +91,8 @@ export class HandoverRecord {
     const isLagging =
       before.size > 0 && [...groups.owners()].some((backlog) => lags(backlog, before.get(keyOf(backlog.name))));
     this.#entries = collect(groups, before);
-    this.#nextCheckMs = nowMs + INTERVAL_MS_MIN;
+    this.#nextCheckMs =
+      nowMs + Math.max(INTERVAL_MS_MIN, countOpen([...this.#entries.values()]) / OPEN_MESSAGES_PER_MS);
     if (!isLagging && (this.#entries.size > 0 || this.#stored === '')) return;
     this.#writing = this.#write(this.#entries).finally(() => {
       this.#writing = undefined;
@@ -101,7 +110,7 @@ export class HandoverRecord {
 
   async #write(entries: Entries): Promise<void> {
     try {
-      await this.#store(encode(entries, this.#deps.shards.ids));
+      await this.#store(encode(entries, this.#deps));
     } catch (error) {
       const fields = { error: errorMessage(error) };
       this.#log.log(fields, 'share group messages may be redelivered: the delivered offsets could not be stored');
@@ -132,12 +141,28 @@ function collect(groups: Groups, earlier: Entries): Entries {
   return entries;
 }
 
-function encode(entries: Entries, shards: readonly ShardId[]): string {
+const countOpen = (entries: readonly DeliveredOffsetsByShard[]): number =>
+  entries.flatMap(({ left }) => left).reduce((sum, { length }) => sum + length, 0);
+
+function pack({ to, left }: DeliveredOffsetsByShard): object {
+  const steps = left.map((offsets) => offsets.toSorted((a, b) => a - b).map((one, i, all) => one - (all[i - 1] ?? 0)));
+  return { to: [], left: [], packed: deflateRawSync(JSON.stringify({ to, left: steps })).toString('base64') };
+}
+
+function unpack(packed: string): Record<string, unknown> {
+  const entry = JSON.parse(inflateRawSync(Buffer.from(packed, 'base64')).toString());
+  for (const offsets of entry.left) for (let i = 1; i < offsets.length; i++) offsets[i] += offsets[i - 1];
+  return entry;
+}
+
+function encode(entries: Entries, { shards: { ids: shards }, mayPack }: HandoverRecordDeps): string {
   if (entries.size === 0) return '';
   const parts = [`"":${JSON.stringify({ to: [], left: [], shards })}`];
+  const isLarge = countOpen([...entries.values()]) > UNPACKED_MAX.total && mayPack?.();
   let bytes = 0;
   for (const [name, delivered] of entries) {
-    const part = `${JSON.stringify(name)}:${JSON.stringify(delivered)}`;
+    const isPacked = isLarge && countOpen([delivered]) > UNPACKED_MAX.entry;
+    const part = `${JSON.stringify(name)}:${JSON.stringify(isPacked ? pack(delivered) : delivered)}`;
     if (bytes + Buffer.byteLength(part) >= BYTES_MAX) continue;
     bytes += Buffer.byteLength(part) + 1;
     parts.push(part);
@@ -154,7 +179,8 @@ function decode(text: string, ids: readonly ShardId[], ends: readonly number[]):
     const numbers = ids.map((id, shard) => storedIds?.indexOf(id) ?? shard);
     return new Map(
       Object.entries(groups).map(([name, given]) => {
-        const fields = object(given, name);
+        const entry = object(given, name);
+        const fields = typeof entry['packed'] === 'string' ? unpack(entry['packed']) : entry;
         const stored = { to: offsets(fields['to']), left: list(fields['left'], 'left').map(offsets) };
         const to = numbers.map((number, shard) => Math.min(stored.to[number] ?? 0, ends[shard] ?? 0));
         const left = numbers.map((number, shard) => stored.left[number]?.filter((one) => one < (to[shard] ?? 0)) ?? []);

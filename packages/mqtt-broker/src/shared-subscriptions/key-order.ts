@@ -94,6 +94,29 @@ export class KeyOrder<Item extends Ordered, Member extends Connected> {
     if (state !== undefined) state.holder = undefined;
   }
 
+  /** Forgets a delayed item, and returns the waiting items of its key. The caller keeps their order from now on. */
+  evict(item: Item): Item[] {
+    const state = this.#inflight.get(item);
+    if (state === undefined) return [];
+    const followers = state.waiting.splice(0);
+    for (const follower of followers) this.#count(follower, -1);
+    for (const queue of state.isQueued ? this.#queues.values() : [])
+      if (queue.includes(state)) queue.splice(queue.indexOf(state), 1);
+    state.isQueued = false;
+    this.settled(item);
+    return followers;
+  }
+
+  /** Records that a member has an item. */
+  acquired(item: Item, member: Member | undefined, state = this.#open(item)): void {
+    if (member !== undefined) {
+      state.holder = member;
+      state.connection = member.connection;
+    }
+    state.inflight++;
+    this.#inflight.set(item, state);
+  }
+
   /** Puts an item back before the later items of its key. Call reroute() before the next drain(). */
   returned(item: Item): void {
     const state = this.#open(item);
@@ -152,12 +175,7 @@ export class KeyOrder<Item extends Ordered, Member extends Connected> {
   }
 
   #send(state: KeyState<Item, Member>, item: Item, member: Member | undefined): 'taken' | 'refused' | 'excluded' {
-    if (member !== undefined) {
-      state.holder = member;
-      state.connection = member.connection;
-    }
-    state.inflight++; // first, because send() may settle the item
-    this.#inflight.set(item, state);
+    this.acquired(item, member, state); // first, because send() may settle the item
     const outcome = this.#deps.send(item, member);
     if (outcome !== 'taken' && this.#inflight.delete(item)) state.inflight--;
     return outcome;

@@ -273,8 +273,9 @@ export class MemberInbox {
   }
 
   #checkTimeout(): void {
-    // The member is not at fault while the broker holds back a suspect.
-    if (this.#isTimingWaiting && this.#isolation !== undefined && this.#isolation !== 'timed out') this.#timeOldest();
+    // The member is not at fault while the broker holds back a suspect or a large message.
+    const isIsolating = this.#isolation !== undefined && this.#isolation !== 'timed out';
+    if (this.#isTimingWaiting && (isIsolating || this.#channel?.writeBuffer?.awaitsMemory)) this.#timeOldest();
     if (this.#oldest === undefined) return;
     const { assignment, dueMs } = this.#oldest;
     const nowMs = this.#deps.clock.now();

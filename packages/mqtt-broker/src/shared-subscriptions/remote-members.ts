@@ -10,7 +10,9 @@ import { assert } from '@robustmq/stdx/assert';
 import { encodeFrame, FrameType } from '../cluster/inter-broker-wire-format.js';
 import type { PeerConnection } from '../cluster/peer-connection.js';
 import {
+  ASSIGNMENT_NUMBER_MAX,
   encodeForwarded,
+  encodeHandover,
   type ForwardOutcome,
   type GroupMembership,
   type MemberLimits,
@@ -18,13 +20,14 @@ import {
 import type { Assignment, OfferOutcome } from '../delivery/delivery-interfaces.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { GroupMember, WorkerTraits } from '../delivery/share-group-member.js';
+import { InheritedJob, type RunningJob } from './inherited-job.js';
+import type { GroupName } from './share-groups.js';
 
 interface Forwarding {
   readonly member: RemoteMember;
   readonly assignment: Assignment;
 }
 
-const NUMBER_MAX = 0xffff_ffff;
 /** Maximum number of unauthorized topics cached per client, so that their messages are not offered again. */
 const DECLINED_MAX = 1000;
 
@@ -91,17 +94,45 @@ export class RemoteMembers {
     }
     message.own(); // it may be redispatched later
     // When the number wraps around, the oldest assignment has long ended.
-    this.#lastNumber = this.#lastNumber === NUMBER_MAX ? 1 : this.#lastNumber + 1;
+    this.#lastNumber = this.#lastNumber === ASSIGNMENT_NUMBER_MAX ? 1 : this.#lastNumber + 1;
     const number = this.#lastNumber;
-    assert(!this.#forwardings.has(number), 'a forwarding number must be unique');
-    this.#forwardings.set(number, { member, assignment });
-    member.heldBytes += message.heldBytes;
-    member.inflightCount++;
+    this.#add(number, { member, assignment });
     assert(member.inflightCount <= member.capacity, 'forwarding must stay within the client’s window');
     this.#peer.send(
       FrameType.assignment,
       encodeForwarded(message, { number, clientId, terms, at, connection, monitoring }, this.#supportsDetails),
     );
+  }
+
+  #add(number: number, forwarding: Forwarding): void {
+    const { member, assignment } = forwarding;
+    assert(!this.#forwardings.has(number), 'a forwarding number must be unique');
+    this.#forwardings.set(number, forwarding);
+    member.heldBytes += assignment.message.heldBytes;
+    member.inflightCount++;
+  }
+
+  /** Asks the peer to keep its running jobs for the next coordinator. */
+  handOver(): void {
+    const queues = new Map<GroupName, number[]>();
+    for (const [number, { assignment }] of this.#forwardings) {
+      if (assignment.queue === undefined) continue;
+      if (!queues.has(assignment.queue)) queues.set(assignment.queue, []);
+      queues.get(assignment.queue)?.push(number);
+    }
+    if (queues.size > 0)
+      this.#peer.send(
+        FrameType.handover,
+        encodeHandover(Array.from(queues, ([name, numbers]) => ({ ...name, numbers }))),
+      );
+  }
+
+  /** Adds a job that the previous coordinator has assigned. Its member may have left since. */
+  inherit(number: number, clientId: string, running: RunningJob): InheritedJob {
+    const member = this.get(clientId) ?? new RemoteMember(this, clientId, 'transient');
+    const job = new InheritedJob(member, running);
+    this.#add(number, { member, assignment: job.assignment });
+    return job;
   }
 
   /** Ends an assignment and returns its member, which can now accept another message. */
@@ -123,8 +154,13 @@ export class RemoteMembers {
   end(): void {
     this.state = 'ended';
     for (const member of this.#members.values()) member.capacity = 0;
-    const forwardings = [...this.#forwardings.values()];
+    const all = [...this.#forwardings.values()];
     this.#forwardings.clear();
+    // A worker returns its jobs before an orderly stop, so one of these may have ended the process.
+    const suspects = all.filter(({ member }) => member.worker !== undefined);
+    for (const [index, suspect] of suspects.entries())
+      this.#end(suspect, { cause: 'crashed', suspects: suspects.length, isOldest: index === 0 });
+    const forwardings = all.filter(({ member }) => member.worker === undefined);
     for (const forwarding of forwardings) this.#end(forwarding, 'returned');
     assert(this.#forwardings.size === 0, 'all forwarded messages must be returned');
   }
@@ -134,13 +170,18 @@ export class RemoteMembers {
     assert(member.heldBytes >= 0, 'forwarded bytes must not be negative');
     member.inflightCount--;
     assert(member.inflightCount >= 0, 'a forwarded message must end only once');
-    const { owner, at } = assignment;
-    if (outcome === 'done') owner.settled(at);
-    else if (outcome === 'returned') owner.returned(assignment);
-    else if (outcome === 'withheld' || outcome === 'tooLarge') owner.excluded?.(member.clientId, outcome);
-    else if (outcome === 'declined' || 'suspects' in outcome) owner.returned(assignment, outcome);
-    else owner.settled(at, outcome);
+    reportOutcome(assignment, member.clientId, outcome);
   }
+}
+
+export function reportOutcome(assignment: Assignment, clientId: string, outcome: ForwardOutcome): void {
+  const { owner, at } = assignment;
+  if (outcome === 'transferred') owner.transferred?.();
+  else if (outcome === 'done') owner.settled(at);
+  else if (outcome === 'returned') owner.returned(assignment);
+  else if (outcome === 'withheld' || outcome === 'tooLarge') owner.excluded?.(clientId, outcome);
+  else if (outcome === 'declined' || 'suspects' in outcome) owner.returned(assignment, outcome);
+  else owner.settled(at, outcome);
 }
 
 export class RemoteMember implements GroupMember {

@@ -16,6 +16,7 @@ import { FilterOffsets } from '../delivery/filter-offsets.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
 import { SubscriberQueue, type SubscriberQueueDeps, shareName } from '../delivery/subscriber-queue.js';
+import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { CursorOwner } from '../log/cursor-owner-interface.js';
 import type { StoredAt } from '../log/message-position.js';
 import { groupByShard, type RangesByShard } from '../log/offset-ranges.js';
@@ -27,7 +28,7 @@ import { topicMatches } from '../protocol/topic-filter.js';
 import type { SharedGroup } from '../routing/shared-group.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import { type DeliveredOffsetsByShard, NONE_DELIVERED } from './acked-offset-tracker.js';
-import { GroupQueue, type GroupQueueDeps, type NodeQueueState } from './group-queue.js';
+import { GroupQueue, type GroupQueueDeps, type NodeQueueState, type Reread } from './group-queue.js';
 import { AWAITING_EARLIER, assertShardTransition, LOCAL, type ShardState } from './shard-state.js';
 
 /** A message that waits for a member. */
@@ -43,6 +44,7 @@ export interface ShareBacklogDeps extends SubscriberQueueDeps, GroupQueueDeps {
   readonly cursors: Pick<CursorCommitter, 'moved'>;
   readonly options: SubscriberQueueDeps['options'] & { readonly tenant: string };
   readonly log: Omit<LogPositionsDeps, 'places'>;
+  readonly reader: CachedPageReader;
   readonly offlineIndex: OfflineIndex;
 }
 
@@ -132,7 +134,11 @@ export class ShareBacklog implements CursorOwner {
   }
 
   get hasWork(): boolean {
-    return this.queue.hasWaiting || this.waiting.length > 0 || this.hasUnread;
+    return this.queue.hasWaiting || this.hasUnoffered;
+  }
+
+  get hasUnoffered(): boolean {
+    return this.waiting.length > 0 || this.hasUnread;
   }
 
   /**
@@ -277,8 +283,12 @@ export class ShareBacklog implements CursorOwner {
 
   /** Returns whether a record in an unread range is a message that the group has yet to deliver. */
   isQueued(message: OutgoingMessage, at: StoredAt): boolean {
+    return !this.#deliveredAhead.has(at) && this.#matches(message, at);
+  }
+
+  #matches(message: OutgoingMessage, at: StoredAt): boolean {
     if (message.qos === 0 || !topicMatches(this.name.filter, message.topicName)) return false;
-    return !this.#deliveredAhead.has(at) && this.isDeleted?.(message, at) !== true;
+    return this.isDeleted?.(message, at) !== true;
   }
 
   /** Returns the unsettled messages that are not in the log, oldest first, without resent dead letters. */
@@ -296,7 +306,7 @@ export class ShareBacklog implements CursorOwner {
     const cursors = this.cursors();
     const { to, left } = deliveredAhead;
     const hasSettled = to.some((end, shard) => end - (cursors[shard] ?? end) > (left[shard]?.length ?? 0));
-    return hasSettled ? deliveredAhead : undefined;
+    return hasSettled || this.queue.hasJobsToResume ? deliveredAhead : undefined;
   }
 
   /**
@@ -344,9 +354,57 @@ export class ShareBacklog implements CursorOwner {
     return this.#positions.isOffline && this.#positions.lowest().some((offset, shard) => offset < endOf(shard));
   }
 
-  /** Returns the next range of the log to read. */
+  /** Returns the next range of the log to read. A waiting retry may hold the cursor far behind, so settled records are skipped. */
   next(): UnreadRange | undefined {
-    return this.#positions?.next();
+    for (let range = this.#positions?.next(); range !== undefined; range = this.#positions?.next()) {
+      const offset = this.#deliveredAhead.nextOpen(range);
+      if (offset === range.offset) return range;
+      this.moveTo({ shard: range.shard, offset });
+    }
+    return undefined;
+  }
+
+  /** Returns a test for the records that are assigned or may be unread. It is valid until the next dispatch. */
+  unsettledPositions(): (at: StoredAt) => boolean {
+    const lowest = this.#lowestUnassigned();
+    return (at) => this.#assigned.has(at) || (at.offset >= (lowest[at.shard] ?? 0) && !this.#deliveredAhead.has(at));
+  }
+
+  /**
+   * Lets the reader skip these records, as far as the recorded progress reaches, and returns them in order. The caller
+   * must assign them. Call before the group reads.
+   */
+  claim<Job extends { readonly at: StoredAt }>(jobs: readonly Job[]): Job[] {
+    return [...new Set(jobs.map(({ at }) => at.shard))].flatMap((shard) => {
+      let { to, left } = this.#deliveredAhead.from({ shard, offset: this.#startOf(shard) });
+      const open = new Set(left);
+      const claimed: Job[] = [];
+      for (const job of jobs.filter(({ at }) => at.shard === shard).sort((a, b) => a.at.offset - b.at.offset)) {
+        if (job.at.offset === to && to < this.#deps.log.endOf(shard)) open.add(to++);
+        if (open.delete(job.at.offset)) claimed.push(job);
+      }
+      this.#deliveredAhead = this.#deliveredAhead.with(shard, { to, left: [...open] });
+      return claimed;
+    });
+  }
+
+  /** Whether an assigned message can be read again, because it holds back a cursor of this broker. */
+  get canReread(): boolean {
+    return this.#role.kind === 'coordinator';
+  }
+
+  async reread(at: StoredAt): Promise<Reread> {
+    const { reader } = this.#deps;
+    try {
+      const page = await reader.read(at.shard, { from: at.offset, maxRecords: 1, consumer: this.consumer });
+      const [first] = page.messages;
+      if (page.next <= at.offset) return 'failed';
+      if (page.isDeleted) return 'deleted';
+      return first?.offset === at.offset && this.#matches(first.message, at) ? first.message : 'absent';
+    } catch (error) {
+      reader.onFailed(this.consumer, error);
+      return 'failed';
+    }
   }
 
   endOfRange(from: StoredAt): number | undefined {
@@ -427,9 +485,7 @@ export class ShareBacklog implements CursorOwner {
    * message.
    */
   cursors(): number[] {
-    const lowest = this.#lowestUnassigned();
-    for (const { shard, offset } of this.#assigned.values()) lowest[shard] = Math.min(lowest[shard] ?? offset, offset);
-    return lowest;
+    return this.#lowestUnassigned().map((offset, shard) => Math.min(offset, this.#assigned.lowestOf(shard)));
   }
 
   /** Returns ranges that contain every assigned, returned or unread message. */

@@ -1,13 +1,11 @@
 // Dispatches the messages of shared subscriptions. A message goes to its group's queue (group-queue.ts), which assigns
 // it to a member. If the queue refuses it, it waits in the group's backlog until a member has capacity.
 
-import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Assignment, type DeadLetterWriter, NO_OWNER } from '../delivery/delivery-interfaces.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
 import { shareName } from '../delivery/subscriber-queue.js';
-import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { StoredAt } from '../log/message-position.js';
 import { ShardReader } from '../log/shard-reader.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
@@ -21,8 +19,6 @@ import { ShareBacklog, type ShareBacklogDeps, type WaitingMessage } from './shar
 import type { GroupName } from './share-groups.js';
 
 export interface ShareDispatcherDeps extends ShareBacklogDeps {
-  readonly logger: Logger;
-  readonly reader: CachedPageReader;
   readonly policies: ShareGroupPolicies;
   /** Creates the strategy that the group's current policy names. */
   readonly strategyFor: (group: string, filter: string) => ShareStrategy;
@@ -45,7 +41,7 @@ export class ShareDispatcher {
   /** Whether this broker is the group coordinator. */
   isCoordinator: 'here' | 'elsewhere' = 'here';
   readonly storesAll: boolean;
-  readonly #node = { isPaused: false, heldBytes: 0, wake: (backlog: ShareBacklog) => this.wake(backlog) };
+  readonly #node = { isPaused: false, heldBytes: 0, scheduled: 0, wake: (backlog: ShareBacklog) => this.wake(backlog) };
 
   constructor(deps: ShareDispatcherDeps) {
     this.#deps = deps;
@@ -71,7 +67,7 @@ export class ShareDispatcher {
 
   /** Whether members have unacknowledged stored messages from this broker. */
   get hasAssigned(): boolean {
-    return [...this.#backlogs.values()].some(({ hasAssigned }) => hasAssigned);
+    return [...this.#backlogs.values()].some(({ hasAssigned, queue }) => hasAssigned && queue.awaitsOutcomes);
   }
 
   /** Returns whether the group has a cursor and its messages are stored. Otherwise they are queued in memory. */

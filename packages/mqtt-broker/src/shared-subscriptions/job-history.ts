@@ -1,0 +1,71 @@
+// One queue's view of the job records. An ordinary share group has none, and keeps its attempts in memory.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import type { GroupMessage } from './group-message.js';
+import type { JobIds } from './job-id.js';
+import type { JobRecord, JobStatus } from './job-record.js';
+import type { JobStore } from './job-store.js';
+
+export interface JobHistoryDeps {
+  readonly clock: Clock;
+  readonly jobIds: JobIds;
+  readonly jobStore: JobStore;
+}
+
+export class JobHistory {
+  /** Whether the group is a declared queue. */
+  isStored = false;
+  hasKeys = false;
+  readonly #queue: string;
+  readonly #deps: JobHistoryDeps;
+
+  constructor(queue: string, deps: JobHistoryDeps) {
+    this.#queue = queue;
+    this.#deps = deps;
+  }
+
+  /** By job id. Undefined if there are none. */
+  get records(): ReadonlyMap<string, JobRecord> | undefined {
+    return this.isStored ? this.#deps.jobStore.queues.get(this.#queue) : undefined;
+  }
+
+  idOf(item: GroupMessage): string {
+    item.id ??= this.#deps.jobIds.of(item.message, item.at);
+    return item.id;
+  }
+
+  find(item: GroupMessage): JobRecord | undefined {
+    const record = this.records?.get(this.idOf(item));
+    return (record?.isUnlogged === true) === (item.at === undefined) ? record : undefined;
+  }
+
+  save(item: GroupMessage, status: JobStatus): void {
+    if (!this.isStored) return;
+    const { topicName, publisherId } = item.message;
+    this.#deps.jobStore.set(this.#queue, this.idOf(item), {
+      status,
+      history: item.history,
+      writtenAtMs: this.#deps.clock.wallTime(),
+      origin: this.hasKeys ? { topicName, publisherId } : undefined,
+      isUnlogged: item.at === undefined || undefined,
+    });
+  }
+
+  isStarted(item: GroupMessage): boolean {
+    return this.find(item)?.status.state === 'started';
+  }
+
+  /** Withdraws a recorded start, so that it is not taken for a crash. */
+  onStopped(item: GroupMessage): void {
+    if (this.isStarted(item)) this.save(item, { state: 'waiting', delayMs: 0 });
+  }
+
+  /** Writes nothing for a job without a record. */
+  onSettled(item: GroupMessage): void {
+    const record = item.id === undefined ? undefined : this.find(item);
+    if (record === undefined) return;
+    if (record.isUnlogged || !item.isLoaded) this.#deps.jobStore.delete(this.#queue, this.idOf(item));
+    // A backup may have this record without the dead letter, which must then be stored again.
+    else if (record.status.state === 'waiting') this.save(item, { state: 'done' });
+  }
+}
