@@ -1,4 +1,5 @@
 import { MqttError } from '@robustmq/mqtt-broker';
+import { topicMatches } from '@robustmq/mqtt-broker/client';
 import type { MissingNode } from '@robustmq/roles';
 import * as z from 'zod';
 import { isBase64 } from '../api-schemas/publish.js';
@@ -70,8 +71,9 @@ export const publish = defineOperation({
     const count = (outcome: string) => subscribers.filter((one) => one.outcome === outcome).length;
     const unlisted = answers.reduce((sum, { more }) => sum + more, 0);
     const counts = { delivered: count('delivered') + unlisted, queued: count('queued'), dropped: count('dropped') };
+    const stream = broker.streams.status.active.find(({ topicFilter }) => topicMatches(topicFilter, topic))?.name;
     return {
-      message: describePublish(input, counts, deletion, withoutStandbys(missing)),
+      message: describePublish({ ...input, stream }, counts, deletion, withoutStandbys(missing)),
       ...counts,
       subscribers: subscribers.sort((a, b) => ORDER[a.outcome] - ORDER[b.outcome]).slice(0, SUBSCRIBERS_MAX),
       unreachableNodes: toUnreachableNodes(missing),
@@ -91,7 +93,7 @@ function asInvalidTopic(error: unknown): never {
 
 /** "Delivered to 2 clients, queued for 1." */
 function describePublish(
-  { topic, retain }: PublishRequest,
+  { topic, retain, stream }: PublishRequest & { readonly stream: string | undefined },
   { delivered, queued, dropped }: Pick<PublishResult, 'delivered' | 'queued' | 'dropped'>,
   deletion: 'deleted' | 'none' | undefined,
   missing: readonly MissingNode[],
@@ -109,6 +111,7 @@ function describePublish(
   if (sentences.length > 0) return sentences.join(' ');
   if (missing.length > 0)
     return `Published. No client of a responding node is subscribed to ${topic}.${describeMissing(missing)}`;
+  if (stream !== undefined && !retain) return `Stored in the stream ${stream}.`;
   const retention = retain ? 'is retained for future subscribers' : 'was not retained, so it is discarded';
   return `Not delivered: no client is subscribed to ${topic}. The message ${retention}.`;
 }

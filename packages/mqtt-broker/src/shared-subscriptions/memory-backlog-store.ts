@@ -95,7 +95,11 @@ export class MemoryBacklogStore {
 
   /** Saves the groups, unless an earlier call is still doing so. Never rejects. */
   saveAll(backlogs: Iterable<ShareBacklog>): Promise<void> {
-    this.#saving ??= Promise.all(Array.from(backlogs, (backlog) => this.trySave(backlog))).then(() => {
+    const affected = [...backlogs].filter(
+      (backlog) =>
+        (this.#groups.size > 0 && this.#groups.has(groupKeyOf(backlog.name))) || backlog.unloggedMessages().length > 0,
+    );
+    this.#saving ??= Promise.all(affected.map((backlog) => this.trySave(backlog))).then(() => {
       this.#saving = undefined;
     });
     return this.#saving;

@@ -115,7 +115,7 @@ export const describeUnderReplicated = (segments: number): string =>
   `${segments} ${segments === 1 ? 'segment is' : 'segments are'} under-replicated`;
 
 /** The count includes the main process. */
-export function describeProcesses(listeners: readonly ProcessStats[], nowMs: number): string {
+export function describeProcesses(listeners: readonly ProcessStats[], nowMs: number, formatTime = localTime): string {
   const count = `${listeners.length + 1} processes`;
   const replaced = listeners.filter(({ lastEnd }) => lastEnd !== undefined);
   const [last] = replaced.sort((a, b) => (b.lastEnd?.atMs ?? 0) - (a.lastEnd?.atMs ?? 0));
@@ -124,13 +124,21 @@ export function describeProcesses(listeners: readonly ProcessStats[], nowMs: num
   return `${count}; ${name} ${state === 'starts' ? 'is being' : 'was'} replaced at ${formatTime(new Date(lastEnd.atMs), nowMs)} (${lastEnd.how})`;
 }
 
-export function describeUnreachable({ node, since }: Pick<UnreachableNode, 'node' | 'since'>, nowMs: number): string {
+export function describeUnreachable(
+  { node, since }: Pick<UnreachableNode, 'node' | 'since'>,
+  nowMs: number,
+  formatTime = localTime,
+): string {
   const at = new Date(since);
   return `node ${node} unreachable since ${formatTime(at, nowMs)} (${formatAge(nowMs - at.getTime())})`;
 }
 
 /** Returns one line per active stream, and one for a pending change. */
-export function describeStreams({ active, pending, previousVersion }: StreamsStatus, nowMs: number): string[] {
+export function describeStreams(
+  { active, pending, previousVersion }: StreamsStatus,
+  nowMs: number,
+  formatTime = localTime,
+): string[] {
   const lines = active.map(({ name, topicFilter, sinceMs }) => {
     const since = sinceMs === undefined ? '' : ` since ${formatTime(new Date(sinceMs), nowMs)}`;
     return `${name} (${topicFilter}) is active${since}`;
@@ -164,7 +172,7 @@ export function describeBackupProblem({ last, problem }: BackupReport, nowMs: nu
 }
 
 /** Formats the local time, with the date unless it is today. */
-function formatTime(at: Date, nowMs: number): string {
+function localTime(at: Date, nowMs: number): string {
   const date = dateOf(at) === dateOf(new Date(nowMs)) ? '' : `${dateOf(at)} `;
   return `${date}${[at.getHours(), at.getMinutes()].map(twoDigits).join(':')}`;
 }
