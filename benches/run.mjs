@@ -36,11 +36,12 @@ const SECTIONS = {
   backup: 30,
   silence: 20,
   million: 15,
+  ageing: 15,
   wear: 45,
   backlog: 45,
 };
 /** Slow sections that run only when they are named. */
-const ON_REQUEST = ['backlog', 'backup', 'silence', 'million', 'wear'];
+const ON_REQUEST = ['backlog', 'backup', 'silence', 'million', 'ageing', 'wear'];
 const ROUNDS = 5;
 /** The fewest rounds whose median excludes an outlier. */
 const PUBLISHED_ROUNDS_MIN = 3;

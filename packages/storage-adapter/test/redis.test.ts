@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
-import { systemClock } from '@robustmq/stdx/clock';
+import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { openRedisStorage, ROLLBACK_MARGIN, RollbackError } from '../src/external/index.js';
 import { parseOffset, type ShardStorage } from '../src/index.js';
@@ -48,6 +48,28 @@ withRedis('redis', () => {
     await expect(openRedisStorage({ url: there }, { clock: systemClock })).rejects.toMatchObject({
       code: 'ENGINE_UNFIT',
       message: expect.stringContaining(why),
+    });
+  });
+
+  it('deletes for ten minutes after a long downtime only what was due before it', async () => {
+    const clock = new ManualClock();
+    const options = { url: server.url, prefix: 'downtime:' };
+    {
+      await using before = await openRedisStorage(options, { clock });
+      await before.createShard('s', { retentionMs: 86_400_000 });
+      for (const text of ['due', 'recent']) {
+        await before.append('s', [record(text)]);
+        clock.suspend('2d');
+      }
+    }
+    await using storage = await openRedisStorage(options, { clock });
+    const logStart = async () => (await storage.describeShard('s')).logStart;
+    clock.standStill('9m');
+    await until(async () => (await logStart()) > 0);
+    expect(await logStart()).toBe(1);
+    await until(async () => {
+      clock.standStill('1m');
+      return (await logStart()) === 2;
     });
   });
 

@@ -13,11 +13,11 @@ export function describeDamage(damage: DirectoryDamage): string[] {
   if (refusal !== undefined) return [...lines, `this node cannot be repaired: ${refusal}`, ...replaceNodeAdvice];
   lines.push(...shown(lostMessages.map(describeLoss)));
   if (lostChanges > 0) {
-    lines.push(`LOST: metadata changes written within the last second: ${lostChanges}`);
+    lines.push(`LOST: metadata changes written within the last minute: ${lostChanges}`);
     lines.push(...shown([...new Set(lostKeys.map(describeKey))].map((what) => `LOST: the last change of ${what}`)));
   }
   if (mayLackChanges)
-    lines.push('POSSIBLY LOST: changes to users, rules and sessions in the last second before this node stopped');
+    lines.push('POSSIBLY LOST: changes to users, rules and sessions in the last minute before this node stopped');
   for (const directory of refilled)
     lines.push(`${directory} is reset: its data will be replicated again from other nodes`);
   if (!losesData(damage)) lines.push('no data is lost');

@@ -1,6 +1,7 @@
 // Loads the groups that this node coordinates, runs their requests, and expires them.
 
 import { ageOf } from '@robustmq/stdx/clock';
+import { STARTUP_GRACE } from '@robustmq/stdx/clock-steps';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { offsetsIn, positionsOf, withPositions } from './committed-offsets.js';
@@ -22,12 +23,15 @@ export class Coordinator {
   isClosed = false;
   readonly retention: RetentionMonitor;
   readonly #deps: GroupDeps;
+  /** Until this time, the clock may be wrong and consumers may not have returned, so no offsets expire. */
+  readonly #graceEndsAtMs: number;
   readonly #warnings: RateLimitedLog;
   readonly #loaded = new Map<string, Group>();
   readonly #loading = new Map<string, Promise<void>>();
 
   constructor(deps: GroupDeps) {
     this.#deps = deps;
+    this.#graceEndsAtMs = deps.clock.now() + STARTUP_GRACE.durationMs;
     this.retention = new RetentionMonitor((id) => this.#open(id), deps);
     this.#warnings = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 3 });
   }
@@ -125,6 +129,7 @@ export class Coordinator {
 
   #isExpired({ usedMs, offsets }: Pick<StoredGroup, 'usedMs' | 'offsets'>): boolean {
     const { clock, topics, restoredMs } = this.#deps;
+    if (offsets.length > 0 && clock.now() < this.#graceEndsAtMs) return false;
     const read = topics.list().filter((topic) => offsetsIn(offsets, topic));
     const expiryMs = Math.max(EXPIRY_MS, ...read.map(({ retentionMs }) => retentionMs || Number.POSITIVE_INFINITY));
     return ageOf(clock, Math.max(usedMs, restoredMs)) > (offsets.length === 0 ? EXPIRY_WITHOUT_OFFSETS_MS : expiryMs);

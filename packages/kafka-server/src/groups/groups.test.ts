@@ -356,11 +356,22 @@ describe('offsets', () => {
     await new Consumer().commit(5);
     await cluster.stop(1);
     const restoredMs = restoredDay && cluster.clock.wallTime() + restoredDay * DAY_MS;
-    cluster.clock.advance(days * DAY_MS - 60_000);
+    cluster.clock.advance(days * DAY_MS - 660_000);
     await cluster.start(1, { restoredMs });
-    await pass(10);
+    await pass(610);
     expect(await listed()).toEqual(['lake']);
     await pass(60);
+    expect(await listed()).toEqual([]);
+  });
+
+  test('an overdue group is kept for ten minutes after a start', async () => {
+    await new Consumer().commit(5);
+    await cluster.stop(1);
+    cluster.clock.advance(21 * DAY_MS);
+    await cluster.start(1);
+    await pass(590);
+    expect(await listed()).toEqual(['lake']);
+    await pass(20);
     expect(await listed()).toEqual([]);
   });
 
@@ -850,7 +861,7 @@ describe('administration', () => {
       expect(await committed()).toEqual([undefined, days]);
       cluster.append(deviceIn(0));
       cluster.clock.suspend(4 * DAY_MS);
-      await pass(61);
+      await pass(310);
     }
     expect(await cluster.finish(admin().list({ limit: 1 }))).toEqual([]);
   });

@@ -1,7 +1,7 @@
 // Repairs a stopped node's damaged metadata by rebuilding each damaged part from the intact ones.
 //
 //   state database  from the log, plus the state copy if the log was compacted (any node)
-//   log             from the state, which lags by at most a second (single node only)
+//   log             from the state, which lags by at most a minute (single node only)
 //   meta.json       from the membership in the state and log (single node only)
 //
 // Invariants:
@@ -57,7 +57,7 @@ export interface RepairedMetadata {
   /** The number of lost changes. */
   readonly lostChanges: number;
   /**
-   * Whether further changes may be lost. They would be from the last second before the node stopped, and their number
+   * Whether further changes may be lost. They would be from the last minute before the node stopped, and their number
    * is unknown.
    */
   readonly mayLackChanges: boolean;

@@ -92,6 +92,7 @@ export function createPublishingComponents(deps: EngineContext & DeliveryCompone
   );
   // Retains the state of each client below `$presence/`.
   const presence = new Presence({
+    uptime: deps.uptime,
     options,
     storage,
     clock,

@@ -3,7 +3,7 @@
 // Every broker reports and checks its own connections. The first listed broker also publishes the events, reports the
 // clients of stopped brokers, and deletes expired entries. It begins only when its predecessor is fenced.
 
-import { ageOf, type Clock } from '@robustmq/stdx/clock';
+import { type Clock, rebased } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn, pause, waitAtMost } from '@robustmq/stdx/pause';
@@ -15,6 +15,7 @@ import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { LocalMessage } from '../delivery/in-process-message-types.js';
 import { StoredMessage } from '../log/stored-message.js';
 import type { RetainedStore } from '../retained/retained-store.js';
+import type { Uptime } from '../uptime/uptime.js';
 import { retainedEvent } from './presence-event.js';
 import { PresenceLog, RETRY_MS } from './presence-log.js';
 import { PresencePublisher } from './presence-publisher.js';
@@ -27,6 +28,7 @@ export interface PresenceDeps {
   readonly logger: Logger;
   readonly cluster: ClusterFacade;
   readonly retained: RetainedStore;
+  readonly uptime: Pick<Uptime, 'defers'>;
   readonly publish: (message: LocalMessage) => Promise<void>;
 }
 
@@ -153,12 +155,13 @@ export class Presence {
   }
 
   #check(message: StoredMessage): Promise<void> | undefined {
-    const { options, clock, cluster, retained } = this.#deps;
+    const { options, clock, cluster, retained, uptime } = this.#deps;
     const { reporter } = this;
     const event = retainedEvent(message);
     if (reporter === undefined) return event && this.#delete(message); // nothing would keep it up to date
     if (event?.state !== 'online') {
-      const isValid = event !== undefined && ageOf(clock, message.publishedAtMs) < options.presenceExpirySeconds * 1000;
+      const dueMs = rebased(clock, message.publishedAtMs) + options.presenceExpirySeconds * 1000;
+      const isValid = event !== undefined && (clock.wallTime() < dueMs || uptime.defers(dueMs));
       return (isValid && !retained.isOverLimit) || this.#publisher === undefined ? undefined : this.#delete(message);
     }
     if (reporter.mayBeOpen(event) || (this.#role !== 'publisher' && event.brokerEpoch !== cluster.epoch))

@@ -42,7 +42,7 @@ export interface DirectoryDamage {
   /** The number of lost metadata changes, and their keys where readable. */
   readonly lostChanges: number;
   readonly lostKeys: readonly string[];
-  /** Whether further changes from the last second before the node stopped may be lost. */
+  /** Whether further changes from the last minute before the node stopped may be lost. */
   readonly mayLackChanges: boolean;
   /** Journal directories that are reset and then refilled from replicas on other nodes. */
   readonly refilled: readonly string[];

@@ -140,7 +140,7 @@ export interface ExternalEngine {
   probe(): Promise<void>;
   /** Explains why a responsive backend accepts no writes, and what to do. Undefined if no reason is known. */
   diagnose?(): Promise<string | undefined>;
-  /** Applies retention and deletes expired tombstones in all shards. */
-  housekeep(): Promise<void>;
+  /** Applies retention and deletes expired tombstones in all shards. Records do not age beyond `trustedUntilMs`. */
+  housekeep(trustedUntilMs: number): Promise<void>;
   close(): Promise<void>;
 }

@@ -28,6 +28,7 @@ import {
   type TagQuery,
 } from '../contract/shard-storage.js';
 import { type FollowHandler, type FollowListener, toFollowHandler } from '../contract/shard-tailer.js';
+import { StartupGrace } from '../contract/startup-grace.js';
 import type { WriterClaim } from '../contract/writer-fencing-rules.js';
 import { AppendBatcher } from './append-batcher.js';
 import type { ExternalEngine } from './backend-interface.js';
@@ -83,6 +84,9 @@ export class ExternalShardStorage extends ShardStorage {
   #rollback: RollbackError | undefined;
   /** Repeats this instance's claim, if it has one. */
   #claimAgain: (() => Promise<void>) | undefined;
+  readonly #grace: StartupGrace;
+  /** The time of the last append before this instance opened, among the shards with a retention time. */
+  #lastAppendMs: number | undefined;
   readonly #retention: PeriodicTask;
 
   /** @internal */
@@ -123,6 +127,7 @@ export class ExternalShardStorage extends ShardStorage {
         probe: () => engine.probe(),
         onRollback: (rollbacks, missing) => this.#onRollback(rollbacks, missing),
       });
+    this.#grace = new StartupGrace(clock);
     this.#retention = new PeriodicTask(() => this.#housekeep(), { clock, intervalMs: options.retentionIntervalMs });
     this.#retention.start();
   }
@@ -324,9 +329,24 @@ export class ExternalShardStorage extends ShardStorage {
     await this.#engine.close();
   }
 
+  async #findLastAppend(): Promise<number> {
+    const { startedAtMs } = this.#grace;
+    let lastMs = 0;
+    for (const shard of await this.listShards()) {
+      const { config, logStart } = await this.describeShard(shard);
+      const end = config.retentionMs === undefined ? logStart : await this.offsetAtTime(shard, startedAtMs);
+      if (end <= logStart) continue;
+      const { records } = await this.read(shard, { from: end - 1, maxRecords: 1 });
+      lastMs = Math.max(lastMs, records[0]?.timestampMs ?? 0);
+    }
+    return lastMs || startedAtMs;
+  }
+
   async #housekeep(): Promise<void> {
     try {
-      await this.#engine.housekeep();
+      // If the time cannot be read, nothing ages during the grace period.
+      this.#lastAppendMs ??= await this.#findLastAppend().catch(() => 0);
+      await this.#engine.housekeep(this.#grace.trustedUntil(this.#lastAppendMs));
     } catch (error) {
       this.#logger.warn({ engine: this.#engine.name }, `retention failed and will be retried: ${errorMessage(error)}`);
     }

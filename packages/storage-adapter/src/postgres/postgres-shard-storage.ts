@@ -370,10 +370,10 @@ class PostgresEngine implements ExternalEngine {
     return diagnosePostgres(this.#diagnostics);
   }
 
-  async housekeep(): Promise<void> {
+  async housekeep(trustedUntilMs: number): Promise<void> {
     for (const shard of await this.listShards('')) {
       try {
-        while (await this.#expireStep(shard)) {}
+        while (await this.#expireStep(shard, trustedUntilMs)) {}
       } catch (error) {
         // The shard may have been deleted concurrently.
         if (!(error instanceof StorageError) || error.code !== 'SHARD_NOT_FOUND') throw error;
@@ -382,7 +382,7 @@ class PostgresEngine implements ExternalEngine {
   }
 
   /** Applies one step of retention or tombstone expiry. Returns whether there may be more. */
-  async #expireStep(shard: ShardId): Promise<boolean> {
+  async #expireStep(shard: ShardId, trustedUntilMs: number): Promise<boolean> {
     return await this.#connections.transact(async (query) => {
       const row = await lockShard(query, shard);
       // Delete trimmed records first. They still count in `bytes`, so size-based retention would otherwise delete live
@@ -404,7 +404,8 @@ class PostgresEngine implements ExternalEngine {
         'SELECT off, ts, octet_length(payload) AS bytes FROM record WHERE shard = $1 AND off >= $2 ORDER BY off LIMIT $3',
         [id, logStart, STEP_RECORDS],
       );
-      const oldestMs = retentionMs === undefined ? 0 : timeAgo(this.#clock, retentionMs);
+      const oldestMs =
+        retentionMs === undefined ? 0 : Math.min(timeAgo(this.#clock, retentionMs), trustedUntilMs - retentionMs);
       let left = bytes;
       let before = logStart;
       for (const row of oldest) {

@@ -260,14 +260,15 @@ class RedisEngine implements ExternalEngine {
     return diagnoseRedis(await this.#connection.info('default'));
   }
 
-  async housekeep(): Promise<void> {
+  async housekeep(trustedUntilMs: number): Promise<void> {
     for (const shard of await this.listShards('')) {
       const [stored] = listOf(await this.#connection.call('HMGET', `${this.#base(shard)}:h`, 'config'));
       if (!stored) continue; // deleted concurrently
       const { cleanup, retentionMs, tombstoneMs = TOMBSTONE_MS }: ShardConfig = JSON.parse(String(stored));
       const ageMs = cleanup === 'compact' ? tombstoneMs : retentionMs;
       for (let more = '1'; more === '1'; ) {
-        const args = [`${ageMs === undefined ? 0 : timeAgo(this.#clock, ageMs)}`, `${STEP_RECORDS}`];
+        const oldestMs = ageMs === undefined ? 0 : Math.min(timeAgo(this.#clock, ageMs), trustedUntilMs - ageMs);
+        const args = [`${oldestMs}`, `${STEP_RECORDS}`];
         const [outcome, rest] = await this.#connection.run(scripts.EXPIRE, [this.#base(shard)], args);
         more = String(outcome) === 'OK' ? String(rest) : '0'; // otherwise the shard was deleted concurrently
       }

@@ -19,6 +19,8 @@ export interface HousekeepingTask {
   readonly log: S3ShardLog;
   readonly compacted: CompactionMark | undefined;
   readonly clock: Clock;
+  /** Records do not age beyond this time. */
+  readonly trustedUntilMs: number;
 }
 
 /** Runs one pass over a shard, and returns the new compaction mark. */
@@ -27,6 +29,7 @@ export async function housekeepShard({
   log,
   compacted,
   clock,
+  trustedUntilMs,
 }: HousekeepingTask): Promise<CompactionMark | undefined> {
   const removableBeforeMs = timeAgo(clock, REMOVABLE_AFTER_MS);
   const { config } = await meta.live();
@@ -34,7 +37,7 @@ export async function housekeepShard({
   const { chain, covered } = await log.objects();
   const [first] = chain;
   if (first === undefined) return compacted;
-  const start = config.cleanup === 'delete' ? retainedFrom(chain, config, clock) : first.base;
+  const start = config.cleanup === 'delete' ? retainedFrom(chain, config, clock, trustedUntilMs) : first.base;
   await meta.update((newest) =>
     newest?.meta.state === 'live' && start > newest.meta.logStart
       ? { ...newest.meta, logStart: start as Offset } // an object's base, or the log end
@@ -54,9 +57,14 @@ export async function housekeepShard({
 }
 
 /** Returns the log start after applying retention by age and size. */
-function retainedFrom(chain: readonly ListedLogObject[], config: ShardConfig, clock: Clock): number {
+function retainedFrom(
+  chain: readonly ListedLogObject[],
+  config: ShardConfig,
+  clock: Clock,
+  trustedUntilMs: number,
+): number {
   const { retentionMs, retentionBytes = Number.POSITIVE_INFINITY } = config;
-  const oldestMs = retentionMs === undefined ? 0 : timeAgo(clock, retentionMs);
+  const oldestMs = retentionMs === undefined ? 0 : Math.min(timeAgo(clock, retentionMs), trustedUntilMs - retentionMs);
   let bytes = chain.reduce((sum, { payloadBytes }) => sum + payloadBytes, 0);
   for (const object of chain) {
     const isOld = object.lastTimestampMs < oldestMs;

@@ -295,14 +295,14 @@ class S3Engine implements ExternalEngine {
     await this.#bucket.list(this.#keys.names, { max: 1 });
   }
 
-  async housekeep(): Promise<void> {
+  async housekeep(trustedUntilMs: number): Promise<void> {
     for (const shard of await this.listShards('')) {
       const open = this.#open(shard);
       if ((await open.meta.newest())?.meta.state !== 'live') await this.#removeObjects(shard);
       else {
         const { log } = await this.#log(shard);
         const { meta, compacted } = open;
-        open.compacted = await housekeepShard({ meta, log, compacted, clock: this.#clock });
+        open.compacted = await housekeepShard({ meta, log, compacted, clock: this.#clock, trustedUntilMs });
       }
     }
   }
