@@ -139,6 +139,8 @@ const LINES = [
   ...['nodes list', 'clients list --offline', 'streams list', 'streams show orders'],
   'journal replication',
   'groups list',
+  ...['queues add q --filter q/# --consumer ann', 'queues list', 'queues show q', 'queues dead-letters q'],
+  ...['queues retry q --all', 'queues dismiss q --topic q/1', 'queues delete q'],
 ];
 
 it('every command with a result has --json, and every other server command is run below or needs a cluster', () => {
@@ -151,6 +153,29 @@ it('every command with a result has --json, and every other server command is ru
     untested.filter((name) => !/^(members|meta|journal|nodes|bridges|backups|kafka|groups) /.test(name)).sort(),
   ).toEqual(['stop', 'streams read', 'subscribe', 'trace', 'users provision']);
 });
+
+it('queues prints the text of a dead letter without its control characters, and status mentions it', async () => {
+  const { broker } = node.facts.brokerInstance?.serving ?? {};
+  if (broker === undefined) throw new RangeError('the node does not serve');
+  const stored = new Promise((resolve) => broker.subscribe('$refused/#', resolve));
+  const worker = await broker.work('mail', 'mail', () => Promise.reject(new Error('bad\nrow')), { deliveriesMax: 1 });
+  await broker.publish({ topicName: 'mail', payload: '\x1b[2Jtext', qos: 1 });
+  await stored;
+  await worker.close();
+  const textOf = async (line: string) => (await run(line, { isTerminal: true })).lines.join('\n');
+  const rows = (await textOf('queues dead-letters mail')).split('\n');
+  expect(rows).toEqual([expect.stringContaining('REASON'), expect.stringMatching(/ mail +1 .*bad.+row/)]);
+  const shown = await textOf(`queues dead-letters mail ${rows[1]?.split(' ')[0]}`);
+  expect([shown.endsWith('[2Jtext'), shown.includes('\x1b')]).toEqual([true, false]);
+  expect(await textOf('status')).toMatch(/Queues +1 dead letter; see/);
+  await expect(run('queues dismiss mail')).rejects.toMatchObject({ code: 'USAGE' });
+  await expect(run('queues dismiss mail --all', { isTerminal: true, input: 'n\n' })).rejects.toMatchObject({
+    code: 'DECLINED',
+  });
+  await run('queues dismiss mail --all');
+  expect((await latestEntry())?.what).toBe('dismissed 1 dead letter of the queue mail (all)');
+  await run('queues delete mail');
+}, 30_000);
 
 describe.each([
   { target: 'local', user: 'alice' },

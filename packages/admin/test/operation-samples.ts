@@ -41,6 +41,18 @@ const STORED_MESSAGES: Samples = {
   listStreamMessages: withStream({ name: 'logs', order: 'desc' }),
 };
 
+const withDeadLetter =
+  (inputOf: (name: string, id: string | undefined) => Sample['input']) =>
+  async ({ broker: test }: DashboardFixture): Promise<Sample> => {
+    const worker = await test.broker.work('failing', 'bad', () => Promise.reject(new Error('bad')), {
+      deliveriesMax: 1,
+    });
+    await test.broker.publish({ topicName: 'bad', payload: 'x', qos: 1 });
+    await test.advance('1s');
+    await worker.close();
+    return { input: inputOf('failing', (await test.broker.queues.deadLetters('failing')).items[0]?.id) };
+  };
+
 async function withWatched(api: DashboardFixture, topicName: string): Promise<Sample> {
   api.broker.broker.admin.silence.configure(['#']);
   await api.broker.broker.publish({ topicName, payload: Buffer.from('1') });
@@ -214,6 +226,14 @@ const CLUSTER: Samples = {
     await api.broker.broker.admin.shareGroups.declare('unused filter=jobs/#');
     return { input: { group: 'unused' } };
   },
+  listQueues: withDeadLetter(() => ({})),
+  getQueue: withDeadLetter((name) => ({ name })),
+  addQueue: { input: { name: 'mail', topicFilter: 'mail/#' } },
+  removeQueue: withDeadLetter((name) => ({ name })),
+  listDeadLetters: withDeadLetter((name) => ({ name })),
+  getDeadLetter: withDeadLetter((name, id) => ({ name, id })),
+  retryDeadLetters: withDeadLetter((name, id) => ({ name, ids: [id] })),
+  dismissDeadLetters: withDeadLetter((name) => ({ name, all: true })),
   resendGroupDeadLetters: { input: { group: 'workers' }, output: { message } },
   assignBridgeQueue: { input: { name: 'old', to: 'cloud' }, output: { message } },
   deleteBridgeQueue: ofBridge,

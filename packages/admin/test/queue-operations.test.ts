@@ -1,5 +1,11 @@
 import { expect, it } from '@jest/globals';
-import { declareQueue, deleteQueue } from '../src/operations/queues.js';
+import { AccessStore } from '@robustmq/mqtt-broker/access';
+import { LoginSessions } from '../src/http-api/login-sessions.js';
+import { dismissDeadLetters, getDeadLetter, retryDeadLetters } from '../src/operations/dead-letters.js';
+import { getDiagnosis } from '../src/operations/diagnosis.js';
+import { getMessageFlow } from '../src/operations/message-flow.js';
+import { listQueues } from '../src/operations/queue-status.js';
+import { addQueue, declareQueue, deleteQueue } from '../src/operations/queues.js';
 import { listShareGroups, resendGroupDeadLetters } from '../src/operations/share-groups.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
@@ -27,27 +33,96 @@ it('creates, changes and deletes a queue, and previews what that deletes', async
   expect(await queues()).toEqual([]);
 });
 
-it('warns of the dead letters that a change leaves behind', async () => {
-  await using api = await DashboardFixture.start();
-  await api.logIn();
-  const { broker: test } = api;
-  const call = async (...request: Parameters<typeof api.call>) => (await api.call(...request)).body;
+/** Creates the queue with a dead letter for each topic. */
+async function failJobs({ broker: test }: DashboardFixture, topics: readonly string[]): Promise<string[]> {
   const worker = await test.broker.work(group, 'jobs/#', () => Promise.reject(new Error('bad')), { deliveriesMax: 1 });
-  await test.broker.publish({ topicName: 'jobs/a', payload: 'x', qos: 1 });
+  for (const topicName of topics) await test.broker.publish({ topicName, payload: topicName, qos: 1 });
   await test.advance('5s');
   await worker.close();
-  for (const [operation, fields, warnings] of [
-    [declareQueue, { maxDeliveries: 5 }, []],
-    [declareQueue, { maxDeliveries: null }, ['without a delivery limit']],
-    [declareQueue, { topicFilter: 'jobs/+' }, ['to another filter']],
-    [deleteQueue, {}, ['without the queue']],
+  return (await test.broker.queues.deadLetters(group)).items.map(({ id }) => id);
+}
+
+it('gives only a new queue of /queues the defaults, and warns if a rejection would discard a job', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const call = async (...request: Parameters<typeof api.call>) => (await api.call(...request)).body;
+  const warnings = [expect.stringContaining('discards a job')];
+  expect((await call(addQueue, { name: 'new', topicFilter: 'a' })).warnings).toEqual([]);
+  expect(await call(declareQueue, { group: 'old', topicFilter: 'b' })).toMatchObject({ warnings });
+  await call(addQueue, { name: 'old', consumers: ['ann'] });
+  await call(declareQueue, { group: 'old', maxInflight: 2 });
+  expect((await call(listQueues)).items).toMatchObject([
+    { name: 'new', maxDeliveries: 10, retryDelayMs: 1000, warnings: [] },
+    { name: 'old', consumers: ['ann'], warnings },
+  ]);
+});
+
+it('explains the dead letters that cannot be retried, and keeps those of a deleted queue', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const call = async (...request: Parameters<typeof api.call>) => (await api.call(...request)).body;
+  const [name, ids] = [group, await failJobs(api, ['jobs/a', 'jobs/b'])];
+  await call(addQueue, { name, topicFilter: 'jobs/a' });
+  for (const [selection, code] of [
+    [{}, 'INVALID_REQUEST'],
+    [{ ids, all: true }, 'INVALID_REQUEST'],
+    [{ ids: ['typo'] }, 'NOT_FOUND'],
+    [{ topicFilter: 'jobs/b' }, 'CONFLICT'],
   ] as const)
-    expect((await call(operation, { group, ...fields }, { dryRun: true })).warnings ?? []).toEqual(
-      warnings.map((end) => `$share/workers/jobs/# has 1 dead letter, which cannot be resent ${end}.`),
-    );
-  await call(declareQueue, { group, topicFilter: 'jobs/+' });
-  expect((await call(resendGroupDeadLetters, { group })).warnings).toEqual([
-    expect.stringContaining('$share/workers/jobs/# has 1 dead letter'),
+    expect(await call(retryDeadLetters, { name, ...selection })).toMatchObject({ code });
+  expect(await call(resendGroupDeadLetters, { group })).toEqual({
+    message: 'Resending 1 dead letter to workers.',
+    warnings: [expect.stringContaining('$share/workers/jobs/# has 1 dead letter')],
+  });
+  await call(deleteQueue, { group });
+  expect((await call(listQueues)).items).toMatchObject([{ state: 'deleted', deadLetters: 2 }]);
+  expect((await call(dismissDeadLetters, { name, ids }, { dryRun: true })).wouldDelete).toEqual({ deadLetters: 2 });
+  await call(dismissDeadLetters, { name, ids });
+  expect((await call(listQueues)).items).toEqual([]);
+});
+
+it('shows a user only the payloads that its access rules allow', async () => {
+  await using api = await DashboardFixture.start({
+    broker: { auth: { acl: { rules: ['allow subscribe user=ann jobs/a'] } } },
+  });
+  await api.logIn();
+  await new AccessStore(api.meta).setUser('ann', 'secret', { role: 'read' });
+  const { value } = await new LoginSessions(api.meta, api.broker.clock).sign({ name: 'ann' });
+  const cookie = `${api.cookie?.split('=')[0]}=${value}`;
+  const [open, secret] = (await failJobs(api, ['jobs/a', 'jobs/b'])).map((id) => ({ name: group, id }));
+  expect((await api.call(getDeadLetter, open, { cookie })).body.payload.data).toBe('jobs/a');
+  expect((await api.call(getDeadLetter, secret, { cookie })).body.code).toBe('PERMISSION_DENIED');
+  expect((await api.call(getDeadLetter, secret)).body.payload.data).toBe('jobs/b');
+});
+
+it('explains to a reader why it gets no jobs', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  await api.call(addQueue, { name: group, topicFilter: 'jobs/#', consumers: ['worker'] });
+  await (await api.broker.connect({ clientId: 'viewer' })).subscribe('$share/workers/jobs/#', { qos: 1 });
+  for (const [action, topic] of [
+    ['subscribe', '$share/workers/jobs/#'],
+    ['receive', 'jobs/1'],
+  ]) {
+    const { checks, recommendations } = (await api.call(getDiagnosis, { clientId: 'viewer', action, topic })).body;
+    expect(JSON.stringify(checks)).toContain('is not among the consumers of the queue workers');
+    expect(recommendations).toMatchObject([{ command: 'robust-server queues show workers' }]);
+  }
+});
+
+it('draws a queue with its whole rate instead of one worker', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  await api.call(addQueue, { name: group, topicFilter: 'jobs/#' });
+  for (const clientId of ['a', 'b'])
+    await (await api.broker.connect({ clientId })).subscribe('$share/workers/jobs/#', { qos: 1 });
+  await api.call(getMessageFlow);
+  (await api.broker.connect()).publish({ topicName: 'jobs/1', qos: 1 });
+  await api.broker.idle();
+  await api.broker.advance('1s');
+  const { topics, subscribers } = (await api.call(getMessageFlow)).body;
+  expect(subscribers).toMatchObject([
+    { shareGroup: { queue: group, memberCount: 2 }, messagesPerSecond: topics[0].messagesPerSecond },
   ]);
 });
 

@@ -40,6 +40,14 @@ const REWIND: api.Rewind = {
 
 const preview = (message: string, wouldDelete: Record<string, number> = {}) =>
   checked(api.Preview, { dryRun: true, message, wouldDelete });
+const DEAD_LETTER = {
+  id: 'job-1',
+  topic: 'jobs/mail',
+  attempts: 10,
+  failedAt: '2026-01-05T10:00:00.000Z',
+  reason: '<b>no such address</b>',
+};
+
 const DONE = checked(api.Result, { message: 'Done.' });
 const USER = checked(api.CurrentUser, { username: 'ann', role: 'admin', serverVersion: '1.4.0' });
 
@@ -225,11 +233,43 @@ const MESSAGES = {
     ],
     unreachableNodes: [],
   }),
+  'GET /queues': checked(api.QueueList, {
+    items: [
+      {
+        name: 'workers',
+        state: 'active',
+        subscription: '$share/workers/jobs/#',
+        topicFilter: 'jobs/#',
+        strategy: 'round_robin',
+        maxDeliveries: 10,
+        jobs: { waiting: 310, waitingIsEstimated: false, running: 16, retrying: 3 },
+        deadLetters: 2,
+        deadLettersIncomplete: false,
+        oldestJobAgeMs: 90_000,
+        acknowledgedPerSecond: 20,
+        connectedWorkerCount: 1,
+        workers: [{ clientId: 'worker-2', nodeId: 1, connected: true, inflightMessages: 16 }],
+        warnings: [],
+      },
+    ],
+    unreachableNodes: [],
+  }),
+  'GET /queues/{name}/dead-letters': checked(api.DeadLetterList, {
+    items: [DEAD_LETTER, { ...DEAD_LETTER, id: 'job-2' }],
+    total: 2,
+  }),
+  'GET /queues/{name}/dead-letters/{id}': checked(api.DeadLetter, {
+    ...DEAD_LETTER,
+    payload: { data: '<img src=x onerror=alert(1)>', encoding: 'utf8', sizeBytes: 28, truncated: false },
+  }),
+  'POST /queues/{name}/retry': DONE,
+  'POST /queues/{name}/dismiss dryRun': preview('2 dead letters of the queue workers would be deleted.'),
+  'POST /queues/{name}/dismiss': DONE,
   'GET /share-groups': checked(api.ShareGroupList, {
     items: [
       {
-        subscription: '$share/workers/jobs/#',
-        group: 'workers',
+        subscription: '$share/audit/jobs/#',
+        group: 'audit',
         topicFilter: 'jobs/#',
         strategy: 'hash_topic',
         ackTimeoutMs: 30_000,
@@ -240,7 +280,7 @@ const MESSAGES = {
         backlogMessages: 12_400,
         backlogIsEstimated: true,
         oldestMessageAgeMs: 90_000,
-        declared: true,
+        declared: false,
         acknowledgedPerSecond: 0,
         deadLetters: 5,
         resendingDeadLetters: false,

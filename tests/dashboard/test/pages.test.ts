@@ -38,7 +38,8 @@ const VIEWS = [
   ['#/access?of=tokens', 'grafana'],
   ['#/access?of=changes', 'drained node 2'],
   ['#/nodes', 'data_path'],
-  ['#/groups', 'about 12,400'],
+  ['#/groups?name=$share/audit/jobs/%23', 'about 12,400'],
+  ['#/queues?job=job-1', 'Retry this job'],
   ['#/bridges', 'retrying in'],
   ['#/losses', 'the session expired'],
   ['#/backups', 'Stored in'],
@@ -83,6 +84,33 @@ inBrowser('the dashboard', () => {
     await page.goto(`${server.url}/#/topics`);
     await page.getByRole('treeitem', { name: '<img src=x' }).click();
     await page.getByRole('treeitem', { name: '%2F' }).waitFor();
+    expect(faults).toEqual([]);
+    await page.context().close();
+  });
+
+  test('shows a dead letter as text, and acts on exactly the chosen ones', async () => {
+    server.show('garden');
+    const { page, faults } = await open(browser, server.url, desk);
+    const act = async (verb: string, what: string) => {
+      await page.getByRole('button', { name: `${verb} ${what}…` }).click();
+      const [response] = await Promise.all([
+        page.waitForResponse(new RegExp(`workers/${verb}$`, 'i')),
+        page.getByRole('button', { name: verb, exact: true }).click(),
+      ]);
+      await page.getByRole('form', { name: 'Confirm' }).waitFor({ state: 'detached' });
+      return response.request().postDataJSON();
+    };
+    await page.goto(`${server.url}/#/queues`);
+    await page.getByRole('cell', { name: '<b>no such address</b>' }).first().waitFor();
+    await page.getByRole('link', { name: 'job-1' }).click();
+    await page.getByText('<img src=x onerror=alert(1)>').waitFor();
+    expect(await act('Retry', 'this job')).toEqual({ ids: ['job-1'] });
+    await page.getByLabel('Select job-2').check();
+    expect(await act('Dismiss', '1 selected')).toEqual({ ids: ['job-2'] });
+    expect(await act('Retry', 'all')).toEqual({ all: true });
+    await page.getByLabel('Topic or filter').fill('jobs/mail');
+    await page.keyboard.press('Enter');
+    expect(await act('Dismiss', 'all matching')).toEqual({ topicFilter: 'jobs/mail' });
     expect(faults).toEqual([]);
     await page.context().close();
   });

@@ -40,12 +40,8 @@ export function diagramOf(flow: MessageFlow): Picture {
       href: link('topics', { name: path.replace(/\/#$/, '') }),
     }),
   );
-  const receivers = flow.subscribers.map(
-    (one): FlowItem => ({
-      ...clientItem(one.clientId, subscriberNote(one)),
-      outcome: outcomeOf(one),
-    }),
-  );
+  const receivers = flow.subscribers.map((one): FlowItem => ({ ...subscriberItem(one), outcome: outcomeOf(one) }));
+  const receiverIds = new Map(flow.subscribers.map((one) => [one.clientId, subscriberItem(one).id]));
   const morePublishers = moreItem(flow.otherPublishers);
   const moreReceivers = moreItem(flow.otherSubscribers);
   const outcomes = new Map<string | null, FlowOutcome>(flow.subscribers.map((one) => [one.clientId, outcomeOf(one)]));
@@ -58,7 +54,8 @@ export function diagramOf(flow: MessageFlow): Picture {
     }),
   );
   const right = flow.deliveryEdges.map(({ topic: path, clientId: client, messagesPerSecond: rate }): FlowBand => {
-    return { from: middleOf(path), to: client ?? moreReceivers.id, rate, outcome: outcomes.get(client) ?? 'arrives' };
+    const to = client === null ? moreReceivers.id : (receiverIds.get(client) ?? client);
+    return { from: middleOf(path), to, rate, outcome: outcomes.get(client) ?? 'arrives' };
   });
   return {
     columns: [
@@ -88,6 +85,17 @@ const noSubscribers: FlowItem = { id: NO_SUBSCRIBERS, note: '' };
 
 const outcomeOf = ({ deliveryState, droppedWhileOffline }: MessageFlow['subscribers'][number]): FlowOutcome =>
   droppedWhileOffline ? 'lost' : OUTCOMES[deliveryState];
+
+function subscriberItem(subscriber: MessageFlow['subscribers'][number]): FlowItem {
+  const { clientId: name, shareGroup, messagesPerSecond: rate } = subscriber;
+  if (shareGroup === undefined) return clientItem(name, subscriberNote(subscriber));
+  const { queue, memberCount } = shareGroup;
+  return {
+    id: queue === undefined ? name : `queue ${queue}`,
+    note: `${plural(memberCount, queue === undefined ? 'member' : 'worker')}, ${formatCompact(rate)}/s`,
+    href: link('queues', { name }),
+  };
+}
 
 function subscriberNote(subscriber: MessageFlow['subscribers'][number]): string {
   if (subscriber.droppedWhileOffline) return 'offline, QoS 0 is dropped';

@@ -5,7 +5,7 @@ export const PAGES = [
   'overview',
   'topics',
   'clients',
-  'groups',
+  'queues',
   'streams',
   'events',
   'losses',
@@ -37,7 +37,10 @@ const ALIASES: Readonly<Record<string, string>> = {
 };
 
 export function routeOf(hash: string): Route {
-  const [page = '', query = ''] = hash.replace(/^#\/?/, '').split(/\?(.*)/s);
+  const [page = '', query = ''] = hash
+    .replace(/^#\/?/, '')
+    .replace(/^groups\b/, 'queues')
+    .split(/\?(.*)/s);
   const pairs = query
     .split('&')
     .map((pair) => (Object.hasOwn(ALIASES, pair) ? ALIASES[pair] : pair.replace(/^does=/, 'action=')));

@@ -4,25 +4,24 @@ import { Confirm } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { PolledSection } from '../components/polled-section.js';
 import { change } from '../data/api-client.js';
-import type { ShareGroup, ShareGroupList, StreamList } from '../data/api-types.js';
+import type { Queue, ShareGroup, ShareGroupList, StreamList } from '../data/api-types.js';
 import { hasRole } from '../data/login-state.js';
 import { link, route } from '../data/router.js';
 import { useWholeList } from '../data/use-polling.js';
-import { asWarning, describeUnreachable, duration, formatCompact, formatInteger, truncateMiddle } from '../format.js';
+import { asWarning, duration, formatCompact, formatInteger, truncateMiddle } from '../format.js';
 
-const shortened = (text: string): JSX.Element => <bdi title={text}>{truncateMiddle(text, 36)}</bdi>;
+export const shortened = (text: string): JSX.Element => <bdi title={text}>{truncateMiddle(text, 36)}</bdi>;
 
 const columnsFor = (chosen: ShareGroup | undefined): Column<ShareGroup>[] => [
   {
     name: 'Group',
     cell: ({ group, subscription: name }) => (
-      <a href={link('groups', { name })} aria-current={name === chosen?.subscription ? 'true' : undefined}>
+      <a href={link('queues', { name })} aria-current={name === chosen?.subscription ? 'true' : undefined}>
         {shortened(group)}
       </a>
     ),
   },
   { name: 'Topic filter', cell: ({ topicFilter }) => shortened(topicFilter || '–') },
-  { name: 'Type', cell: ({ declared }) => (declared ? 'queue' : 'group') },
   {
     name: 'Connected',
     isNumeric: true,
@@ -52,26 +51,43 @@ const columnsFor = (chosen: ShareGroup | undefined): Column<ShareGroup>[] => [
   },
 ];
 
-const WARNINGS_MAX = 5;
+export const WARNINGS_MAX = 5;
 
 const inSeconds = (ms: number | undefined): string => (ms === undefined ? 'none' : `${ms / 1000} s`);
 
-const MEMBER_COLUMNS: readonly Column<ShareGroup['members'][number]>[] = [
-  { name: 'Member', cell: ({ clientId: id }) => <a href={link('clients', { id })}>{shortened(id)}</a> },
-  { name: 'State', cell: ({ connected }) => (connected ? 'connected' : 'offline') },
-  { name: 'Node', isNumeric: true, cell: ({ nodeId }) => nodeId },
-  { name: 'In flight', isNumeric: true, cell: ({ inflightMessages }) => formatInteger(inflightMessages) },
-];
+export const describeOptions = ({
+  strategy,
+  ackTimeoutMs,
+  maxDeliveries,
+  maxInflight,
+  retryDelayMs,
+}: ShareGroup | Queue): string =>
+  `Strategy: ${strategy}. Acknowledgement timeout: ${inSeconds(ackTimeoutMs)}. Delivery limit: ${maxDeliveries ?? 'none'}. In-flight limit: ${maxInflight ?? 'none'}. Retry delay: ${inSeconds(retryDelayMs)}.`;
 
-export function ShareGroups(): JSX.Element {
+export function MemberTable({ title, members }: { title: string; members: ShareGroup['members'] }): JSX.Element {
+  const columns: Column<ShareGroup['members'][number]>[] = [
+    { name: title, cell: ({ clientId: id }) => <a href={link('clients', { id })}>{shortened(id)}</a> },
+    { name: 'State', cell: ({ connected }) => (connected ? 'connected' : 'offline') },
+    { name: 'Node', isNumeric: true, cell: ({ nodeId }) => nodeId },
+    { name: 'In flight', isNumeric: true, cell: ({ inflightMessages }) => formatInteger(inflightMessages) },
+  ];
+  const sorted = [...members].sort((one, other) => Number(other.connected) - Number(one.connected));
+  return <DataTable columns={columns} items={sorted} keyOf={({ clientId, nodeId }) => `${nodeId} ${clientId}`} />;
+}
+
+/** The shared subscriptions that are not queues. */
+export function ShareGroups(): JSX.Element | null {
   const polled = useWholeList<ShareGroupList>('/share-groups', 3000);
-  const { items = [], unreachableNodes = [] } = polled.data ?? {};
+  const all = polled.data?.items ?? [];
+  const queues = new Set(all.filter(({ declared }) => declared).map(({ group }) => group));
+  // The earlier filters of a queue are listed for their dead letters, which the queue shows.
+  const items = all.filter(({ declared, group, memberCount }) => !declared && (memberCount > 0 || !queues.has(group)));
+  if (items.length === 0) return null;
   const name = route.value.query.get('name');
-  const chosen = items.find(({ subscription }) => name === null || subscription === name);
+  const chosen = items.find(({ subscription }) => subscription === name);
   const warnings = new Set([chosen, ...items].flatMap((group) => group?.warnings ?? []));
   return (
     <>
-      <h1 class="unseen">Share groups</h1>
       <PolledSection title="Share groups" polled={polled}>
         <DataTable columns={columnsFor(chosen)} items={items} keyOf={({ subscription }) => subscription} />
         {[...warnings].slice(0, WARNINGS_MAX).map((warning) => (
@@ -79,13 +95,6 @@ export function ShareGroups(): JSX.Element {
             {asWarning(warning)}
           </p>
         ))}
-        {unreachableNodes.length > 0 && <p class="dim after">{describeUnreachable(unreachableNodes)}</p>}
-        {polled.data && items.length + unreachableNodes.length === 0 && (
-          <p class="summary">
-            There are no share groups. Clients that subscribe to <code>$share/workers/jobs/#</code> form the group
-            “workers”, and each message goes to one of them.
-          </p>
-        )}
       </PolledSection>
       {chosen && <GroupDetail key={chosen.subscription} group={chosen} />}
     </>
@@ -93,35 +102,22 @@ export function ShareGroups(): JSX.Element {
 }
 
 function GroupDetail({ group }: { group: ShareGroup }): JSX.Element {
-  const { subscription, strategy, ackTimeoutMs, maxDeliveries, maxInflight, retryDelayMs } = group;
-  const members = [...group.members].sort((one, other) => Number(other.connected) - Number(one.connected));
+  const { subscription, maxDeliveries, members } = group;
   const title = useRef<HTMLDivElement>(null);
-  const isSelected = route.value.query.has('name');
   // A long list of groups would hide the details.
-  useEffect(() => {
-    if (isSelected) title.current?.scrollIntoView({ block: 'center' });
-  }, [isSelected]);
+  useEffect(() => void title.current?.scrollIntoView({ block: 'center' }), []);
   return (
     <section>
       <div class="title" ref={title}>
         <h2>{shortened(subscription)}</h2>
       </div>
       <p class="dim">
-        Strategy: {strategy}. Acknowledgement timeout: {inSeconds(ackTimeoutMs)}. Delivery limit:{' '}
-        {maxDeliveries ?? 'none'}. In-flight limit: {maxInflight ?? 'none'}. Retry delay: {inSeconds(retryDelayMs)}.{' '}
-        {group.resendingDeadLetters && 'Dead letters are being resent.'}
+        {describeOptions(group)} {group.resendingDeadLetters && 'Dead letters are being resent.'}
       </p>
       {maxDeliveries !== undefined && hasRole('read') && <DeadLetters group={group.group} />}
       <div class="after">
-        <DataTable columns={MEMBER_COLUMNS} items={members} keyOf={({ clientId, nodeId }) => `${nodeId} ${clientId}`} />
-        {group.memberCount === 0 && (
-          <p>
-            No worker is subscribed.{' '}
-            {group.declared
-              ? 'The queue stores its messages.'
-              : 'The group stores no messages, because it is not a declared queue.'}
-          </p>
-        )}
+        <MemberTable title="Member" members={members} />
+        {group.memberCount === 0 && <p>The group stores no messages without members, because it is not a queue.</p>}
       </div>
     </section>
   );

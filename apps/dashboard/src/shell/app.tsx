@@ -14,7 +14,7 @@ import { LoginPage } from '../pages/login.js';
 import { Losses } from '../pages/losses.js';
 import { Nodes } from '../pages/nodes.js';
 import { Overview } from '../pages/overview.js';
-import { ShareGroups } from '../pages/share-groups.js';
+import { Queues } from '../pages/queues.js';
 import { SilentTopics } from '../pages/silent-topics.js';
 import { Streams } from '../pages/streams.js';
 import { Topics } from '../pages/topics.js';
@@ -36,7 +36,7 @@ const VIEWS: Readonly<Record<Page, PageView>> = {
   overview: { title: 'Overview', View: Overview, subscribes: true },
   topics: { title: 'Topics', View: Topics, subscribes: true },
   clients: { title: 'Clients', View: Clients },
-  groups: { title: 'Share groups', View: ShareGroups },
+  queues: { title: 'Queues', View: Queues },
   streams: { title: 'Streams', View: Streams },
   losses: { title: 'Losses', View: Losses },
   events: { title: 'Events', View: Events, subscribes: true },

@@ -9,7 +9,7 @@ const NAMES: readonly (readonly [Page, string])[] = [
   ['overview', 'Overview'],
   ['topics', 'Topics'],
   ['clients', 'Clients'],
-  ['groups', 'Groups'],
+  ['queues', 'Queues'],
   ['streams', 'Streams'],
   ['bridges', 'Bridges'],
   ['watch', 'Watch'],

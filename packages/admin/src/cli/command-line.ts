@@ -40,6 +40,7 @@ import { localNode } from './local-cluster-config.js';
 import { memberCommands } from './member-commands.js';
 import { withErrorLines } from './node-commands.js';
 import { nodeListCommands } from './node-list-commands.js';
+import { queueCommands } from './queue-commands.js';
 import { recoveryCommands } from './recovery-commands.js';
 import { retainedCommands } from './retained-commands.js';
 import type { App } from './server-app-interface.js';
@@ -237,6 +238,7 @@ const COMMANDS: readonly AdminCommand[] = [
   ...nodeListCommands,
   ...withErrorLines(brokerCommands),
   ...memberCommands,
+  ...queueCommands,
   ...shareGroupCommands,
   ...bridgeCommands,
   kafkaCommand,

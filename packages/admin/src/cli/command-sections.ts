@@ -17,7 +17,8 @@ export const GROUPS = {
   nodes: 'list, drain and delete the nodes of the cluster',
   streams: 'list streams, and read their messages',
   clients: 'list, inspect, disconnect and rewind clients',
-  groups: 'list share groups, declare queues, and resend dead letters',
+  groups: 'list share groups, and resend their dead letters',
+  queues: 'manage work queues and their dead letters',
   losses: 'list and confirm damaged data and discarded messages',
   journal: 'manage the journal nodes of a running cluster',
   kafka: 'list, reset or delete Kafka consumer groups',
@@ -35,7 +36,7 @@ const SERVER = {
 const ACCESS = { title: 'Control access', words: ['users', 'acls', 'bans', 'tokens', 'audit'] };
 const MESSAGES = {
   title: 'Work with messages and clients',
-  words: ['publish', 'subscribe', 'clients', 'groups', 'streams', 'topics', 'retained', 'bridges', 'kafka'],
+  words: ['publish', 'subscribe', 'clients', 'queues', 'groups', 'streams', 'topics', 'retained', 'bridges', 'kafka'],
 };
 const DIAGNOSIS = { title: 'Troubleshoot', words: ['why', 'events', 'trace', 'silent', 'losses'] };
 const CLUSTER = { title: 'Manage the cluster', words: ['nodes', 'members', 'meta', 'journal'] };

@@ -2,24 +2,15 @@
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import { formatDuration } from '@robustmq/roles';
-import { parseDuration } from '@robustmq/stdx/duration';
 import type { ShareGroup, ShareGroupList } from '../api-schemas/v2/index.js';
 import type { CommandContext } from './command-context.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
+import { parseQueueFlags, QUEUE_FLAGS } from './queue-flags.js';
 import { columns } from './text-output.js';
 
 const GROUP_ARG = {
   group: { type: 'string', demandOption: true, describe: 'the name in $share/GROUP/FILTER' },
-} as const;
-
-const QUEUE_FLAGS = {
-  filter: { type: 'string', describe: 'the topic filter; required for a new queue' },
-  strategy: { type: 'string', describe: 'how a worker is chosen, such as hash_topic' },
-  'ack-timeout': { type: 'string', describe: 'how long a worker may take for a job, such as 30s' },
-  'max-deliveries': { type: 'string', describe: 'the failed deliveries after which a job becomes a dead letter' },
-  'max-inflight': { type: 'string', describe: 'the unacknowledged jobs per worker' },
-  'retry-delay': { type: 'string', describe: 'the delay before the first retry, such as 5s' },
 } as const;
 
 const queueOperations = () => import('../operations/queues.js');
@@ -77,15 +68,7 @@ export const shareGroupCommands: readonly AdminCommand[] = [
       { typed: 'groups declare workers --ack-timeout default', does: 'restore the default of an option' },
     ],
     run: async (given, { client, report }) => {
-      const input = {
-        group: given.group,
-        topicFilter: given.filter,
-        strategy: given.strategy === 'default' ? null : given.strategy,
-        ackTimeoutMs: parseOption('ack-timeout', given.ackTimeout, TIME),
-        maxDeliveries: parseOption('max-deliveries', given.maxDeliveries, COUNT),
-        maxInflight: parseOption('max-inflight', given.maxInflight, COUNT),
-        retryDelayMs: parseOption('retry-delay', given.retryDelay, TIME),
-      };
+      const input = { group: given.group, ...parseQueueFlags(given, 'default') };
       report(await client.call((await queueOperations()).declareQueue, input));
     },
   }),
@@ -107,22 +90,6 @@ export const shareGroupCommands: readonly AdminCommand[] = [
       report(await client.call((await operations()).resendGroupDeadLetters, { group })),
   }),
 ];
-
-const TIME = { expected: 'a time such as 30s', parse: (text: string) => parseDuration(text) };
-const COUNT = { expected: 'an integer', parse: (text: string) => (/^\d{1,15}$/.test(text) ? Number(text) : undefined) };
-
-/** Returns null for `default`. Errors: USAGE. */
-function parseOption(
-  flag: string,
-  text: string | undefined,
-  { expected, parse }: typeof TIME,
-): number | null | undefined {
-  if (text === undefined) return undefined;
-  if (text === 'default') return null;
-  const value = parse(text);
-  if (value === undefined) throw new RuntimeError('USAGE', `--${flag} must be ${expected}, or "default"`);
-  return Math.round(value);
-}
 
 async function fetchGroups(group: string | undefined, { client, remark, warn }: CommandContext): Promise<ShareGroup[]> {
   const { listShareGroups } = await operations();

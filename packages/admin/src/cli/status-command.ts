@@ -56,12 +56,23 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ...backlogRows(status),
     ...toleranceRows(status),
     ...streams.map((line, n): Row => [n === 0 ? 'Streams' : '', line]),
+    ['Queues', describeDeadLetters(status)],
     ['Clients', [count, clients].filter((one) => one !== undefined).join('; ')],
     ['Backup', status.backup === undefined ? '' : describeBackup(status.backup, nowMs)],
     ['Dashboard', web === undefined || !dashboard ? '' : `${web}; \`${app} dashboard\` prints a login URL`],
     ['Metrics', web === undefined ? '' : `${web}/metrics`],
   ];
   return [headline(status, nowMs), ...rows(shown, columns), ...healthRows(status)];
+}
+
+function describeDeadLetters({ app, deadLetters = [] }: ServerStatus): string {
+  const [first] = deadLetters;
+  if (first === undefined) return '';
+  const total = deadLetters.reduce((sum, { count }) => sum + count, 0);
+  const letters = `${total.toLocaleString('en-US')} dead ${total === 1 ? 'letter' : 'letters'}`;
+  return deadLetters.length === 1
+    ? `${letters}; see \`${app} queues dead-letters ${first.queue}\``
+    : `${letters} in ${deadLetters.length} queues; see \`${app} queues list\``;
 }
 
 function describeShards({

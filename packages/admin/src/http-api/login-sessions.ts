@@ -39,6 +39,8 @@ const LETTERS = '23456789ABCDEFGHJKLMNPQRSTUVWXYZ';
 export interface Identity {
   readonly name: string;
   readonly role: Role;
+  /** Set for a user who has logged in with an MQTT password, and so has access rules. */
+  readonly username?: string | undefined;
   /** The system user who printed the login link. The audit log names that user. */
   readonly issuer?: string | undefined;
   /** Identifies the password that was verified. */
@@ -129,7 +131,7 @@ export class LoginSessions {
     // Read first, so that a concurrent password change ends this login.
     const { role, passwordId } = (await this.#users.loginOf(name)) ?? {};
     if (!(await this.#users.verifyPassword(name, password))) return undefined;
-    if (role !== undefined) return { name, role, passwordId };
+    if (role !== undefined) return { name, role, passwordId, username: name };
     throw new OperationError('ROLE_REQUIRED', `The password is correct, but ${name} has no dashboard role.`, {
       hint: 'Assign a role on any node: robust-server users add NAME --role view',
     });
@@ -243,7 +245,7 @@ export class LoginSessions {
     if (role !== undefined) return { name, role, issuer };
     // The cookies of earlier releases have no password id. They last until the password gets one.
     const isSamePassword = passwordId === undefined ? user?.isLegacy : passwordId === user?.passwordId;
-    return isSamePassword && user?.role !== undefined ? { name, role: user.role } : undefined;
+    return isSamePassword && user?.role !== undefined ? { name, role: user.role, username: name } : undefined;
   }
 
   #within<Result>(afterMs: number, call: (options: { signal: AbortSignal }) => Promise<Result>): Promise<Result> {

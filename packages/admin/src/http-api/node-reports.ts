@@ -11,13 +11,14 @@ import {
   type Node,
   reportBacklogs,
 } from '@robustmq/roles';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 
 /** The status must not wait long for a broker that hangs. */
 const BACKLOGS_MS_MAX = 1_000;
 
 export const nodeReports = (node: Node, cluster: () => Promise<PeerQueryFanOut>) => ({
-  status: () => statusOf(node),
+  status: () => statusOf(node, cluster),
   clients: async (matching: string) => connectedClients(await cluster(), matching),
   brokers: async () => brokersOf(node, await cluster()),
 });
@@ -52,12 +53,29 @@ async function connectedClients(cluster: PeerQueryFanOut, matching: string) {
   };
 }
 
-async function statusOf(node: Node): Promise<object> {
+/** The status must not wait for a peer that is down. */
+const DEAD_LETTERS_MS_MAX = 500;
+
+/** Returns undefined if there are none, or if the group coordinator does not respond. */
+async function deadLettersOf(node: Node, cluster: () => Promise<PeerQueryFanOut>) {
+  const broker = node.facts.brokerInstance?.serving?.broker;
+  let counts: Iterable<[string, number]> | undefined = broker?.queues.deadLetterCounts();
+  const askPeers = async (): Promise<void> => {
+    counts = (await (await cluster()).query('dead letter counts', {})).answers.flatMap((one) => one.counts ?? []);
+  };
+  if (counts === undefined && broker !== undefined)
+    await waitAtMost(node.clock, DEAD_LETTERS_MS_MAX, Promise.allSettled([askPeers()]));
+  const queues = Array.from(counts ?? [], ([queue, count]) => ({ queue, count }));
+  return queues.length === 0 ? undefined : queues.sort((one, other) => other.count - one.count);
+}
+
+async function statusOf(node: Node, cluster: () => Promise<PeerQueryFanOut>): Promise<object> {
   const { app, config, roles, steps, directory, health, facts } = node;
-  const [silentNodes, backup, faultTolerance, backlogs] = await Promise.all([
+  const [silentNodes, backup, faultTolerance, deadLetters, backlogs] = await Promise.all([
     facts.silentNodes?.refresh(),
     facts.backups?.report(),
     facts.faultTolerance?.report(),
+    deadLettersOf(node, cluster),
     mayNameClients(config, 'status') ? reportBacklogs(node, BACKLOGS_MS_MAX) : undefined,
   ]);
   const { activeBroker, serving } = facts.brokerInstance ?? {};
@@ -88,6 +106,7 @@ async function statusOf(node: Node): Promise<object> {
     faultTolerance: facts.faultTolerance?.isSingleNode ? undefined : faultTolerance,
     silentNodes,
     backup,
+    deadLetters,
     backlogs,
     dashboard: hasDashboard(node),
     ...(serving

@@ -265,13 +265,20 @@ function banAdvice(ban: string, { client = '', user = '' }: DiagnosisRequest): R
 }
 
 function permissionAdvice(
-  { ban, decision, why }: QueryResult<'judge'>,
+  { ban, decision, why, closedQueue }: QueryResult<'judge'>,
   request: DiagnosisRequest,
   action: 'publish' | 'subscribe',
 ): Recommendation[] {
   const { client = '', topic } = request;
   if (ban !== undefined) return [banAdvice(ban, request)];
   if (decision === 'invalid') return [{ message: 'Use a topic that is valid in MQTT, also after rewriting.' }];
+  if (closedQueue !== undefined)
+    return [
+      {
+        message: `Connect as one of the queue's consumers, or add the user to them: in queues.${closedQueue}.consumers, or with queues add --consumer. To look at new jobs without taking them, subscribe without $share/${closedQueue}/.`,
+        command: `robust-server queues show ${shellQuoted(closedQueue)}`,
+      },
+    ];
   if (why?.startsWith('an access rule in ')) return [LOGIN_ADVICE]; // no stored rule can lift this denial
   return [
     {
@@ -313,7 +320,8 @@ async function explainNoMessages(
   const own =
     receivers.find((one) => one.client === client && one.group === undefined) ??
     receivers.find(({ group }) => group !== undefined && shared.includes(group.name));
-  if (own === undefined) return explainNoSubscription(request, found, cluster);
+  if (own === undefined)
+    return (await explainClosedQueue(request, receivers, cluster)) ?? explainNoSubscription(request, found, cluster);
   const { fate, waiting, group } = own;
   const { outcome, reason } = OUTCOMES[fate];
   const subscription =
@@ -398,6 +406,27 @@ async function explainSubscribers(
     recommendations: other
       ? [{ message: `Publish to ${other.text}, or subscribe to ${topic}: one of the two may be misspelled.` }]
       : [],
+  };
+}
+
+/** Returns undefined unless a queue of the topic has refused the client, and still would. */
+async function explainClosedQueue(
+  request: DiagnosisRequest,
+  receivers: QueryResult<'receivers'>['receivers'],
+  cluster: PeerQueryFanOut,
+): Promise<Verdict | undefined> {
+  const names = receivers.flatMap(({ group }) => group?.name ?? []);
+  if (names.length === 0) return undefined;
+  const { answers } = await cluster.query('events', { client: request.client, kind: 'refused', limit: 10 });
+  const topic = names.find((name) => answers.some(({ events }) => events.some((event) => event.topic === name)));
+  if (topic === undefined) return undefined;
+  const refused = { ...request, topic };
+  const authorization = await diagnoseClient(refused, 'subscribe', cluster);
+  if (authorization.closedQueue === undefined) return undefined;
+  return {
+    message: `${request.client} may not consume the queue ${authorization.closedQueue}.`,
+    checks: permissionChecks(authorization, refused, 'subscribe'),
+    recommendations: permissionAdvice(authorization, refused, 'subscribe'),
   };
 }
 

@@ -121,6 +121,7 @@ function deliveryStateOf(received: QueryResult<'flow'>['receivers']) {
   if (outcomes.has('away') || outcomes.has('not kept')) state = 'offline';
   if ([...outcomes].some((outcome) => DROP_OUTCOMES.has(outcome))) state = 'droppingMessages';
   return {
+    shareGroup: received[0]?.shareGroup,
     deliveryState: state,
     queuedMessages,
     droppedWhileOffline: state === 'offline' && !outcomes.has('away') && queuedMessages === 0,

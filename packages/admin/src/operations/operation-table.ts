@@ -8,6 +8,7 @@ import { banOperations } from './bans.js';
 import { bridgeOperations } from './bridges.js';
 import { clientOperations } from './clients.js';
 import { lossOperations } from './data-losses.js';
+import { deadLetterOperations } from './dead-letters.js';
 import { decommissionNode } from './decommission.js';
 import { getDiagnosis } from './diagnosis.js';
 import { listEvents } from './events.js';
@@ -21,6 +22,7 @@ import { nodeOperations } from './nodes.js';
 import type { Operation } from './operation.js';
 import { overviewOperations } from './overview.js';
 import { publish } from './publish.js';
+import { queueStatusOperations } from './queue-status.js';
 import { queueOperations } from './queues.js';
 import { replicationOperations } from './replication.js';
 import { retainedMessageOperations } from './retained-messages.js';
@@ -41,7 +43,9 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   rewindSession,
   ...subscriptionOperations,
   ...shareGroupOperations,
+  ...queueStatusOperations,
   ...queueOperations,
+  ...deadLetterOperations,
   getBacklogs,
   ...topicOperations,
   getTopicHistory,

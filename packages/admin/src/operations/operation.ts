@@ -15,6 +15,8 @@ export interface Caller {
   /** The name for the audit log: a user, an API token, or the system user of a command. */
   readonly name: string;
   readonly role: Role;
+  /** Set for a user who has logged in with an MQTT password, and so has access rules. */
+  readonly username?: string | undefined;
   /** The remote address, or the host name of a command. */
   readonly address: string;
 }

@@ -9,9 +9,10 @@ import { describeMissing, plural } from '../peer-queries/status-descriptions.js'
 import { describeQueued } from './message-deletion.js';
 import { type Context, defineOperation } from './operation.js';
 import { notFound, OperationError, unavailable } from './operation-error.js';
-import { findGroups, groupName } from './share-groups.js';
+import { findCoordinator, findGroups, groupName, queueName } from './share-groups.js';
 
 type Change = Input<'check queue change'>;
+type Retries = NonNullable<QueryResult<'check queue change'>['retries']>;
 
 interface Plan extends Pick<QueryResult<'check queue change'>, 'storedFilter' | 'deleted'> {
   readonly change: Change;
@@ -24,8 +25,34 @@ interface Plan extends Pick<QueryResult<'check queue change'>, 'storedFilter' | 
 /** Each takes a second while the change is pending. */
 const ATTEMPTS_MAX = 20;
 
+export const addQueue = defineOperation({
+  summary: 'Creates a queue with retries and dead letters, or changes the given options of one',
+  method: 'PATCH',
+  path: '/queues/{name}',
+  role: 'admin',
+  needs: 'cluster',
+  input: z.strictObject({ name: queueName, ...QUEUE_FIELDS }),
+  preview: async ({ name: group, ...fields }, context) =>
+    toPreview(await planChange({ group, fields, withDefaults: true }, context)),
+  run: async ({ name: group, ...fields }, context) =>
+    apply(await planChange({ group, fields, withDefaults: true }, context), context),
+  audit: ({ name, ...fields }) => `declared the queue ${name} with ${JSON.stringify(fields)}`,
+});
+
+export const removeQueue = defineOperation({
+  summary: 'Deletes a queue and its jobs, and keeps its dead letters',
+  method: 'DELETE',
+  path: '/queues/{name}',
+  role: 'admin',
+  needs: 'cluster',
+  input: z.strictObject({ name: queueName }),
+  preview: async ({ name: group }, context) => toPreview(await planChange({ group }, context)),
+  run: async ({ name: group }, context) => apply(await planChange({ group }, context), context),
+  audit: ({ name }) => `deleted the queue ${name}`,
+});
+
 export const declareQueue = defineOperation({
-  summary: 'Creates a declared queue, or changes the given options of one',
+  summary: 'Like PATCH /queues/{name}, but a new queue has no retries by default',
   method: 'PATCH',
   path: '/share-groups/{group}',
   role: 'admin',
@@ -37,7 +64,7 @@ export const declareQueue = defineOperation({
 });
 
 export const deleteQueue = defineOperation({
-  summary: 'Deletes a declared queue and its backlog',
+  summary: 'The same as DELETE /queues/{name}',
   method: 'DELETE',
   path: '/share-groups/{group}',
   role: 'admin',
@@ -55,7 +82,10 @@ async function planChange(change: Change, { cluster }: Context<'cluster'>): Prom
   for (const answer of answers) throwIfRefused(answer);
   const answer = answers.find(({ deleted }) => deleted !== undefined) ?? answers[0];
   if (answer === undefined) throw unavailable(`No node can change queues.${describeMissing(missing)}`);
-  const { node, storedFilter, deleted } = answer;
+  const { storedFilter, deleted } = answer;
+  const { node, retries } = [answer, ...answers].find((one) => one.retries !== undefined) ?? answer;
+  if (retries === undefined && (change.withDefaults || fields?.consumers !== undefined))
+    throw unavailable('The brokers run an earlier release.', 'Finish the upgrade, or use groups declare.');
   if (fields === undefined && storedFilter === undefined)
     throw notFound(
       `There is no declared queue ${JSON.stringify(group)}.`,
@@ -63,20 +93,32 @@ async function planChange(change: Change, { cluster }: Context<'cluster'>): Prom
     );
   const filter = fields && (fields.topicFilter ?? storedFilter);
   const warnings = [...new Set(answers.flatMap((one) => one.warnings ?? []))];
+  if (retries !== undefined) warnings.push(...discardWarning(group, retries));
+  const coordinator = await findCoordinator(cluster);
+  const kept = coordinator?.deadLetters.get(group);
+  if (fields === undefined && kept !== undefined)
+    warnings.push(`The queue keeps ${plural(kept, 'dead letter')}. To retry any, add the queue again.`);
   const unchecked = describeMissing(withoutStandbys(missing));
   if (unchecked !== '') warnings.push(`The configuration of some nodes could not be checked.${unchecked}`);
   for (const { subscription, topicFilter, memberCount, deadLetters = 0 } of (await findGroups({ group }, cluster))
     .groups) {
     if (topicFilter !== filter && memberCount > 0)
       warnings.push(`${subscription} continues as an ordinary group with ${plural(memberCount, 'member')}.`);
-    const needed = neededToResend(fields, topicFilter === filter);
+    const needed = coordinator === undefined && neededToResend(fields, topicFilter === filter);
     if (deadLetters > 0 && needed)
       warnings.push(`${subscription} has ${plural(deadLetters, 'dead letter')}, which cannot be resent ${needed}.`);
   }
   return { change, kind: kindOf(storedFilter, filter), node, storedFilter, deleted, warnings };
 }
 
-/** Returns undefined if dead letters can still be resent after the change. */
+export function discardWarning(name: string, { maxDeliveries, retryDelayMs }: Retries): string[] {
+  if ((maxDeliveries ?? retryDelayMs) !== undefined) return [];
+  return [
+    `The queue ${name} discards a job that a worker rejects. To retry it and then keep a dead letter, set retry_delay and max_deliveries (queues add ${name} --retry-delay 1s --max-deliveries 10).`,
+  ];
+}
+
+/** While a node runs release 0.5, dead letters belong to a filter. Returns undefined if they can still be resent. */
 function neededToResend(fields: Change['fields'], keepsFilter: boolean): string | undefined {
   if (fields === undefined) return 'without the queue';
   if (!keepsFilter) return 'to another filter';
@@ -131,4 +173,4 @@ function throwIfRefused({ node, refusal }: QueryResult<'change queue'> & { reado
   if (refusal !== undefined) throw new OperationError(refusal.code, `Node ${node}: ${refusal.message}.`);
 }
 
-export const queueOperations = { declareQueue, deleteQueue };
+export const queueOperations = { addQueue, removeQueue, declareQueue, deleteQueue };

@@ -10,11 +10,15 @@ import { defineOperation } from './operation.js';
 import { notFound, unavailable } from './operation-error.js';
 import { decodeCursor, pageOf } from './paging.js';
 
+const RESEND_MS_MAX = 30_000;
+
 export const groupName = z.string().min(1).max(65_535).describe('The name in `$share/GROUP/FILTER`.');
+export const queueName = groupName.describe('The name of the queue.');
 
 const combine = (one: ShareGroup, other: ShareGroup): ShareGroup => ({
   ...other,
   ...one,
+  jobs: one.jobs ?? other.jobs,
   memberCount: one.memberCount + other.memberCount,
   connectedMemberCount: one.connectedMemberCount + other.connectedMemberCount,
   members: [...one.members, ...other.members],
@@ -41,6 +45,12 @@ export async function findGroups(query: Input<'share group status'>, cluster: Pe
   }
   for (const { members } of groups.values()) members.sort((one, other) => (one.clientId < other.clientId ? -1 : 1));
   return { groups: [...groups.values()], node: first.node, missing: withoutStandbys(missing) };
+}
+
+/** Returns the node that dispatches the queues. There is none during a failover, or while a node runs release 0.5. */
+export async function findCoordinator(cluster: PeerQueryFanOut) {
+  const answer = (await cluster.query('dead letter counts', {})).answers.find(({ counts }) => counts !== undefined);
+  return answer && { node: answer.node, deadLetters: new Map(answer.counts) };
 }
 
 export const listShareGroups = defineOperation({
@@ -81,9 +91,15 @@ export const resendGroupDeadLetters = defineOperation({
         `The share group ${JSON.stringify(group)} has no delivery limit, and so no dead letter queue.`,
         'Set max_deliveries in its [queues.NAME] table.',
       );
+    const coordinator = await findCoordinator(cluster);
     const total = { deadLetters: 0, isComplete: true };
     for (const { subscription } of groups) {
-      const response = await cluster.query('resend to group', { subscription }, node);
+      const response = await cluster.query(
+        'resend to group',
+        { subscription },
+        coordinator?.node ?? node,
+        RESEND_MS_MAX,
+      );
       const [count] = response.answers;
       if (count === undefined)
         throw unavailable(`The resend to ${subscription} is not confirmed.${describeMissing(response.missing)}`);
@@ -94,7 +110,7 @@ export const resendGroupDeadLetters = defineOperation({
       .filter((one) => !groups.includes(one) && (one.deadLetters ?? 0) > 0)
       .map(
         ({ subscription, deadLetters = 0 }) =>
-          `${subscription} has ${plural(deadLetters, 'dead letter')}. To resend them, first subscribe a worker to it.`,
+          `${subscription} has ${plural(deadLetters, 'dead letter')}. To resend them, first subscribe a worker to it, or give the queue a filter that matches them.`,
       );
     if (total.deadLetters === 0 && total.isComplete)
       return { message: `${group} has no dead letters to resend.`, warnings };

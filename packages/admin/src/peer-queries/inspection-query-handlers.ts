@@ -4,6 +4,7 @@ import type { InspectedMessage, RunningBroker, ShareGroupStatus } from '@robustm
 import { localBacklogs, runningBroker } from '@robustmq/roles';
 import { toTimestamp } from '../api-schemas/v2/common-fields.js';
 import type { ShareGroup, Stream, WatchedTopic } from '../api-schemas/v2/index.js';
+import { changeDeadLetters, listDeadLetters, readDeadLetter } from './dead-letter-handlers.js';
 import type { INSPECTION_QUERIES, PeerMessage } from './inspection-query-schemas.js';
 import { messageOf } from './message-to-json.js';
 import { brokerOf, type NodeWithHistory } from './node-status.js';
@@ -45,6 +46,13 @@ export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
   },
   'check queue change': (input) => checkQueueChange(input, brokerOf(node)),
   'change queue': (input) => changeQueue(input, brokerOf(node), node.clock),
+  'dead letter counts': async () => {
+    const counts = runningBroker(node)?.queues.deadLetterCounts();
+    return { counts: counts && [...counts] };
+  },
+  'dead letters': (input) => listDeadLetters(input, brokerOf(node)),
+  'dead letter': (input) => readDeadLetter(input, brokerOf(node)),
+  'change dead letters': (input) => changeDeadLetters(input, brokerOf(node)),
   'resend to group': async ({ subscription }) => await brokerOf(node).admin.shareGroups.resend(subscription),
   'stream status': async () => {
     const status = runningBroker(node)?.streams.status;
@@ -104,6 +112,13 @@ const toShareGroup = (status: ShareGroupStatus, nodeId: number, membersMax: numb
   maxDeliveries: status.deliveriesMax,
   maxInflight: status.inflightMax,
   retryDelayMs: status.retryDelayMs,
+  consumers: status.consumers && [...status.consumers],
+  jobs: status.jobs && {
+    waiting: status.jobs.waiting,
+    waitingIsEstimated: !status.jobs.isExact,
+    running: status.jobs.running,
+    retrying: status.jobs.retrying,
+  },
   memberCount: status.members.length,
   connectedMemberCount: status.members.filter(({ isConnected }) => isConnected).length,
   members: status.members.slice(0, membersMax).map((member) => ({

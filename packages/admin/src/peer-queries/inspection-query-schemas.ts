@@ -3,7 +3,15 @@
 import * as z from 'zod';
 import { TopicMessage } from '../api-schemas/index.js';
 import { Backlog } from '../api-schemas/v2/backlogs.js';
-import { PendingStreamChange, ShareGroup, Stream, WatchedTopic, WatchRule } from '../api-schemas/v2/index.js';
+import {
+  DeadLetterList,
+  DeadLetterSummary,
+  PendingStreamChange,
+  ShareGroup,
+  Stream,
+  WatchedTopic,
+  WatchRule,
+} from '../api-schemas/v2/index.js';
 import { QUEUE_FIELDS } from '../api-schemas/v2/share-groups.js';
 
 const message = TopicMessage.extend({ topic: z.string(), expiresAtMs: z.number().optional() });
@@ -11,10 +19,17 @@ const limits = { limit: z.number(), payloadBytesMax: z.number() };
 const sessionSelector = z.object({ offlineForSeconds: z.number().optional(), clientIdPattern: z.string().optional() });
 
 const messageCount = z.object({ messages: z.number(), isExact: z.boolean() });
-/** Without `fields`, the queue is deleted. */
-const queueChange = z.object({ group: z.string(), fields: z.object(QUEUE_FIELDS).optional() });
+/** Without `fields`, the queue is deleted. `withDefaults` gives a new queue its retries. */
+const queueChange = z.object({
+  group: z.string(),
+  fields: z.object(QUEUE_FIELDS).optional(),
+  withDefaults: z.boolean().optional(),
+});
 const refusal = z
-  .object({ code: z.enum(['INVALID_REQUEST', 'CONFLICT', 'UNAVAILABLE']), message: z.string() })
+  .object({
+    code: z.enum(['INVALID_REQUEST', 'CONFLICT', 'NOT_FOUND', 'PERMISSION_DENIED', 'UNAVAILABLE']),
+    message: z.string(),
+  })
   .optional();
 const queuePosition = z.tuple([z.number(), z.number()]).readonly().optional();
 
@@ -78,7 +93,12 @@ export const INSPECTION_QUERIES = {
   },
   /** The node's own members, and the backlogs if it is the group coordinator. */
   'share group status': {
-    input: z.object({ group: z.string().optional(), after: z.string().optional(), limit: z.number().optional() }),
+    input: z.object({
+      group: z.string().optional(),
+      after: z.string().optional(),
+      limit: z.number().optional(),
+      onlyQueues: z.boolean().optional(),
+    }),
     answer: z.object({ groups: z.array(ShareGroup) }),
   },
   /** Each broker checks its own configuration. Only the group coordinator counts the `deleted` messages. */
@@ -88,6 +108,8 @@ export const INSPECTION_QUERIES = {
       refusal,
       storedFilter: z.string().optional(),
       deleted: messageCount.optional(),
+      /** The options after the change. Release 0.5 omits them, and ignores `withDefaults` and `consumers`. */
+      retries: ShareGroup.pick({ maxDeliveries: true, retryDelayMs: true }).optional(),
       warnings: z.array(z.string()).optional(),
     }),
   },
@@ -95,6 +117,38 @@ export const INSPECTION_QUERIES = {
   'change queue': {
     input: queueChange.extend({ storedFilter: z.string().optional() }),
     answer: z.object({ refusal, isPending: z.boolean().optional() }),
+  },
+  /** Only the group coordinator returns counts, by queue. Reads no storage. */
+  'dead letter counts': {
+    input: z.object({}),
+    answer: z.object({ counts: z.array(z.tuple([z.string(), z.number()])).optional() }),
+  },
+  'dead letters': {
+    input: z.object({
+      name: z.string(),
+      topicFilter: z.string().optional(),
+      cursor: z.string().optional(),
+      limit: z.number(),
+    }),
+    answer: z.object({ refusal, result: DeadLetterList.optional() }),
+  },
+  /** With a `username`, the access rules of that user apply. */
+  'dead letter': {
+    input: z.object({ name: z.string(), id: z.string(), username: z.string().optional() }),
+    answer: z.object({ refusal, result: z.object({ summary: DeadLetterSummary, message: TopicMessage }).optional() }),
+  },
+  'change dead letters': {
+    input: z.object({
+      name: z.string(),
+      action: z.enum(['retry', 'dismiss', 'count']),
+      selection: z.union([z.array(z.string()), z.object({ topicFilter: z.string() }), z.literal('all')]),
+    }),
+    answer: z.object({
+      refusal,
+      result: z
+        .object({ count: z.number(), skipped: z.number(), unknownIds: z.array(z.string()).readonly() })
+        .optional(),
+    }),
   },
   'resend to group': {
     input: z.object({ subscription: z.string() }),

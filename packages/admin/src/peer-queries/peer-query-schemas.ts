@@ -337,6 +337,7 @@ export const QUERIES = {
       topic: z.string(),
       why: z.string().optional(),
       source: z.string().optional(),
+      closedQueue: z.string().optional(),
       login: z.enum(['known', 'unknown']).optional(),
       /** The plug-ins that may still refuse an allowed request. */
       plugins: z.string().optional(),
@@ -384,6 +385,7 @@ export const QUERIES = {
         z.object({
           group: z.string(),
           client: z.string(),
+          shareGroup: z.object({ queue: z.string().optional(), memberCount: z.number() }).optional(),
           rate: z.number(),
           fate: deliveryOutcome,
           waiting: z.number(),

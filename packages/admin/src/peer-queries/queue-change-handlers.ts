@@ -1,6 +1,6 @@
 // Checks and applies the change of a declared queue on this node's broker.
 
-import type { QueueDeclaration, RunningBroker } from '@robustmq/mqtt-broker';
+import type { QueueAdmin, QueueDeclaration, QueueOptions, RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { waitAtMost } from '@robustmq/stdx/pause';
@@ -12,6 +12,8 @@ type Refusal = NonNullable<QueryResult<'change queue'>['refusal']>;
 /** Within the timeout of a query between nodes. */
 const WAIT_MS_MAX = 1000;
 const REFUSALS: Readonly<Record<string, Refusal['code']>> = {
+  INVALID_ARGUMENT: 'INVALID_REQUEST',
+  QUEUE_NOT_FOUND: 'NOT_FOUND',
   INVALID_OPTION: 'INVALID_REQUEST',
   QUEUE_CONFLICT: 'CONFLICT',
   QUOTA_EXCEEDED: 'CONFLICT',
@@ -19,16 +21,17 @@ const REFUSALS: Readonly<Record<string, Refusal['code']>> = {
 
 export async function checkQueueChange(
   change: Change,
-  { admin }: RunningBroker,
+  { admin, queues }: RunningBroker,
 ): Promise<QueryResult<'check queue change'>> {
   const stored = admin.shareGroups.declaration(change.group);
-  const queue = changed(stored, change);
+  const queue = changed(change, queues);
   try {
     if (queue === undefined) admin.shareGroups.checkDeletion(change.group);
     const warnings = queue && admin.shareGroups.checkDeclaration(queue);
     const isPurged = stored !== undefined && stored.filter !== queue?.filter;
     const deleted = isPurged ? await admin.deletionPreview.ofQueue(stored, queue?.filter) : undefined;
-    return { storedFilter: stored?.filter, deleted, warnings };
+    const retries = queue && { maxDeliveries: queue.deliveriesMax, retryDelayMs: queue.retryDelayMs };
+    return { storedFilter: stored?.filter, deleted, warnings, retries };
   } catch (error) {
     return { refusal: toRefusal(error) };
   }
@@ -36,11 +39,11 @@ export async function checkQueueChange(
 
 export async function changeQueue(
   change: Input<'change queue'>,
-  { admin: { shareGroups } }: RunningBroker,
+  { admin: { shareGroups }, queues }: RunningBroker,
   clock: Clock,
 ): Promise<QueryResult<'change queue'>> {
   const { group, storedFilter: replacesFilter } = change;
-  const queue = changed(shareGroups.declaration(group), change);
+  const queue = changed(change, queues);
   try {
     const changing = queue ? shareGroups.declare(queue, { replacesFilter }) : shareGroups.delete(group);
     return { isPending: (await waitAtMost(clock, WAIT_MS_MAX, changing)) === 'late' };
@@ -50,22 +53,14 @@ export async function changeQueue(
 }
 
 /** Returns undefined for a deletion. */
-function changed(stored: QueueDeclaration | undefined, { group, fields }: Change): QueueDeclaration | undefined {
+function changed({ group, fields, withDefaults = false }: Change, queues: QueueAdmin): QueueDeclaration | undefined {
   if (fields === undefined) return undefined;
-  const merge = <Value>(given: Value | null | undefined, before: Value | undefined) =>
-    given === null ? undefined : (given ?? before);
-  return {
-    group,
-    filter: merge(fields.topicFilter, stored?.filter),
-    strategy: merge(fields.strategy, stored?.strategy),
-    ackTimeoutMs: merge(fields.ackTimeoutMs, stored?.ackTimeoutMs),
-    deliveriesMax: merge(fields.maxDeliveries, stored?.deliveriesMax),
-    inflightMax: merge(fields.maxInflight, stored?.inflightMax),
-    retryDelayMs: merge(fields.retryDelayMs, stored?.retryDelayMs),
-  } as QueueDeclaration; // the broker validates it
+  const { topicFilter: filter, maxDeliveries: deliveriesMax, maxInflight: inflightMax, ...others } = fields;
+  const options = { ...others, filter, deliveriesMax, inflightMax } as QueueOptions; // the broker checks the strategy
+  return queues.resolve(group, options, { withDefaults });
 }
 
-function toRefusal(error: unknown): Refusal {
+export function toRefusal(error: unknown): Refusal {
   if (!(error instanceof CodedError)) throw error;
   return { code: REFUSALS[error.code] ?? 'UNAVAILABLE', message: error.message };
 }

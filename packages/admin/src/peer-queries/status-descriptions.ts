@@ -119,7 +119,8 @@ export function describeEvent(event: BrokerEvent): string {
     case 'dropped': {
       const to = topic === undefined ? '' : ` to ${topic}`;
       const receiver = client === undefined ? '' : ` for ${client}`;
-      const were = `${plural(count, 'message')}${to} ${count === 1 ? 'was' : 'were'} dropped`;
+      const outcome = action === 'dead letter' ? 'failed' : `${count === 1 ? 'was' : 'were'} dropped`;
+      const were = `${plural(count, 'message')}${to} ${outcome}`;
       return `${were}${receiver}: ${DROPS[reason] ?? reason}.`;
     }
     case 'rewound':

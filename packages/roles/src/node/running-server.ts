@@ -70,6 +70,8 @@ export interface ServerStatus {
   readonly metadata?: MetadataStatus;
   /** Absent on a single node. */
   readonly faultTolerance?: FaultToleranceReport;
+  /** The queues that have dead letters, those with the most first. */
+  readonly deadLetters?: readonly { readonly queue: string; readonly count: number }[];
   /** Nodes that became unreachable without a graceful shutdown. */
   readonly silentNodes?: readonly Pick<UnreachableNode, 'node' | 'since'>[];
   /** Descriptions of how messages are stored and who may connect. */

@@ -11,6 +11,16 @@ export const ShareGroup = z.object({
   maxDeliveries: z.number().optional(),
   maxInflight: z.number().optional(),
   retryDelayMs: z.number().optional(),
+  consumers: z.array(z.string()).optional().describe('The users who may consume. Absent if any reader may.'),
+  jobs: z
+    .object({
+      waiting: z.number().describe('Ready for a worker, including the dead letters that were retried.'),
+      waitingIsEstimated: z.boolean(),
+      running: z.number().describe('Sent to a worker, and not yet acknowledged.'),
+      retrying: z.number().describe('Failed, and waiting for the retry delay.'),
+    })
+    .optional()
+    .describe('The unfinished jobs of a declared queue. Absent during a failover.'),
   memberCount: z.number(),
   connectedMemberCount: z.number(),
   members: z
@@ -34,14 +44,15 @@ export const ShareGroup = z.object({
 });
 export type ShareGroup = z.infer<typeof ShareGroup>;
 
-/** An omitted field keeps its value, and null restores its default. */
+/** An omitted field keeps its value, and null removes the option. */
 export const QUEUE_FIELDS = {
   topicFilter: z.string().optional().describe('Required for a new queue.'),
-  strategy: z.string().nullish().describe('Such as `hash_topic`. For all options, null restores the default.'),
+  strategy: z.string().nullish().describe('Such as `hash_topic`. Null removes any option.'),
   ackTimeoutMs: z.number().nullish(),
   maxDeliveries: z.number().nullish(),
   maxInflight: z.number().nullish(),
   retryDelayMs: z.number().nullish(),
+  consumers: z.array(z.string()).nullish().describe('The users who may consume.'),
 };
 
 export const ShareGroupList = listOf(ShareGroup)

@@ -99,6 +99,10 @@ export const MessageFlow = z.object({
   subscribers: z.array(
     z.object({
       clientId: z.string(),
+      shareGroup: z
+        .object({ queue: z.string().optional(), memberCount: z.number() })
+        .optional()
+        .describe('Set for a queue or share group, whose subscription is in `clientId`.'),
       messagesPerSecond,
       deliveryState: ClientState,
       queuedMessages: z.number().describe('An upper bound.'),

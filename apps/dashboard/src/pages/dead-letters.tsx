@@ -1,0 +1,191 @@
+import type { JSX, TargetedSubmitEvent } from 'preact';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { Confirm } from '../components/confirm-button.js';
+import { nowMs } from '../components/current-time.js';
+import { type Column, DataTable } from '../components/data-table.js';
+import { ErrorText } from '../components/error-text.js';
+import { Facts } from '../components/facts-list.js';
+import { PayloadActions, PayloadView } from '../components/payload-view.js';
+import { fieldValue, Input } from '../components/submit-form.js';
+import { useResult } from '../components/use-action-result.js';
+import { change, dryRun } from '../data/api-client.js';
+import type { DeadLetter, DeadLetterList, DeadLetterSummary } from '../data/api-types.js';
+import { hasRole } from '../data/login-state.js';
+import { link, route, updateQuery } from '../data/router.js';
+import { usePolling } from '../data/use-polling.js';
+import { clockSeconds, formatInteger, fullTime, plural } from '../format.js';
+
+const PAGE_SIZE = 20;
+
+type Selection = { readonly ids: readonly string[] } | { readonly topicFilter: string } | { readonly all: true };
+
+/** The topic filter and the open dead letter are in the URL, so that they can be shared. */
+export function DeadLetters({ name, onChange }: { name: string; onChange: () => void }): JSX.Element {
+  const [topicFilter, openId] = ['filter', 'job'].map((key) => route.value.query.get(key) ?? undefined);
+  const [cursors, setCursors] = useState<readonly string[]>([]);
+  const [checked, setChecked] = useState<readonly string[]>([]);
+  const [result, setResult] = useResult<string>();
+  const query = { name, topicFilter, limit: PAGE_SIZE, cursor: cursors.at(-1) };
+  const { data, error, refetch } = usePolling<DeadLetterList>('/queues/{name}/dead-letters', query, 3000);
+  const { items = [], total = 0, nextCursor } = data ?? {};
+  const search = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
+    event.preventDefault();
+    setCursors([]);
+    setChecked([]);
+    updateQuery({ name, filter: fieldValue(new FormData(event.currentTarget), 'filter'), job: undefined });
+  };
+  const onDone = (message: string): void => {
+    setResult(message);
+    setChecked([]);
+    setCursors([]);
+    updateQuery({ job: undefined });
+    refetch();
+    onChange();
+  };
+  const toggle = (id: string) =>
+    setChecked(checked.includes(id) ? checked.filter((one) => one !== id) : [...checked, id]);
+  const idCell = ({ id }: DeadLetterSummary): JSX.Element => (
+    <span class="job-id">
+      {hasRole('operate') && (
+        <input type="checkbox" aria-label={`Select ${id}`} checked={checked.includes(id)} onChange={() => toggle(id)} />
+      )}
+      {hasRole('read') ? <a href={link('queues', { name, filter: topicFilter, job: id })}>{id}</a> : id}
+    </span>
+  );
+  const [what, selection]: [string, Selection] =
+    checked.length > 0
+      ? [`${checked.length} selected`, { ids: checked }]
+      : topicFilter === undefined
+        ? ['all', { all: true }]
+        : ['all matching', { topicFilter }];
+  return (
+    <section aria-label="Dead letters">
+      <div class="title">
+        <h2>Dead letters</h2>
+        {total > 0 && (
+          <span class="dim">
+            {topicFilter ? plural(total, 'match', 'matches') : formatInteger(total)}, oldest first
+          </span>
+        )}
+      </div>
+      <ErrorText error={error} />
+      {(total > 0 || topicFilter) && (
+        <form class="change position" onSubmit={search}>
+          <div class="row">
+            <Input
+              label="Topic or filter"
+              name="filter"
+              defaultValue={topicFilter ?? ''}
+              dir="auto"
+              spellcheck={false}
+            />
+            <button type="submit">Search</button>
+          </div>
+        </form>
+      )}
+      <p role="status">{result}</p>
+      {openId !== undefined && <OpenLetter key={openId} name={name} id={openId} onDone={onDone} />}
+      {data && total === 0 && (
+        <p class="dim">{topicFilter ? 'No dead letter matches.' : 'There are no dead letters.'}</p>
+      )}
+      <DataTable columns={[{ name: 'Job', cell: idCell }, ...COLUMNS]} items={items} keyOf={({ id }) => id} />
+      <div class="row after">
+        {cursors.length > 0 && (
+          <button type="button" onClick={() => setCursors(cursors.slice(0, -1))}>
+            Previous page
+          </button>
+        )}
+        {nextCursor !== undefined && (
+          <button
+            type="button"
+            disabled={nextCursor === query.cursor}
+            onClick={() => setCursors([...cursors, nextCursor])}
+          >
+            Next page
+          </button>
+        )}
+        {/* The key closes a confirmation whose selection has changed. */}
+        {total > 0 && (
+          <Actions key={JSON.stringify(selection)} name={name} what={what} selection={selection} onDone={onDone} />
+        )}
+      </div>
+    </section>
+  );
+}
+
+const COLUMNS: readonly Column<DeadLetterSummary>[] = [
+  { name: 'Topic', cell: ({ topic }) => <bdi>{topic}</bdi> },
+  { name: 'Attempts', isNumeric: true, cell: ({ attempts }) => attempts },
+  { name: 'Failed', cell: ({ failedAt }) => <time dateTime={failedAt}>{clockSeconds(failedAt, nowMs.value)}</time> },
+  { name: 'Reason', cell: ({ reason }) => <bdi>{reason}</bdi> },
+];
+
+interface ActionsProps {
+  readonly name: string;
+  /** The selection in words. */
+  readonly what: string;
+  readonly selection: Selection;
+  /** Receives the result, because these buttons disappear with their dead letters. */
+  readonly onDone: (message: string) => void;
+}
+
+function Actions({ name, what, selection, onDone }: ActionsProps): JSX.Element | null {
+  const input = { name, ...selection };
+  const act = (path: string) => async (): Promise<string> => {
+    onDone(await change('POST', path, input));
+    return '';
+  };
+  if (!hasRole('operate')) return null;
+  return (
+    <>
+      <Confirm
+        label={`Retry ${what}…`}
+        question={`The workers get ${what} again, with new attempts.`}
+        verb="Retry"
+        act={act('/queues/{name}/retry')}
+      />
+      <Confirm
+        label={`Dismiss ${what}…`}
+        preview={() => dryRun('POST', '/queues/{name}/dismiss', input)}
+        verb="Dismiss"
+        act={act('/queues/{name}/dismiss')}
+      />
+    </>
+  );
+}
+
+function OpenLetter({ name, id, onDone }: Pick<ActionsProps, 'name' | 'onDone'> & { id: string }): JSX.Element {
+  const { data: letter, error } = usePolling<DeadLetter>('/queues/{name}/dead-letters/{id}', { name, id });
+  const box = useRef<HTMLDivElement>(null);
+  useEffect(() => void box.current?.scrollIntoView({ block: 'nearest' }), [letter === undefined]);
+  return (
+    <div class="message-details open-letter" ref={box}>
+      <ErrorText error={error} />
+      {letter && (
+        <>
+          <Facts
+            rows={[
+              ['Job', id],
+              ['Topic', letter.topic],
+              ['Publisher', letter.publisherClientId],
+              ['Published', letter.publishedAt && fullTime(letter.publishedAt)],
+              ['Failed', `${fullTime(letter.failedAt)}, after ${plural(letter.attempts, 'attempt')}`],
+              ['Reason', letter.reason],
+              ...Object.entries(letter.properties ?? {}).map(
+                ([key, value]) => ['Property', `${key}: ${value}`] as const,
+              ),
+            ]}
+          />
+          {letter.payload.sizeBytes > 0 && <PayloadView payload={letter.payload} />}
+        </>
+      )}
+      <div class="row">
+        {letter && <Actions name={name} what="this job" selection={{ ids: [id] }} onDone={onDone} />}
+        <button type="button" class="plain" onClick={() => updateQuery({ job: undefined })}>
+          Close
+        </button>
+        {letter && <PayloadActions payload={letter.payload} topic={letter.topic} />}
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,60 @@
+import * as z from 'zod';
+import { listOf, timestamp, unreachableNodes } from './common-fields.js';
+import { ShareGroup } from './share-groups.js';
+import { Message } from './topics.js';
+
+const group = ShareGroup.shape;
+
+export const Queue = z.object({
+  name: z.string(),
+  state: z.enum(['active', 'deleted']).describe('A deleted queue is listed while it has dead letters.'),
+  subscription: z.string().optional().describe('What workers subscribe to. Absent for a deleted queue.'),
+  topicFilter: z.string().optional(),
+  strategy: group.strategy.optional(),
+  ackTimeoutMs: group.ackTimeoutMs,
+  maxDeliveries: group.maxDeliveries,
+  maxInflight: group.maxInflight,
+  retryDelayMs: group.retryDelayMs,
+  consumers: group.consumers,
+  jobs: group.jobs,
+  deadLetters: z.number().optional().describe('Absent during a failover.'),
+  deadLettersIncomplete: z.boolean().describe('True if there may be more than `deadLetters`.'),
+  oldestJobAgeMs: z.number().describe('0 without jobs.'),
+  acknowledgedPerSecond: z.number().describe('The average of about the last ten seconds.'),
+  connectedWorkerCount: z.number(),
+  workers: group.members,
+  warnings: z.array(z.string()).describe('Likely mistakes, such as a queue that any reader can consume.'),
+});
+export type Queue = z.infer<typeof Queue>;
+
+export const QueueList = listOf(Queue)
+  .extend({ unreachableNodes })
+  .describe('Sorted by name. The workers of unreachable nodes are missing.');
+export type QueueList = z.infer<typeof QueueList>;
+
+export const DeadLetterSummary = z.object({
+  id: z.string().describe('The id of the job, which a retry keeps.'),
+  topic: z.string(),
+  attempts: z.number().describe('The failed deliveries since the job was published or last retried.'),
+  failedAt: timestamp,
+  reason: z.string().describe('Why the last delivery failed.'),
+});
+export type DeadLetterSummary = z.infer<typeof DeadLetterSummary>;
+
+export const DeadLetterList = listOf(DeadLetterSummary)
+  .extend({ total: z.number().describe('The matching dead letters on all pages.') })
+  .describe('Oldest first. Topics and reasons are cut after 500 characters.');
+export type DeadLetterList = z.infer<typeof DeadLetterList>;
+
+export const DeadLetter = DeadLetterSummary.extend({
+  ...Message.pick({ payload: true, publisherClientId: true, properties: true }).shape,
+  publishedAt: timestamp.optional(),
+});
+export type DeadLetter = z.infer<typeof DeadLetter>;
+
+export const ChangedDeadLetters = z.object({
+  message: z.string(),
+  count: z.number().describe('The dead letters that were retried or dismissed.'),
+  warnings: z.array(z.string()).optional(),
+});
+export type ChangedDeadLetters = z.infer<typeof ChangedDeadLetters>;

@@ -1,0 +1,190 @@
+// The `queues` commands.
+
+import { RuntimeError } from '@robustmq/node-runtime';
+import { formatDuration } from '@robustmq/roles';
+import type { DeadLetter, Queue } from '../api-schemas/v2/index.js';
+import { type AdminCommand, serverCommand } from './command-definition.js';
+import { PREVIEW_FLAGS } from './config-flags.js';
+import { parseQueueFlags, QUEUE_FLAGS } from './queue-flags.js';
+import { fields, payloadText, table, timeText } from './text-output.js';
+
+const NAME_ARG = { name: { type: 'string', demandOption: true, describe: 'the name of the queue' } } as const;
+const SELECTION_ARGS = { ...NAME_ARG, ids: { type: 'string', array: true, describe: 'the ids of the jobs' } } as const;
+const TOPIC_FLAG = { topic: { type: 'string', describe: 'the dead letters of this topic or filter' } } as const;
+const SELECTION_FLAGS = { ...TOPIC_FLAG, all: { type: 'boolean', describe: 'all dead letters of the queue' } } as const;
+
+const status = () => import('../operations/queue-status.js');
+const changes = () => import('../operations/queues.js');
+const deadLetters = () => import('../operations/dead-letters.js');
+
+export const queueCommands: readonly AdminCommand[] = [
+  serverCommand({
+    typed: 'queues list',
+    about: 'show the workers, jobs and dead letters of each queue',
+    examples: [{ typed: 'queues list', does: 'list the queues of the whole cluster' }],
+    run: async (_, { client, result, remark, warn }) => {
+      const { items, unreachableNodes } = await client.call((await status()).listQueues, { limit: 1_000_000 });
+      const heads = ['QUEUE', 'FILTER', ...FIGURES.map(([name]) => name.toUpperCase())];
+      const rows = items.map((one) => [one.name, one.topicFilter ?? '(deleted)', ...FIGURES.map(([, of]) => of(one))]);
+      result(items, table(heads, rows));
+      if (rows.length === 0) remark("no queues; create one with: queues add NAME --filter 'jobs/#'");
+      warn({ warnings: items.flatMap(({ warnings }) => warnings), unreachableNodes });
+    },
+  }),
+  serverCommand({
+    typed: 'queues show <name>',
+    about: 'show the options, jobs and workers of a queue',
+    args: NAME_ARG,
+    examples: [{ typed: 'queues show workers', does: 'find the worker that holds jobs' }],
+    run: async ({ name }, { client, result, warn }) => {
+      const queue = await client.call((await status()).getQueue, { name });
+      result(queue, describeQueue(queue));
+      warn(queue);
+    },
+  }),
+  serverCommand({
+    typed: 'queues add <name>',
+    about: 'create a queue, or change the given options of one',
+    args: NAME_ARG,
+    flags: {
+      ...QUEUE_FLAGS,
+      consumer: { type: 'string', array: true, nargs: 1, describe: 'a user who may consume; repeat it for each one' },
+      'any-consumer': { type: 'boolean', describe: 'let every client that may read the jobs consume them' },
+      ...PREVIEW_FLAGS,
+    },
+    examples: [
+      { typed: "queues add workers --filter 'jobs/#'", does: 'try each job ten times, and then keep a dead letter' },
+      { typed: 'queues add workers --consumer worker', does: 'let only this user take jobs' },
+      { typed: 'queues add workers --max-deliveries off', does: 'turn an option off, here to retry without a limit' },
+    ],
+    run: async (given, { client, report }) => {
+      if (given.anyConsumer && given.consumer)
+        throw new RuntimeError('USAGE', 'give either --consumer or --any-consumer');
+      const consumers = given.anyConsumer ? null : given.consumer;
+      const input = { name: given.name, ...parseQueueFlags(given, 'off'), consumers };
+      report(await client.call((await changes()).addQueue, input));
+    },
+  }),
+  serverCommand({
+    typed: 'queues delete <name>',
+    about: 'delete a queue and its jobs, and keep its dead letters',
+    args: NAME_ARG,
+    flags: PREVIEW_FLAGS,
+    examples: [{ typed: 'queues delete workers --dry-run', does: 'count the jobs that would be deleted' }],
+    run: async ({ name }, { client, report }) => report(await client.call((await changes()).removeQueue, { name })),
+  }),
+  serverCommand({
+    typed: 'queues dead-letters <name> [id]',
+    about: 'list the dead letters of a queue, oldest first, or show one with its payload',
+    args: { ...NAME_ARG, id: { type: 'string', describe: 'the id of a job' } },
+    flags: {
+      ...TOPIC_FLAG,
+      limit: { type: 'number', describe: 'the size of the page, up to 1000; default 20' },
+      cursor: { type: 'string', describe: 'where the page starts, as the previous page says' },
+    },
+    examples: [{ typed: "queues dead-letters workers --topic 'jobs/mail/#'", does: 'see why these jobs failed' }],
+    run: async ({ name, id, topic: topicFilter, limit, cursor }, { client, result, remark }) => {
+      const { getDeadLetter, listDeadLetters } = await deadLetters();
+      if (id !== undefined) {
+        if ((topicFilter ?? limit ?? cursor) !== undefined)
+          throw new RuntimeError('USAGE', 'an id cannot be combined with --topic, --limit or --cursor');
+        const letter = await client.call(getDeadLetter, { name, id });
+        return result(letter, describeDeadLetter(letter));
+      }
+      const page = await client.call(listDeadLetters, { name, topicFilter, limit: limit ?? 20, cursor });
+      const rows = page.items.map((one) => [
+        one.id,
+        one.topic,
+        String(one.attempts),
+        timeText(one.failedAt),
+        oneLine(one.reason),
+      ]);
+      result(page, table(['ID', 'TOPIC', 'ATTEMPTS', 'FAILED', 'REASON'], rows));
+      if (page.total === 0) remark(`no dead letters${topicFilter === undefined ? '' : ` match ${topicFilter}`}`);
+      if (page.nextCursor !== undefined)
+        remark(`${rows.length} of ${page.total}; search with --topic, or continue with --cursor ${page.nextCursor}`);
+    },
+  }),
+  serverCommand({
+    typed: 'queues retry <name> [ids..]',
+    about: 'return dead letters to their queue',
+    args: SELECTION_ARGS,
+    flags: SELECTION_FLAGS,
+    examples: [{ typed: 'queues retry workers --all', does: 'run all failed jobs again' }],
+    run: async (given, { client, report }) =>
+      report(await client.call((await deadLetters()).retryDeadLetters, selectionOf(given))),
+  }),
+  serverCommand({
+    typed: 'queues dismiss <name> [ids..]',
+    about: 'delete dead letters',
+    args: SELECTION_ARGS,
+    flags: { ...SELECTION_FLAGS, ...PREVIEW_FLAGS },
+    examples: [{ typed: "queues dismiss workers --topic 'jobs/test/#'", does: 'give up these jobs' }],
+    run: async (given, { client, report }) =>
+      report(await client.call((await deadLetters()).dismissDeadLetters, selectionOf(given))),
+  }),
+];
+
+interface SelectionArguments {
+  readonly name: string;
+  readonly ids?: string[] | undefined;
+  readonly topic?: string | undefined;
+  readonly all?: boolean | undefined;
+}
+
+/** Errors: USAGE. */
+function selectionOf({ name, ids = [], topic: topicFilter, all }: SelectionArguments) {
+  if ([ids.length > 0, topicFilter !== undefined, all].filter(Boolean).length !== 1)
+    throw new RuntimeError('USAGE', `give ids, --topic or --all; queues dead-letters ${name} lists the ids`);
+  return { name, topicFilter, all, ...(ids.length > 0 && { ids }) };
+}
+
+const FIGURES: readonly (readonly [name: string, of: (queue: Queue) => string])[] = [
+  ['Workers', (queue) => String(queue.connectedWorkerCount)],
+  ['Waiting', ({ jobs }) => `${jobs?.waitingIsEstimated ? '~' : ''}${jobs?.waiting ?? '-'}`],
+  ['Running', ({ jobs }) => String(jobs?.running ?? '-')],
+  ['Retrying', ({ jobs }) => String(jobs?.retrying ?? '-')],
+  ['Dead', (queue) => `${queue.deadLetters ?? '-'}${queue.deadLettersIncomplete ? '+' : ''}`],
+  ['Oldest', ({ oldestJobAgeMs }) => (oldestJobAgeMs === 0 ? '-' : formatDuration(oldestJobAgeMs))],
+  ['Done/s', (queue) => queue.acknowledgedPerSecond.toFixed(1)],
+];
+
+const inSeconds = (ms: number | undefined): string => (ms === undefined ? 'off' : `${ms / 1000} s`);
+
+function describeQueue(queue: Queue): string[] {
+  if (queue.state === 'deleted') return [`The queue is deleted. Dead letters: ${queue.deadLetters}`];
+  const facts = fields(queue.name, [
+    ['Subscription', queue.subscription],
+    ['Consumers', queue.consumers === undefined ? 'any reader' : queue.consumers.join(', ') || 'no MQTT client'],
+    ['Strategy', queue.strategy],
+    ['Ack timeout', inSeconds(queue.ackTimeoutMs)],
+    ['Max deliveries', String(queue.maxDeliveries ?? 'off')],
+    ['Max in flight', String(queue.maxInflight)],
+    ['Retry delay', inSeconds(queue.retryDelayMs)],
+    ...FIGURES.map(([name, of]) => [name, of(queue)] as const),
+  ]);
+  const workers = queue.workers.map((one) => [
+    one.clientId,
+    String(one.nodeId),
+    one.connected ? 'connected' : 'offline',
+    String(one.inflightMessages),
+  ]);
+  return workers.length === 0 ? facts : [...facts, '', ...table(['WORKER', 'NODE', 'STATE', 'IN FLIGHT'], workers)];
+}
+
+/** A line break from a worker or publisher could pass for another row. The terminal escapes other control characters. */
+const oneLine = (text: string): string => text.replace(/\r?\n/g, '\\n');
+
+const describeDeadLetter = (letter: DeadLetter): string[] =>
+  fields(letter.id, [
+    ['Topic', letter.topic],
+    ['Publisher', letter.publisherClientId],
+    ['Published', letter.publishedAt && timeText(letter.publishedAt)],
+    ['Failed', timeText(letter.failedAt)],
+    ['Attempts', String(letter.attempts)],
+    ['Reason', oneLine(letter.reason)],
+    ...Object.entries(letter.properties ?? {}).map(
+      ([name, value]) => ['Property', oneLine(`${name}: ${value}`)] as const,
+    ),
+    ['Payload', payloadText(letter.payload)],
+  ]);

@@ -1,0 +1,77 @@
+// Lists the declared queues, from the status of their share groups.
+
+import * as z from 'zod';
+import { toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
+import { Queue, QueueList, type ShareGroup } from '../api-schemas/v2/index.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
+import { itemOperation } from './item-operation.js';
+import { defineOperation } from './operation.js';
+import { pageOf } from './paging.js';
+import { discardWarning } from './queues.js';
+import { findCoordinator, findGroups, queueName } from './share-groups.js';
+
+export const listQueues = defineOperation({
+  summary: 'Lists the queues, with their jobs, workers and dead letters',
+  method: 'GET',
+  path: '/queues',
+  role: 'view',
+  needs: 'cluster',
+  input: z.strictObject(WHOLE_PAGE),
+  output: QueueList,
+  run: async (page, { cluster }) => {
+    const { queues, missing } = await findQueues(undefined, cluster);
+    return { ...pageOf(queues, page, ({ name }) => name), unreachableNodes: toUnreachableNodes(missing) };
+  },
+});
+
+export const getQueue = itemOperation(listQueues, {
+  noun: 'queue',
+  input: z.strictObject({ name: queueName }),
+  output: Queue,
+  find: async ({ name }, { cluster }) => (await findQueues(name, cluster)).queues[0],
+});
+
+async function findQueues(name: string | undefined, cluster: PeerQueryFanOut) {
+  const { groups, missing } = await findGroups({ group: name, onlyQueues: true }, cluster);
+  const counts = (await findCoordinator(cluster))?.deadLetters; // afterwards, because the first query updates them
+  const queues = new Map<string, Queue>();
+  for (const [queue, deadLetters] of counts ?? [])
+    if ((name ?? queue) === queue) queues.set(queue, { name: queue, ...DELETED, deadLetters });
+  for (const group of groups.filter(({ declared }) => declared)) {
+    // During an upgrade, the dead letters may still be in their stream.
+    const deadLetters = counts ? (counts.get(group.group) ?? 0) : group.deadLetters || undefined;
+    queues.set(group.group, { ...toQueue(group), deadLetters });
+  }
+  for (const { group, warnings = [], declared, memberCount } of groups)
+    if (!declared && memberCount > 0) {
+      const queue = queues.get(group);
+      if (queue !== undefined) queue.warnings = [...new Set([...queue.warnings, ...warnings])];
+    }
+  return { queues: [...queues.values()], missing };
+}
+
+const DELETED: Omit<Queue, 'name'> = {
+  state: 'deleted',
+  deadLettersIncomplete: false,
+  oldestJobAgeMs: 0,
+  acknowledgedPerSecond: 0,
+  connectedWorkerCount: 0,
+  workers: [],
+  warnings: [],
+};
+
+/** The schema drops the fields that only a group has. */
+const toQueue = (group: ShareGroup): Queue =>
+  Queue.parse({
+    ...group,
+    name: group.group,
+    state: 'active',
+    deadLettersIncomplete: group.deadLettersIncomplete ?? true,
+    oldestJobAgeMs: group.oldestMessageAgeMs,
+    acknowledgedPerSecond: group.acknowledgedPerSecond ?? 0,
+    connectedWorkerCount: group.connectedMemberCount,
+    workers: group.members,
+    warnings: [...(group.warnings ?? []), ...discardWarning(group.group, group)],
+  } satisfies Queue);
+
+export const queueStatusOperations = { listQueues, getQueue };

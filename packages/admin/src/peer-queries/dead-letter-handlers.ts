@@ -1,0 +1,61 @@
+// Reads and changes the dead letters of a queue on this node's broker.
+
+import type { DeadLetter, RunningBroker } from '@robustmq/mqtt-broker';
+import { KiB } from '@robustmq/stdx/byte-size';
+import { toTimestamp } from '../api-schemas/v2/common-fields.js';
+import type { DeadLetterSummary } from '../api-schemas/v2/index.js';
+import { messageOf } from './message-to-json.js';
+import type { Input, QueryResult } from './peer-query-schemas.js';
+import { toRefusal } from './queue-change-handlers.js';
+
+/** With these limits, a response fits in a message between nodes. */
+const TEXT_LENGTH_MAX = 500;
+const PAYLOAD_BYTES_MAX = 256 * KiB;
+
+const refused = (error: unknown) => ({ refusal: toRefusal(error) });
+const cut = (text: string): string => (text.length > TEXT_LENGTH_MAX ? `${text.slice(0, TEXT_LENGTH_MAX)}…` : text);
+
+const toSummary = ({ id, topicName: topic, attempts, failedAtMs, reason }: DeadLetter): DeadLetterSummary => ({
+  id,
+  topic,
+  attempts,
+  failedAt: toTimestamp(failedAtMs),
+  reason,
+});
+
+export function listDeadLetters(
+  { name, ...query }: Input<'dead letters'>,
+  { queues }: RunningBroker,
+): Promise<QueryResult<'dead letters'>> {
+  const toItem = (one: DeadLetter) => ({ ...toSummary(one), topic: cut(one.topicName), reason: cut(one.reason) });
+  return queues
+    .deadLetters(name, query)
+    .then((page) => ({ result: { ...page, items: page.items.map(toItem) } }), refused);
+}
+
+export async function readDeadLetter(
+  { name, id, username }: Input<'dead letter'>,
+  broker: RunningBroker,
+): Promise<QueryResult<'dead letter'>> {
+  const letter = await broker.queues.deadLetter(name, id).catch(refused);
+  if (letter === undefined)
+    return { refusal: { code: 'NOT_FOUND', message: `the queue ${name} has no dead letter ${JSON.stringify(id)}` } };
+  if ('refusal' in letter) return letter;
+  const why = username === undefined ? undefined : broker.whyUnreadable(username, letter.topicName);
+  if (why !== undefined)
+    return { refusal: { code: 'PERMISSION_DENIED', message: `the user ${username} may not read this topic: ${why}` } };
+  const payload = { payload: letter.payload.subarray(0, PAYLOAD_BYTES_MAX), payloadBytes: letter.payload.length };
+  const message = messageOf({ ...letter, ...payload, qos: 1, retain: false }, letter.publishedAtMs);
+  return { result: { summary: toSummary(letter), message } };
+}
+
+export function changeDeadLetters(
+  { name, action, selection }: Input<'change dead letters'>,
+  { queues }: RunningBroker,
+): Promise<QueryResult<'change dead letters'>> {
+  const changed =
+    action === 'retry'
+      ? queues.retry(name, selection)
+      : queues.dismiss(name, selection, { dryRun: action === 'count' });
+  return changed.then((result) => ({ result }), refused);
+}
