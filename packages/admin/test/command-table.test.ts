@@ -177,6 +177,10 @@ it('queues prints the text of a dead letter without its control characters, and 
   await run('queues delete mail');
 }, 30_000);
 
+it('publish does not call a message discarded that a stream stores', async () => {
+  expect((await run('publish orders/0 first')).lines).toEqual(['Stored in the stream orders.']);
+});
+
 describe.each([
   { target: 'local', user: 'alice' },
   { target: 'remote', user: 'token:deploy' },
@@ -290,6 +294,7 @@ describe.each([
     expect((await type('nodes')).slice(1)).toEqual([expect.stringMatching(/^1 .*journal.* 1\.2\.3 .* ready$/)]);
     expect(await type('nodes show 1')).toContainEqual(expect.stringMatching(/State +ready/));
     for (const line of ['events', 'audit', `clients show ${id}`]) expect((await type(line, true)).at(-1)).toMatch(TIME);
+    expect((await type('status', true)).join('\n')).not.toMatch(/since \d\d:\d\d/);
     expect((await type('events'))[0]).toMatch(/^\d\d:\d\d:\d\d /);
   }, 30_000);
 

@@ -24,16 +24,20 @@ import {
 import { systemClock } from '@robustmq/stdx/clock';
 import type { CommandContext } from './command-context.js';
 import { asLine } from './node-commands.js';
+import { timeText } from './text-output.js';
+
+type TimeFormat = (at: Date) => string;
 
 /** Prints the server's status. The exit code is 0 if the server is ready or on standby. */
-export async function showStatus({ client, result }: CommandContext): Promise<ExitCode> {
+export async function showStatus({ client, result, isOutputTerminal }: CommandContext): Promise<ExitCode> {
   const status = await client.status();
-  result(status, formatStatus(status, systemClock.wallTime(), process.stdout.columns));
+  const time = isOutputTerminal ? (at: Date) => timeText(at.toISOString()) : undefined;
+  result(status, formatStatus(status, systemClock.wallTime(), process.stdout.columns, time));
   return status.health.status === 'not ready' ? EXIT_CODES.unavailable : EXIT_CODES.ok;
 }
 
-/** `columns` is the terminal width. */
-export function formatStatus(status: ServerStatus, nowMs: number, columns?: number): string[] {
+/** `columns` is the terminal width. By default, times are local. */
+export function formatStatus(status: ServerStatus, nowMs: number, columns?: number, time?: TimeFormat): string[] {
   const { app, version, pid, cluster, node, addresses, connections, clients, messages, dataPath, brokers, dashboard } =
     status;
   const { http } = addresses;
@@ -42,7 +46,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
   );
   const count = connections === undefined ? undefined : `${connections} connected`;
   const web = http === undefined ? undefined : `http://${localAddress(http)}`;
-  const streams = status.streams === undefined ? [] : describeStreams(status.streams, nowMs);
+  const streams = status.streams === undefined ? [] : describeStreams(status.streams, nowMs, time);
   const shown: Row[] = [
     ['Server', `${app} ${version}, node ${node} of ${cluster}, process ${pid}`],
     ['Data', messages === undefined ? dataPath : ''],
@@ -50,7 +54,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['Metadata', status.metadata === undefined ? '' : describeMetadata(status.metadata)],
     ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
     ['Links', describeLinks(status.brokenLinks ?? [])],
-    ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs)],
+    ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs, time)],
     ['Messages', messages ?? ''],
     ['Shards', describeShards(status)],
     ...backlogRows(status),
@@ -62,7 +66,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['Dashboard', web === undefined || !dashboard ? '' : `${web}; \`${app} dashboard\` prints a login URL`],
     ['Metrics', web === undefined ? '' : `${web}/metrics`],
   ];
-  return [headline(status, nowMs), ...rows(shown, columns), ...healthRows(status)];
+  return [headline(status, nowMs, time), ...rows(shown, columns), ...healthRows(status)];
 }
 
 function describeDeadLetters({ app, deadLetters = [] }: ServerStatus): string {
@@ -120,14 +124,14 @@ function locationOf(text: string): string {
 }
 
 /** Returns the node's state, followed by its most serious problem and the remedy. */
-function headline(status: ServerStatus, nowMs: number): string {
+function headline(status: ServerStatus, nowMs: number, time: TimeFormat | undefined): string {
   const { activity, health, silentNodes = [] } = status;
   const phase = phaseOfStatus(status);
   if (health.checks['process']?.ok === false || phase === 'stopping') return `stopping (${activity})`;
   const isStarted = phase !== 'starting';
   const problems = isStarted ? healthProblems(silentNodes.length === 0 ? health : ownChecks(health)) : [];
   const [worst] = problems;
-  const unreachable = silentNodes.length === 0 ? undefined : unreachableRows(silentNodes, nowMs);
+  const unreachable = silentNodes.length === 0 ? undefined : unreachableRows(silentNodes, nowMs, time);
   const also = unreachable === undefined ? '' : `${worst?.endsWith('?') ? '' : '.'} Also: ${unreachable.who}`;
   if (worst !== undefined && health.status === 'not ready') return `not ready; ${worst}${also}`;
   const ofBackups = isStarted ? describeBackupProblem(status.backup ?? {}, nowMs) : [];
@@ -156,9 +160,13 @@ function stateOf(status: ServerStatus): string {
 /** The maximum number of unreachable nodes named on the first line. */
 const NAMED_MAX = 3;
 
-function unreachableRows(silentNodes: NonNullable<ServerStatus['silentNodes']>, nowMs: number) {
+function unreachableRows(
+  silentNodes: NonNullable<ServerStatus['silentNodes']>,
+  nowMs: number,
+  time: TimeFormat | undefined,
+) {
   const first = silentNodes[0]?.node;
-  const named = silentNodes.slice(0, NAMED_MAX).map((unreachable) => describeUnreachable(unreachable, nowMs));
+  const named = silentNodes.slice(0, NAMED_MAX).map((unreachable) => describeUnreachable(unreachable, nowMs, time));
   const more = silentNodes.length - named.length;
   const who = [...named, ...(more > 0 ? [`${more} more (\`nodes list\`)`] : [])].join(', ');
   const advice =

@@ -322,7 +322,8 @@ async function explainNoMessages(
     receivers.find(({ group }) => group !== undefined && shared.includes(group.name));
   if (own === undefined)
     return (await explainClosedQueue(request, receivers, cluster)) ?? explainNoSubscription(request, found, cluster);
-  const { fate, waiting, group } = own;
+  const { fate, group } = own;
+  const { waiting, isWaitingExact } = found;
   const { outcome, reason } = OUTCOMES[fate];
   const subscription =
     group === undefined
@@ -351,7 +352,7 @@ async function explainNoMessages(
   return {
     message: {
       delivered: `${client} receives the messages published to ${topic}.`,
-      queued: `Delivery to ${client} is delayed: ${reason}${waiting > 0 ? `, and up to ${plural(waiting, 'message is', 'messages are')} queued for it` : ''}.`,
+      queued: `Delivery to ${client} is delayed: ${reason}${waiting > 0 ? `, and ${isWaitingExact ? '' : 'up to '}${plural(waiting, 'message is', 'messages are')} queued for it` : ''}.`,
       dropped: `${client} does not receive ${topic}: ${reason}.`,
     }[outcome],
     checks,
