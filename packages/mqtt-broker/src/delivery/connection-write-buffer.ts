@@ -195,7 +195,7 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember, Downloader
   }
 
   #isLarge({ length }: Buffer): boolean {
-    return length > SMALL_BYTES_MAX && this.#transport.discardsWrites !== true && this.#state !== 'closed';
+    return length > SMALL_BYTES_MAX && this.#state !== 'closed';
   }
 
   /** Returns whether the node has memory for a message that exists nowhere else. */

@@ -3,6 +3,7 @@
 import type { Duplex } from 'node:stream';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
+import { GiB } from '@robustmq/stdx/byte-size';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { Duration } from '@robustmq/stdx/duration';
 import { type LoggerOption, toLogger } from '@robustmq/stdx/logger';
@@ -32,6 +33,8 @@ export interface TestBrokerOptions extends BrokerOptions {
   readonly hooks?: BrokerHooks;
   /** A pino logger or `console`. Default: nothing is logged. */
   readonly logger?: LoggerOption;
+  /** @internal Default: 4 GiB, so that a test does not depend on its machine. */
+  readonly memoryLimitBytes?: number;
 }
 
 /** The options, including the metadata store that survives kill(). */
@@ -222,6 +225,7 @@ async function open(
       storages: Object.fromEntries(namedStorages),
       meta,
       clock,
+      memoryLimitBytes: options.memoryLimitBytes ?? 4 * GiB,
       newClientId: () => `assigned-${++assigned}`,
       ...(hooks === undefined ? {} : { hooks }),
       logger: toLogger(logger),

@@ -94,8 +94,6 @@ export interface ClientTransport {
   resume(): void;
   /** @internal Tells a paused transport not to read ahead until resume(), because memory is scarce. */
   stopReading?(): void;
-  /** @internal Set if writes are discarded, so that they take neither time nor memory. */
-  readonly discardsWrites?: boolean;
   /** Flushes pending bytes, then closes the write side. */
   end(): void;
   /** Like `end()` when no more input is expected, which lets some transports close faster. */
