@@ -64,7 +64,6 @@ export interface CurrentPermissions {
   /** The number of permission changes. A verdict from before the latest change may be stale. */
   readonly changes: number;
   readonly acl?: Acl;
-  readonly acl?: Acl;
   /** Decides whether a will or delayed message that is now due may be published. */
   mayPublish(who: Login & Pick<ClientIdentity, 'due'>, message: Will): Verdict;
   /** Undefined if there is no authorizer to wait for, so that maySubscribe() is final. */
