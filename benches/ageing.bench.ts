@@ -19,7 +19,7 @@ const GROWTH_MAX = 1.15;
 const SETTINGS = [
   'mqtt.presence.enabled=true',
   'streams.history.filter=history/#',
-  'streams.history.keep=14d',
+  'streams.history.retention=14d',
   'queues.idle.filter=jobs/#',
 ];
 const ROWS = {
