@@ -100,6 +100,18 @@ it('records the queued messages that a new rule denies to a persistent replay', 
   expect(await recorded()).toEqual(['billing 3 revoked!']);
 });
 
+it('records the unacknowledged messages of an ended replay, which a restart does not resend', async () => {
+  await start({ engine: { streams: ['orders orders/#'] } });
+  const client = await online('billing', ['$replay/earliest/orders/eu', '$replay/earliest/orders/us']);
+  await publish(2, ['orders/eu', 'orders/us']);
+  await test.idle();
+  expect(client.take()).toHaveLength(4);
+  await client.unsubscribe('$replay/earliest/orders/us');
+  await test.restart();
+  expect(await respond(await resume('billing'))).toBe(2);
+  expect(await recorded()).toEqual(['billing 2 unsubscribed']);
+});
+
 describe('The end of a session', () => {
   it('is counted exactly among other queues, is reported to the application, and survives a crash', async () => {
     await start({ engine: { sessionExpirySecondsMax: 4 } });

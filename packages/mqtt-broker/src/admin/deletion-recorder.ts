@@ -193,9 +193,13 @@ export class DeletionRecorder {
   beforeSessionLeaves(session: Session): void {
     const cause = this.#endedInFlight.get(session);
     if (cause === undefined) return;
-    const own = session.delivery.contents().inflight.filter(({ qos, message }) => qos === 1 && message === undefined);
-    const isQueued = queuedWithout([], session, this.#deps.log);
-    const stored = narrowed(inflightBacklog(own), (message, at) => !isQueued(message, at));
+    const { log } = this.#deps;
+    const own = session.delivery.contents().inflight.filter(({ qos }) => qos === 1);
+    const isQueued = queuedWithout([], session, log);
+    const replays = log.replays.allOf(session).map((replay) => ({ filter: replay.filter, from: replay.cursors() }));
+    const isReplayed: StoredBacklog['includes'] = ({ topicName }, { shard, offset }) =>
+      replays.some(({ filter, from }) => offset >= (from[shard] ?? 0) && topicMatches(filter, topicName));
+    const stored = narrowed(inflightBacklog(own), (message, at) => !isQueued(message, at) && !isReplayed(message, at));
     this.#add(cause, session.clientId, { inMemory: 0, stored });
   }
 
