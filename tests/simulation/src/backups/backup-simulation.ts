@@ -243,6 +243,7 @@ class BackupSimulation {
       await this.#pass(QUIET_MS);
     }
     this.#history.judge();
+    await this.#history.judgeRecords(this.#cluster.meta.memory);
   }
 
   async #until(what: string, holds: () => boolean): Promise<void> {

@@ -12,7 +12,7 @@ import type { BrokerProgram, Serving } from './broker-program.js';
 import { drawClients, JOBS } from './draw-clients.js';
 import { embedded } from './embedded.js';
 import { SharedMeta } from './far-meta.js';
-import { SharedStorage } from './far-storage.js';
+import { SharedStorage, withLowSpace } from './far-storage.js';
 import { type Arrival, History } from './history.js';
 import { leftoversOf } from './leftovers.js';
 import { holdMeetings } from './meetings.js';
@@ -72,6 +72,8 @@ const STEP_MS = 100;
 const LOST_FROM_SEED = 1_001;
 /** In each thousand seeds, brokers restore backlogs from index checkpoints from this seed on, and scan below it. */
 const CHECKPOINTS_FROM_SEED = 500;
+/** In each thousand seeds, brokers compact the log about every second from this seed on. */
+const COMPACTION_FROM_SEED = 880;
 /** In each five hundred seeds, the streams of active-active brokers change from this seed on. */
 const STREAMS_FROM_SEED = 400;
 /** These seeds have several message shards, or raise their number. */
@@ -126,6 +128,7 @@ class BrokerSimulation {
     const program: BrokerProgram = (life) =>
       PROGRAMS[serving]({
         ...life,
+        storage: this.#storage.reclaims ? withLowSpace(life.storage) : life.storage,
         checkpoints,
         batchSessionWrites,
         streams: this.#streams,
@@ -142,6 +145,7 @@ class BrokerSimulation {
     const far = { world, network: this.#network, prng: this.#prng.fork('services'), owners };
     this.#storage = new SharedStorage(far, newHost(STORAGE, 1));
     this.#storage.sendsPages = isInRange(seed, PAGE_SEEDS);
+    this.#storage.reclaims = seed % 1000 >= COMPACTION_FROM_SEED;
     this.#meta = new SharedMeta(far, newHost(META, 1), seed);
     const say = (who: string, text: string) => this.#say(who, text);
     const find = (process: string) => this.#nodes.find((node) => node.process === process);
@@ -339,6 +343,7 @@ class BrokerSimulation {
   async #judge(): Promise<void> {
     if (this.#violation !== undefined) return;
     this.#history.judge();
+    await this.#history.judgeRecords(this.#meta.memory);
     this.#rewinder?.judge();
     const nodes = this.#clientDeps.nodes;
     const places = this.#options.serving === 'together' ? nodes.map((node) => [node]) : [nodes];

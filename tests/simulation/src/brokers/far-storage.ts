@@ -19,9 +19,11 @@ import {
   type Offset,
   type ReadOptions,
   type ReadResult,
+  type ReclaimRequest,
   type ShardConfig,
   type ShardDescription,
   type ShardId,
+  type ShardSpace,
   ShardStorage,
   StorageError,
   type StoredRecord,
@@ -56,6 +58,8 @@ export class SharedStorage {
   refusesAppends: 'DISK_FULL' | 'OVERLOADED' | undefined;
   /** Whether watch() sends pages. They may be omitted, overlap, overtake each other or arrive long after a read. */
   sendsPages = false;
+  /** Whether the storage offers compaction. */
+  reclaims = false;
   /** The feed hints of each append, by shard and offset range. */
   readonly hints = new Map<string, AppendOptions['feedHints']>();
 
@@ -101,6 +105,17 @@ export class SharedStorage {
     if (this.losses.chance > 0 && prng.chance(this.losses.chance * HELD_CHANCE))
       await world.passed(prng.next() * HELD_MS_MAX, { source: 'wire' });
   }
+}
+
+/** Makes a storage report a full disk, so that its broker compacts the log about every second. */
+export function withLowSpace(storage: ShardStorage, onReclaimed = () => {}): ShardStorage {
+  const [describe, reclaim] = [storage.describeSpace.bind(storage), storage.reclaimRecords.bind(storage)];
+  storage.describeSpace = (shard) => describe(shard).then((space) => space && { ...space, freeBytes: 0 });
+  storage.reclaimRecords = async (shard, request) => {
+    await reclaim(shard, request);
+    if (request.bounds.length > 0) onReclaimed();
+  };
+  return storage;
 }
 
 const errorOf = (failure: Failure): StorageError =>
@@ -259,6 +274,12 @@ class FarStorage extends ShardStorage {
   }
   protected override _trim(shard: ShardId, before: Offset): Promise<void> {
     return this.#calls.call(() => this.#records.trim(shard, before));
+  }
+  protected override async _describeSpace(shard: ShardId): Promise<ShardSpace | undefined> {
+    return this.#shared.reclaims ? await this.#calls.call(() => this.#records.describeSpace(shard)) : undefined;
+  }
+  protected override _reclaimRecords(shard: ShardId, request: ReclaimRequest): Promise<void> {
+    return this.#calls.call(() => this.#records.reclaimRecords(shard, request));
   }
   protected override _commitOffsets(group: string, offsets: readonly GroupOffset[], generation: number): Promise<void> {
     return this.#calls.call(async () => {

@@ -17,11 +17,14 @@
 //     the last eight of a client are guaranteed; the others may be lost with their broker.
 //   - A delayed message is never early.
 //   - An exclusive filter has one owner once the system is idle (broker-simulation.ts).
+//   - A queue that has received all its messages has no record of a discard.
 //   - A session expires neither early nor late.
 //
 // Clients cannot observe the number of brokers, or which broker did what.
 
+import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { QoS } from '@robustmq/mqtt-broker';
+import { DeletionStore } from '@robustmq/mqtt-broker/internal';
 import { at } from '@robustmq/stdx/at';
 
 export interface Message {
@@ -259,6 +262,22 @@ export class History {
     this.#judgeDeliveries();
     this.#judgeGroups();
     this.#judgeWills();
+  }
+
+  /** A persistent queue that lasted has received all its messages, so only expired ones may be recorded as discarded. */
+  async judgeRecords(meta: MetaClient): Promise<void> {
+    for (const { code, cause, queues, isExact } of await new DeletionStore(meta).list('all'))
+      for (const { name, messages, isExact: isCounted = isExact } of code === 'expired' ? [] : queues) {
+        const own = this.subscriptions.filter(
+          ({ client, group, filter }) => name === (group ? `$share/${group}/${filter}` : client),
+        );
+        if (
+          isCounted &&
+          own.length > 0 &&
+          own.every(({ kind, isOver, filter }) => kind === 'kept' && !isOver && filter[0] !== '$')
+        )
+          this.#violate(`${name} has lost nothing, but ${messages} messages are recorded: ${cause}`);
+      }
   }
 
   #judgeDeliveries(): void {

@@ -15,13 +15,14 @@ export interface Entry {
   ackedMs?: number;
   /** Whether it was acknowledged while the queue was known to exist. Otherwise it may or may not be queued. */
   isOwed: boolean;
-  /** Whether a consumer has received it, with or without acknowledging it. */
-  wasSent?: boolean;
-  /** The consumer's connection, for the last delivery that it acknowledged. */
-  delivery?: Period;
+  /** When a consumer first received it, with or without acknowledging it. */
+  receivedMs?: number;
+  /** When the consumer connected that last acknowledged it. The broker has not sent it before then. */
+  deliveredMs?: number;
   /** Whether the broker may still hold it after that delivery, because the acknowledgement may be lost. */
   mayRepeat?: boolean;
-  wasRejected?: boolean;
+  /** Whether it has made its consumer fail. */
+  hasFailed?: boolean;
   isDeadLetter?: boolean;
 }
 
@@ -42,6 +43,7 @@ export class Account {
   readonly steps: string[] = [];
   /** Whether a rewind or a new filter has moved its cursor back, so that settled messages may be queued again. */
   isRewound = false;
+  hasWorkers = false;
 
   constructor(name: string, root: string) {
     this.name = name;

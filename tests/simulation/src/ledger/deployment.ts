@@ -12,7 +12,7 @@ import { BrokerNemesis } from '../brokers/broker-nemesis.js';
 import { aborted, type BrokerLife } from '../brokers/broker-program.js';
 import { PROGRAMS } from '../brokers/broker-simulation.js';
 import { SharedMeta } from '../brokers/far-meta.js';
-import { SharedStorage } from '../brokers/far-storage.js';
+import { SharedStorage, withLowSpace } from '../brokers/far-storage.js';
 import { Owners } from '../brokers/owners.js';
 import { SimJournal } from '../brokers/sim-journal.js';
 import { META, STORAGE } from '../brokers/sim-network.js';
@@ -220,6 +220,7 @@ export class Deployment {
     const far = { world, network, prng: prng.fork('services'), owners: new Owners(violate) };
     const storage = new SharedStorage(far, newHost(STORAGE));
     storage.sendsPages = features.has('pages');
+    storage.reclaims = true;
     const meta = new SharedMeta(far, newHost(META), prng.between(1, 1e9));
     const newNode = (id: number): SimNode => {
       const node: SimNode = new SimNode(newHost(id), {
@@ -279,7 +280,8 @@ export class Deployment {
   }
 
   #runBroker(process: Process, life: BrokerLife): Promise<void> {
-    const { world, features, serving, say } = this.#run;
+    const { world, features, serving, say, count } = this.#run;
+    const storage = this.#storageOf(process);
     const { clock, name } = process;
     const { options } = this.settings;
     const onDiscard = (discard: Discard) => {
@@ -292,7 +294,7 @@ export class Deployment {
     return PROGRAMS[serving]({
       ...life,
       clock,
-      storage: this.#storageOf(process),
+      storage: features.has('compaction') ? withLowSpace(storage, () => count('reclaimed')) : storage,
       checkpoints: features.has('checkpoints'),
       batchSessionWrites: features.has('batched session writes'),
       overrides: {

@@ -15,6 +15,7 @@ const FEATURES = {
   'listener processes': 0.15,
   presence: 0.3,
   'short retention': 0.12,
+  compaction: 0.5,
   'size limit': 0.12,
   // Queues, in addition to persistent sessions
   streams: 0.6,
@@ -22,6 +23,8 @@ const FEATURES = {
   groups: 0.6,
   'declared queues': 0.7,
   'dead letters': 0.5,
+  workers: 0.4,
+  'crashing jobs': 0.3,
   // Messages
   'QoS 2': 0.5,
   'large payloads': 0.4,

@@ -86,7 +86,7 @@ async function play(
   seconds: number,
 ): Promise<void> {
   const { deployment, ledger, pause, say, violate } = deps;
-  const workload = new Workload({ ...deps, prng: prng.fork('workload') }, ledger);
+  const workload = new Workload({ ...deps, prng: prng.fork('workload') });
   const operator = new Operator({ ...deps, workload, prng: prng.fork('operator') });
   deployment.switchOn();
   deployment.startFaults();

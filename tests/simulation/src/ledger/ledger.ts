@@ -30,6 +30,9 @@ type QueueRecord = Pick<Deletion, 'cause' | 'code' | 'messages' | 'isExact'> & {
 /** A discard is recorded within this time, unless a fault delays it. */
 export const RECORDED_MS = 3_000;
 
+const NEVER = Number.POSITIVE_INFINITY;
+const ENDS_SUBSCRIPTION = new Set(['unsubscribed', 'revoked']);
+
 const total = (items: readonly Counted[]): number => items.reduce((sum, { messages }) => sum + messages, 0);
 const overlaps = (one: Period, other: Period): boolean => one.fromMs <= other.toMs && other.fromMs <= one.toMs;
 const contains = ({ fromMs, toMs }: Period, atMs: number): boolean => fromMs <= atMs && atMs <= toMs;
@@ -61,6 +64,10 @@ export class Ledger {
       for (const entry of entries.values()) if ((entry.ackedMs ?? lost.toMs) >= lost.fromMs) entry.isOwed = false;
   }
 
+  hasKillSince(sinceMs: number): boolean {
+    return this.#gaps.some(({ toMs }) => toMs >= sinceMs);
+  }
+
   /** Returns the violations. */
   check(deletions: readonly Deletion[]): string[] {
     const records = deletions.flatMap(({ queues, ...deletion }) =>
@@ -78,9 +85,13 @@ export class Ledger {
         violations.push(`${what}: ${account.name} (${account.steps.join(', ')}); records: ${describe(own)}`);
       const unjustified = own.find((record) => !this.#isJustified(account, record));
       if (unjustified) report(`nothing justifies the cause ${unjustified.code}`);
+      const healthy = [...account.entries.values()].find((one) => one.isDeadLetter && !one.hasFailed);
+      if (healthy && account.hasWorkers) report(`the healthy job ${healthy.id} is a dead letter`);
       const excess = this.#overcounted(account, own);
       if (excess > 0) report(`exact records count ${excess} messages too many`);
-      const missing = [...account.entries.values()].filter((one) => one.isOwed && !one.delivery && !one.isDeadLetter);
+      const missing = [...account.entries.values()].filter(
+        (one) => one.isOwed && one.deliveredMs === undefined && !one.isDeadLetter,
+      );
       const required = missing.filter((entry) => !this.#isExempt(account, entry));
       const unrecorded = Math.max(0, required.length - total(own) - total(this.#inGaps(account)));
       if (account.causes.has('retention') && unrecorded <= unnamed) unnamed -= unrecorded;
@@ -105,13 +116,17 @@ export class Ledger {
   }
 
   /** Whether a kill may have come between the discard of a message and its count. */
-  #isExempt({ events, causes }: Account, { sentMs, ackedMs = sentMs }: Entry): boolean {
+  #isExempt({ events, causes }: Account, { sentMs, ackedMs = sentMs, receivedMs = NEVER }: Entry): boolean {
+    const endings = events.filter((event) => event.causes.length > 0 && sentMs <= event.toMs);
+    // It was delivered before its subscription ended, and only the memory of the broker held it for a resend.
+    const sentBefore = endings.find(
+      (event) => receivedMs <= event.toMs && event.causes.some((cause) => ENDS_SUBSCRIPTION.has(cause)),
+    );
+    if (sentBefore && this.hasKillSince(sentBefore.fromMs)) return true;
+    // Retention during downtime is counted from a checkpoint, which lacks the newest messages.
+    const isUnnoted = (gap: Gap) => causes.has('retention') && ackedMs >= gap.fromMs;
     return this.#gaps.some(
-      (gap) =>
-        sentMs <= gap.toMs &&
-        (events.some((event) => event.causes.length > 0 && sentMs <= event.toMs && overlaps(event, gap)) ||
-          // Retention during downtime is counted from a checkpoint, which lacks the newest messages.
-          (causes.has('retention') && ackedMs >= gap.fromMs)),
+      (gap) => sentMs <= gap.toMs && (isUnnoted(gap) || endings.some((event) => overlaps(event, gap))),
     );
   }
 
@@ -129,12 +144,12 @@ export class Ledger {
   /** Compares the exact counts with the messages that can have been discarded: at each discard, and in the end. */
   #overcounted(account: Account, records: readonly QueueRecord[]): number {
     const discardable = (atMs: number) =>
-      [...account.entries.values()].filter((entry) => this.#isDiscardable(account, entry, atMs)).length;
+      [...account.entries.values()].reduce((sum, entry) => sum + this.#discardableCopies(account, entry, atMs), 0);
     // A message that is queued again can expire again.
     const isUnique = (cause: QueueRecord['code']) => !(account.isRewound && cause === 'expired');
     const stored =
       total(records.filter(({ isExact, code }) => isExact && isUnique(code))) - total(this.#inGaps(account));
-    let excess = stored - discardable(Number.POSITIVE_INFINITY);
+    let excess = stored - discardable(NEVER);
     let announced = 0;
     for (const one of this.#announced) {
       if (
@@ -150,13 +165,16 @@ export class Ledger {
     return excess;
   }
 
-  #isDiscardable({ isRewound }: Account, { sentMs, delivery, mayRepeat = isRewound }: Entry, atMs: number): boolean {
-    if (delivery === undefined) return sentMs <= atMs;
-    // A kill can lose the consumer's acknowledgement.
-    return (
-      delivery.fromMs <= atMs &&
-      (mayRepeat || this.#gaps.some(({ fromMs, toMs }) => toMs >= delivery.fromMs && fromMs <= atMs))
-    );
+  #discardableCopies(
+    { isRewound }: Account,
+    { sentMs, deliveredMs, hasFailed, mayRepeat }: Entry,
+    atMs: number,
+  ): number {
+    if (sentMs > atMs) return 0;
+    // A kill can lose an acknowledgement.
+    const isRequeued = isRewound || this.#gaps.some(({ fromMs, toMs }) => toMs >= sentMs && fromMs <= atMs);
+    const isQueued = deliveredMs === undefined || (deliveredMs <= atMs && (mayRepeat === true || isRequeued));
+    return Number(isQueued) + Number(hasFailed === true && isRequeued); // its dead letter is another copy
   }
 }
 

@@ -9,13 +9,11 @@ import { newHost, RESTART_MS } from '../brokers/sim-node.js';
 import type { Account, Period } from './account.js';
 import type { Deployment } from './deployment.js';
 import { type Action, DAY_MS, enabled } from './features.js';
-import type { Ledger } from './ledger.js';
 import type { QueueDeps } from './queue-clients.js';
 import { LONG_KEEP_MS, SESSION_EXPIRY_MS_MAX, STREAM_ROOT } from './settings.js';
 import type { Workload } from './workload.js';
 
 interface OperatorDeps extends QueueDeps {
-  readonly ledger: Ledger;
   readonly workload: Workload;
 }
 
@@ -103,7 +101,7 @@ export class Operator {
 
   async #skipUptime(): Promise<void> {
     const { deployment, workload, prng, world, pause } = this.#deps;
-    const stepMs = prng.pick([1, 4]) * DAY_MS;
+    const stepMs = prng.pick([2, 4]) * DAY_MS;
     for (let steps = prng.between(2, 5); steps > 0; steps--) {
       deployment.skip(stepMs);
       this.#ageDeadLetters(stepMs);

@@ -4,12 +4,14 @@ import type { DiscardCause } from '@robustmq/mqtt-broker';
 import { isFailure, ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Prng } from '@robustmq/stdx/prng';
 import { ToldClient, type ToldConnect } from '../brokers/told-client.js';
-import type { Account, Entry, Period } from './account.js';
+import type { Account, Entry } from './account.js';
 import type { Deployment } from './deployment.js';
 import type { Feature, Run } from './features.js';
+import type { Ledger } from './ledger.js';
 
 export interface QueueDeps extends Run {
   readonly deployment: Deployment;
+  readonly ledger: Ledger;
   readonly prng: Prng;
 }
 
@@ -44,9 +46,10 @@ export class QueueClients {
   /** The last level of the filter. Messages go to the topics `a` and `b`. */
   scope: '#' | 'a' = '#';
   isPersistent = true;
-  /** The event that has established the queue. Undefined while the queue may not exist. */
-  established: Period | undefined;
+  /** False while the queue may not exist. */
+  isEstablished = false;
   sentBytes = 0;
+  workers: { idle(): Promise<void> } | undefined;
   readonly #qos: 1 | 2;
 
   constructor(account: Account, deps: QueueDeps) {
@@ -68,15 +71,15 @@ export class QueueClients {
   }
 
   /** Runs an event that may discard messages for these causes. */
-  async event(causes: readonly DiscardCause[], act: (period: Period) => Promise<unknown>): Promise<void> {
+  async event(causes: readonly DiscardCause[], act: () => Promise<unknown>): Promise<void> {
     const period = this.account.begin(this.deps.world.nowMs, causes);
-    await act(period);
+    await act();
     period.toMs = this.deps.world.nowMs;
   }
 
   /** Like event(), if the queue itself may end. */
   end(causes: readonly DiscardCause[], act: () => Promise<unknown>): Promise<void> {
-    this.established = undefined;
+    this.isEstablished = false;
     return this.event(causes, act);
   }
 
@@ -111,7 +114,7 @@ export class QueueClients {
       });
       if (!(await succeeds(request))) break;
       entry.ackedMs = world.nowMs;
-      entry.isOwed = this.established !== undefined;
+      entry.isOwed = this.isEstablished;
       count('acknowledged');
       if (prng.chance(0.2)) await pause(prng.between(1, 100));
     }
@@ -128,17 +131,17 @@ export class QueueClients {
     ...login
   }: Visit = {}): Promise<boolean> {
     const { world, prng, pause, deployment } = this.deps;
-    const period = { fromMs: world.nowMs, toMs: Number.POSITIVE_INFINITY };
+    const connectedMs = world.nowMs;
     const accepted: Entry[] = [];
     let isLeaving = false;
     const onMessage: ToldConnect['onMessage'] = (payload, acknowledge) => {
       const entry = this.receive(payload);
       if (isLeaving) return;
       if (rejects) {
-        entry.wasRejected = true;
+        entry.hasFailed = true;
         acknowledge(ReasonCode.unspecifiedError);
       } else if (accepted.length < accepts) {
-        entry.delivery = period;
+        entry.deliveredMs = connectedMs;
         accepted.push(entry);
         acknowledge(ReasonCode.success);
       }
@@ -162,14 +165,13 @@ export class QueueClients {
     client.disconnect();
     await deployment.response(new Promise(() => {}), connection.isLost);
     client.leave();
-    period.toMs = world.nowMs;
     return isSubscribed && isIntact;
   }
 
   receive(payload: string): Entry {
     const entry = this.account.entries.get(payload.trimEnd());
     if (entry === undefined) throw new Error(`${this.account.name} received ${payload.trimEnd()}, which is not for it`);
-    entry.wasSent = true;
+    entry.receivedMs ??= this.deps.world.nowMs;
     return entry;
   }
 

@@ -1,6 +1,8 @@
 // The kinds of queues, and what clients and the operator do to each. A new operation on a queue is an entry here.
 
 import type { DiscardCause } from '@robustmq/mqtt-broker';
+import { DEAD_LETTER_ACTIONS } from './dead-letter-actions.js';
+import { EmbeddedWorkers, WORKER_QUEUE } from './embedded-workers.js';
 import type { Action, Feature } from './features.js';
 import type { QueueClients, Visit } from './queue-clients.js';
 import { DELIVERY_LIMIT, STREAM_ROOT } from './settings.js';
@@ -16,17 +18,17 @@ export interface QueueKind {
   /** Creates the queue, or makes sure that it still exists. */
   readonly establish: (queue: QueueClients) => Promise<void>;
   readonly actions: readonly QueueAction[];
-  /** Runs before the consumer fetches the rest. */
-  readonly finish?: (queue: QueueClients) => Promise<void>;
 }
 
 const ALL = Number.POSITIVE_INFINITY;
 const DENIED: readonly DiscardCause[] = ['revoked', 'notAuthorized'];
 
+const WAIT: QueueAction = { name: 'wait', needs: [], run: ({ deps }) => deps.pause(deps.prng.between(500, 4_000)) };
+
 const TRAFFIC: readonly QueueAction[] = [
   { name: 'consume', needs: [], run: (queue) => queue.visit({ accepts: queue.deps.prng.pick([1, 4, ALL]) }) },
   { name: 'consume live', needs: [], run: (queue) => queue.visit({ accepts: ALL, during: () => queue.publish() }) },
-  { name: 'wait', needs: [], run: ({ deps }) => deps.pause(deps.prng.between(500, 4_000)) },
+  WAIT,
 ];
 
 const endingVisit = (name: string, causes: readonly DiscardCause[], visit: Visit): QueueAction => ({
@@ -94,7 +96,7 @@ const OF_QUEUES: readonly QueueAction[] = [
         queue.deps.deployment.command(({ admin }) => admin.shareGroups.delete(queue.account.name)),
       ),
   },
-  { name: 'fail jobs', needs: ['dead letters'], run: (queue) => queue.visit({ rejects: true }) },
+  ...DEAD_LETTER_ACTIONS,
 ];
 
 export const QUEUE_KINDS: readonly QueueKind[] = [
@@ -122,7 +124,14 @@ export const QUEUE_KINDS: readonly QueueKind[] = [
     establish: declare,
     actions: OF_QUEUES,
   },
+  { name: 'queue with workers', needs: ['workers'], prepare: useCleanWorker, establish: startWorkers, actions: [WAIT] },
 ];
+
+async function startWorkers(queue: QueueClients): Promise<void> {
+  const declaration = { group: queue.account.name, filter: queue.filter, ...WORKER_QUEUE };
+  await queue.deps.deployment.command(({ admin }) => admin.shareGroups.declare(declaration));
+  queue.workers ??= new EmbeddedWorkers(queue);
+}
 
 async function subscribe(queue: QueueClients): Promise<void> {
   while (!(await queue.visit({ subscribes: true }))) await queue.deps.pause(300);

@@ -1,8 +1,8 @@
 // Creates queues of random kinds. Each gets messages and a few random actions, and then keeps its backlog to the end.
 
-import { Account, type Period } from './account.js';
+import { Account } from './account.js';
+import { listDeadLetters } from './dead-letter-actions.js';
 import { enabled } from './features.js';
-import type { Ledger } from './ledger.js';
 import { type Connection, QueueClients, type QueueDeps } from './queue-clients.js';
 import { QUEUE_KINDS, type QueueKind } from './queue-kinds.js';
 import { SIZE_LIMIT_BYTES, STREAM_ROOT } from './settings.js';
@@ -13,14 +13,12 @@ const QUIET_MS = 3_000;
 
 export class Workload {
   readonly #deps: QueueDeps;
-  readonly #ledger: Ledger;
   readonly #queues = new Map<QueueClients, QueueKind>();
   readonly onOpened = new Set<(account: Account) => void>();
   #isStopped = false;
 
-  constructor(deps: QueueDeps, ledger: Ledger) {
+  constructor(deps: QueueDeps) {
     this.#deps = deps;
-    this.#ledger = ledger;
   }
 
   /** Resolves after stop(), when the last action has ended. */
@@ -38,18 +36,21 @@ export class Workload {
   /** Establishes the queues again before their next message, if they have changed since `sinceMs`. */
   distrust(sinceMs: number): void {
     for (const queue of this.#queues.keys())
-      if (queue.account.events.some(({ toMs }) => toMs >= sinceMs)) queue.established = undefined;
+      if (queue.account.events.some(({ toMs }) => toMs >= sinceMs)) queue.isEstablished = false;
   }
 
   /** Fetches all queued messages and dead letters. */
   async drain(): Promise<void> {
     const { features, deployment } = this.#deps;
     const queues = [...this.#queues.keys()];
+    await Promise.all(queues.map(({ workers }) => workers?.idle()));
     await Promise.all(Array.from(this.#queues, ([queue, kind]) => this.#drain(queue, kind)));
     if (features.has('dead letters'))
       await deployment.command(async (broker) => {
         for await (const { topicName, payload } of broker.consume('$refused/#', { from: 'earliest', until: 'now' })) {
-          const entry = queues.find(({ account }) => account.isNamed(topicName))?.receive(String(payload));
+          const entry = queues
+            .find(({ account, isPersistent }) => isPersistent && account.isNamed(topicName))
+            ?.receive(String(payload));
           if (entry) entry.isDeadLetter = true;
         }
       });
@@ -61,11 +62,12 @@ export class Workload {
 
   async #drain(queue: QueueClients, kind: QueueKind): Promise<void> {
     if (!queue.isPersistent) await this.#establish(queue, kind);
-    await kind.finish?.(queue);
     const during = async ({ client }: Connection) => {
       for (let before = -1; before < client.got.length; await this.#deps.pause(QUIET_MS)) before = client.got.length;
     };
     while (!(await queue.visit({ accepts: Number.POSITIVE_INFINITY, during })));
+    if (queue.isPersistent || !(queue.workers || this.#deps.features.has('dead letters'))) return;
+    for (const { payload } of await listDeadLetters(queue)) queue.receive(String(payload)).isDeadLetter = true;
   }
 
   async #useQueue(): Promise<void> {
@@ -81,7 +83,7 @@ export class Workload {
       count(step);
     };
     this.#queues.set(queue, kind);
-    this.#ledger.accounts.push(account);
+    this.#deps.ledger.accounts.push(account);
     for (const listener of this.onOpened) listener(account);
     note(kind.name);
     await kind.prepare?.(queue);
@@ -97,10 +99,9 @@ export class Workload {
   }
 
   async #establish(queue: QueueClients, kind: QueueKind): Promise<void> {
-    const establish = (period: Period) => {
-      queue.established = period; // first, so that distrust() can revoke it
-      return kind.establish(queue);
-    };
-    while (queue.established === undefined) await queue.event([], establish);
+    while (!queue.isEstablished) {
+      queue.isEstablished = true; // first, so that distrust() can revoke it
+      await queue.event([], () => kind.establish(queue));
+    }
   }
 }
