@@ -248,8 +248,8 @@ it('Work queues: a worker, its group and the dead letters', async () => {
   await reader.type(page, 'mosquitto_pub');
   expect(await reader.type(page, 'robust-server groups list')).toMatch(/workers +jobs\/# +0 of 0 +1 /);
   expect(await reader.type(page, 'robust-server groups show')).toMatch(/Declared queue +yes/);
-  expect(await reader.type(page, 'robust-server groups declare')).toContain('was declared');
-  expect(await reader.type(page, 'robust-server groups delete')).toContain('would be deleted');
+  expect(await reader.type(page, 'robust-server queues add')).toContain('was declared');
+  expect(await reader.type(page, 'robust-server queues delete')).toContain('would be deleted');
   await run(
     "sed -i.old '/retry_delay/s/1s/10ms/' robust-server.toml && robust-server reload --config robust-server.toml",
   ).ended;

@@ -283,12 +283,16 @@ export const accessCommands: readonly AdminCommand[] = [
     flags: PREVIEW_FLAGS,
     examples: [{ typed: 'bans delete client press-4', does: 'allow the client to connect again' }],
     run: async (given, context) => {
-      const { deleteBan } = await import('../operations/bans.js');
-      const { kind, value } = given;
-      return context.client.call(deleteBan, { kind, value }).then(
-        (output) => context.result(output, `${kind} ${value} may connect again`),
-        (error) => notFound(error, `${kind} ${value} is not banned`, context),
-      );
+      const { deleteBan, getBan } = (await import('../operations/bans.js')).banOperations;
+      const { kind, value, dryRun } = given;
+      // The operation has no preview, because it deletes no messages.
+      const preview = { dryRun, message: `${kind} ${value} would be able to connect again`, wouldDelete: {} };
+      const printed = dryRun
+        ? context.client.call(getBan, { kind, value }).then(() => context.result(preview, preview.message))
+        : context.client
+            .call(deleteBan, { kind, value })
+            .then((output) => context.result(output, `${kind} ${value} may connect again`));
+      return printed.catch((error) => notFound(error, `${kind} ${value} is not banned`, context));
     },
   }),
   serverCommand({

@@ -29,6 +29,8 @@ const RENAMED: Readonly<Record<string, string>> = {
 const SUPERSEDED: Readonly<Record<string, string>> = {
   'brokers list': 'nodes list',
   'brokers remove': 'nodes delete',
+  'groups declare': 'queues add',
+  'groups delete': 'queues delete',
   'journal forget': 'nodes delete',
   'members remove': 'nodes delete',
 };

@@ -100,10 +100,6 @@ export const deleteBan = defineOperation({
   role: 'operate',
   needs: 'metadata',
   input: Target,
-  preview: async ({ kind, value }, context) => {
-    await getBan.run({ kind, value }, context);
-    return { message: `The ${kind} ${value} would be able to connect again.`, wouldDelete: {} };
-  },
   run: async ({ kind, value }, { meta, clock }) => {
     if ((await new BanStore(await meta(), clock).remove({ kind, value })) === 'unknown')
       throw notFound(`The ${kind} ${value} was not banned.`);
