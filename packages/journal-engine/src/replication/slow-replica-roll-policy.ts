@@ -38,11 +38,12 @@ export interface RollLimits {
 
 /**
  * Returns whether the follower lags too far, in bytes or in time. Bytes that no quorum has stored yet do not count as
- * lag, because the write budget already limits them.
+ * lag, because the write budget already limits them. A follower may always lag by two batches.
  */
 export function isOverdue(follower: FollowerState, limits: RollLimits, now: Moment): boolean {
   if (follower.droppedSinceMs !== undefined) return false;
-  if (follower.unackedBytes > limits.followerBytesMax + now.uncommittedBytes) return true;
+  if (follower.unackedBytes > Math.max(limits.followerBytesMax, 2 * follower.largestBytes) + now.uncommittedBytes)
+    return true;
   const { unackedSinceMs, largestBytes } = follower;
   return (
     unackedSinceMs !== undefined && now.nowMs - unackedSinceMs >= timeoutFor(limits.followerTimeoutMs, largestBytes)

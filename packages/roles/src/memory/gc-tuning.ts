@@ -87,8 +87,14 @@ export function tuneGcForTransfer(clock: Clock, signal: AbortSignal): void {
   collectDuringTransfers(clock, signal, () => setFlagsFromString('--heap-growing-percent=400'));
 }
 
+type Collect = (options?: { readonly type: 'minor' }) => void;
+let exposed: Collect | undefined;
+
 /** Returns a function that runs a full or minor GC. */
-export function collector(): (options?: { readonly type: 'minor' }) => void {
+export function collector(): Collect {
+  if (exposed !== undefined) return exposed;
   setFlagsFromString('--expose-gc'); // applies only to contexts created from now on
-  return runInNewContext('gc');
+  const collect: Collect = runInNewContext('gc');
+  exposed = collect;
+  return collect;
 }

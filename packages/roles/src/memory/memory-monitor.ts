@@ -175,7 +175,7 @@ function oldGeneration(): ReturnType<ProcessMemory['heap']> {
   };
 }
 
-function processMemory(): ProcessMemory {
+export function processMemory(): ProcessMemory {
   const heapLimit = heapLimitBytes();
   const limitBytes = memoryLimitBytes();
   return {

@@ -9,7 +9,10 @@ import {
 } from '@robustmq/journal-engine/client';
 import { loadClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
 import type { RpcServer } from '@robustmq/node-runtime';
+import { MiB } from '@robustmq/stdx/byte-size';
+import { payloadBudgetOf } from '@robustmq/stdx/payload-budget';
 import { PeriodicTask } from '@robustmq/stdx/periodic-task';
+import { systemMemoryLimitBytes } from '@robustmq/stdx/process-memory';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { assertNotDecommissioned } from '../departure/decommission-record.js';
 import { checkJournal } from '../health/journal-health.js';
@@ -57,6 +60,7 @@ export async function startJournalRole(
     segmentBytes: config.journal.segment_bytes,
     segmentAgeMs: config.journal.segment_age_ms,
     tailCacheBytes: tailCacheBytes(node),
+    ...payloadLimits(node),
     diskReserveBytes: config.journal.disk_reserve_bytes,
     replicationFactor,
     isFactorDerived: !node.loaded.given.has('journal.replication_factor'),
@@ -164,4 +168,18 @@ function tailCacheBytes({ config, loaded, facts: { memory } }: Node): number {
   const { tail_cache_bytes: bytes } = config.journal;
   const isFixed = memory === undefined || loaded.given.has('journal.tail_cache_bytes');
   return isFixed ? bytes : Math.min(bytes, Math.floor(memory.limitBytes / 32));
+}
+
+/** Lowers the journal's buffers to the payload budget. The upper bounds are the journal's defaults. */
+function payloadLimits({
+  facts: { memory },
+}: Node): Record<'flushBytes' | 'followerBytesMax' | 'replicaBytesMax', number> {
+  const { appendBytes, replicationBytes } = payloadBudgetOf(memory?.limitBytes ?? systemMemoryLimitBytes());
+  const followerBytesMax = Math.min(96 * MiB, replicationBytes);
+  // A replica must also buffer what no quorum has stored yet, which can be one large message from each broker.
+  return {
+    flushBytes: Math.min(16 * MiB, appendBytes),
+    followerBytesMax,
+    replicaBytesMax: 96 * MiB + followerBytesMax,
+  };
 }

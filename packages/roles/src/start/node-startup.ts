@@ -19,6 +19,7 @@ import { writeServerFile } from '../data-directory/server-address-file.js';
 import { assertNotDecommissioned } from '../departure/decommission-record.js';
 import { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
 import { readTopology } from '../fault-tolerance/read-topology.js';
+import { collectBuffersNearLimit } from '../memory/buffer-collection.js';
 import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
 import { releaseIdleMemory } from '../memory/idle-memory-release.js';
 import { BackupMonitor } from '../node/backup-monitor.js';
@@ -291,6 +292,7 @@ export async function reportReady(
   dashboardUrl?: (node: Node) => Promise<string | undefined>,
 ): Promise<void> {
   releaseIdleMemory(node.clock, node.recoveryRequested);
+  collectBuffersNearLimit(node.clock, node.recoveryRequested);
   promoteLiveObjects();
   if (runningBroker(node) !== undefined) promoteNewClients(node.clock, () => clientCount(node), node.recoveryRequested);
   adviseCores(node);
