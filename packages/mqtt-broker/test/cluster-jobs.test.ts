@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { PermanentJobError, type WorkContext, type WorkOptions } from '../src/index.js';
@@ -117,6 +117,33 @@ it('aborts the running jobs of a failed coordinator before they run again, and k
   await passSeconds(3);
   expect(started()).toBe('a1 a2 b1 b1 c1 c1');
   expect([runs.some(({ overlaps }) => overlaps), new Set(runs.map(({ jobId }) => jobId)).size]).toEqual([false, 3]);
+});
+
+it('keeps the job of an MQTT worker through a handover, with its id and attempt', async () => {
+  const queue = { group: 'q', filter: 'q/#', retryDelayMs: 100, jobProperties: true };
+  await cluster.during(one.engine.admin.shareGroups.declare(queue));
+  const client = await cluster.connect(three, { clientId: 'worker', acks: 'manual' });
+  client.subscribe('$share/q/q/#', { qos: 1 });
+  await publish('a');
+  await cluster.stop(one);
+  await passSeconds(2);
+  client.link.onPuback(at(client.received, 0).packetId, 0x80);
+  await passSeconds(1);
+  const properties = client.received.map((job) => String(job.properties?.userProperties));
+  expect(properties).toEqual([expect.stringMatching(/^job-id,[^,]+,attempt,1$/), properties[0]?.replace(/1$/, '2')]);
+});
+
+it('neither stores nor hands over jobs while an earlier release is listed', async () => {
+  for (const life of [one, two, three])
+    jest.spyOn(life.cluster, 'allSupport').mockImplementation((feature) => feature !== 'jobState');
+  await work(three);
+  await publish('a');
+  at(runs, 0).end(new Error('failed'));
+  await passSeconds(2);
+  await cluster.stop(one);
+  await passSeconds(2);
+  expect([started(), runs.some(({ overlaps }) => overlaps)]).toEqual(['a1 a1 a2', false]);
+  expect((await cluster.listShards('mqtt/')).filter((shard) => shard.endsWith('/jobs'))).toEqual([]);
 });
 
 it('passes a permanent failure to the coordinator', async () => {

@@ -230,8 +230,7 @@ describe.each([
 
   it('a rejected message is retried with backoff, and only its own key waits', async () => {
     const deadLetters = await limited('max_deliveries=3 retry_delay=1s strategy=hash_topic');
-    const attempts: unknown[] = [];
-    const member = await worker('w', { maySend: (_, { attempt }) => attempts.push(attempt) > 0 });
+    const member = await worker('w');
     await (await devices('ab')).publish(2);
     ack(member, 1);
     for (const [n, delayMs] of [
@@ -245,7 +244,7 @@ describe.each([
     }
     member.link.onPuback(member.received[4]?.packetId ?? 0, ReasonCode.unspecifiedError, 'no\0database');
     await cluster.pass(50);
-    expect([member.payloads.join(), attempts]).toEqual(['a0,b1,b3,a0,a0,a2', [1, 1, 1, 2, 3, 1]]);
+    expect(member.payloads.join()).toBe('a0,b1,b3,a0,a0,a2');
     expect(deadLetters()).toEqual([expect.stringMatching(/^a0 .*attempts,3.*0x80: no database$/)]);
   });
 

@@ -66,19 +66,24 @@ describe.each(['restart', 'kill'] as const)('after %s()', (stop) => {
     ]);
   });
 
-  it('the rejections of an MQTT worker still count', async () => {
-    await test.broker.queues.add('q', { filter: 'q/#', deliveriesMax: 2 });
-    await publish('a');
+  it('the rejections of an MQTT worker still count, and it can get the id and the attempt', async () => {
+    await test.broker.queues.add('q', { filter: 'q/#', deliveriesMax: 2, jobProperties: true });
+    const forged = ['attempt', '9'] as const;
+    await test.broker.publish({ topicName: 'q/1', payload: 'a', qos: 1, properties: { userProperties: [forged] } });
+    const received: unknown[] = [];
     for (let attempt = 1; attempt <= 2; attempt++) {
       await test[stop]();
       const client = await test.connect();
       await client.subscribe('$share/q/q/#', { qos: 1 });
       await passSeconds(1);
-      const { packetId } = await client.receive('publish');
+      const { packetId, properties } = await client.receive('publish');
+      received.push(properties?.userProperties);
       client.ack(PacketType.puback, packetId, 0x80);
       await test.idle();
     }
-    expect(await deadLetters()).toMatchObject([{ attempts: 2 }]);
+    const [{ id, attempts } = {}] = await deadLetters();
+    expect(attempts).toBe(2);
+    expect(received).toEqual(['1', '2'].map((attempt) => [forged, ['job-id', id], ['attempt', attempt]]));
   });
 
   it('a new job runs without a read of the waiting retries or the finished jobs', async () => {

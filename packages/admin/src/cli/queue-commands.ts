@@ -50,6 +50,7 @@ export const queueCommands: readonly AdminCommand[] = [
       ...QUEUE_FLAGS,
       consumer: { type: 'string', array: true, nargs: 1, describe: 'a user who may consume; repeat it for each one' },
       'any-consumer': { type: 'boolean', describe: 'let every client that may read the jobs consume them' },
+      'job-properties': { type: 'string', describe: 'on or off: send MQTT 5 workers the id and attempt of each job' },
       ...PREVIEW_FLAGS,
     },
     examples: [
@@ -61,7 +62,10 @@ export const queueCommands: readonly AdminCommand[] = [
       if (given.anyConsumer && given.consumer)
         throw new RuntimeError('USAGE', 'give either --consumer or --any-consumer');
       const consumers = given.anyConsumer ? null : given.consumer;
-      const input = { name: given.name, ...parseQueueFlags(given, 'off'), consumers };
+      if (!['on', 'off', undefined].includes(given.jobProperties))
+        throw new RuntimeError('USAGE', '--job-properties must be "on" or "off"');
+      const jobProperties = given.jobProperties === undefined ? undefined : given.jobProperties === 'on' || null;
+      const input = { name: given.name, ...parseQueueFlags(given, 'off'), consumers, jobProperties };
       report(await client.call((await changes()).addQueue, input));
     },
   }),
@@ -160,6 +164,7 @@ function describeQueue(queue: Queue): string[] {
     ['Ack timeout', inSeconds(queue.ackTimeoutMs)],
     ['Max deliveries', String(queue.maxDeliveries ?? 'off')],
     ['Max in flight', String(queue.maxInflight)],
+    ['Job properties', queue.jobProperties ? 'on' : 'off'],
     ['Retry delay', inSeconds(queue.retryDelayMs)],
     ...FIGURES.map(([name, of]) => [name, of(queue)] as const),
   ]);

@@ -113,6 +113,7 @@ const toShareGroup = (status: ShareGroupStatus, nodeId: number, membersMax: numb
   maxInflight: status.inflightMax,
   retryDelayMs: status.retryDelayMs,
   consumers: status.consumers && [...status.consumers],
+  jobProperties: status.jobProperties,
   jobs: status.jobs && {
     waiting: status.jobs.waiting,
     waitingIsEstimated: !status.jobs.isExact,

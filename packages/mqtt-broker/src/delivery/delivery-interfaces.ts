@@ -75,8 +75,10 @@ export interface Monitoring {
   readonly batchMax?: number | undefined;
   /** The number of earlier deliveries that failed. Default: 0. */
   readonly failures?: number | undefined;
-  /** Set for a job that is not in the log. The id of any other follows from its position. */
+  /** Set with `addsProperties`, and for a job outside the log. Otherwise the id follows from the position. */
   readonly jobId?: string | undefined;
+  /** Whether the member gets the id and the attempt as user properties. */
+  readonly addsProperties?: true | undefined;
   /** Set at QoS 2 if the group has dead letters, which a persistent session stores itself. */
   readonly group?: { readonly group: string; readonly filter: string } | undefined;
 }

@@ -118,11 +118,10 @@ function recordDiscard(
 /** Applies the application's delivery hook. Returns undefined if the hook blocks the message. */
 export function applyDeliveryHook(
   { maySend, clientId }: SessionPort,
-  { message, terms, at, assignment }: Sending,
+  { message, terms, at }: Sending,
   stats: DeliveryStats,
 ): OutgoingMessage | undefined {
-  const attempt = assignment?.monitoring && 1 + (assignment.monitoring.failures ?? 0);
-  const answer = maySend?.(message, { at, attempt, retain: message.retain && terms.retainAsPublished }) ?? true;
+  const answer = maySend?.(message, { at, retain: message.retain && terms.retainAsPublished }) ?? true;
   if (answer === true) return message;
   if (answer !== false) return message.changed(answer);
   stats.drop('hook', { client: clientId, topic: message.topicName });

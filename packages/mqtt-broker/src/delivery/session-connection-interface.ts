@@ -87,6 +87,4 @@ export interface DeliveryContext {
   readonly at: StoredAt | undefined;
   /** The RETAIN flag that the client receives. */
   readonly retain: boolean;
-  /** For a share group with options: 1, plus the number of earlier deliveries that failed. */
-  readonly attempt?: number | undefined;
 }

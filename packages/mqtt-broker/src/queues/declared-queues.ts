@@ -77,7 +77,7 @@ export class DeclaredQueues {
   checkDeclaration(queue: QueueDeclaration): void {
     checkAgainstEntry(queue, this.#deps.sharePolicies.configured.get(queue.group));
     this.#deps.checkStreams(queue);
-    this.#checkConsumers(queue);
+    this.#checkNewOptions(queue);
     if (this.get(queue.group) === undefined) this.#checkCreation(queue.group);
   }
 
@@ -169,7 +169,7 @@ export class DeclaredQueues {
       const before = await store.request(group, (stored) => {
         const next = change(stored);
         if (next !== stored) this.#checkVersions();
-        if (next !== undefined) this.#checkConsumers(next.queue);
+        if (next !== undefined) this.#checkNewOptions(next.queue);
         if (next?.state !== 'creating') return next;
         this.#checkCreation(group);
         this.#creating.add(group);
@@ -189,8 +189,13 @@ export class DeclaredQueues {
       throw new MqttError('QUOTA_EXCEEDED', `at most ${QUEUES_MAX} queues can be declared: delete an unused one first`);
   }
 
-  /** A broker of release 0.5 would admit any reader. */
-  #checkConsumers({ group, consumers }: QueueDeclaration): void {
+  /** A broker of release 0.5 would admit any reader, and send no job ids. */
+  #checkNewOptions({ group, consumers, jobProperties }: QueueDeclaration): void {
+    if (jobProperties && !this.get(group)?.jobProperties && !this.#deps.cluster.allSupport('jobState'))
+      throw new MqttError(
+        'QUEUE_UNAVAILABLE',
+        'a node runs release 0.5, which ignores job_properties: finish the upgrade',
+      );
     if (consumers && !this.get(group)?.consumers && !this.#deps.cluster.allSupport('queueConsumers'))
       throw new MqttError('QUEUE_UNAVAILABLE', 'a node runs release 0.5, which ignores consumers: finish the upgrade');
   }

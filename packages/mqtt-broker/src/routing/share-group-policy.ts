@@ -25,6 +25,8 @@ export interface ShareGroupPolicy {
   readonly retryDelayMs?: number | undefined;
   /** The users who may subscribe, up to 1,000. It does not restrict work(). Default: all who may read the topics. */
   readonly consumers?: readonly string[] | undefined;
+  /** Whether a queue sends MQTT 5 workers the user properties `job-id` and `attempt`. Default false. */
+  readonly jobProperties?: boolean | undefined;
 }
 
 /** The policy of a declared queue. */
@@ -63,6 +65,7 @@ export const SHARE_GROUP_OPTIONS = [
   { name: 'max_inflight', field: 'inflightMax' },
   { name: 'retry_delay', field: 'retryDelayMs' },
   { name: 'consumers', field: 'consumers' },
+  { name: 'job_properties', field: 'jobProperties' },
 ] as const;
 
 /** Also limits the entries of the configuration. */
@@ -221,6 +224,7 @@ function whyInvalid(policy: ShareGroupPolicy): string | undefined {
   if (isOutside(deliveriesMax, 1, 1000)) return 'the delivery limit must be an integer from 1 to 1000';
   if (isOutside(inflightMax, 1, 65_535)) return 'the limit of messages in flight must be an integer from 1 to 65535';
   if (isOutside(retryDelayMs, 10, 3_600_000)) return 'the retry delay must be a time from 10ms to 1h';
+  if (![true, false, undefined].includes(policy.jobProperties)) return 'jobProperties must be true or false';
   return whyInvalidConsumers(policy) ?? (filter === undefined ? undefined : whyInvalidFilter(filter));
 }
 

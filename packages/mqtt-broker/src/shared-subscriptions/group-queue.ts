@@ -772,12 +772,15 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 
   #monitoringOf(item: GroupMessage, qos: QoS): Monitoring | undefined {
     const { history, at } = item;
-    const jobId = at === undefined && qos > 0 && this.#isDeclared ? this.history.idOf(item) : undefined;
+    const isJob = qos > 0 && this.#isDeclared;
+    const addsProperties = (isJob && this.#policy?.jobProperties && item.member?.worker === undefined) || undefined;
+    const jobId = addsProperties || (isJob && at === undefined) ? this.history.idOf(item) : undefined;
     if (this.#monitoring === undefined || (history === NO_FAILURES && qos < 2 && !jobId)) return this.#monitoring;
     const { failures, batchMax } = history;
+    const monitoring = { ...this.#monitoring, failures, jobId, addsProperties };
     const isGuarded = item.member?.worker !== undefined && crashBatchMax(history) === batchMax;
-    if (isGuarded || this.#policy?.deliveriesMax === undefined) return { ...this.#monitoring, failures, jobId };
-    return { ...this.#monitoring, failures, jobId, batchMax, group: qos === 2 ? this.#source.name : undefined };
+    if (isGuarded || this.#policy?.deliveriesMax === undefined) return monitoring;
+    return { ...monitoring, batchMax, group: qos === 2 ? this.#source.name : undefined };
   }
 
   #memberFor(message: OutgoingMessage): GroupMember | undefined {

@@ -12,12 +12,18 @@
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { isRefusedMessage } from '../access/reserved-topics.js';
-import type { Assignment, AssignmentOwner, ConnectionLoss, OfferOutcome } from '../delivery/delivery-interfaces.js';
+import type {
+  Assignment,
+  AssignmentOwner,
+  ConnectionLoss,
+  Monitoring,
+  OfferOutcome,
+} from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
 import type { Consumer, ConsumerChannel } from '../delivery/share-group-member.js';
-import { expiryNow } from '../protocol/outgoing-message.js';
+import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 
 export interface MemberInboxDeps {
   readonly clock: Clock;
@@ -79,7 +85,7 @@ export class MemberInbox {
   }
 
   get window(): number {
-    return Math.min(this.#consumer.channel.receiveMaximum ?? 0, this.#deps.options.inflightMax);
+    return Math.min(this.#consumer.channel?.receiveMaximum ?? 0, this.#deps.options.inflightMax);
   }
 
   /** Offers a message that this broker dispatches. */
@@ -207,7 +213,11 @@ export class MemberInbox {
       this.#suspects.batchMax = Math.min(this.#suspects.batchMax, monitoring.batchMax);
     }
     if (this.#hasTimeout(assignment) && this.#timed.add(assignment).size === 1) this.#timeOldest();
-    const outcome = this.#consumer.take({ ...assignment, owner: this.#monitor(assignment, mayBeAlone) }, stats);
+    const message = monitoring.addsProperties ? withJobProperties(assignment.message, monitoring) : assignment.message;
+    const outcome = this.#consumer.take(
+      { ...assignment, message, owner: this.#monitor(assignment, mayBeAlone) },
+      stats,
+    );
     if (outcome !== 'taken') this.#forget(assignment);
     return outcome;
   }
@@ -288,4 +298,14 @@ export class MemberInbox {
     const text = `a message was not acknowledged within its share group's ack_timeout of ${timeoutMs} ms`;
     if (this.#consumer.channel === this.#channel) this.#consumer.evict('client', text);
   }
+}
+
+/** They come last, so that a worker can tell them from a publisher's properties of the same names. */
+function withJobProperties(message: OutgoingMessage, { jobId = '', failures = 0 }: Monitoring): OutgoingMessage {
+  message.own(); // the group keeps the original
+  const { properties } = message;
+  const added = [['job-id', jobId] as const, ['attempt', String(1 + failures)] as const];
+  return message.changed({
+    properties: { ...properties, userProperties: [...(properties?.userProperties ?? []), ...added] },
+  });
 }

@@ -279,7 +279,7 @@ export class ShareDispatcher {
       queue: backlog.shareName,
       keepsPage: true,
       next: () => this.#next(backlog),
-      endOfRange: (range) => backlog.endOfRange(range),
+      endOfRange: (range) => (this.find(backlog.name) === backlog ? backlog.endOfRange(range) : undefined),
       offer: (message, at, nowMs) => {
         if (!backlog.isQueued(message, at)) return 'taken';
         if (!checkExpiry(message, nowMs, this.#deps.stats, backlog.shareName)) return 'taken';

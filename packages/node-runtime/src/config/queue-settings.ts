@@ -36,6 +36,10 @@ const queue = z.strictObject({
     description: 'The users who may consume the queue. They also need permission to read its topics.',
     defaultText: 'every client that may read the topics',
   }),
+  job_properties: setting(z.boolean().optional(), {
+    description: 'Whether MQTT 5 workers get the user properties job-id and attempt with each job.',
+    defaultText: '`false`',
+  }),
   max_inflight: setting(z.int().min(1).max(65_535).optional(), {
     description: 'The maximum number of unacknowledged jobs per worker.',
     defaultText: '`16` for a queue',

@@ -24,6 +24,7 @@ export function configuredQueues({ queues }: Config): Record<string, QueueOption
     ackTimeoutMs: nullIfOff(queue.ack_timeout_ms),
     inflightMax: queue.max_inflight,
     consumers: queue.consumers,
+    jobProperties: queue.job_properties === false ? null : queue.job_properties,
   });
   return Object.fromEntries(Object.entries(queues).map(([name, queue]) => [name, optionsOf(queue)]));
 }

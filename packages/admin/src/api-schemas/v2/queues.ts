@@ -16,6 +16,7 @@ export const Queue = z.object({
   maxInflight: group.maxInflight,
   retryDelayMs: group.retryDelayMs,
   consumers: group.consumers,
+  jobProperties: group.jobProperties,
   jobs: group.jobs,
   deadLetters: z.number().optional().describe('Absent during a failover.'),
   deadLettersIncomplete: z.boolean().describe('True if there may be more than `deadLetters`.'),

@@ -12,6 +12,7 @@ export const ShareGroup = z.object({
   maxInflight: z.number().optional(),
   retryDelayMs: z.number().optional(),
   consumers: z.array(z.string()).optional().describe('The users who may consume. Absent if any reader may.'),
+  jobProperties: z.boolean().optional(),
   jobs: z
     .object({
       waiting: z.number().describe('Ready for a worker, including the dead letters that were retried.'),
@@ -53,6 +54,10 @@ export const QUEUE_FIELDS = {
   maxInflight: z.number().nullish(),
   retryDelayMs: z.number().nullish(),
   consumers: z.array(z.string()).nullish().describe('The users who may consume.'),
+  jobProperties: z
+    .boolean()
+    .nullish()
+    .describe('Whether MQTT 5 workers get the user properties `job-id` and `attempt`.'),
 };
 
 export const ShareGroupList = listOf(ShareGroup)
