@@ -185,13 +185,13 @@ class ConfParser {
       // Mosquitto does not start with such a line. It may be a mistyped restriction, or one of a later version.
       this.#unknown++;
       const text = 'not an option of Mosquitto 1.6 to 2.1 at this position';
-      if (/^[a-z]+(?:_[a-z\d.]+)*$/.test(option)) this.#report.addMoreOpen(option, text, line);
+      if (/^[a-z]+(?:_[a-z\d.]+)*$/.test(option)) this.#report.requireAcceptance(option, text, line);
       else this.#report.add('errors', `this line is ${text}: correct or remove it`, line);
       return;
     }
     if (known.equivalent?.test(wordOf(line) ?? '')) return;
     const subject = /^log_|^connection_messages/.test(option) ? 'log options' : option;
-    if (UNENFORCED_RESTRICTIONS.has(option)) this.#report.addMoreOpen(option, known.instead, line);
+    if (UNENFORCED_RESTRICTIONS.has(option)) this.#report.requireAcceptance(option, known.instead, line);
     else this.#report.add('skipped', `${subject}: ${known.instead}`, line);
   }
 }
