@@ -32,6 +32,7 @@ const SECTIONS = {
   load: 3,
   presence: 2,
   queues: 7,
+  workers: 8,
   tarball: 3,
   backup: 30,
   silence: 20,

@@ -77,7 +77,7 @@ export interface ClusterBroker
   /** Returns the node's metrics in the Prometheus text format. Errors: CLOSED. */
   metrics(): Promise<string>;
   /**
-   * Gives the handlers of work() 3 s to finish, moves the clients and shards to the peers, and releases all ports, files
+   * Waits `closeTimeoutMs` for work()'s handlers, moves the clients and shards to the peers, and releases all ports, files
    * and timers. It waits at most 6 s for the peers. Never rejects.
    */
   close(): Promise<void>;

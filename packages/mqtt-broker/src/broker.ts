@@ -669,7 +669,7 @@ export class Broker implements AsyncDisposable {
   }
 
   /**
-   * Shuts down gracefully: gives the handlers of work() 3 s to finish,
+   * Shuts down gracefully: gives the handlers of work() their `closeTimeoutMs` to finish,
    * stops accepting connections, sends DISCONNECT 0x8B to MQTT 5 clients, persists session state
    * and closes the engine. Storage and metadata that the caller opened stay open. A second call returns the same
    * promise. Errors: StorageError or MetaError if a store cannot be closed.
