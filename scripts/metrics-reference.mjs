@@ -69,7 +69,8 @@ const EXPLAINED = {
   mqtt_retained_bytes: 'Topics and payloads of retained messages.',
   mqtt_waiting_bytes:
     'Memory used by messages in transit, by `place`: `sockets` (unsent output beyond the kernel buffers), `queues` ' +
-    '(equal to `mqtt_queued_bytes`), `packets` (reserved for incoming packets above 1 MiB).',
+    '(equal to `mqtt_queued_bytes`), `packets` (incomplete packets, and their reservations). A queued payload above ' +
+    '64 KiB also counts in `sockets`.',
   mqtt_reads_postponed_total:
     'Times a client exceeded its read quota for one event-loop iteration and had to wait for the next one.',
   mqtt_queued_bytes: 'Bytes queued in memory on this node for clients without a persistent session.',

@@ -627,7 +627,7 @@ export class Connection
     this.writeBuffer.releaseDeferred();
     if (last !== undefined) this.writeBuffer.write(last);
     this.#end(end.detach.kind === 'lost' ? { ...end, detach: { ...end.detach, reasonCode: reason } } : end);
-    if (last === undefined) this.#transport.destroy();
+    if (last === undefined && !this.writeBuffer.isSlicing) this.#transport.destroy();
     else this.writeBuffer.endTransport();
   }
 

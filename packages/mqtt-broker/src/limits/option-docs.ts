@@ -34,7 +34,8 @@ export interface OptionDocs {
   packetBytesMax: unknown;
   /**
    * Total bytes of inbound packets above 1 MiB that are buffered across all clients. Further large packets wait for
-   * free space. One packet is always admitted. Default: 134,217,728.
+   * free space. One packet is always admitted. Unless it is set, it is lower with less than 1,152 MiB of memory.
+   * Default: 134,217,728.
    */
   packetNodeBytesMax: unknown;
   /**
@@ -157,18 +158,19 @@ export interface OptionDocs {
   /**
    * Messages queued in memory for one slow client without a persistent session. Above three quarters of the limit,
    * its publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. Persistent
-   * sessions queue in storage. Default: 10,000.
+   * sessions queue in storage. Unless it is set, a queue may grow as large as a QoS 0 burst. Default: 10,000.
    */
   queuedMessagesMax: unknown;
   /**
    * Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the
-   * limit, publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. Default:
-   * 268,435,456.
+   * limit, publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. Unless
+   * it is set, it is lower with less than 1,152 MiB of memory. Default: 268,435,456.
    */
   queuedNodeBytesMax: unknown;
   /**
    * Bytes of messages queued in memory for one client without a persistent session, including topics and
-   * properties. One message of any size is always accepted. Default: 1,048,576.
+   * properties. One message of any size is always accepted. Unless it is set, a queue may grow as large as a QoS 0
+   * burst. Default: 1,048,576.
    */
   queuedBytesMax: unknown;
   /**
@@ -230,7 +232,7 @@ export interface OptionDocs {
   messageRetentionBytes: unknown;
   /**
    * Bytes of this node's pending appends. Above this limit, publishers are paused until half of them are stored.
-   * Default: 33,554,432.
+   * Unless it is set, it is lower with less than 1,152 MiB of memory. Default: 33,554,432.
    */
   appendingBytesMax: unknown;
   /**

@@ -91,7 +91,7 @@ export const CONNECTION_OPTIONS = {
   packetNodeBytesMax: {
     description:
       'Total bytes of inbound packets above 1 MiB that are buffered across all clients. Further large packets wait ' +
-      'for free space. One packet is always admitted.',
+      'for free space. One packet is always admitted. Unless it is set, it is lower with less than 1,152 MiB of memory.',
     setting: 'mqtt.limits.max_node_packet_bytes',
     standard: 128 * MiB,
     low: 0,
@@ -411,7 +411,7 @@ export const SESSION_OPTIONS = {
     description:
       'Messages queued in memory for one slow client without a persistent session. Above three quarters of the ' +
       'limit, its publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. ' +
-      'Persistent sessions queue in storage.',
+      'Persistent sessions queue in storage. Unless it is set, a queue may grow as large as a QoS 0 burst.',
     setting: 'mqtt.limits.max_queued_messages',
     standard: 10_000,
     low: 0,
@@ -421,7 +421,8 @@ export const SESSION_OPTIONS = {
   queuedNodeBytesMax: {
     description:
       'Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the ' +
-      'limit, publishers are paused for up to two seconds. Above the limit, messages are dropped and counted.',
+      'limit, publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. ' +
+      'Unless it is set, it is lower with less than 1,152 MiB of memory.',
     setting: 'mqtt.limits.max_node_queued_bytes',
     standard: 256 * MiB,
     low: 0,
@@ -434,7 +435,8 @@ export const SESSION_OPTIONS = {
   queuedBytesMax: {
     description:
       'Bytes of messages queued in memory for one client without a persistent session, including topics and ' +
-      'properties. One message of any size is always accepted.',
+      'properties. One message of any size is always accepted. ' +
+      'Unless it is set, a queue may grow as large as a QoS 0 burst.',
     setting: 'mqtt.limits.max_queued_bytes',
     standard: MiB,
     low: 0,
@@ -594,7 +596,8 @@ export const SESSION_OPTIONS = {
    */
   appendingBytesMax: {
     description:
-      "Bytes of this node's pending appends. Above this limit, publishers are paused until half of them are stored.",
+      "Bytes of this node's pending appends. Above this limit, publishers are paused until half of them are stored. " +
+      'Unless it is set, it is lower with less than 1,152 MiB of memory.',
     standard: 32 * MiB,
     low: 1,
     high: ANY,

@@ -45,7 +45,7 @@ export const BROKER_OPTIONS = {
       low: 0,
       high: 9007199254740991,
       sentence:
-        'Total bytes of inbound packets above 1 MiB that are buffered across all clients. Further large packets wait for free space. One packet is always admitted.',
+        'Total bytes of inbound packets above 1 MiB that are buffered across all clients. Further large packets wait for free space. One packet is always admitted. Unless it is set, it is lower with less than 1,152 MiB of memory.',
     },
     max_connect_packet_bytes: {
       standard: 65536,
@@ -158,21 +158,21 @@ export const BROKER_OPTIONS = {
       low: 0,
       high: 9007199254740991,
       sentence:
-        'Messages queued in memory for one slow client without a persistent session. Above three quarters of the limit, its publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. Persistent sessions queue in storage.',
+        'Messages queued in memory for one slow client without a persistent session. Above three quarters of the limit, its publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. Persistent sessions queue in storage. Unless it is set, a queue may grow as large as a QoS 0 burst.',
     },
     max_node_queued_bytes: {
       standard: 268435456,
       low: 0,
       high: 9007199254740991,
       sentence:
-        'Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the limit, publishers are paused for up to two seconds. Above the limit, messages are dropped and counted.',
+        'Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the limit, publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. Unless it is set, it is lower with less than 1,152 MiB of memory.',
     },
     max_queued_bytes: {
       standard: 1048576,
       low: 0,
       high: 9007199254740991,
       sentence:
-        'Bytes of messages queued in memory for one client without a persistent session, including topics and properties. One message of any size is always accepted.',
+        'Bytes of messages queued in memory for one client without a persistent session, including topics and properties. One message of any size is always accepted. Unless it is set, a queue may grow as large as a QoS 0 burst.',
     },
     max_sessions: {
       standard: 1000000,

@@ -30,7 +30,7 @@ export function registerMemoryMetrics(
   metrics.gauge(
     {
       name: 'memory_resident_bytes',
-      help: 'The resident memory of this node, including its listener processes. Near the limit, new connections are turned away.',
+      help: 'The resident memory of this node, including its listener processes, without mapped files. Near the limit, new connections are turned away.',
     },
     () => memory.residentBytes,
   );
