@@ -125,8 +125,8 @@ export class DeletionRecorder {
   beforeGroupEnds(backlog: ShareBacklog, reason: Reason): void {
     const { filter } = backlog.name;
     const undispatched = this.#undispatched(matching(filter));
-    // A message that is on its way to a peer may still reach the member's session.
-    const isExact = undispatched === undefined || !backlog.hasAssigned;
+    // A member that has only unsubscribed, or is on a peer, may still receive the messages that are on their way to it.
+    const isExact = !backlog.hasAssigned || (reason !== 'unsubscribed' && undispatched === undefined);
     this.#add(
       reason,
       backlog.shareName,
