@@ -15,4 +15,34 @@ export const LEDGER_PLANTED_FAULTS = [
     file: `${BROKER}/admin/retention-monitor.ts`,
     changes: [['countBetween(parts(), recordedTo, starts)', '0']],
   },
+  {
+    name: 'live-record-reclaimed',
+    what: 'compaction deletes the oldest unread message of a queue',
+    file: `${BROKER}/compaction/live-set.ts`,
+    changes: [['start <= offset);', 'start < offset);']],
+  },
+  {
+    name: 'deleted-jobs-return',
+    what: 'a wider filter delivers the jobs that a narrower one has recorded as deleted',
+    file: `${BROKER}/queues/queue-reconciler.ts`,
+    changes: [['withNarrowing(record.narrowings ?? [], change, committed)', '[]']],
+  },
+  {
+    name: 'attempts-forgotten',
+    what: 'the attempts of a job start again after an orderly restart',
+    file: `${BROKER}/shared-subscriptions/job-recovery.ts`,
+    changes: [['await jobStore.load();', '']],
+  },
+  {
+    name: 'crash-blames-all',
+    what: 'a crash counts against every job that was running',
+    file: `${BROKER}/shared-subscriptions/delivery-failures.ts`,
+    changes: [['{ ...(wasAlone ? attempted : failed), crashes: before.crashes + 1, batchMax }', 'attempted']],
+  },
+  {
+    name: 'dismissal-leaves-no-record',
+    what: 'dead letters are dismissed without a record',
+    file: `${BROKER}/dead-letters/queue-dead-letters.ts`,
+    changes: [['messages: batch.length', 'messages: 0']],
+  },
 ];

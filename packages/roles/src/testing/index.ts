@@ -5,3 +5,4 @@ export { readTierPrefix } from '../node/restore-record.js';
 export { readRequest } from '../recovery/recovery-request.js';
 export { brokerOptions } from '../start/broker-role.js';
 export { closeWhenLost, startClaimedBroker } from '../start/fenced-broker-start.js';
+export { VolatileStorage } from '../start/volatile-storage.js';

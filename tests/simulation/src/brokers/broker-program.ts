@@ -49,10 +49,7 @@ export interface BrokerLife {
 
 interface BrokerOverrides {
   readonly options: Pick<BrokerOptions, 'engine' | 'auth'>;
-  readonly deps: Pick<
-    StartBrokerDeps,
-    'hooks' | 'memoryPressure' | 'callerTracksClockSteps' | 'storages' | 'timestampSource'
-  >;
+  readonly deps: Pick<StartBrokerDeps, 'hooks' | 'memoryPressure' | 'callerTracksClockSteps' | 'timestampSource'>;
   onStarted(broker: RunningBroker): void;
 }
 

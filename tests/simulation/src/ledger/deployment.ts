@@ -4,10 +4,12 @@
 import type { RunningJournal } from '@robustmq/journal-engine';
 import { persistClockSteps } from '@robustmq/meta-raft/client';
 import type { Discard, RunningBroker } from '@robustmq/mqtt-broker';
+import { readRestoreRecord } from '@robustmq/roles';
+import { VolatileStorage } from '@robustmq/roles/testing';
 import { at } from '@robustmq/stdx/at';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import type { Prng } from '@robustmq/stdx/prng';
-import { MemoryShardStorage, type ShardStorage } from '@robustmq/storage-adapter';
+import { MemoryShardStorage, RoutedShardStorage, type ShardStorage } from '@robustmq/storage-adapter';
 import { BrokerNemesis } from '../brokers/broker-nemesis.js';
 import { aborted, type BrokerLife } from '../brokers/broker-program.js';
 import { PROGRAMS } from '../brokers/broker-simulation.js';
@@ -130,6 +132,7 @@ export class Deployment {
     const { world, pause } = this.#run;
     this.stopFaults();
     this.#isOn = false;
+    for (const process of this.processes) if (this.#isStandby(process)) process.node.end('power', DAY_MS);
     for (const nodes of [this.machines.brokers, this.machines.others]) {
       const isBusy = () =>
         [...this.processes].some(({ node, broker, journal }) => nodes.includes(node) && (broker ?? journal));
@@ -279,9 +282,18 @@ export class Deployment {
     return this.#run.serving !== 'embedded' || this.#run.features.has('journal');
   }
 
-  #runBroker(process: Process, life: BrokerLife): Promise<void> {
+  async #runBroker(process: Process, life: BrokerLife): Promise<void> {
     const { world, features, serving, say, count } = this.#run;
-    const storage = this.#storageOf(process);
+    const main = this.#storageOf(process);
+    const hasMemoryStream = features.has('memory stream') && this.settings.memoryStreamStore === 'memory';
+    const memory =
+      hasMemoryStream &&
+      new VolatileStorage({
+        ...life,
+        clock: process.clock,
+        restoredOffset: (await readRestoreRecord(life.meta)).firstOffset,
+      });
+    const storage = memory ? new RoutedShardStorage({ fallback: main, memory }) : main;
     const { clock, name } = process;
     const { options } = this.settings;
     const onDiscard = (discard: Discard) => {
@@ -291,7 +303,7 @@ export class Deployment {
       );
       this.#ledger.onDiscard({ discard, process: name, atMs: world.nowMs });
     };
-    return PROGRAMS[serving]({
+    await PROGRAMS[serving]({
       ...life,
       clock,
       storage: features.has('compaction') ? withLowSpace(storage, () => count('reclaimed')) : storage,
@@ -312,6 +324,7 @@ export class Deployment {
         },
       },
     });
+    if (memory) await memory.close();
   }
 
   #storageOf({ journal, node, clock }: Process): ShardStorage {
@@ -321,13 +334,17 @@ export class Deployment {
     return storage.connect(node.host, shared ?? new MemoryShardStorage({ clock, shards: storage.shards }));
   }
 
+  #isStandby({ broker, journal }: Process): boolean {
+    return this.#run.serving === 'one at a time' && !broker && !journal && this.serving.length > 0 && !this.isImpaired;
+  }
+
   #onEnded(node: SimNode, how: 'process' | 'power'): void {
     this.#journalOf(node)?.onProcessEnded(how);
     const process = [...this.processes].find((one) => one.node === node);
     if (process === undefined) return;
     process.hasEnded = true;
     this.processes.delete(process);
-    if (!process.hasShutDown)
+    if (!process.hasShutDown && !this.#isStandby(process))
       this.#ledger.onKill({ process: process.name, fromMs: this.recordedUntilMs, toMs: this.#run.world.nowMs });
   }
 }

@@ -19,6 +19,7 @@ const FEATURES = {
   'size limit': 0.12,
   // Queues, in addition to persistent sessions
   streams: 0.6,
+  'memory stream': 0.4,
   replays: 0.6,
   groups: 0.6,
   'declared queues': 0.7,
@@ -68,8 +69,13 @@ export interface Run {
 export const DAY_MS = 86_400_000;
 
 /** A new feature does not change which others a seed has. */
-export const drawFeatures = (prng: Prng): ReadonlySet<Feature> =>
-  new Set((Object.keys(FEATURES) as Feature[]).filter((name) => prng.fork(name).chance(FEATURES[name])));
+export function drawFeatures(prng: Prng, serving: Serving): ReadonlySet<Feature> {
+  const features = new Set(
+    (Object.keys(FEATURES) as Feature[]).filter((name) => prng.fork(name).chance(FEATURES[name])),
+  );
+  if (serving !== 'alone') features.delete('memory stream'); // only a single server offers it
+  return features;
+}
 
 /** Something that a client or the operator does, if the seed has all its features. */
 export interface Action<Subject> {

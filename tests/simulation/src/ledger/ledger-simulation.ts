@@ -39,13 +39,15 @@ export async function simulateLedger({
 }: Omit<BrokerSimulationOptions, 'serving'>): Promise<LedgerReport> {
   const prng = createPrng(seed);
   const world = new SimWorld();
+  const serving = prng.fork('serving').pick(SERVINGS);
+  const features = drawFeatures(prng.fork('features'), serving);
   const calls: Record<string, number> = {};
   let violation: string | undefined;
   const run: Run = {
     world,
     network: new SimNetwork(world, prng.fork(`network${timing || ''}`)),
-    serving: prng.fork('serving').pick(SERVINGS),
-    features: drawFeatures(prng.fork('features')),
+    serving,
+    features,
     pause: (ms) => world.passed(ms, { source: 'script' }),
     say: (who, text) => story?.(`${(world.nowMs / 1000).toFixed(3).padStart(8)} ${who.padEnd(8)} ${text}`),
     count: (name, amount = 1) => {
@@ -56,7 +58,6 @@ export async function simulateLedger({
       violation ??= describe(what);
     },
   };
-  const { serving, features } = run;
   run.say('seed', `${serving}: ${[...features].join(', ')}`);
   const ledger = new Ledger({ hasPeers: serving === 'together' });
   const deployment = new Deployment(run, ledger, prng.fork('deployment'));

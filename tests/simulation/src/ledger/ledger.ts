@@ -11,6 +11,7 @@
 import type { Discard } from '@robustmq/mqtt-broker';
 import type { Deletion } from '@robustmq/mqtt-broker/internal';
 import type { Account, Entry, Period } from './account.js';
+import { MEMORY_ROOT } from './settings.js';
 
 /** A discard that a process reported through its hook, before it wrote the record. */
 interface Announcement {
@@ -116,7 +117,8 @@ export class Ledger {
   }
 
   /** Whether a kill may have come between the discard of a message and its count. */
-  #isExempt({ events, causes }: Account, { sentMs, ackedMs = sentMs, receivedMs = NEVER }: Entry): boolean {
+  #isExempt({ events, causes, root }: Account, { sentMs, ackedMs = sentMs, receivedMs = NEVER }: Entry): boolean {
+    if (root === MEMORY_ROOT && this.hasKillSince(sentMs)) return true;
     const endings = events.filter((event) => event.causes.length > 0 && sentMs <= event.toMs);
     // It was delivered before its subscription ended, and only the memory of the broker held it for a resend.
     const sentBefore = endings.find(

@@ -40,6 +40,11 @@ export class Operator {
     { name: 'memory pressure', needs: ['memory pressure'], run: applyMemoryPressure },
     { name: 'raise shards', needs: ['more shards'], run: raiseShards },
     { name: 'change streams', needs: ['stream reloads'], run: changeStreams },
+    {
+      name: 'move stream to disk',
+      needs: ['memory stream', 'stream reloads'],
+      run: ({ deployment }) => this.#whileOff(() => (deployment.settings.memoryStreamStore = 'strict')),
+    },
     { name: 'lower keep', needs: ['streams', 'lower retention'], run: () => this.#lowerKeep() },
     { name: 'restore', needs: ['backups', 'journal'], run: () => this.#backUpAndRestore() },
     {

@@ -5,7 +5,7 @@ import { DEAD_LETTER_ACTIONS } from './dead-letter-actions.js';
 import { EmbeddedWorkers, WORKER_QUEUE } from './embedded-workers.js';
 import type { Action, Feature } from './features.js';
 import type { QueueClients, Visit } from './queue-clients.js';
-import { DELIVERY_LIMIT, STREAM_ROOT } from './settings.js';
+import { DELIVERY_LIMIT, MEMORY_ROOT, STREAM_ROOT } from './settings.js';
 
 type QueueAction = Action<QueueClients>;
 
@@ -49,7 +49,7 @@ const OF_SESSIONS: readonly QueueAction[] = [
   ...TRAFFIC,
   endingVisit('clean start', ['cleanStart'], { resumes: false }),
   endingVisit('takeover', ['takeover'], { username: 'other' }),
-  endingVisit('session expiry', ['sessionExpired'], { expirySeconds: 1 }),
+  endingVisit('session expiry', ['sessionExpired', 'sessionEnded'], { expirySeconds: 1 }),
   endingVisit('login rules', DENIED, { username: 'owner narrow', accepts: ALL }),
   { name: 'token expiry', needs: ['client discards'], run: (queue) => queue.visit({ username: 'owner short' }) },
   {
@@ -70,7 +70,11 @@ const OF_SESSIONS: readonly QueueAction[] = [
     needs: ['commands'],
     run: (queue) => queue.visit({ accepts: 1, during: () => disconnect(queue, 'connection') }),
   },
-  { name: 'forget', needs: ['commands'], run: (queue) => queue.end(['operator'], () => disconnect(queue, 'session')) },
+  {
+    name: 'forget',
+    needs: ['commands'],
+    run: (queue) => queue.end(['operator', 'sessionEnded'], () => disconnect(queue, 'session')),
+  },
   { name: 'deny', needs: ['rule reloads'], run: (queue) => queue.end(DENIED, () => denyTemporarily(queue)) },
 ];
 
@@ -101,6 +105,14 @@ const OF_QUEUES: readonly QueueAction[] = [
 
 export const QUEUE_KINDS: readonly QueueKind[] = [
   { name: 'session', needs: [], establish: subscribe, actions: [...OF_SESSIONS, REWIND] },
+  {
+    name: 'memory session',
+    needs: ['memory stream'],
+    root: MEMORY_ROOT,
+    prepare: ({ account }) => account.causes.add('retention'),
+    establish: subscribe,
+    actions: TRAFFIC,
+  },
   {
     name: 'replay',
     needs: ['streams', 'replays'],

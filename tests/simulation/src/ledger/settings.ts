@@ -6,6 +6,8 @@ import { DAY_MS, type Run } from './features.js';
 
 /** The topics below this level may be in a stream. */
 export const STREAM_ROOT = 's';
+/** The topics of a stream that begins in memory. */
+export const MEMORY_ROOT = 'm';
 export const SESSION_EXPIRY_MS_MAX = 7 * DAY_MS;
 export const SIZE_LIMIT_BYTES = 128 * 1024;
 export const LONG_KEEP_MS = 1000 * DAY_MS;
@@ -17,6 +19,7 @@ export class Settings {
   readonly deniedFilters = new Set<string>();
   stream: { readonly name: string; readonly keepMs: number } | undefined;
   deadLetterStream: string | undefined;
+  memoryStreamStore: 'memory' | 'strict' = 'memory';
   shards = 1;
   readonly #features: Run['features'];
 
@@ -55,6 +58,7 @@ export class Settings {
     const { stream, deadLetterStream } = this;
     return [
       ...(stream ? [`${stream.name} keep=${stream.keepMs / 1000}s ${STREAM_ROOT}/#`] : []),
+      ...(this.#features.has('memory stream') ? [`volatile store=${this.memoryStreamStore} ${MEMORY_ROOT}/#`] : []),
       ...(deadLetterStream ? [`${deadLetterStream} keep=90d $refused/#`] : []),
     ];
   }
