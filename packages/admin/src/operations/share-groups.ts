@@ -44,7 +44,16 @@ export async function findGroups(query: Input<'share group status'>, cluster: Pe
     groups.set(part.subscription, known ? combine(known, part) : part);
   }
   for (const { members } of groups.values()) members.sort((one, other) => (one.clientId < other.clientId ? -1 : 1));
-  return { groups: [...groups.values()], node: first.node, missing: withoutStandbys(missing) };
+  const silent = withoutStandbys(missing);
+  const found = Array.from(groups.values(), (group) => (silent.length > 0 ? markedIfUnreported(group) : group));
+  return { groups: found, node: first.node, missing: silent };
+}
+
+/** Every broker but the coordinator reports an empty backlog, so that of a silent coordinator would pass for empty. */
+function markedIfUnreported(group: ShareGroup): ShareGroup {
+  if (group.jobs !== undefined || group.backlogMessages > 0) return group;
+  const warning = `The backlog of ${group.subscription} may be on a node that did not respond.`;
+  return { ...group, backlogIsEstimated: true, warnings: [...(group.warnings ?? []), warning] };
 }
 
 /** Returns the node that dispatches the queues. There is none during a failover, or while a node runs release 0.5. */

@@ -23,14 +23,21 @@ type Includes = StoredBacklog['includes'];
 /** A trie for fewer filters would cost too much memory when a fleet's sessions end together. */
 const SCANNED_FILTERS_MAX = 8;
 
-const keyOf = ({ shard, offset }: StoredAt): string => `${shard}:${offset}`;
+/** Builds its sets on first use, because a queue can have 250,000 waiting retries, and most snapshots are never read. */
+function isAmong(positions: readonly StoredAt[]): (at: StoredAt) => boolean {
+  const byShard: Set<number>[] = [];
+  return ({ shard, offset }) => {
+    byShard[shard] ??= new Set(positions.filter((one) => one.shard === shard).map((one) => one.offset));
+    return byShard[shard].has(offset);
+  };
+}
 
 const inRanges = (byShard: RangesByShard, includes: Includes): StoredBacklog[] =>
   Array.from(byShard, ([shard, ranges]) => ({ shard, ranges: [...ranges.values()], includes }));
 
 function atPositions(positions: readonly StoredAt[]): StoredBacklog[] {
-  const keys = new Set(positions.map(keyOf));
-  return inRanges(groupByShard(positions.map((at) => ({ ...at, to: at.offset + 1 }))), (_, at) => keys.has(keyOf(at)));
+  const isListed = isAmong(positions);
+  return inRanges(groupByShard(positions.map((at) => ({ ...at, to: at.offset + 1 }))), (_, at) => isListed(at));
 }
 
 export const narrowed = (parts: readonly StoredBacklog[], also: Includes): StoredBacklog[] =>
@@ -59,8 +66,8 @@ export function groupBacklog(backlog: ShareBacklog): BacklogSnapshot {
 
 /** The messages that a group has yet to read from the log. */
 export function unreadGroupBacklog(backlog: ShareBacklog, { unread, assigned } = backlog.contents()): StoredBacklog[] {
-  const assignedKeys = new Set(assigned.map(keyOf));
-  return inRanges(unread, (message, at) => backlog.isQueued(message, at) && !assignedKeys.has(keyOf(at)));
+  const isAssigned = isAmong(assigned);
+  return inRanges(unread, (message, at) => backlog.isQueued(message, at) && !isAssigned(at));
 }
 
 /** What a queue loses when it is deleted, or when it changes to `keptFilter`. */
@@ -110,9 +117,9 @@ export function unreadBacklog(session: Session, deps: BacklogSnapshotDeps, selec
     ...inflight.filter(({ returnsToGroup }) => !returnsToGroup),
     ...(session.durable?.qos2Snapshot() ?? []),
   ];
-  const sentKeys = new Set(sent.flatMap(({ at }) => (at ? keyOf(at) : [])));
+  const isSent = isAmong(sent.flatMap(({ at }) => at ?? []));
   const isQueued = selected ?? queuedWithout([], session, deps);
-  return inRanges(unread, (message, at) => !sentKeys.has(keyOf(at)) && isQueued(message, at));
+  return inRanges(unread, (message, at) => !isSent(at) && isQueued(message, at));
 }
 
 /**
