@@ -249,10 +249,12 @@ it('retries a failure after a declaration has removed the retries', async () => 
   expect(attempts).toEqual([1, 2, 3]);
 });
 
-it('does not retry a permanent failure', async () => {
+it.each([{ deliveriesMax: 5 }, {}])('does not retry a permanent failure in a queue with %j', async (options) => {
   await work(() => Promise.reject(new PermanentJobError('no such customer')));
+  await test.broker.admin.shareGroups.declare({ group: 'billing', filter: 'orders/#', ...options });
   await publish('a');
-  expect(await deadLetters()).toMatchObject([{ attempts: '1', reason: expect.stringMatching(/no such customer$/) }]);
+  const { items } = await test.broker.queues.deadLetters('billing');
+  expect(items).toMatchObject([{ attempts: 1, reason: expect.stringMatching(/no such customer$/) }]);
 });
 
 it('resets an option that is null', async () => {

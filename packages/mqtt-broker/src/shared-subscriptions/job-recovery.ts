@@ -77,6 +77,7 @@ export class JobRecovery {
     jobStore.retry();
     if (clock.now() - this.#sweptMs < SWEEP_INTERVAL_MS || !groups.hasAllCursors) return;
     this.#sweptMs = clock.now();
+    this.#deps.shares.onAnyCapacity(); // a queue may have paused for the waiting retries of others
     this.#inherited.clear(); // their queues were deleted
     for (const [queue, records] of jobStore.queues) {
       const isObsolete = this.#obsoleteIn(queue);
