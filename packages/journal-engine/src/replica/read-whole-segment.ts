@@ -44,7 +44,7 @@ async function* placedBatches(
 ): AsyncGenerator<PlacedBatch> {
   let position = 0;
   if (segment.isLocal) {
-    for await (const step of scanDurable(files, segment, { from: 0 })) {
+    for await (const step of scanDurable(files, segment, { from: 0, chunkBytes: READ_BYTES })) {
       if (step.kind === 'damage') break;
       yield step;
       position = step.position + step.batch.length;

@@ -37,6 +37,8 @@ interface SpaceReclaimerDeps extends WholeSegmentDeps {
 type Surveyed = SurveyedSegment & { readonly segment: Segment };
 
 const LIVE_RATIO_MAX = { routine: 1 / 2, urgent: 7 / 8 } as const;
+/** A smaller part of the shard is not rolled, because frequent requests would leave thousands of files. */
+const ACTIVE_RATIO_MIN = 1 / 64;
 /** The wait for a rolled segment to be closed in the metadata. A later request gets a segment that takes longer. */
 const CLOSE_WAIT = { attempts: 100, pauseMs: 20 } as const;
 
@@ -57,13 +59,15 @@ export class SpaceReclaimer {
     };
   }
 
-  /** A segment that cannot be read or merged is kept, and its error is thrown after the others are done. */
+  /** A segment that cannot be closed, read or merged is kept, and its error is thrown after the others are done. */
   reclaim(handle: ShardHandle, request: ReclaimRequest): Promise<void> {
     const { log } = handle;
     return this.#deps.compactor.exclusively(log, async () => {
       const errors: unknown[] = [];
-      await this.#closeActive(log, request);
-      await this.#mergeSparse(handle, request, (error) => void errors.push(error));
+      const onError = (error: unknown) => void errors.push(error);
+      await this.#closeActive(log, request).catch(onError);
+      await this.#deps.disks.flush();
+      await this.#mergeSparse(handle, request, onError);
       if (errors.length > 0) throw errors[0];
       const { examinedTo } = request;
       const { retentionBytes = Number.POSITIVE_INFINITY } = log.config;
@@ -73,17 +77,17 @@ export class SpaceReclaimer {
   }
 
   async #closeActive(log: ShardLog, request: ReclaimRequest): Promise<void> {
-    const { roller, clock, disks, compactor } = this.#deps;
+    const { roller, clock, compactor } = this.#deps;
     const { active } = log;
+    if (active.bytes < sizeOf(log.segments) * ACTIVE_RATIO_MIN) return;
     const offsets = active.endOffset - active.baseOffset;
     const unneeded = countUnneeded(log, request, active);
-    if (unneeded > (request.urgency === 'urgent' ? 0 : offsets * LIVE_RATIO_MAX.routine)) {
-      await roller.prepare(log);
-      if (log.active === active) log.roll();
-      const isClosing = () => log.active !== active && active.state !== 'closed' && !compactor.isStopped;
-      for (let left = CLOSE_WAIT.attempts; left > 0 && isClosing(); left--) await pause(clock, CLOSE_WAIT.pauseMs);
-    }
-    await disks.flush();
+    if (unneeded <= (request.urgency === 'urgent' ? 0 : offsets * LIVE_RATIO_MAX.routine)) return;
+    await roller.prepare(log);
+    if (log.active === active) log.roll();
+    const isClosing = () => active.state !== 'closed' && !compactor.isStopped;
+    for (let left = CLOSE_WAIT.attempts; left > 0 && isClosing(); left--) await pause(clock, CLOSE_WAIT.pauseMs);
+    if (active.state !== 'closed') throw new StorageError('UNAVAILABLE', `${active.fileName} cannot be closed yet`);
   }
 
   async #mergeSparse(handle: ShardHandle, request: ReclaimRequest, onError: (error: unknown) => void): Promise<void> {
@@ -110,6 +114,8 @@ export class SpaceReclaimer {
       if (isTrimmed || compactor.isStopped || run.liveBytes > this.#freeBytes(log) / 2) continue;
       const skipped = segments.filter((one) => countUnneeded(log, request, one) === one.endOffset - one.baseOffset);
       await compactor.merge(handle, { segments, expiredBeforeMs: 0, isUnneeded, skipped }).catch(onError);
+      if (segments.every((segment) => log.segments.includes(segment)))
+        onError(new StorageError('UNAVAILABLE', `the replicas of shard ${log.id} changed during a merge`));
     }
   }
 

@@ -11,7 +11,7 @@ export interface ShardSample {
 }
 
 export interface DueRound {
-  /** `urgent`: half of the headroom is used. `critical`: little of it is left. */
+  /** `urgent`: a quarter of the headroom is used, and the rest must outlast the round. `critical`: little of it is left. */
   readonly priority: 'routine' | 'urgent' | 'critical';
   readonly horizon: number;
   /** The shard's cumulative growth at the horizon. */
@@ -23,7 +23,7 @@ const GROWTH_BYTES_MIN = 16 * MiB;
 const DAILY = { bytesMin: MiB, intervalMs: 86_400_000 } as const;
 /** How often a shard that does not grow is sampled. */
 const IDLE_SAMPLE_MS = { ample: 60_000, full: 10_000 } as const;
-/** A full shard that does not grow spends at most 1% of the time in rounds. */
+/** A full shard that hardly grows spends at most 1% of the time in rounds. */
 const IDLE_PAUSE_FACTOR = 100;
 /** The pause after a round that freed little, because the shard holds a real backlog. */
 const FUTILE_PAUSE = { factor: 4, msMax: 30_000 } as const;
@@ -36,7 +36,7 @@ export class CompactionSchedule {
   #appendedBytes = 0;
   /** The horizon of the next routine round, which leaves recent messages time to be delivered and trimmed. */
   #mark: (ShardSample & { readonly appendedBytes: number }) | undefined;
-  #round = { horizon: 0, appendedBytes: 0, endedMs: Number.NEGATIVE_INFINITY, tookMs: 0, pauseMs: 0 };
+  #round = { appendedBytes: 0, endedMs: Number.NEGATIVE_INFINITY, tookMs: 0, pauseMs: 0 };
 
   constructor(intervalMs: number) {
     this.#intervalMs = intervalMs;
@@ -70,12 +70,12 @@ export class CompactionSchedule {
   }
 
   /** `after` is a sample at the end of the round, which began with the previous sample. */
-  completed({ horizon, appendedBytes }: DueRound, after: ShardSample, unneededBytes: number): void {
+  completed({ appendedBytes }: DueRound, after: ShardSample, unneededBytes: number): void {
     const before = this.#last ?? after;
     const tookMs = after.nowMs - before.nowMs;
     const isFutile = Math.max(unneededBytes, before.bytes - after.bytes) < before.bytes / 16;
     const pauseMs = isFutile ? Math.min(FUTILE_PAUSE.msMax, FUTILE_PAUSE.factor * tookMs) : 0;
-    this.#round = { horizon, appendedBytes, endedMs: after.nowMs, tookMs, pauseMs };
+    this.#round = { appendedBytes, endedMs: after.nowMs, tookMs, pauseMs };
     // The deletions hide the growth during the round.
     if (after.end > before.end) this.#appendedBytes += Math.max(0, after.bytes - before.bytes + unneededBytes);
     if (this.#mark) this.#mark = { ...this.#mark, bytes: Math.min(this.#mark.bytes, after.bytes) };
@@ -83,9 +83,10 @@ export class CompactionSchedule {
   }
 
   #isUrgent(sample: ShardSample): boolean {
-    const { horizon, appendedBytes, endedMs, tookMs } = this.#round;
+    const { appendedBytes, endedMs, tookMs } = this.#round;
     if (sample.bytes === 0) return false;
-    if (!isFull(sample)) return Math.min(sample.bytes, this.#appendedBytes - appendedBytes) >= sample.headroomBytes;
-    return sample.end > horizon || sample.nowMs - endedMs >= Math.max(IDLE_SAMPLE_MS.full, IDLE_PAUSE_FACTOR * tookMs);
+    const grownBytes = Math.min(sample.bytes, this.#appendedBytes - appendedBytes);
+    if (grownBytes >= Math.max(sample.headroomBytes / 3, sample.bytes / 64)) return true;
+    return isFull(sample) && sample.nowMs - endedMs >= Math.max(IDLE_SAMPLE_MS.full, IDLE_PAUSE_FACTOR * tookMs);
   }
 }

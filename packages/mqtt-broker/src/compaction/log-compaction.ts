@@ -161,7 +161,7 @@ export class LogCompaction {
       unneededBytes += bytes;
     }
     const after = await this.#sample(shard, id);
-    if (after) this.#schedules.get(shard)?.completed({ ...due, horizon: live.horizon }, after, unneededBytes);
+    if (after) this.#schedules.get(shard)?.completed(due, after, unneededBytes);
     logger.debug({ shard: id, priority, unneededBytes, bytes: after?.bytes }, 'compacted a message shard');
   }
 

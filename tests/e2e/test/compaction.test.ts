@@ -1,0 +1,119 @@
+// Compaction beside a node of 0.5.0, which must also serve the compacted log after a downgrade, and on a small disk.
+
+import { readdirSync, statSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, expect, it } from '@jest/globals';
+import { MiB } from '@robustmq/stdx/byte-size';
+import { systemClock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import { cleanUp, cleanups, connect, DASHBOARD, resume } from '../src/clients.js';
+import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { runCommand } from '../src/server-process.js';
+import { ServingTogether } from '../src/serving-together.js';
+import { canMount, mountSmall, unmount } from '../src/small-disk.js';
+
+const NODES = [1, 2, 3];
+const IMAGE = Buffer.alloc(MiB / 4);
+const launcher = launcherOf('fd261c07');
+
+afterEach(cleanUp);
+
+async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
+  while (!(await holds())) await pause(systemClock, 200);
+}
+
+function segmentBytes(journal: string): number {
+  const directory = join(journal, 'segments');
+  const sizeOf = (name: string) => statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0;
+  return readdirSync(directory).reduce((sum, name) => sum + sizeOf(name), 0);
+}
+
+async function leaveSession(url: string, clientId: string, filter: string): Promise<void> {
+  const client = await connect(url, { ...DASHBOARD, clientId });
+  await client.subscribeAsync(filter, { qos: 1 });
+  await client.endAsync();
+}
+
+/** Queues `count` commands for an offline valve, each followed by 1 MiB that is delivered at once. */
+async function publishTraffic(url: string, count: number, isReady = () => true): Promise<string[]> {
+  await leaveSession(url, 'valve', 'valve');
+  const recorder = await connect(url, { ...DASHBOARD, clientId: 'recorder' });
+  await recorder.subscribeAsync('camera', { qos: 1 });
+  const commands = Array.from({ length: count }, (_, i) => String(i));
+  for (const command of commands) {
+    await recorder.publishAsync('valve', command, { qos: 1 });
+    for (let i = 0; i < 4; i++) await recorder.publishAsync('camera', IMAGE, { qos: 1 });
+    await until(isReady);
+  }
+  await recorder.endAsync();
+  return commands;
+}
+
+async function expectCommands(url: string, commands: readonly string[]): Promise<void> {
+  const valve = await resume(url, { ...DASHBOARD, clientId: 'valve' });
+  await valve.until((payloads) => payloads.includes(commands.at(-1) ?? ''));
+  expect(valve.payloads).toEqual(commands);
+}
+
+(launcher ? it : it.skip)(
+  'starts when the last node is upgraded, and 0.5.0 delivers from the compacted log',
+  async () => {
+    await using cluster = await ServingTogether.prepare(NODES);
+    const settings = { 'mqtt.cluster.drain_delay_seconds': '0' };
+    const runOld = (node: number) => cluster.run(node, settings, { launcher: launcher ?? '' });
+    const runNew = (node: number) => cluster.run(node, { ...settings, 'journal.compaction_interval': '1s' });
+    const sizes = () => NODES.map((node) => segmentBytes(join(cluster.pathOf(node), 'journal')));
+    await Promise.all([runNew(1), runNew(2), runOld(3)]);
+    await untilReplicated(cluster.http.values());
+    const commands = await publishTraffic(cluster.urlOf(3), 6);
+    await until(() => Math.min(...sizes()) > 6 * MiB);
+
+    await cluster.end(3, 'SIGTERM');
+    await runNew(3);
+    await untilUpdated(cluster.http.get(3) ?? '', cluster.http.values());
+    await until(() => Math.max(...sizes()) < 2 * MiB);
+
+    await Promise.all(NODES.map((node) => cluster.end(node, 'SIGKILL')));
+    await Promise.all(NODES.map(runOld));
+    await expectCommands(cluster.urlOf(2), commands);
+    expect((await runCommand(['losses', 'list', '--data-path', cluster.pathOf(1)])).stdout).not.toContain('valve');
+  },
+  240_000,
+);
+
+(canMount() ? it : it.skip)(
+  'delivered messages do not fill a small disk, and the queue that does is named',
+  async () => {
+    const disk = await mkdtemp(join(tmpdir(), 'robustmq-small-'));
+    cleanups.push(() => rm(disk, { recursive: true, force: true }));
+    mountSmall(disk, 512);
+    cleanups.push(async () => unmount(disk));
+    await using server = await ServingTogether.start([1], {
+      'journal.data_dirs': disk,
+      'journal.disk_reserve_bytes': String(128 * MiB),
+    });
+    const url = server.urlOf(1);
+    const run = (...args: string[]) => runCommand([...args, '--data-path', server.pathOf(1)]);
+    const health = async () => (await fetch(`http://${server.http.get(1)}/health/ready`)).text();
+    // The publisher waits for a round that is slow. Only the lack of space can start one within ten minutes.
+    const commands = await publishTraffic(url, 256, () => segmentBytes(disk) < 140 * MiB);
+
+    await leaveSession(url, 'old archive', 'video');
+    const publisher = await connect(url, { protocolVersion: 5, reconnectPeriod: 0 });
+    const publish = () =>
+      publisher.publishAsync('video', IMAGE, { qos: 1 }).then(
+        () => true,
+        () => false,
+      );
+    while (await publish()) await pause(systemClock, 5);
+    await until(async () => (await health()).includes("clients delete 'old archive'"));
+    await until(async () => JSON.parse((await run('status')).stdout).backlogs.items[0]?.name === 'old archive');
+
+    expect(await run('clients', 'delete', 'old archive')).toMatchObject({ code: 0 });
+    await until(async () => !(await health()).includes('rejects appends'));
+    await expectCommands(url, commands);
+  },
+  240_000,
+);
