@@ -25,15 +25,19 @@ export function simulateListenerProcess(
   const [near, far] = streams(later, pieceBytes);
   const receiver: IpcChannelOptions['receiver'] = {
     onBytes: (_, bytes) => linked.onBytes(bytes),
-    onValue: (kind, _, value) => linked.onValue(kind, value),
+    onValue: (kind, _, value) => open?.onValue(kind, value),
     onBody: (kind, _, body) => {
       if (kind === FrameKind.ended) linked.onEnd(String(body) || undefined);
-      else linked.onClose(String(body));
+      else {
+        open = undefined;
+        linked.onClose(String(body));
+      }
     },
   };
   const onClose = () => {};
   const server = new IpcChannel(near, { later, onClose, receiver });
   const linked = new IpcTransport({ link: server, inFlight: 0 }, NUMBER, client);
+  let open: IpcTransport | undefined = linked; // like the server, ignore reports about a closed client
   const process = new IpcChannel(far, {
     later,
     onClose,
