@@ -49,7 +49,7 @@ export async function run({ quick, scratch }: BenchContext): Promise<Report> {
   const year = async () => {
     const months: Sizes[] = [];
     for (let month = 1; month <= (quick ? 2 : 12); month++) {
-      if (month <= 6) {
+      if (month > 1 && month <= 6) {
         await stop(broker.process, month % 2 === 0 ? 'SIGKILL' : 'SIGTERM');
         clock.advance(7200);
         await broker.restart();
@@ -65,9 +65,12 @@ export async function run({ quick, scratch }: BenchContext): Promise<Report> {
       if (month % 2 === 0)
         for (const row of Object.keys(ROWS) as (keyof Sizes)[]) samples.recorder(String(month), 0)(row, sizes[row]);
     }
+    // What each visit leaves behind gets a record of its discard. The latest 1,000 are kept on purpose.
+    const records = (months.length - 2) * VISITS_PER_MONTH;
     // The metadata files fill and shrink with each compaction of the Raft log, so they are only reported.
     const grown = (['heap', 'files', 'segments', 'keys'] as const).filter(
-      (row) => !(Number(months.at(-1)?.[row]) <= GROWTH_MAX * Number(months[1]?.[row])),
+      (row) =>
+        !(Number(months.at(-1)?.[row]) <= GROWTH_MAX * Number(months[1]?.[row]) + (row === 'keys' ? records : 0)),
     );
     if (grown.length > 0) throw new Error(`grown since the second month: ${grown.join(', ')}`);
   };

@@ -13,6 +13,8 @@ import type { BatchTail, StoredBatch } from './pending-batch-types.js';
  * when each batch holds one small message.
  */
 const BATCH_OVERHEAD_BYTES = 256;
+/** Under light load, a small batch can pin a whole pool buffer and a deleted segment, which its cost does not include. */
+const AGE_MS_MAX = 3_600_000;
 
 const costOf = ({ buffer }: StoredBatch): number => buffer.length + BATCH_OVERHEAD_BYTES;
 
@@ -95,9 +97,10 @@ export class TailCache {
     if (this.#bytes > this.#bytesMax) this.evict();
   }
 
-  /** Evicts the oldest written batches until the cache is within its limit. */
+  /** Evicts the oldest written batches until the cache is within its limits. */
   evict(): void {
-    while (this.#bytes > this.#bytesMax) {
+    const oldBeforeMs = (this.#fifo.at(-1)?.timestampMs ?? 0) - AGE_MS_MAX;
+    while (this.#bytes > this.#bytesMax || (this.#fifo[this.#head]?.timestampMs ?? oldBeforeMs) < oldBeforeMs) {
       const oldest = this.#fifo[this.#head];
       if (!oldest?.written) break; // not yet in its segment file
       oldest.tail.shift(oldest);

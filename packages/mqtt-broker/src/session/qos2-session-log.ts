@@ -70,6 +70,8 @@ const STATES_MAX = 65_535;
  * loop for as long as a snapshot does.
  */
 const OVERSIZE_BACKOFF_MS = 60_000;
+/** Only a snapshot trims the log, and in the journal even a quiet log gains a segment every hour. */
+const SNAPSHOT_INTERVAL_MS = 86_400_000;
 
 /**
  * Allows writes when storage is full. QoS 2 subscribers cannot receive messages without this log, and delivering
@@ -86,6 +88,7 @@ export class Qos2SessionLog {
   readonly #failures: RateLimitedLog;
   /** The offset of the latest snapshot, and the sum of the message shard ends that it records. */
   #snapshotAt: number;
+  #snapshotBeganMs: number;
   #snapshotEnds: number;
   /** The value of `messageBytes()` at which the next snapshot is due. */
   #dueAtBytes: number;
@@ -104,6 +107,7 @@ export class Qos2SessionLog {
     this.#id = from.id;
     this.#failures = new RateLimitedLog(deps.clock, deps.logger, { level: 'error' });
     this.#snapshotAt = from.snapshotAt;
+    this.#snapshotBeganMs = deps.clock.now();
     this.#snapshotEnds = from.messageEnds;
     this.#dueAtBytes = deps.messageBytes() + MESSAGE_BYTES.min - from.scannedBytes;
     const handler = {
@@ -157,7 +161,8 @@ export class Qos2SessionLog {
     const steps = this.#log.endOf(0) - this.#snapshotAt;
     const messages = sum(now.ends) - this.#snapshotEnds;
     const isLarge = messages > 0 && Number.isFinite(entriesMax) && this.#deps.messageBytes() >= this.#dueAtBytes;
-    if (steps < entriesMax && messages < entriesMax * MESSAGES_PER_ENTRY && !isLarge) return;
+    const isOld = steps > 1 && this.#deps.clock.now() - this.#snapshotBeganMs >= SNAPSHOT_INTERVAL_MS;
+    if (steps < entriesMax && messages < entriesMax * MESSAGES_PER_ENTRY && !isLarge && !isOld) return;
     if (this.#snapshot !== undefined) return;
     await this.#beginSnapshot(now, states()).catch((error: unknown) => {
       this.#deps.logger.warn({ error: errorMessage(error) }, 'a snapshot of the session log failed; retrying');
@@ -173,6 +178,7 @@ export class Qos2SessionLog {
   }
 
   #beginSnapshot(now: LogEnds, states: Iterable<SessionState>): Promise<unknown> {
+    this.#snapshotBeganMs = this.#deps.clock.now();
     this.#snapshot = this.snapshot(now, states).finally(() => {
       this.#snapshot = undefined;
     });

@@ -78,6 +78,7 @@ class GroupOffsets extends FilterOffsets {
   }
 
   lower(offsets: Map<number, number>): Iterable<void> {
+    if (this.#backlog.isEnded) return [];
     for (const [shard, offset] of offsets)
       offsets.set(shard, Math.min(offset, this.#backlog.offlineSince(shard) ?? offset));
     return [];
@@ -108,6 +109,8 @@ export class ShareBacklog implements CursorOwner {
   /** Increases when the progress of a shard changes. */
   changes = 0;
   readonly #node: Node;
+  /** Whether the dispatcher has removed the group, so that it needs no offsets. */
+  isEnded = false;
   readonly places: FilterOffsets = new GroupOffsets(this);
 
   constructor(group: SharedGroup<GroupMember>, deps: ShareBacklogDeps, node: Node) {

@@ -106,6 +106,7 @@ export class ShareDispatcher {
     const backlog = this.find(name);
     if (backlog === undefined) return undefined;
     this.#backlogs.delete(backlogKey(name));
+    backlog.isEnded = true;
     this.#working.delete(backlog.group);
     backlog.reader?.cancelRetry();
     backlog.waiting.clear();
