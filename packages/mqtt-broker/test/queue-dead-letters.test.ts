@@ -170,6 +170,31 @@ it('imports once what release 0.5 left in active and former streams [alone: peer
   ]);
 });
 
+it('leaves dead letters in the stream while the index is full, and shuts out no other queue', async () => {
+  await start({ engine: { queuedNodeBytesMax: 2 ** 20 } });
+  await done(queues().add('other', { filter: 'other', deliveriesMax: 1 }));
+  await fail(jobs(1000));
+  await fail(['jobs/late']);
+  await fail(['other'], '$share/other/other');
+  expect([(await done(queues().dismiss('q', 'all'))).count, await deadTopics('other')]).toEqual([1000, ['other']]);
+  await test.advance('2s');
+  expect(await deadTopics()).toEqual(['jobs/late']);
+});
+
+it('reports no count from a partly read shard [alone: a peer may count]', async () => {
+  await start();
+  await fail(jobs(2));
+  await test.restart();
+  const read = test.storage.read.bind(test.storage);
+  const counted: unknown[] = [];
+  jest.spyOn(test.storage, 'read').mockImplementation((shard, options) => {
+    if (shard.endsWith('/dead-letters')) counted.push(queues().deadLetterCounts()?.get('q'));
+    return read(shard, { ...options, maxRecords: 1 });
+  });
+  await done(queues().list());
+  expect([counted, queues().deadLetterCounts()?.get('q')]).toEqual([[undefined, undefined], 2]);
+});
+
 it('keeps a job until its dead letter is stored, and publishes a copy with its id', async () => {
   await start();
   await done(test.broker.publish({ topicName: 'jobs/0', payload: '', qos: 1 }));

@@ -28,16 +28,16 @@ interface DeadLetterImportDeps {
 /** Reads nothing unless a stream has new or pending dead letters. Errors: StorageError, MetaError. */
 export async function importDeadLetters(deps: DeadLetterImportDeps, signal: AbortSignal): Promise<void> {
   const { queues, index, target } = deps;
-  if (queues.all.length === 0 || target.isFull) return;
+  if (queues.all.length === 0) return;
   await index.update(signal);
-  const owners = queues.all.filter((queue) => index.has(shareName(queue)));
+  const owners = queues.all.filter((queue) => index.has(shareName(queue)) && target.hasCapacity(queue.group));
   if (owners.length === 0) return;
   for (const { queue, shard, ranges } of await index.pending([])) {
     const owner = owners.find((one) => shareName(one) === queue);
     let offset = 0;
     const end = ranges.at(-1)?.to ?? 0;
     for (const { from, to } of ranges)
-      while (owner !== undefined && offset < to && !signal.aborted && !target.isFull)
+      while (owner !== undefined && offset < to && !signal.aborted && target.hasCapacity(owner.group))
         offset = await importPage(owner, { shard, offset: Math.max(offset, from), to: end }, deps);
   }
 }

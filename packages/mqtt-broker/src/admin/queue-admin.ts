@@ -112,7 +112,9 @@ export class QueueAdmin {
 
   /** @internal Returns the last known numbers of dead letters by queue, if this broker is the group coordinator. */
   deadLetterCounts(): ReadonlyMap<string, number> | undefined {
-    return this.#letters.isCoordinator && this.#letters.isEnabled ? this.#letters.counts() : undefined;
+    const { isCoordinator, isEnabled, isLoaded } = this.#letters;
+    if (!isCoordinator || !isEnabled) return undefined;
+    return isLoaded ? this.#letters.counts() : new Map();
   }
 
   async #find(group: string | undefined): Promise<QueueStatus[]> {

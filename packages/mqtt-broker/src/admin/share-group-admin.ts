@@ -155,7 +155,7 @@ export class ShareGroupAdmin {
         DEAD_LETTERS_MS_MAX,
         Promise.allSettled([deadLetterCounter.update(), queueLetters.refresh()]),
       );
-    const kept = isCoordinator ? queueLetters.bySubscription() : new Map<string, number>();
+    const kept = queueLetters.isLoaded ? queueLetters.bySubscription() : new Map<string, number>();
     const names = [...(isCoordinator ? this.#namesWithInactive(kept) : this.#names())]
       .filter(([key, name]) => key > after && (group ?? name.group) === name.group)
       .filter(([, name]) => !onlyQueues || this.#deps.queues.get(name.group) !== undefined)
@@ -180,8 +180,10 @@ export class ShareGroupAdmin {
     if (target.kind !== 'shared') throw check.error('subscription', subscription, '$share/<group>/<filter>');
     const { sharePolicies, queueLetters, resender } = this.#deps;
     if (!sharePolicies.isQueue(target)) return await resender.request(target);
-    const inStream = queueLetters.isEnabled ? { deadLetters: 0, isComplete: true } : await resender.request(target);
     await queueLetters.refresh();
+    const inStream = queueLetters.importsAll(target.group)
+      ? { deadLetters: 0, isComplete: true }
+      : await resender.request(target);
     const pending = queueLetters.retries(target.group).total;
     const { count } = await queueLetters.retry(target.group, 'all');
     return { ...inStream, deadLetters: inStream.deadLetters + count + pending };
@@ -333,9 +335,16 @@ export class ShareGroupAdmin {
     const [{ running, retrying }, retries] = [counts, queueLetters.retries(group)];
     return {
       ...status,
-      jobs: { waiting: Math.max(0, backlog - running - retrying) + retries.stored, isExact, running, retrying },
+      jobs: {
+        waiting: Math.max(0, backlog - running - retrying) + retries.stored,
+        isExact: isExact && queueLetters.isLoaded,
+        running,
+        retrying,
+      },
       deadLetters,
-      areDeadLettersCounted: status.areDeadLettersCounted && queueLetters.isLoaded,
+      areDeadLettersCounted: queueLetters.isEnabled
+        ? queueLetters.isLoaded && status.deadLetters === 0
+        : status.areDeadLettersCounted,
       isResending: status.isResending || retries.total > 0,
     };
   }

@@ -36,7 +36,7 @@ export function createDeadLetterComponents(
   const jobIds = new JobIds(ids);
 
   // The dead letters of the declared queues.
-  const shard = new DeadLetterShard({ storage, clock, losses, tenant });
+  const shard = new DeadLetterShard({ storage, clock, losses, tenant, indexBytesMax: options.queuedNodeBytesMax / 4 });
   // Lists, retries, dismisses and expires them.
   const queueLetters: QueueDeadLetters = new QueueDeadLetters({
     clock,

@@ -30,6 +30,8 @@ interface DeadLetterShardDeps {
   readonly clock: Clock;
   readonly losses: Pick<DataLossReporter, 'messagesLost'>;
   readonly tenant: string;
+  /** The memory for the index. Further dead letters wait in their stream. */
+  readonly indexBytesMax: number;
 }
 
 export interface LetterEntry {
@@ -51,14 +53,18 @@ export interface QueueLetters {
   bytes: number;
 }
 
-/** Bounds the index. Further dead letters wait in their stream. */
-const LETTERS_MAX = 1_000_000;
+/** Each queue may have this many however full the index is, so that other queues cannot shut it out. */
+const RESERVED_LETTERS = 1000;
+/** The estimated memory of an entry, without its topic. */
+const ENTRY_BYTES = 320;
 const LOAD_PAGE = { maxRecords: 1024, maxBytes: MiB } as const;
 const READ_PAGE = { recordsMax: 256, maxBytes: 256 * KiB } as const;
 /** An index that is older may have missed a tombstone, which storage keeps for a day. */
 const INDEX_AGE_MS_MAX = 3_600_000;
 const TOMBSTONE = Buffer.alloc(0);
 const REQUESTED = Buffer.of(1);
+
+const memoryOf = (entry: LetterEntry | undefined): number => (entry ? ENTRY_BYTES + entry.topicName.length : 0);
 
 /** The asynchronous methods reject with StorageError. */
 export class DeadLetterShard {
@@ -71,7 +77,7 @@ export class DeadLetterShard {
   #indexedTo = 0;
   #indexedAtMs: number | undefined;
   #appendedTo = 0;
-  #size = 0;
+  #indexBytes = 0;
   /** Lets consecutive entries share one string. */
   #lastFilter = '';
   #isClosed = false;
@@ -86,8 +92,8 @@ export class DeadLetterShard {
     return this.#queues;
   }
 
-  get isFull(): boolean {
-    return this.#size >= LETTERS_MAX;
+  hasCapacity(queue: string): boolean {
+    return this.#indexBytes < this.#deps.indexBytesMax || (this.#queues.get(queue)?.all.size ?? 0) < RESERVED_LETTERS;
   }
 
   /** Whether the index lacks appends of this broker. */
@@ -168,9 +174,9 @@ export class DeadLetterShard {
     if (!described) return;
     const end = Math.max(described.end, this.#appendedTo);
     const isStale = clock.now() - (this.#indexedAtMs ?? clock.now()) > INDEX_AGE_MS_MAX;
-    if (isStale && this.#size > 0 && this.#indexedTo < end) {
+    if (isStale && this.#queues.size > 0 && this.#indexedTo < end) {
       this.#queues.clear();
-      [this.#size, this.#indexedTo] = [0, 0];
+      [this.#indexBytes, this.#indexedTo] = [0, 0];
     }
     this.#indexedAtMs = clock.now();
     this.#indexedTo = Math.max(this.#indexedTo, described.logStart);
@@ -194,7 +200,7 @@ export class DeadLetterShard {
     letters.requested.delete(id);
     if (entry !== undefined) letters.all.set(id, entry);
     letters.bytes += (entry?.bytes ?? 0) - (known?.bytes ?? 0);
-    this.#size += Number(entry !== undefined) - Number(known !== undefined);
+    this.#indexBytes += memoryOf(entry) - memoryOf(known);
     if (letters.all.size > 0) this.#queues.set(queue, letters);
     else this.#queues.delete(queue);
   }

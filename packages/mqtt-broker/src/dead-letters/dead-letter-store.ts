@@ -124,7 +124,8 @@ export class DeadLetterStore {
   async #addToQueue({ name, jobId: id }: FailedMessage, letter: DeadLetterMessage): Promise<boolean> {
     const { shard, sharePolicies, mayAdd, clock } = this.#deps;
     const isWhole = subscriptionOf(letter) !== '';
-    if (id === undefined || !isWhole || !sharePolicies.isQueue(name) || shard.isFull || !mayAdd()) return false;
+    if (id === undefined || !isWhole || !sharePolicies.isQueue(name) || !shard.hasCapacity(name.group) || !mayAdd())
+      return false;
     const stored = { ...letter, publisherId: '', publishedAtMs: Math.floor(clock.wallTime()), expiresAtMs: undefined };
     await shard.add(name.group, [{ id, letter: stored }]);
     return true;

@@ -58,7 +58,7 @@ export class QueueDeadLetters {
   #nextExpiryMs = 0;
   #requests = 0;
   #isPollQueued = false;
-  /** Whether this broker has read the shard since it became the coordinator. */
+  /** Whether the coordinator has read the shard. Until then, the index may have dead letters that were dismissed. */
   isLoaded = false;
 
   constructor(deps: QueueDeadLettersDeps) {
@@ -75,6 +75,11 @@ export class QueueDeadLetters {
 
   get isCoordinator(): boolean {
     return this.#deps.shares.isCoordinator === 'here';
+  }
+
+  /** Returns false if some of the queue's dead letters may have to stay in the stream. */
+  importsAll(queue: string): boolean {
+    return this.isEnabled && this.#deps.shard.hasCapacity(queue);
   }
 
   /** Brings the results of the synchronous methods up to date. */
@@ -163,7 +168,7 @@ export class QueueDeadLetters {
       await this.#import();
       await this.#retrier.fillWindows();
     };
-    this.#tasks.run(work).catch((error: unknown) => this.#onDelayed(error));
+    this.#tasks.run(work).catch((error: unknown) => this.#deps.shard.queues.size > 0 && this.#onDelayed(error));
   }
 
   /** Never rejects. A retried job whose dead letter cannot be removed now runs again. */
@@ -199,7 +204,7 @@ export class QueueDeadLetters {
   }
 
   #onDelayed(error: unknown): void {
-    if (this.#closed.signal.aborted || this.#deps.shard.queues.size === 0) return;
+    if (this.#closed.signal.aborted) return;
     this.#log.log({ error: errorMessage(error) }, 'the import, retry or expiry of dead letters is delayed');
   }
 
