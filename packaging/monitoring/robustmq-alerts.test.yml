@@ -254,7 +254,7 @@ tests:
           - exp_labels: { group: workers, severity: warning }
             exp_annotations:
               summary: "The share group workers lags by 12m 0s"
-              description: "Run robust-server groups list, and check the workers."
+              description: "Run robust-server queues list, and check the workers."
       - { alertname: RobustMQShareGroupLagging, eval_time: 16m }
       - { alertname: RobustMQShareGroupDeadLetters, eval_time: 4m }
       - alertname: RobustMQShareGroupDeadLetters

@@ -148,7 +148,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The share group {{ $labels.group }} lags by {{ $value | humanizeDuration }}"
-          description: "Run robust-server groups list, and check the workers."
+          description: "Run robust-server queues list, and check the workers."
       - alert: RobustMQShareGroupDeadLetters
         expr: sum by (group) (increase(mqtt_share_group_dead_letters_total{job="robustmq"}[15m])) > 0
         labels: { severity: warning }

@@ -105,7 +105,8 @@ async function findQueues(deployment: Deployment, clients: readonly ClientProgra
   expect(await deployment.command(['losses', 'list'])).toContain('10 messages of "$share/deleted/jobs/#"');
 }
 
-async function findFleet({ broker }: Deployment, clients: readonly ClientProgram[]): Promise<void> {
+async function findFleet(deployment: Deployment, clients: readonly ClientProgram[]): Promise<void> {
+  const { broker } = deployment;
   for (const client of clients.slice(0, 1)) {
     const backend = await client.listen(broker, BACKEND);
     const messages = await backend.inbox.count(DEVICES.length * WAITING.length + 1);
@@ -116,11 +117,16 @@ async function findFleet({ broker }: Deployment, clients: readonly ClientProgram
     const deadLetters = await client.listen(broker, { filters: ['$replay/earliest/$refused/#'], login: ANN });
     const [deadLetter] = await deadLetters.inbox.count(1);
     expect(deadLetter).toMatchObject({ topic: '$refused/$share/workers/jobs/1', payload: 'rejected' });
+    await deployment.command(['queues', 'add', 'workers', '--filter', 'jobs/#']);
+    expect(await deployment.command(['queues', 'dead-letters', 'workers'])).toMatch(/jobs\/1 +1 .*0x80/);
+    await deployment.command(['queues', 'retry', 'workers', '--all']);
+    const worker = await client.listen(broker, { ...WORKER, login: ANN });
+    expect(await worker.inbox.count(1)).toMatchObject([{ topic: 'jobs/1', payload: 'rejected' }]);
 
     const presence = await client.listen(broker, { filters: ['$presence/pump'], login: ANN });
     const events = await presence.inbox.until((all) => all.some(({ payload }) => payload.includes('offline')));
     expect(JSON.parse(events.at(-1)?.payload ?? '')).toMatchObject({ state: 'offline', reason: 'node_failure' });
-    for (const { leave } of [backend, deadLetters, presence]) await leave();
+    for (const { leave } of [backend, deadLetters, worker, presence]) await leave();
   }
 }
 

@@ -246,21 +246,23 @@ it('Work queues: a worker, its group and the dead letters', async () => {
   await writeSettings(await arrive('work-queues'), page, 'queues.workers');
   await run('exec robust-server start --config robust-server.toml').until(READY);
   await reader.type(page, 'mosquitto_pub');
-  expect(await reader.type(page, 'robust-server groups list')).toMatch(/workers +jobs\/# +0 of 0 +1 /);
-  expect(await reader.type(page, 'robust-server groups show')).toMatch(/Declared queue +yes/);
+  expect(await reader.type(page, 'robust-server queues list')).toMatch(/workers +jobs\/# +0 +1 /);
+  expect(await reader.type(page, 'robust-server queues show')).toMatch(/Max deliveries +10/);
   expect(await reader.type(page, 'robust-server queues add')).toContain('was declared');
   expect(await reader.type(page, 'robust-server queues delete')).toContain('would be deleted');
-  await run(
-    "sed -i.old '/retry_delay/s/1s/10ms/' robust-server.toml && robust-server reload --config robust-server.toml",
-  ).ended;
+  await run('robust-server queues add workers --retry-delay 10ms').ended;
   const failing = connect(`mqtt://127.0.0.1:${ports.mqtt}`, {
     protocolVersion: 5,
     customHandleAcks: (_topic, _payload, _packet, done) => done(0x80),
   });
+  const hasFailed = new Promise((resolve) => failing.on('message', (topic) => topic.startsWith('$') && resolve(topic)));
   await failing.subscribeAsync('$share/workers/jobs/#', { qos: 1 });
-  await begin(page, 'mosquitto_sub -V 5').until(/workers\/jobs\/1 job .*attempts:10/);
+  await failing.subscribeAsync('$replay/earliest/$refused/#');
+  await hasFailed;
   await failing.endAsync();
-  expect(await reader.type(page, 'robust-server groups resend')).toContain('Resending 1 dead letter');
+  expect(await reader.type(page, 'robust-server queues dead-letters')).toMatch(/jobs\/1 +10 .*0x80/);
+  expect(await reader.type(page, 'robust-server queues retry')).toContain('Returned 1 dead letter');
+  expect(await reader.type(page, 'robust-server queues dismiss')).toContain('Dismissed 0');
   await begin(page, 'mosquitto_sub -t').until(/job/);
 }, 60_000);
 
