@@ -375,3 +375,12 @@ describe('the plan of an import', () => {
     await expect(plan.write({ storage, sessions: meta, clock })).rejects.toThrow(/already has messages/);
   });
 });
+
+it('keeps an imported queue that matches no subscription through a compaction [alone: only the coordinator compacts]', async () => {
+  jest.spyOn(MemoryShardStorage.prototype, 'describeSpace').mockResolvedValue({ bytes: 100, freeBytes: 0 });
+  const reclaim = jest.spyOn(MemoryShardStorage.prototype, 'reclaimRecords');
+  await startFrom(sourceOf(numbered(2), [session('c', [], [delivery(0), delivery(1)])]));
+  for (let second = 0; second < 3; second++) await broker.advance(1000);
+  expect(reclaim).toHaveBeenCalled();
+  expect(await drain(await resume('c'))).toEqual(['0 q1', '1 q1']);
+});

@@ -6,7 +6,7 @@ import { RoundParticipant } from '../src/compaction/round-participant.js';
 import type { EngineOptions } from '../src/engine-api/engine-options.js';
 import { StoredMessage } from '../src/log/stored-message.js';
 import { StoredGroupNames } from '../src/shared-subscriptions/stored-group-names.js';
-import { Cluster, type Life } from './cluster-fixture.js';
+import { Cluster, hold, type Life } from './cluster-fixture.js';
 import type { ClientOptions, ScriptedClient } from './scripted-client.js';
 
 jest.setTimeout(60_000);
@@ -224,4 +224,19 @@ it('deletes delivered messages before the size limit deletes a queued one', asyn
   await Site.open('one', { messageRetentionTotalBytes: 20_000 });
   for (let i = 0; i < 100; i++) await site.publish(`t/camera=${'x'.repeat(1_000)}`);
   expect((await site.resume('phone')).payloads).toEqual(['pin']);
+});
+
+it('ends a round in which a queue widens its filter', async () => {
+  await Site.open('one');
+  const { shareGroups } = site.first.engine.admin;
+  await site.during(shareGroups.declare('q filter=t/job'));
+  await site.publish('t/job=job');
+  const release = hold(site.first, 'readsWaitFor');
+  await site.compact();
+  const widened = shareGroups.declare('q filter=t/#', { replacesFilter: 't/job' });
+  await site.run(500);
+  release();
+  await site.during(widened);
+  await site.run(500);
+  expect(await site.stored()).toEqual(['pin', 'job', 'noise']);
 });

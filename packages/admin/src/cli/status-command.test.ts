@@ -165,3 +165,14 @@ it.each([
 ])('shows the message shards of %j', (messageShards, line) => {
   expect(formatStatus({ ...READY, messageShards }, NOW_MS).find((one) => one.includes('Shards'))).toBe(line);
 });
+
+it('shows a backlog with its command, and the nodes that did not report theirs', () => {
+  const size = { messages: 1240, bytes: 2048, isEstimated: true, oldestMessageAgeMs: 90_000 };
+  const items = [{ kind: 'session', name: 'phone', ...size, advice: 'Delete it', command: 'delete phone' } as const];
+  const backlogs = { items, unreachableNodes: [{ nodeId: 3, reason: 'timeout' }] };
+  expect(formatStatus({ ...READY, backlogs }, NOW_MS).slice(4, 7)).toEqual([
+    '  Backlog    Largest and oldest backlog: session "phone", about 2 KiB in 1,240 messages, waiting for 90 s. Delete it:',
+    '             delete phone',
+    '             without the backlogs on node 3',
+  ]);
+});
