@@ -119,9 +119,12 @@ async function findFleet(deployment: Deployment, clients: readonly ClientProgram
     expect(deadLetter).toMatchObject({ topic: '$refused/$share/workers/jobs/1', payload: 'rejected' });
     await deployment.command(['queues', 'add', 'workers', '--filter', 'jobs/#']);
     expect(await deployment.command(['queues', 'dead-letters', 'workers'])).toMatch(/jobs\/1 +1 .*0x80/);
-    await deployment.command(['queues', 'retry', 'workers', '--all']);
+    // The server was killed, so the job may also still be queued.
     const worker = await client.listen(broker, { ...WORKER, login: ANN });
-    expect(await worker.inbox.count(1)).toMatchObject([{ topic: 'jobs/1', payload: 'rejected' }]);
+    await client.publish(broker, { topic: 'jobs/1', payloads: ['the end'], login: ANN });
+    const queued = (await worker.inbox.before('the end')).length + 1;
+    await deployment.command(['queues', 'retry', 'workers', '--all']);
+    expect((await worker.inbox.count(queued + 1))[queued]).toMatchObject({ topic: 'jobs/1', payload: 'rejected' });
 
     const presence = await client.listen(broker, { filters: ['$presence/pump'], login: ANN });
     const events = await presence.inbox.until((all) => all.some(({ payload }) => payload.includes('offline')));
