@@ -613,7 +613,9 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     const { stats } = this.#deps;
     const queue = shareName(this.#source.name);
     if (cause === 'tooLarge') stats.drop(cause, { client: queue, topic: item.message.topicName }); // [MQTT-3.1.2-25]
-    if (item.message.qos > 0) stats.discards.record({ queue, cause });
+    // It was sent at QoS 2 before the declaration, and a change of the filter would queue it again.
+    const mayReturn = cause === 'sessionEnded' && this.#isDeclared;
+    if (item.message.qos > 0) stats.discards.record({ queue, cause, isExact: !mayReturn });
     this.#finish(item);
   }
 
