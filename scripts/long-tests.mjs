@@ -132,7 +132,7 @@ const MOSTLY_LONG = {
   },
   'tests/simulation': {
     short: ['sim-socket', 'session-ownership', 'planted-fault-sources'],
-    longest: ['active-active-simulation', 'journal-simulation', 'simulation'],
+    longest: ['active-active-simulation', 'journal-simulation', 'ledger-simulation', 'simulation'],
   },
 };
 

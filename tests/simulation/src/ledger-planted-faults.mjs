@@ -15,7 +15,7 @@ export const LEDGER_PLANTED_FAULTS = [
     from: 54,
     what: 'retention deletes the messages of an offline subscriber without a record',
     file: `${BROKER}/admin/retention-monitor.ts`,
-    changes: [['countBetween(parts(), recordedTo, starts)', '0']],
+    changes: [['this.#deps.discards.record({ ...loss, isExact: false });', '']],
   },
   {
     name: 'live-record-reclaimed',

@@ -34,8 +34,11 @@ export class Owners {
   readonly #held = new Map<string, Held>();
   /** The epoch in which each record's session started, and whether the record exists. */
   readonly #records = new Map<string, { readonly born: number; readonly is: 'there' | 'removed' }>();
+  /** Epochs follow the clock, so a new session can have a lower one after the clock was set back. */
+  readonly #hasClockSteps: boolean;
 
-  constructor(violate: (what: string) => void) {
+  constructor(violate: (what: string) => void, { hasClockSteps = false } = {}) {
+    this.#hasClockSteps = hasClockSteps;
     this.#violate = violate;
   }
 
@@ -64,7 +67,7 @@ export class Owners {
   /** A client may start a session while another broker ends the previous one in a higher generation. */
   #written(key: string, born: number): void {
     const before = this.#records.get(key);
-    if (before?.is === 'removed' && before.born < born) {
+    if (before?.is === 'removed' && (this.#hasClockSteps ? before.born !== born : before.born < born)) {
       this.#held.delete(key);
       for (const what of [key, placeOf(key)]) this.#owners.delete(what);
     }

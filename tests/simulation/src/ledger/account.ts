@@ -12,6 +12,8 @@ export interface Entry {
   readonly id: string;
   readonly sentMs: number;
   readonly isDelayed: boolean;
+  /** Whether a share group passes it to the session of its member, as it does at QoS 2. */
+  readonly isTransferred: boolean;
   ackedMs?: number;
   /** Whether it was acknowledged while the queue was known to exist. Otherwise it may or may not be queued. */
   isOwed: boolean;

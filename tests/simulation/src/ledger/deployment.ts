@@ -221,7 +221,12 @@ export class Deployment {
     const { world, network, features, serving, say, violate } = this.#run;
     const firstId = this.#forks * 10 + 1;
     const prng = this.#fork();
-    const far = { world, network, prng: prng.fork('services'), owners: new Owners(violate) };
+    const far = {
+      world,
+      network,
+      prng: prng.fork('services'),
+      owners: new Owners(violate, { hasClockSteps: features.has('wrong clock') }),
+    };
     const storage = new SharedStorage(far, newHost(STORAGE));
     storage.sendsPages = features.has('pages');
     storage.reclaims = true;

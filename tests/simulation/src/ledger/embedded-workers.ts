@@ -78,7 +78,7 @@ export class EmbeddedWorkers {
     this.#jobs.set(entry, { outcome, attempt, startedMs, process });
     this.#lastRunMs = startedMs;
     entry.hasFailed ||= outcome !== 'succeeds';
-    await pause(process.clock, prng.between(5, 100), signal);
+    await pause(process.clock, outcome === 'crashes' ? 20 : prng.between(30, 100), signal); // a crash interrupts others
     if (signal.aborted) return;
     if (outcome === 'fails') throw new Error('the job fails');
     if (outcome === 'crashes') {

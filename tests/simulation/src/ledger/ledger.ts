@@ -169,14 +169,15 @@ export class Ledger {
 
   #discardableCopies(
     { isRewound }: Account,
-    { sentMs, deliveredMs, hasFailed, mayRepeat }: Entry,
+    { sentMs, deliveredMs, hasFailed, isTransferred, mayRepeat }: Entry,
     atMs: number,
   ): number {
     if (sentMs > atMs) return 0;
     // A kill can lose an acknowledgement.
     const isRequeued = isRewound || this.#gaps.some(({ fromMs, toMs }) => toMs >= sentMs && fromMs <= atMs);
     const isQueued = deliveredMs === undefined || (deliveredMs <= atMs && (mayRepeat === true || isRequeued));
-    return Number(isQueued) + Number(hasFailed === true && isRequeued); // its dead letter is another copy
+    // A message that is queued again keeps its copy among the dead letters, or in the member's session.
+    return Number(isQueued) + Number(isRequeued && (hasFailed === true || isTransferred));
   }
 }
 

@@ -180,7 +180,8 @@ export class Operator {
       assert(journal !== undefined, 'a backup needs the journal');
       await backup.restoreJournal(meta.memory, journal);
       ledger.onRestore({ fromMs, toMs: world.nowMs }, recordedUntilMs);
-      workload.distrust(fromMs);
+      // Until a queue is declared again, its worker forms an ordinary group.
+      for (const { causes } of workload.distrust(fromMs)) causes.add('sessionEnded').add('rejected');
     });
   }
 }

@@ -95,10 +95,12 @@ export class QueueClients {
     for (let left = prng.between(2, 10); left > 0; left--) {
       const isDelayed =
         !expires && account.events.every(({ toMs }) => toMs <= world.nowMs) && this.#sometimes('delayed messages', 0.1);
+      const qos = this.#sometimes('QoS 2', 0.5) ? 2 : 1;
       const entry: Entry = {
         id: `${account.name}:${account.entries.size}`,
         sentMs: world.nowMs,
         isDelayed,
+        isTransferred: qos === 2 && this.#qos === 2 && this.isPersistent && this.prefix.startsWith('$share/'),
         isOwed: false,
       };
       account.entries.set(entry.id, entry);
@@ -108,7 +110,7 @@ export class QueueClients {
       const request = client.publish({
         topic: (isDelayed ? '$delayed/1/' : '') + this.topic(scope === 'a' ? 'a' : prng.pick(['a', 'b'])),
         payload,
-        qos: this.#sometimes('QoS 2', 0.5) ? 2 : 1,
+        qos,
         retain: this.#sometimes('retained messages', 0.2),
         ...(expires && { expirySeconds: 1 }),
       });

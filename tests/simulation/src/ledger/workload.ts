@@ -33,10 +33,13 @@ export class Workload {
     this.#isStopped = true;
   }
 
-  /** Establishes the queues again before their next message, if they have changed since `sinceMs`. */
-  distrust(sinceMs: number): void {
-    for (const queue of this.#queues.keys())
-      if (queue.account.events.some(({ toMs }) => toMs >= sinceMs)) queue.isEstablished = false;
+  /** Returns the queues that have changed since `sinceMs`, and establishes them again before their next message. */
+  distrust(sinceMs: number): Account[] {
+    const changed = [...this.#queues.keys()].filter(({ account }) =>
+      account.events.some(({ toMs }) => toMs >= sinceMs),
+    );
+    for (const queue of changed) queue.isEstablished = false;
+    return changed.map(({ account }) => account);
   }
 
   /** Fetches all queued messages and dead letters. */

@@ -1,0 +1,39 @@
+import { describe, expect, it } from '@jest/globals';
+import type { LedgerReport } from '../src/ledger/ledger-simulation.js';
+import { LEDGER_PLANTED_FAULTS } from '../src/ledger-planted-faults.mjs';
+import { eachIsFound } from './planted-faults.js';
+import { sharedSimulator, violationsOf } from './run-simulation.js';
+
+/** Few, because each takes a second of CPU time. Run `pnpm simulate --ledger --minutes 60` before a release. */
+const SEEDS = 26;
+/** What the seeds must reach, or it is not tested. */
+const EXERCISED = [
+  'restore',
+  'downtime',
+  'uptime',
+  'clock unset',
+  'lower keep',
+  'change filter',
+  'reclaimed',
+  'letters to retry',
+  'letters to dismiss',
+  'retries after a restart',
+  'crashes by a job',
+];
+
+const simulate = sharedSimulator<LedgerReport>('ledger');
+
+describe('brokers with random features and an operator', () => {
+  it(`account for every acknowledged message for ${SEEDS} seeds, deterministically`, async () => {
+    const reports = await simulate({ seeds: SEEDS });
+    expect(violationsOf(reports)).toEqual([]);
+    const total = (name: string) => reports.reduce((sum, { calls }) => sum + (calls[name] ?? 0), 0);
+    expect(EXERCISED.filter((name) => total(name) === 0)).toEqual([]);
+    expect(total('exempt')).toBeLessThan(total('recorded') / 10);
+    expect(await simulate({})).toEqual(reports.slice(0, 1));
+  });
+});
+
+describe('a fault planted in queues or their records', () => {
+  eachIsFound(LEDGER_PLANTED_FAULTS, { simulate, seeds: 100 });
+});
