@@ -67,7 +67,7 @@ export async function run({ quick, scratch }: BenchContext): Promise<Report> {
     }
     // What each visit leaves behind gets a record of its discard. The latest 1,000 are kept on purpose.
     const records = (months.length - 2) * VISITS_PER_MONTH;
-    // The metadata files fill and shrink with each compaction of the Raft log, so they are only reported.
+    // The metadata files are only reported, because this load does not fill the first file of the Raft log.
     const grown = (['heap', 'files', 'segments', 'keys'] as const).filter(
       (row) =>
         !(Number(months.at(-1)?.[row]) <= GROWTH_MAX * Number(months[1]?.[row]) + (row === 'keys' ? records : 0)),

@@ -292,6 +292,8 @@ export class RetainedStore {
     if (this.#state === 'closed' || this.#deferred.isFull || this.#deps.hasPeers()) return this.store(message);
     // If a pending QoS 1 or 2 write of the topic fails, #onFailed() needs the outcome of this one.
     if (this.#changes.get(message.topicName)?.last.qos) return this.store(message);
+    // Subscribers get the topics in order of creation, so a new one must not overtake pending ones.
+    if (this.#changes.size > 0 && this.#trie.get(message.topicName) === undefined) return this.store(message);
     const { topicName, publishedAtMs, qos, retained } = changeOf(message);
     this.#repeats.delete(topicName);
     this.#expired.forget(topicName);
