@@ -206,6 +206,19 @@ it('a persistent member makes the backlog of its group durable', async () => {
   expect((await join('t/#')).payloads).toEqual(['t/1', 't/2', 't/3']);
 });
 
+it('a failover records no loss in a stream that the adopted queues do not read', async () => {
+  await start(2, { streams: ['short short/#'] }, ['q filter=t/#']);
+  const options = { clientId: 'reader', cleanStart: false, expirySeconds: 3600 };
+  (await cluster.connect(on(0), options)).subscribe('t/#', { qos: 1 });
+  await join('t/#');
+  await publish('short/1', 'short/2');
+  await on(1).storage.trim('mqtt/default/streams/0-short', 2);
+  cluster.kill(on(0));
+  await cluster.connect(on(1), options);
+  await wait(15);
+  expect(await deletions()).toEqual([]);
+});
+
 it('grants QoS 1 for 2, and refuses 0', async () => {
   await start(1, {}, ['q filter=t/#']);
   await publish('t/1');

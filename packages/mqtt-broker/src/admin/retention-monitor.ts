@@ -44,7 +44,7 @@ interface RetentionMonitorDeps {
     ClusterFacade,
     'epoch' | 'firstListed' | 'listed' | 'isListed' | 'isSettled' | 'allSupport' | 'admitsPeers'
   >;
-  readonly sessions: () => Iterable<Session>;
+  readonly sessions: { get(clientId: string): Session | undefined; values(): Iterable<Session> };
   /** The groups that have a cursor. */
   readonly groups: () => Iterable<ShareBacklog>;
   readonly offlineIndex: Pick<OfflineIndex, 'isScanning'>;
@@ -76,6 +76,7 @@ const WAIT_MS_MAX = { trim: 10_000, close: 1_000 } as const;
 const NAMED_MAX = 256;
 /** Bounds the size of a checkpoint. The longest gaps are kept. */
 const SPAN_GAPS_MAX = 8;
+const SHARE_FILTER = /^\$share\/[^/]+\/(.+)$/s;
 const WHILE_DOWN = 'the retention limit was reached while a broker was down';
 const NOT_KEPT = 'the stream or storage did not survive a restart';
 
@@ -174,12 +175,28 @@ export class RetentionMonitor {
   onSkipped(queue: string | undefined, { shard, offset: from, to }: UnreadRange): void {
     const { discards, log, shards } = this.#deps;
     if (queue === undefined && !shards.trimmed.has(shard)) return; // most messages of a stream are in no queue
+    if (queue !== undefined && !this.#mayHold(queue, shard)) return;
     const messages = countOffsets([{ from, to }], { from: at(this.recordedTo, shard), to }, log.counter.gapsOf(shard));
     discards.record({ queue: queue ?? at(log.ids, shard), cause: 'retention', messages, isExact: false });
   }
 
+  /** The unscanned ranges of a restored or adopted queue also cover the streams to which it does not subscribe. */
+  #mayHold(queue: string, shard: number): boolean {
+    const { sessions, shards, log } = this.#deps;
+    if (shards.trimmed.has(shard)) return true;
+    const subscriptions = sessions.get(queue)?.subscriptions.values();
+    const filters = subscriptions
+      ? Array.from(subscriptions, ({ target }) => target.filter)
+      : SHARE_FILTER.exec(queue)?.slice(1);
+    return filters === undefined || log.shards.streams.mayHold(shard, filters);
+  }
+
+  #own(queue: string, parts: readonly StoredBacklog[]): StoredBacklog[] {
+    return parts.filter(({ shard }) => this.#mayHold(queue, shard));
+  }
+
   beforeHandover(session: Session): void {
-    const { stored: parts } = sessionBacklog(session, this.#deps.log);
+    const parts = this.#own(session.clientId, sessionBacklog(session, this.#deps.log).stored);
     if (parts.length > 0 && this.#departed.push({ queue: session.clientId, parts, recordedTo: this.recordedTo }) === 1)
       void this.#run(() => this.#checkDeparted());
   }
@@ -278,7 +295,8 @@ export class RetentionMonitor {
       if (held.length < NAMED_MAX) held.push(...this.#heldSpans(watched, starts));
       for (const [shard, to] of ends.entries()) {
         const from = Math.max(lowest[shard] ?? to, at(starts, shard));
-        if (from < to) at(oldest, shard).offer({ shard: at(log.ids, shard), queue: shortText(queue), cause, from, to });
+        if (from < to && (cause !== 'retention' || this.#mayHold(queue, shard)))
+          at(oldest, shard).offer({ shard: at(log.ids, shard), queue: shortText(queue), cause, from, to });
       }
     });
     this.#markRecorded(starts);
@@ -323,10 +341,14 @@ export class RetentionMonitor {
         queue: backlog.shareName,
         cause,
         lowest: backlog.cursors(),
-        parts: () => (this.#keepsAssigned(backlog) ? unreadGroupBacklog(backlog) : groupBacklog(backlog).stored),
+        parts: () =>
+          this.#own(
+            backlog.shareName,
+            this.#keepsAssigned(backlog) ? unreadGroupBacklog(backlog) : groupBacklog(backlog).stored,
+          ),
         held: () => this.heldBy(backlog),
       };
-    for (const session of sessions()) {
+    for (const session of sessions.values()) {
       const replays = log.replays.allOf(session);
       if (session.durable === undefined && replays.length === 0) continue;
       const lowest = session.durable?.lowestFrom(this.recordedTo) ?? [];
@@ -334,7 +356,12 @@ export class RetentionMonitor {
         const cursor = at(replay.cursors(), replay.shard);
         if (replay.position !== undefined) lowest[replay.shard] = Math.min(lowest[replay.shard] ?? cursor, cursor);
       }
-      yield { queue: session.clientId, cause, lowest, parts: () => sessionBacklog(session, log).stored };
+      yield {
+        queue: session.clientId,
+        cause,
+        lowest,
+        parts: () => this.#own(session.clientId, sessionBacklog(session, log).stored),
+      };
     }
   }
 

@@ -158,7 +158,7 @@ export function createQueueComponents(
     cluster,
     offlineIndex,
     discards,
-    sessions: () => registry.values(),
+    sessions: registry,
     groups: () => groups.owners(),
     deadLetters: deadLetterIndex,
     checkpoints: new RetentionCheckpoints(cluster.fencedMeta(meta), tenant, cluster.epoch),

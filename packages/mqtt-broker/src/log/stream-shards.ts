@@ -82,6 +82,12 @@ export class StreamShards {
     return this.active.some((stream) => stream.shard === shard && !overlaps(stream.topicFilter, filter));
   }
 
+  /** Returns false if the shard belongs to a stream that has never stored a topic of these filters. */
+  mayHold(shard: number, filters: readonly string[]): boolean {
+    const periods = [...this.former, ...this.active, ...this.next].filter((stream) => stream.shard === shard);
+    return periods.length === 0 || periods.some(({ topicFilter }) => filters.some((one) => overlaps(topicFilter, one)));
+  }
+
   /** Errors: STREAM_NOT_KEPT. */
   coveringOrThrow(filter: string): Stream {
     const stream = this.covering(filter);
