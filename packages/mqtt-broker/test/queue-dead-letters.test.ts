@@ -176,7 +176,7 @@ it('leaves dead letters in the stream while the index is full, and shuts out no 
   await fail(jobs(1000));
   await fail(['jobs/late']);
   await fail(['other'], '$share/other/other');
-  expect([(await done(queues().dismiss('q', 'all'))).count, await deadTopics('other')]).toEqual([1000, ['other']]);
+  expect([await deadTopics('other'), (await done(queues().dismiss('q', 'all'))).count]).toEqual([['other'], 1000]);
   await test.advance('2s');
   expect(await deadTopics()).toEqual(['jobs/late']);
 });
