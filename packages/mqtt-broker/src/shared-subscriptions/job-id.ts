@@ -16,6 +16,8 @@ const RADIX = 36;
 export class JobIds {
   readonly #shardIds: readonly string[];
   #prefixes: readonly string[] = [];
+  /** Formatting a time is slow, and consecutive jobs often share one. */
+  #time = { ms: 0, text: '0' };
 
   /** `shardIds` is by shard number, and may grow. */
   constructor(shardIds: readonly string[]) {
@@ -26,7 +28,9 @@ export class JobIds {
   of({ publishedAtMs }: Pick<Message, 'publishedAtMs'>, position: StoredAt | undefined): string {
     if (position === undefined) return randomUUID();
     const prefix = at(this.#currentPrefixes(), position.shard);
-    return `${prefix}-${position.offset.toString(RADIX)}-${Math.floor(publishedAtMs).toString(RADIX)}`;
+    if (publishedAtMs !== this.#time.ms)
+      this.#time = { ms: publishedAtMs, text: Math.floor(publishedAtMs).toString(RADIX) };
+    return `${prefix}-${position.offset.toString(RADIX)}-${this.#time.text}`;
   }
 
   /** Returns undefined unless the id names a record of a current shard. */

@@ -80,5 +80,6 @@ const optionalTimeout = (name: string, given: number | null | undefined): number
 function inCurrentContext(handler: WorkHandler): WorkHandler {
   const inOwnScope: WorkHandler = (message, context) =>
     new AsyncResource('QueueJob').runInAsyncScope(handler, undefined, message, context);
-  return AsyncResource.bind(inOwnScope, 'QueueWorker');
+  const caller = new AsyncResource('QueueWorker');
+  return (message, context) => caller.runInAsyncScope(inOwnScope, undefined, message, context);
 }
