@@ -3,6 +3,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { PermanentJobError, type WorkHandler, type WorkOptions } from '../src/index.js';
+import { CachedPageReader } from '../src/log/cached-page-reader.js';
 import { PacketType } from '../src/protocol/packets.js';
 import { TestBroker } from '../src/testing/index.js';
 
@@ -94,12 +95,12 @@ describe.each(['restart', 'kill'] as const)('after %s()', (stop) => {
     await passSeconds(8);
     await test[stop]();
     await test.idle();
-    const read = jest.spyOn(MemoryShardStorage.prototype, 'read');
+    const read = jest.spyOn(CachedPageReader.prototype, 'read');
     done = [];
     await work(handler);
     await publish('n');
     expect(done).toEqual(['n']);
-    expect(read.mock.calls.filter(([shard]) => shard.includes('messages'))).toEqual([]);
+    expect(read.mock.calls.filter(([, { from }]) => from < 600)).toEqual([]);
     expect(await test.broker.admin.shareGroups.list()).toMatchObject([{ backlog: 300 }]);
   });
 });
