@@ -16,8 +16,13 @@ const PAYLOAD_BYTES = 1000;
 const CONNECTIONS = 12;
 const STEP_MS = 200;
 const STEPS_PER_HOUR = 6;
+const SETTLE_MS = 60_000;
 const TIMEOUT_MS = 1_200_000;
-const ROWS = { end: { title: 'Segments per node at the end, MiB' }, peak: { title: 'Peak, MiB' } } as const;
+const ROWS = {
+  end: { title: 'Segments per node at the end, MiB' },
+  settled: { title: 'A minute later, MiB' },
+  peak: { title: 'Peak, MiB' },
+} as const;
 
 export async function run({ quick, earlier }: BenchContext): Promise<Report> {
   const samples = new Samples(ROWS, 1);
@@ -28,7 +33,8 @@ export async function run({ quick, earlier }: BenchContext): Promise<Report> {
         const brokers = await start(nodes, launcher);
         const sizes = await runFleet(brokers, quick ? 1 : 6 * 24, launcher ? 0 : STEP_MS);
         const record = samples.recorder(name, 0);
-        record('end', sizes.at(-1) ?? 0);
+        record('end', sizes.at(-2) ?? 0);
+        record('settled', sizes.at(-1) ?? 0);
         record('peak', Math.max(...sizes));
         await Promise.all(brokers.map((broker) => broker.remove()));
       };
@@ -45,7 +51,7 @@ async function start(nodes: number, earlier: string | undefined): Promise<Broker
   return Promise.all(ports.map(async (_, i) => Broker.start(await robustmqNode(ports, i, settings, earlier))));
 }
 
-/** Returns the size of the fullest node after each step. Fails unless every offline device gets its messages in order. */
+/** Returns the fullest node's size after each step, and after a pause. Fails unless all commands arrive in order. */
 async function runFleet(brokers: readonly Broker[], hours: number, stepMs: number): Promise<number[]> {
   const portOf = (i: number) => brokers[i % brokers.length]?.port ?? 0;
   await concurrently(DEVICES.offline, 1, (i) => createSession(portOf(i), `offline-${i}`, `commands/${i}`));
@@ -65,6 +71,9 @@ async function runFleet(brokers: readonly Broker[], hours: number, stepMs: numbe
     await poll('the readings', async () => recorded >= (step + 1) * DEVICES.online);
     sizes.push(Math.max(...brokers.map(segmentMiB)));
   }
+  // Rounds and the deletion of replicas take real time, in which the fleet gains many hours.
+  await sleep(Math.min(SETTLE_MS, sizes.length * stepMs));
+  sizes.push(Math.max(...brokers.map(segmentMiB)));
   await concurrently(DEVICES.offline, 1, async (i) => {
     const received: number[] = [];
     devices.push(await openDevice(portOf(i + 1), `offline-${i}`, [], (hour) => received.push(hour)));

@@ -77,9 +77,8 @@ export class BacklogRanking {
         for (const selection of [longest[candidate.kind], ...oldest]) selection.offer(candidate);
     });
     const selections = [...Object.values(longest), ...oldest];
-    const measured: MeasuredBacklog[] = [];
-    for (const candidate of new Set(selections.flatMap(({ items }) => items)))
-      measured.push(await this.#measure(candidate));
+    const selected = new Set(selections.flatMap(({ items }) => items));
+    const measured = await Promise.all(Array.from(selected, (candidate) => this.#measure(candidate)));
     return measured.filter(({ oldestAtMs }) => Number.isFinite(oldestAtMs));
   }
 
