@@ -2,6 +2,7 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
+import { at } from '@robustmq/stdx/at';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { type Logger, type LoggerOption, nullLogger, toLogger } from '@robustmq/stdx/logger';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
@@ -285,7 +286,7 @@ async function recoverEngine(
     const claims = new WriterFencing({ ...options, meta, offsets: deps.offsets ?? meta, clock });
     const engine = new JournalEngine({
       options,
-      scrubRecord: new ScrubRecord(disk, now.disks[0]?.directory ?? options.directory),
+      scrubRecord: new ScrubRecord(disk, at(now.disks, 0).directory),
       disks: now.disks,
       failed,
       isComplete,

@@ -6,7 +6,6 @@
 // An entry without `to` stands for all other queues of its shard, and for messages after the checkpoint.
 
 import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
-import type { OffsetRange } from '../log/offset-ranges.js';
 
 export interface QueuedSpan {
   readonly shard: string;
@@ -15,7 +14,7 @@ export interface QueuedSpan {
   readonly from: number;
   readonly to?: number;
   /** The offsets after `from` that a restore has skipped. They cannot be located once retention has passed them. */
-  readonly gaps?: readonly OffsetRange[];
+  readonly gaps?: readonly { readonly from: number; readonly to: number }[];
 }
 
 /** All methods reject with MetaError. */

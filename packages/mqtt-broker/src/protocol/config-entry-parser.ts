@@ -9,6 +9,7 @@ export {
   EntryTokens,
   invalidEntry,
   parseEntry,
+  type Quoting,
   quoteTopic,
   readEntry,
   type Warn,
