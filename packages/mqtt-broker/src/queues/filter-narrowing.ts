@@ -1,6 +1,7 @@
 // The jobs that changes of a queue's filter have deleted. They remain in the shared log, where a later, wider filter
 // would find them again, so the queue skips them until its cursor has passed them.
 
+import type { Clock } from '@robustmq/stdx/clock';
 import { covers, topicMatches } from '../protocol/topic-filter.js';
 import type { MessagePredicate } from '../shared-subscriptions/share-backlog.js';
 
@@ -18,6 +19,8 @@ export interface FilterNarrowing {
 const NARROWINGS_MAX = 64;
 /** A peer whose clock is ahead has stamped the last deleted messages with a later time. */
 const CLOCK_SKEW_MS = 250;
+/** A message from this far in the future was stamped by a wrong clock, so its time does not make it a later one. */
+const WRONG_CLOCK_MS = 600_000;
 
 /** Returns the narrowings that a queue at these cursors still needs after a change. */
 export function withNarrowing(
@@ -31,12 +34,12 @@ export function withNarrowing(
 }
 
 export const deletedBy =
-  (narrowings: readonly FilterNarrowing[]): MessagePredicate =>
+  (narrowings: readonly FilterNarrowing[], clock: Pick<Clock, 'wallTime'>): MessagePredicate =>
   ({ topicName, publishedAtMs }, { shard, offset }) =>
     narrowings.some(
       ({ from, to, ends, atMs }) =>
         offset < (ends[shard] ?? 0) &&
-        publishedAtMs <= atMs + CLOCK_SKEW_MS &&
+        (publishedAtMs <= atMs + CLOCK_SKEW_MS || publishedAtMs > clock.wallTime() + WRONG_CLOCK_MS) &&
         topicMatches(from, topicName) &&
         !topicMatches(to, topicName),
     );
