@@ -89,7 +89,7 @@ export class QueueReconciler {
   deletedFrom({ group, filter }: GroupName): MessagePredicate | undefined {
     const record = this.#deps.store.records.get(group);
     const isOfQueue = subscriptionsOf(record).some((one) => one.filter === filter);
-    return isOfQueue && record?.narrowings?.length ? deletedBy(record.narrowings) : undefined;
+    return isOfQueue && record?.narrowings?.length ? deletedBy(record.narrowings, this.#deps.clock) : undefined;
   }
 
   #replaceMembers(before: readonly GroupName[], after: readonly GroupName[]): void {
