@@ -5,6 +5,8 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { type Clock, ManualClock } from '@robustmq/stdx/clock';
 import { type Duration, milliseconds } from '@robustmq/stdx/duration';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
+import { PacketType } from '../src/protocol/packets.js';
+import { ReasonCode } from '../src/protocol/reason-codes.js';
 import { TestBroker, type TestBrokerOptions } from '../src/testing/index.js';
 
 const MINUTE = 60_000;
@@ -201,3 +203,37 @@ it.each([
     expect(await retained()).toBe(kept);
   },
 );
+
+it("keeps a queue's dead letters for their retention in uptime [alone: days pass]", async () => {
+  const engine = { shareGroups: ['g filter=jobs max_deliveries=1'] };
+  const count = async () => (await Promise.all([test.broker.queues.deadLetters('g'), test.idle()]))[0].total;
+  await boot(START_MS, engine);
+  const worker = await test.connect();
+  await worker.subscribe('$share/g/jobs', { qos: 1 });
+  await test.broker.publish({ topicName: 'jobs', payload: 'x', qos: 1 });
+  worker.ack(PacketType.puback, (await worker.receive('publish')).packetId, ReasonCode.unspecifiedError);
+  await test.idle();
+  await restartAfter(40 * DAY, engine);
+  await run('29d');
+  expect(await count()).toBe(1);
+  await run('2d');
+  expect(await count()).toBe(0);
+});
+
+it('does not revive the deleted jobs that a wrong clock dated in the future [alone: the clock changes]', async () => {
+  const setFilter = async (filter: string, replacesFilter?: string) => {
+    const declared = test.broker.admin.shareGroups.declare(`q filter=${filter}`, { replacesFilter });
+    await Promise.all([declared, test.advance('2s')]);
+  };
+  await boot(START_MS + DAY);
+  await setFilter('t/#');
+  for (const topicName of ['t/kept', 't/deleted']) await test.broker.publish({ topicName, payload: 'x', qos: 1 });
+  await restartAfter(-DAY);
+  await setFilter('t/kept', 't/#');
+  await setFilter('t/#', 't/kept');
+  await test.broker.publish({ topicName: 't/new', payload: 'x', qos: 1 });
+  const worker = await test.connect();
+  await worker.subscribe('$share/q/t/#', { qos: 1 });
+  await test.advance('2s');
+  expect(worker.take()).toMatchObject([{ topicName: 't/kept' }, { topicName: 't/new' }]);
+});

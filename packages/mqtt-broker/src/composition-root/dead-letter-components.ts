@@ -48,6 +48,7 @@ export function createDeadLetterComponents(
     sharePolicies,
     shares,
     discards,
+    uptime: deps.uptime,
     importFromStreams: (signal) =>
       importDeadLetters(
         { log, queues: later.queues(), index: deadLetterIndex, target: shard, resender, jobIds },

@@ -20,6 +20,7 @@ import type { Discard } from '../losses/discard.js';
 import type { DiscardRecorder } from '../losses/discard-recorder.js';
 import { MqttError } from '../protocol/errors.js';
 import { topicMatches } from '../protocol/topic-filter.js';
+import type { Uptime } from '../uptime/uptime.js';
 import { DeadLetterRetrier, type DeadLetterRetrierDeps } from './dead-letter-retrier.js';
 import type { LetterEntry } from './dead-letter-shard.js';
 import type { DeadLetter, DeadLetterPage, DeadLetterResult, DeadLetterSelection } from './dead-letter-types.js';
@@ -32,6 +33,7 @@ interface QueueDeadLettersDeps extends DeadLetterRetrierDeps {
   readonly cluster: Pick<ClusterFacade, 'allSupport' | 'admitsPeers'>;
   readonly shards: Pick<MessageShards, 'streams' | 'ids'>;
   readonly discards: DiscardRecorder;
+  readonly uptime: Pick<Uptime, 'since'>;
   /** Copies the queues' dead letters that exist only in a stream. Errors: StorageError, MetaError. */
   readonly importFromStreams: (signal: AbortSignal) => Promise<void>;
 }
@@ -242,9 +244,9 @@ export class QueueDeadLetters {
     }
   }
 
-  /** Applies the retention of the dead-letter stream to each queue separately. */
+  /** Applies the retention of the dead-letter stream to each queue separately. Time in a backup is not uptime. */
   async #expire(): Promise<void> {
-    const { shard, clock } = this.#deps;
+    const { shard, clock, uptime } = this.#deps;
     if (shard.queues.size === 0 || clock.now() < this.#nextExpiryMs) return;
     this.#nextExpiryMs = clock.now() + EXPIRY_INTERVAL_MS;
     await shard.catchUp();
@@ -256,7 +258,8 @@ export class QueueDeadLetters {
       for (const entry of letters.all.values()) {
         newerBytes -= entry.bytes;
         const isDisplaced = newerBytes >= (retentionBytes || Number.POSITIVE_INFINITY);
-        if (!isDisplaced && ageOf(clock, entry.failedAtMs) <= ageMsMax) break;
+        const ageMs = Math.min(ageOf(clock, entry.failedAtMs), uptime.since(entry.failedAtMs));
+        if (!isDisplaced && ageMs <= ageMsMax) break;
         if (this.#isDead(queue, entry)) expired.push(entry);
       }
       await this.#discard(queue, expired, { cause: 'deadLetterDeleted' });
