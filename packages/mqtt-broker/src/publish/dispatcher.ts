@@ -179,7 +179,8 @@ export class Dispatcher {
     for (const subscribers of match.subscribers)
       for (const one of subscribers.values())
         if (one.qos > 0 && one.session.lifetime === 'durable') queues.add(one.session.clientId);
-    for (const queue of queues) this.#stats.discards.record({ queue, cause: 'expired' });
+    // A queue that later reads this part of the log records the message again.
+    for (const queue of queues) this.#stats.discards.record({ queue, cause: 'expired', isExact: false });
   }
 
   #dispatchToGroups(message: OutgoingMessage, match: SessionMatch, at: StoredAt | undefined): void {
