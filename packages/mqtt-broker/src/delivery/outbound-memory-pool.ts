@@ -246,10 +246,10 @@ export class OutboundMemoryPool {
    */
   #onReleased(bytes: number): void {
     this.#releasedBytes += bytes;
-    if (this.#releasedBytes < GC_AFTER_BYTES || this.#gcTimer !== undefined) return;
+    if (this.#releasedBytes < GC_AFTER_BYTES) return;
+    this.#releasedBytes = 0;
+    this.#gcTimer?.cancel(); // a busy broker collects anyway
     this.#gcTimer = this.#clock.setTimer(GC_DELAY_MS, () => {
-      this.#gcTimer = undefined;
-      this.#releasedBytes = 0;
       Buffer.allocUnsafeSlow(GC_TRIGGER_BYTES); // untouched, so not resident; starts an incremental GC
     });
   }
