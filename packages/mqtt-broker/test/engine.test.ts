@@ -158,7 +158,8 @@ describe('a persistent session', () => {
     await run.clock.advanceAndSettle(2_000);
     await settle();
     expect(run.engine.stats).toMatchObject({ sessions: 0, subscriptions: 0 });
-    expect((await run.meta.range({ prefix: 'mqtt/' })).count).toBe(0);
+    const { kvs } = await run.meta.range({ prefix: 'mqtt/' });
+    expect(kvs.map(({ key }) => String(key))).toEqual([expect.stringMatching(/\/uptime$/)]);
   });
 
   it('is taken over: the old connection gets 0x8E and has no further effect', async () => {

@@ -647,7 +647,7 @@ export const SESSION_OPTIONS = {
     low: 1,
     high: DAY_MS,
   },
-  /** Default 10 minutes. Most messages are delivered and trimmed by then, and need not be read. */
+  /** Default 600,000. Most messages are delivered and trimmed by then, and need not be read. */
   compactionIntervalMs: {
     setting: 'journal.compaction_interval_ms',
     description:
