@@ -32,6 +32,10 @@ describe('active-active brokers under chaos', () => {
     expect(violationsOf(await simulate({ from: 870, seeds: 4, seconds: 15 }))).toEqual([]);
   });
 
+  it('keep them while the log is compacted', async () => {
+    expect(violationsOf(await simulate({ from: 885, seeds: 4, seconds: 15 }))).toEqual([]);
+  });
+
   it('handle or dead-letter each message of a work queue, in order, with one shard and with several', async () => {
     const reports = await simulate({ from: 100_000, seeds: 6, seconds: 15 });
     expect(violationsOf(reports)).toEqual([]);

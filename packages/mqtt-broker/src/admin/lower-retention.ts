@@ -49,14 +49,14 @@ export async function prepareLowerRetention(
     for (const { shard, offset } of expiring) await log.storage.trim(at(log.ids, shard), offset);
     if (cluster.firstListed === cluster.epoch)
       for (const one of expiring) record(one.stream, 'the retention of the stream was lowered', one);
-    await retention.recordTrim(starts, (queue, offsets) => {
-      // A queue that has advanced or arrived since the count has only an upper bound.
+    await retention.recordTrim(starts, ({ queue, hasInflight }, offsets) => {
+      // A queue that has advanced or arrived since the count, or has messages in flight, has only an upper bound.
       const counted = counts.get(queue);
       const bound = { messages: Math.min(offsets, counted?.messages ?? offsets), isExact: false };
       record(
         queue,
         'they were queued in a stream whose retention was lowered',
-        counted?.offsets === offsets ? counted : bound,
+        counted?.offsets === offsets && !hasInflight() ? counted : bound,
       );
     });
     void discards.flush();

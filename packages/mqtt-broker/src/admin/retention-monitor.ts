@@ -64,6 +64,8 @@ interface WatchedQueue extends Pick<QueuedSpan, 'queue' | 'cause'> {
 
 /** A session or a share group. */
 interface MessageQueue extends WatchedQueue {
+  /** Whether parts() includes messages in flight, which may still be delivered from memory. */
+  hasInflight(): boolean;
   parts(): readonly StoredBacklog[];
 }
 
@@ -118,11 +120,11 @@ export class RetentionMonitor {
    * Records a deletion that this broker has made below `starts`, which are by shard. `record` gets each queue that has
    * lost messages, and the result of countBelow() for it.
    */
-  recordTrim(starts: readonly number[], record: (queue: string, offsets: number) => void): Promise<void> {
+  recordTrim(starts: readonly number[], record: (queue: MessageQueue, offsets: number) => void): Promise<void> {
     return this.#run(async () => {
       this.#forgetBelow(starts);
-      await forEachTimeSliced(this.#deps.log.clock, this.queues(), ({ queue, parts }) => {
-        const offsets = this.countBelow(parts(), starts);
+      await forEachTimeSliced(this.#deps.log.clock, this.queues(), (queue) => {
+        const offsets = this.countBelow(queue.parts(), starts);
         if (offsets > 0) record(queue, offsets);
       });
       this.#markRecorded(starts);
@@ -347,6 +349,7 @@ export class RetentionMonitor {
             this.#keepsAssigned(backlog) ? unreadGroupBacklog(backlog) : groupBacklog(backlog).stored,
           ),
         held: () => this.heldBy(backlog),
+        hasInflight: () => backlog.hasAssigned && !this.#keepsAssigned(backlog),
       };
     for (const session of sessions.values()) {
       const replays = log.replays.allOf(session);
@@ -361,6 +364,7 @@ export class RetentionMonitor {
         cause,
         lowest,
         parts: () => this.#own(session.clientId, sessionBacklog(session, log).stored),
+        hasInflight: () => session.delivery.inflight > 0,
       };
     }
   }

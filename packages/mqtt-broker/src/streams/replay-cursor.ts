@@ -93,10 +93,10 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
 
   /**
    * Returns whether no share group and no other replay of the session matches the message. If so, a resend of the
-   * message belongs to this replay.
+   * message belongs to this replay, which may have ended while its backlog is counted.
    */
   #isTheOnlyOne(message: OutgoingMessage): boolean {
-    return this.session.groupGrantFor(message) === undefined && this.session.replaysOf(message) === 1;
+    return this.session.groupGrantFor(message) === undefined && this.session.replaysOf(message) <= 1;
   }
 
   get terms(): SubscriptionGrant {
