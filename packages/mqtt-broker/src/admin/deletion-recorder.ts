@@ -74,6 +74,8 @@ export class DeletionRecorder {
   /** The sessions in which a subscription has ended while messages were in flight. */
   readonly #endedInFlight = new WeakMap<Session, DiscardCause>();
   #mayRead = true;
+  /** From then on, a deletion may get no record. */
+  isClosing = false;
   /** Earlier access rules, each with the log ends at which it was replaced. */
   #earlierRules: readonly { readonly rules: ReadRules; readonly ends: readonly number[] }[] = [];
   #rules: ReadRules | undefined;
@@ -238,6 +240,7 @@ export class DeletionRecorder {
   }
 
   async close(): Promise<void> {
+    this.isClosing = true;
     for (const session of this.#deps.sessions.values()) this.beforeSessionLeaves(session);
     await waitAtMost(this.#deps.log.clock, WAIT_MS_MAX, this.counted());
     this.#mayRead = false;

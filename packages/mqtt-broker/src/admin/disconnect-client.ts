@@ -1,3 +1,4 @@
+import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { OrphanSessionAdoption } from '../session-lifecycle/migration/orphan-session-adoption.js';
 import type { SessionLifecycle } from '../session-lifecycle/session-lifecycle.js';
@@ -22,6 +23,8 @@ export async function disconnectClient(
 ): Promise<'connected' | 'away' | 'unknown'> {
   const session = registry.get(clientId) ?? (await adoption.adoptNow(clientId));
   if (session === undefined) return 'unknown';
+  if (what === 'session' && deletions.isClosing)
+    throw new MqttError('ENGINE_CLOSED', 'the broker is shutting down: delete the session when a broker serves again');
   const { link } = session;
   const record = () => deletions.beforeSessionEnds(session, 'an operator deleted the session');
   if (what === 'connection')

@@ -265,7 +265,7 @@ export class EngineQueries {
 
   /**
    * Disconnects a client, which may reconnect. With `session`, also deletes its session and queued messages. Resolves
-   * to the client's previous state when done. Errors: INVALID_ARGUMENT, MetaError.
+   * to the client's previous state when done. Errors: INVALID_ARGUMENT, ENGINE_CLOSED, MetaError.
    */
   async disconnectClient(
     clientId: string,
