@@ -1,6 +1,7 @@
 // Every acknowledged message that leaves a queue undelivered is recorded, with its cause.
 
 import { afterEach, describe, expect, it } from '@jest/globals';
+import { at } from '@robustmq/stdx/at';
 import type { Discard } from '../src/index.js';
 import { DeletionStore } from '../src/losses/deletion-store.js';
 import { PacketType } from '../src/protocol/packets.js';
@@ -208,6 +209,20 @@ describe.each([
       expect(await recorded()).toEqual([`${queue} ~6 retention!`]);
     },
   );
+
+  it('what a stream received just before a crash, and deleted before the restart [alone: one checkpoint]', async () => {
+    await start({ engine: { streams: ['jobs jobs/#'] } });
+    await offline('c', filter);
+    await publish(6, ['jobs/1']);
+    await pass(7);
+    const { key, value } = at((await test.meta.range({ prefix: 'mqtt/default/retention/' })).kvs, 0);
+    await publish(2, ['jobs/1']);
+    await restartAfter('10s', async () => {
+      await test.meta.put(key, value); // a crash writes no last checkpoint
+      await emptyLog();
+    });
+    expect(await recorded()).toEqual([`${queue} ~8 retention!`]);
+  });
 
   it('retention, and does not deliver the messages from a cached page', async () => {
     await start({ engine });

@@ -311,8 +311,9 @@ export class RetentionMonitor {
       const [id, from] = [at(log.ids, shard), items[namedMax]?.from ?? at(ends, shard)];
       // Most messages of a stream are in no queue.
       const hasOthers = items.length > namedMax || (hasQueues && shards.trimmed.has(shard));
+      const named = items.slice(0, namedMax);
       return [
-        ...items.slice(0, namedMax),
+        ...named.map((span) => (hasOthers || span.cause !== 'retention' ? span : { ...span, isGrowing: true })),
         ...(hasOthers ? [{ shard: id, queue: id, cause: 'retention', from } as const] : []),
       ].map((span) => withGaps(span, log.counter.gapsOf(shard)));
     });
@@ -385,16 +386,17 @@ export class RetentionMonitor {
       const starts = this.recordedTo.map((known, shard) => Math.max(known, described[shard]?.logStart ?? 0));
       this.#forgetBelow(starts.map((start, shard) => Math.min(start, log.endOf(shard))));
       let lost = 0;
-      for (const { shard: id, queue, cause, from, to, gaps } of spans) {
+      for (const { shard: id, queue, cause, from, to, gaps, isGrowing } of spans) {
         const shard = log.ids.map(String).indexOf(id);
         // A memory stream that is removed leaves no shard, and one that moves to disk starts again at offset 0.
         // New messages may have passed its old end by now. Only a peer can have written after this broker's startup.
         const end = cluster.admitsPeers ? described[shard]?.end : this.#endsAtStartup[shard];
         const isGone = to !== undefined && to > (end ?? 0);
         const lostTo = isGone ? to : Math.min(to ?? Number.POSITIVE_INFINITY, starts[shard] ?? 0);
-        const range = { from, to: lostTo };
-        const messages = countOffsets([range], range, gaps ?? log.counter.gapsOf(shard));
+        const count = (range: OffsetRange) => countOffsets([range], range, gaps ?? log.counter.gapsOf(shard));
         const details = isGone || described[shard]?.config.durability?.kind === 'memory' ? NOT_KEPT : WHILE_DOWN;
+        const later = isGrowing && details === WHILE_DOWN ? count({ from: lostTo, to: starts[shard] ?? 0 }) : 0;
+        const messages = count({ from, to: lostTo }) + later;
         lost += messages;
         this.#record({ queue, cause, messages, ...(cause === 'retention' && { details }) });
       }

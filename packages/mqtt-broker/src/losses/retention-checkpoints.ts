@@ -13,6 +13,8 @@ export interface QueuedSpan {
   readonly cause: 'retention' | 'deadLetterDeleted';
   readonly from: number;
   readonly to?: number;
+  /** Whether the messages after `to` count for this queue too. A stream usually has no entry that stands for them. */
+  readonly isGrowing?: boolean;
   /** The offsets after `from` that a restore has skipped. They cannot be located once retention has passed them. */
   readonly gaps?: readonly { readonly from: number; readonly to: number }[];
 }
