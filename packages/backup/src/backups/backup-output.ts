@@ -54,7 +54,11 @@ export function omissionsOf({ shards }: Manifest): string[] {
     const why = isStream(name) ? 'its retention deleted them' : 'they were delivered or exceeded the retention';
     return `NOT INCLUDED: offsets ${trimmed.from} to ${trimmed.to - 1} of ${name}: ${why} before they could be copied`;
   });
-  return [...storages, ...ranges];
+  const gaps = shards.flatMap(({ name, compacted }) => {
+    if (!compacted) return [];
+    return `NOT INCLUDED: delivered messages among offsets ${compacted.from} to ${compacted.to - 1} of ${name}, which was compacted during the backup`;
+  });
+  return [...storages, ...ranges, ...gaps];
 }
 
 /**

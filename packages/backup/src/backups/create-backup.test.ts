@@ -46,8 +46,8 @@ class Cluster {
     return this.storage.append(shard, [{ payload: Buffer.from(text), ...(key === undefined ? {} : { key }) }]);
   }
 
-  closeSegment(epoch: number, base: number, end: number, digest = 7): void {
-    const segment = { epoch, state: 'closed', base, end, generation: 0, bytes: 100, digest, replicas: [] };
+  closeSegment(epoch: number, base: number, end: number, digest = 7, generation = 0): void {
+    const segment = { epoch, state: 'closed', base, end, generation, bytes: 100, digest, replicas: [] };
     this.metadata[JOURNAL_KEYS.segment(1, epoch)] = segment;
   }
 
@@ -145,6 +145,36 @@ describe('a backup of a serving cluster', () => {
     cluster.once(shard, 0, () => cluster.append(MESSAGES, 'due').then(() => cluster.append(DELAYED, '', 'key')));
     await cluster.backup();
     expect([...(await cluster.payloads(MESSAGES)), ...(await cluster.payloads(DELAYED))]).toContain('due');
+  });
+
+  it.each(['first', 'second'])('contains a job that becomes the %s dead letter during the copy', async (which) => {
+    const cluster = await Cluster.with('job');
+    const letters = 'mqtt/default/dead-letters' as ShardId;
+    const create = () => {
+      cluster.metadata[letters] = {};
+      return cluster.storage.createShard(letters, { cleanup: 'compact' });
+    };
+    if (which === 'second') await create();
+    cluster.once(MESSAGES, 0, async () => {
+      await cluster.append(await create(), 'job', 'letter/q/1');
+      await cluster.storage.trim(MESSAGES, parseOffset(1));
+    });
+    const { manifest } = await cluster.backup();
+    expect([await cluster.payloads(letters), manifest.counts.keys]).toEqual([['job'], 2]);
+    await cluster.check();
+  });
+
+  it('reports a compaction during the copy, but not an earlier one', async () => {
+    const cluster = await Cluster.with('a', 'b', 'c', 'd', 'e');
+    cluster.once(MESSAGES, 2, async () => {
+      await cluster.storage.reclaimRecords(MESSAGES, { bounds: [2, 4], examinedTo: 5, urgency: 'urgent' });
+      cluster.closeSegment(1, 0, 5, 7, 1);
+    });
+    await cluster.backup();
+    expect(omissionsOf(await openBackup(cluster.store))).toEqual([
+      expect.stringContaining(`NOT INCLUDED: delivered messages among offsets 0 to 4 of ${MESSAGES}`),
+    ]);
+    expect(omissionsOf((await cluster.backup()).manifest)).toEqual([]);
   });
 
   it('has the latest session log, or the earlier one if its broker stops during the copy', async () => {

@@ -12,7 +12,9 @@
 //   5. The retained messages, so that none is older than a copied message of its topic.
 //   6. The session logs again, so that they contain the PUBREL of each copied QoS 2 message. Otherwise the restored
 //      broker would mistake a new message with the same packet id for a duplicate.
-//   7. The manifest, after all files are durable.
+//   7. The dead letters of queues. A job is stored there before it leaves its shard, so step 4 or step 7 copies it. A
+//      restore needs their shard in the metadata, so if it was created after step 1, the backup returns to step 1.
+//   8. The manifest, after all files are durable.
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { ShardId } from '@robustmq/storage-adapter';
@@ -26,7 +28,7 @@ import {
   type PruneOptions,
   prune,
 } from './catalog.js';
-import { type SnapshotDecoder, takeInventory } from './inventory.js';
+import { type Inventory, type SnapshotDecoder, takeInventory } from './inventory.js';
 import {
   type BackupShard,
   backupNameAt,
@@ -124,17 +126,53 @@ async function copyCluster(
   const sessions = await copySessions(name, copier, deps);
   const { metadata } = sessions;
   const { shards, inventory } = await copyShards(copier, deps, sessions);
+  const deadLetters = (await deps.storage.listShards()).filter((shard) => kindOf(shard) === 'dead-letters');
+  // This happens once per tenant, because the shard is never deleted.
+  if (deadLetters.some((shard) => !sessions.before.includes(shard))) return await copyCluster(options, deps);
   const messages = shards
     .filter((shard) => kindOf(shard.name) === 'messages')
     .reduce((n, one) => n + recordsOf(one), 0);
   const counts = { ...inventory.counts, messages, retained: copier.retained };
-  return { name, version, cluster, createdMs, counts, metadata, settings, shards };
+  return {
+    name,
+    version,
+    cluster,
+    createdMs,
+    counts,
+    metadata,
+    settings,
+    shards: await markCompacted(shards, inventory, deps),
+  };
+}
+
+/** Compaction waits for a backup unless space is short. It leaves segments that the copied metadata does not have. */
+async function markCompacted(
+  shards: BackupShard[],
+  before: Inventory,
+  { metadata }: BackupDeps,
+): Promise<BackupShard[]> {
+  const sparseFilesOf = ({ name, files }: BackupShard) =>
+    kindOf(name) === 'messages' && before.segments.has(name)
+      ? files.filter(({ records, from, to }) => records < to - from)
+      : [];
+  if (shards.flatMap(sparseFilesOf).length === 0) return shards;
+  const after = await takeInventory(metadata.keys(metadata.snapshot()));
+  return shards.map((shard) => {
+    const known = new Set(before.segments.get(shard.name)?.map(({ id }) => id));
+    const merged = after.segments.get(shard.name)?.filter(({ id, isCompacted }) => isCompacted && !known.has(id));
+    const files = sparseFilesOf(shard).filter(({ from, to }) =>
+      merged?.some(({ base, end }) => base < to && from < end),
+    );
+    const [first, last] = [files[0], files.at(-1)];
+    return first && last ? { ...shard, compacted: { from: first.from, to: last.to } } : shard;
+  });
 }
 
 interface CopiedSessions {
   readonly metadata: BackupFile;
   readonly logs: readonly (BackupShard | undefined)[];
-  /** The shards that existed just after the snapshot. */
+  /** The shards that existed just before the snapshot, and just after it. */
+  readonly before: readonly ShardId[];
   readonly all: readonly ShardId[];
 }
 
@@ -148,14 +186,14 @@ async function copySessions(name: string, copier: ShardCopier, deps: BackupDeps)
     const logs: (BackupShard | undefined)[] = [];
     for (const shard of new Set([...before, ...all]))
       if (kindOf(shard) === 'session-log') logs.push(await copier.copyCaughtUp(shard));
-    if (!logs.includes(undefined)) return { metadata, logs, all };
+    if (!logs.includes(undefined)) return { metadata, logs, before, all };
   }
   const message = `a broker stopped during each of ${SNAPSHOT_ATTEMPTS_MAX} metadata snapshots. Try again when the cluster is stable`;
   throw new RuntimeError('BACKUP_FAILED', message);
 }
 
 /**
- * Runs steps 3 to 6. The metadata snapshot is decoded only after the log ends are read, so that steps 1 to 4 are close
+ * Runs steps 3 to 7. The metadata snapshot is decoded only after the log ends are read, so that steps 1 to 4 are close
  * together in time.
  */
 async function copyShards(copier: ShardCopier, deps: BackupDeps, { metadata, logs, all }: CopiedSessions) {
@@ -171,6 +209,7 @@ async function copyShards(copier: ShardCopier, deps: BackupDeps, { metadata, log
   }
   for (const shard of ofKind('retained')) copied.push(await copier.copyCaughtUp(shard));
   for (const shard of ofKind('session-log')) copied.push(await copier.copyCaughtUp(shard));
+  for (const shard of ofKind('dead-letters')) copied.push(await copier.copyCaughtUp(shard));
   const latest = new Map(copied.flatMap((shard) => (shard ? [[shard.name, shard] as const] : [])));
   return { shards: [...latest.values()], inventory };
 }

@@ -9,7 +9,9 @@ export type SnapshotDecoder = (snapshot: AsyncIterable<Buffer>) => AsyncIterable
 export interface ClosedSegment {
   /** Differs for any two segments with different content, even in clusters that were restored from the same backup. */
   readonly id: string;
+  readonly base: number;
   readonly end: number;
+  readonly isCompacted: boolean;
 }
 
 export interface Inventory {
@@ -47,7 +49,8 @@ export async function takeInventory(changes: AsyncIterable<readonly SnapshotChan
       const { state, epoch, generation, base, end = base, bytes, digest } = decodeSegment(key, Buffer.from(value));
       const prefix = key.slice(0, key.lastIndexOf('/') + 1);
       const segments = closed.get(prefix) ?? [];
-      if (state === 'closed' && bytes) segments.push({ id: [epoch, generation, base, bytes, digest].join('-'), end });
+      const id = [epoch, generation, base, bytes, digest].join('-');
+      if (state === 'closed' && bytes) segments.push({ id, base, end, isCompacted: generation > 0 });
       closed.set(prefix, segments);
     } else if (RULES.test(key)) counts.rules += ruleCount(value);
     else if (/^mqtt\/[^/]+\/sessions\//.test(key)) counts.sessions++;

@@ -55,6 +55,8 @@ const shard = z.object({
    * exclusive.
    */
   trimmed: z.object({ from: count, to: count }).optional(),
+  /** The range in which compaction deleted delivered messages during the backup, and the copy has gaps. */
+  compacted: z.object({ from: count, to: count }).optional(),
 });
 
 const manifestSchema = z.object({

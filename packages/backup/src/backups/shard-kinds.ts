@@ -4,7 +4,7 @@ import { StoredMessage } from '@robustmq/mqtt-broker/cluster';
 import type { StoredRecord } from '@robustmq/storage-adapter';
 
 /** `messages` includes streams. A `cache` can be rebuilt, and is not backed up. */
-export type ShardKind = 'session-log' | 'delayed' | 'messages' | 'retained' | 'cache' | 'other';
+export type ShardKind = 'session-log' | 'delayed' | 'messages' | 'retained' | 'dead-letters' | 'cache' | 'other';
 
 const KINDS: ReadonlyMap<string | undefined, ShardKind> = new Map([
   ['session-log', 'session-log'],
@@ -14,6 +14,7 @@ const KINDS: ReadonlyMap<string | undefined, ShardKind> = new Map([
   ['streams', 'messages'],
   ['at', 'messages'],
   ['retained', 'retained'],
+  ['dead-letters', 'dead-letters'],
   ['cache', 'cache'],
 ]);
 
