@@ -6,6 +6,7 @@ import { QueueDeadLetters } from '../src/dead-letters/queue-dead-letters.js';
 import type { Discard } from '../src/losses/discard.js';
 import { PacketType } from '../src/protocol/packets.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
+import { JobStore } from '../src/shared-subscriptions/job-store.js';
 import { TestBroker, type TestBrokerOptions } from '../src/testing/test-broker.js';
 
 let test: TestBroker;
@@ -100,6 +101,18 @@ it('retries one and dismisses the rest without a worker, across crashes', async 
   expect(await succeed()).toEqual(['jobs/3']);
   await test.kill();
   expect([await succeed(), await deadTopics()]).toEqual([[], []]);
+});
+
+it('runs a retried job whose previous retry failed just before a stop', async () => {
+  await start();
+  await fail(jobs(1));
+  await done(queues().retry('q', 'all'));
+  const lostDeletion = jest.spyOn(JobStore.prototype, 'delete').mockReturnValue();
+  expect(await fail()).toEqual(jobs(1));
+  await test.kill();
+  lostDeletion.mockRestore();
+  await done(queues().retry('q', 'all'));
+  expect([await succeed(), await deadTopics()]).toEqual([jobs(1), []]);
 });
 
 it('retries more jobs than fit in memory, in order, and counts them as waiting [alone: a peer may count]', async () => {

@@ -88,11 +88,13 @@ export class DeadLetterRetrier {
         window.settled.push(entry); // a lost record is reported by the read
         continue;
       }
-      void shares.resend(name, new OutgoingMessage(failed.message, 0, 'chunk'), entry.id).then((isSettled) => {
-        if (!isSettled) return void window.entries.delete(entry.id);
-        window.settled.push(entry);
-        this.#onSettled();
-      });
+      void shares
+        .resend(name, new OutgoingMessage(failed.message, 0, 'chunk'), entry.id, entry.offset)
+        .then((isSettled) => {
+          if (!isSettled) return void window.entries.delete(entry.id);
+          window.settled.push(entry);
+          this.#onSettled();
+        });
     }
   }
 }

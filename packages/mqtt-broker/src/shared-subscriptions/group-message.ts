@@ -47,6 +47,8 @@ export class GroupMessage implements AssignmentOwner {
   #state: MessageState = 'available';
   /** The job id. Most messages need none, so the queue sets it on first use. */
   id: string | undefined;
+  /** See JobRecord. */
+  letterOffset: number | undefined;
   history: DeliveryHistory = NO_FAILURES;
   /** Set while the message is acquired. */
   member: GroupMember | undefined;

@@ -419,15 +419,17 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   }
 
   /** Queues a message that is not in the log. Resolves with true when it is settled, or false if the group ends. */
-  resend(message: OutgoingMessage, jobId?: string): Promise<boolean> {
+  resend(message: OutgoingMessage, jobId?: string, letterOffset?: number): Promise<boolean> {
     const adopted = this.#adopted?.get(jobId ?? '');
     const item = adopted ?? new GroupMessage(message, undefined, this.#sequence++, this);
     this.#adopted?.delete(jobId ?? '');
     if (item.state === 'settled') return Promise.resolve(true);
     return new Promise((resolve) => {
       this.#resends = (this.#resends ?? new Map()).set(item, resolve);
+      item.letterOffset = letterOffset;
       if (item === adopted) return;
       item.id = jobId;
+      this.history.onResent(item);
       message.own();
       this.#source.assign(undefined);
       if (this.#applyRecord(item) === 'available') this.#requeue(item);

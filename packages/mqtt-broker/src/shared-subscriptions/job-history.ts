@@ -48,7 +48,15 @@ export class JobHistory {
       writtenAtMs: this.#deps.clock.wallTime(),
       origin: this.hasKeys ? { topicName, publisherId } : undefined,
       isUnlogged: item.at === undefined || undefined,
+      letterOffset: item.letterOffset,
     });
+  }
+
+  /** Deletes the record of an earlier retry, which remains if the broker stopped just after that retry had failed. */
+  onResent(item: GroupMessage): void {
+    const record = this.find(item);
+    if (record !== undefined && record.letterOffset !== item.letterOffset)
+      this.#deps.jobStore.delete(this.#queue, this.idOf(item));
   }
 
   isStarted(item: GroupMessage): boolean {

@@ -28,6 +28,8 @@ export interface JobRecord {
   readonly origin?: ShareMessage | undefined;
   /** Set for a job outside the log. A resent dead letter has the id of a record that is long settled. */
   readonly isUnlogged?: true | undefined;
+  /** For a retried dead letter, its offset, which changes each time that the job is given up. */
+  readonly letterOffset?: number | undefined;
 }
 
 const STATES: readonly unknown[] = ['waiting', 'started', 'dead', 'done'] satisfies JobStatus['state'][];
