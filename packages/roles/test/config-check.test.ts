@@ -130,3 +130,13 @@ it('checks which node owns the data directory', async () => {
   await writeFile(join(directory, 'identity.json'), JSON.stringify(identity));
   expect(await check(`data_path=${directory}`)).toMatch(/cluster_name "other", not "robustmq"/);
 });
+
+it.each([
+  [['mqtt.acl.rules=["allow all #"]'], 1],
+  [['mqtt.acl.rules=["allow all #"]', 'queues.q.consumers=["worker"]'], 0],
+  [[], 0],
+])('warns about an open queue only on a server with access rules: %j', async (settings, count) => {
+  const lines: string[] = [];
+  await checkConfig({ app, loaded: load(['queues.q.filter=jobs/#', ...settings]) }, (line) => void lines.push(line));
+  expect(lines.filter((line) => line.includes('queues.q.consumers'))).toHaveLength(count);
+});

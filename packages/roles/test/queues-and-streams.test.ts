@@ -110,3 +110,12 @@ it.each(RECORDED)(
     expect(givenSettings(loaded).map(({ key }) => key)).toEqual(printed);
   },
 );
+
+it.each([
+  [true, true],
+  [false, null],
+  [undefined, undefined],
+])('job_properties = %s reaches the broker as %s', (value, expected) => {
+  const [entry] = resolved(load(table('queues.q', { filter: 'q', job_properties: value }))).shareGroups;
+  expect(entry?.jobProperties).toBe(expected);
+});

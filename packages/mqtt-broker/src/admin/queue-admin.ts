@@ -107,7 +107,8 @@ export class QueueAdmin {
   resolve(group: string, options: QueueOptions, { withDefaults = true } = {}): QueueDeclaration {
     const entry = { ...this.#groups.configured(group), group, filter: options.filter };
     const before = this.#groups.declaration(group) ?? (withDefaults ? initialPolicy(entry) : { group });
-    return { ...withOptions(before, options), group } as QueueDeclaration; // declare() refuses a missing filter
+    const opened = options.consumers === null && { consumers: undefined }; // declare() keeps omitted consumers
+    return { ...withOptions(before, options), ...opened, group } as QueueDeclaration; // declare() refuses a missing filter
   }
 
   /** @internal Returns the last known numbers of dead letters by queue, if this broker is the group coordinator. */

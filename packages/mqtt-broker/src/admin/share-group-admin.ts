@@ -192,7 +192,8 @@ export class ShareGroupAdmin {
   /**
    * Creates a queue, or replaces its options. Resolves when all brokers store its messages. An existing group keeps its
    * backlog. To change the filter, pass the current one as `replacesFilter`; queued messages that the new filter does
-   * not match are deleted. Errors: INVALID_ARGUMENT, INVALID_OPTION, QUEUE_CONFLICT, QUEUE_UNAVAILABLE, QUOTA_EXCEEDED,
+   * not match are deleted. Omitted `consumers` are kept.
+   * Errors: INVALID_ARGUMENT, INVALID_OPTION, QUEUE_CONFLICT, QUEUE_UNAVAILABLE, QUOTA_EXCEEDED,
    * ENGINE_CLOSED, MetaError.
    */
   async declare(
@@ -201,7 +202,10 @@ export class ShareGroupAdmin {
   ): Promise<void> {
     const { replacesFilter } = check.object('options', options);
     check.string('replacesFilter', replacesFilter ?? '');
-    await this.#deps.queues.declare(resolveQueue(queue), replacesFilter);
+    const given = resolveQueue(queue);
+    // An application that declares its queue at each start must not undo an operator's restriction.
+    const consumers = this.#deps.queues.get(given.group)?.consumers;
+    await this.#deps.queues.declare({ ...(consumers && { consumers }), ...given }, replacesFilter);
   }
 
   /**

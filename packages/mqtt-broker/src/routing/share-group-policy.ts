@@ -148,12 +148,16 @@ export interface ConfiguredQueues {
 
 /**
  * An entry with a filter turns off the options that it omits. The exception is the retries in `queues`, which get their
- * defaults when the queue is created, and then keep their value. Errors: INVALID_OPTION.
+ * defaults when the queue is created, and then keep their value. `consumers` and `jobProperties` also keep theirs: a
+ * string cannot name them, and one node's outdated entry must not open a queue. Errors: INVALID_OPTION.
  */
 export function resolveQueueEntries({ queues = {}, shareGroups = [] }: ConfiguredQueues): readonly QueueEntry[] {
   const completed = (entry: QueueEntry, kept: object): QueueEntry => {
     if (entry.filter === undefined) return entry;
-    const omitted = SHARE_GROUP_OPTIONS.filter(({ field }) => entry[field] === undefined && !(field in kept));
+    const omitted = SHARE_GROUP_OPTIONS.filter(
+      ({ field }) =>
+        entry[field] === undefined && !(field in kept) && field !== 'consumers' && field !== 'jobProperties',
+    );
     return { ...entry, ...Object.fromEntries(omitted.map(({ field }) => [field, null])) };
   };
   const entries = new Map(resolveShareGroups(shareGroups).map((one) => [one.group, completed(one, {})]));

@@ -34,11 +34,11 @@ const queue = z.strictObject({
   ),
   consumers: setting(z.array(z.string()).optional(), {
     description: 'The users who may consume the queue. They also need permission to read its topics.',
-    defaultText: 'every client that may read the topics',
+    defaultText: 'every client that may read the topics; an existing queue keeps its value',
   }),
   job_properties: setting(z.boolean().optional(), {
     description: 'Whether MQTT 5 workers get the user properties job-id and attempt with each job.',
-    defaultText: '`false`',
+    defaultText: '`false` for a new queue; an existing queue keeps its value',
   }),
   max_inflight: setting(z.int().min(1).max(65_535).optional(), {
     description: 'The maximum number of unacknowledged jobs per worker.',
