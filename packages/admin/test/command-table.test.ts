@@ -177,6 +177,23 @@ it('queues prints the text of a dead letter without its control characters, and 
   await run('queues delete mail');
 }, 30_000);
 
+it('queues add sets, keeps and removes job properties and consumers', async () => {
+  const after = async (flags: string) => {
+    await run(`queues add ids ${flags}`);
+    const { jobProperties, consumers } = JSON.parse((await run('queues show ids --json')).lines.join(''));
+    return { jobProperties, consumers };
+  };
+  expect(await after('--filter ids --job-properties on')).toEqual({ jobProperties: true });
+  expect(await after('--consumer ann')).toEqual({ jobProperties: true, consumers: ['ann'] });
+  expect(await after('--job-properties off --any-consumer')).toEqual({});
+  await expect(after('--job-properties yes')).rejects.toMatchObject({ code: 'USAGE' });
+  await run('queues delete ids');
+}, 30_000);
+
+it.each(['status', 'clients list'])('%s finds the server despite a malformed stream entry', async (line) => {
+  expect((await run(`${line} --json --set mqtt.topics.streams=malformed`)).lines).not.toEqual([]);
+});
+
 it('publish does not call a message discarded that a stream stores', async () => {
   expect((await run('publish orders/0 first')).lines).toEqual(['Stored in the stream orders.']);
 });

@@ -1,6 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { LoginSessions } from '../src/http-api/login-sessions.js';
+import { disconnectClient, getClient, listClients } from '../src/operations/clients.js';
 import { dismissDeadLetters, getDeadLetter, retryDeadLetters } from '../src/operations/dead-letters.js';
 import { getDiagnosis } from '../src/operations/diagnosis.js';
 import { getMessageFlow } from '../src/operations/message-flow.js';
@@ -110,7 +111,25 @@ it('explains to a reader why it gets no jobs', async () => {
   }
 });
 
-it('draws a queue with its whole rate instead of one worker', async () => {
+it('lists, shows and disconnects a worker of work() as a client', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const signals: AbortSignal[] = [];
+  await api.broker.broker.work(group, 'jobs/#', (_, { signal }) => signals.push(signal) > 1 || new Promise(() => {}));
+  await api.broker.broker.publish({ topicName: 'jobs/1', payload: '', qos: 1 });
+  await api.broker.idle();
+  const { items } = (await api.call(listClients, { connected: true })).body;
+  expect(items).toMatchObject([{ clientId: expect.stringContaining('$bridge/worker/') }]);
+  const { clientId } = items[0];
+  expect((await api.call(getClient, { clientId })).body.subscriptions).toMatchObject([
+    { topicFilter: '$share/workers/jobs/#' },
+  ]);
+  expect((await api.call(disconnectClient, { clientId })).status).toBe(200);
+  await api.broker.advance('5s');
+  expect(signals.map(({ aborted }) => aborted)).toEqual([true, false]);
+});
+
+it('draws a queue with its whole rate instead of one worker, but only on request', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   await api.call(addQueue, { name: group, topicFilter: 'jobs/#' });
@@ -120,7 +139,10 @@ it('draws a queue with its whole rate instead of one worker', async () => {
   (await api.broker.connect()).publish({ topicName: 'jobs/1', qos: 1 });
   await api.broker.idle();
   await api.broker.advance('1s');
-  const { topics, subscribers } = (await api.call(getMessageFlow)).body;
+  const { topics, subscribers } = (await api.call(getMessageFlow, { groupSubscribers: true })).body;
+  expect((await api.call(getMessageFlow)).body.subscribers).toMatchObject([
+    { clientId: expect.stringMatching(/^[ab]$/), messagesPerSecond: expect.closeTo(topics[0].messagesPerSecond / 2) },
+  ]);
   expect(subscribers).toMatchObject([
     { shareGroup: { queue: group, memberCount: 2 }, messagesPerSecond: topics[0].messagesPerSecond },
   ]);

@@ -148,3 +148,9 @@ mqtt.topics.share_groups = ['"a.b c" filter=a/#']`;
     expect(inCurrentForm('mqtt.topics.streams', '["s s/#"]')).toEqual([['streams.s.filter', '"s/#"']]);
   });
 });
+
+it.each(['streams = ["s keep=1x a"]', 'share_groups = ["q max_deliveries=0"]'])('only a broker refuses %s', (list) => {
+  const toml = `mqtt.topics.${list}`;
+  expect(() => load(toml)).toThrow('server.toml');
+  expect(load(toml, ['roles=meta']).warnings).toEqual([expect.stringContaining('a broker would not start')]);
+});

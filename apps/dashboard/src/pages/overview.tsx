@@ -27,7 +27,12 @@ export function Overview(): JSX.Element | null {
   const isDemo = demo.value.isRunning;
   useEffect(() => {
     flow.value = undefined; // discard stale data from another page
-    subscribe({ parts: ['events', 'flow'], topicFilter: isDemo ? 'demo/#' : '#', groupPublishers: true });
+    subscribe({
+      parts: ['events', 'flow'],
+      topicFilter: isDemo ? 'demo/#' : '#',
+      groupPublishers: true,
+      groupSubscribers: true,
+    });
   }, [isDemo]);
   if (!state) return null;
   const wasUsed = [...state.history.points, state.metrics].some(

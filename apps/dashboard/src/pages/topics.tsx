@@ -80,6 +80,7 @@ export function Topics(): JSX.Element {
             : ['topics', 'flow'],
       sortBy: order,
       groupPublishers: true,
+      groupSubscribers: true,
       ...(matching ? { search: matching } : { expand: [...branches].slice(0, OPEN_MAX) }),
       ...chosen,
     });

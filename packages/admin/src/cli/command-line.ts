@@ -119,7 +119,9 @@ async function run(
     stop: runContext.stopSignal,
   });
   const load = (named: ConfigFlags = flags) =>
-    (command.onlyLocatesServer ? loadToFind : loadFor)(app, runContext, named);
+    command.onlyLocatesServer
+      ? loadToFind(app, runContext, named)
+      : loadFor(app, runContext, named, { onlyLocatesServer: 'url' in command.flags });
   const context = commandContext(flags, terminal, {
     app,
     runContext,
@@ -251,9 +253,15 @@ const COMMANDS: readonly AdminCommand[] = [
   ...recoveryCommands,
 ];
 
-function loadFor(app: App, context: Required<RunContext>, flags: ConfigFlags): LoadedConfig {
+function loadFor(
+  app: App,
+  context: Required<RunContext>,
+  flags: ConfigFlags,
+  { onlyLocatesServer = false } = {},
+): LoadedConfig {
   const local = flags.local === undefined ? undefined : localNode(flags.local);
   return loadConfig({
+    onlyLocatesServer,
     file: flags.config,
     environment: context.environment,
     set: [...(local?.set ?? []), ...(flags.set ?? []), ...(flags.bootstrap ? ['meta.bootstrap=true'] : [])],
@@ -273,7 +281,7 @@ function loadToFind(app: App, context: Required<RunContext>, flags: ConfigFlags)
   } catch (error) {
     for (const fixed of [{}, { roles: ['broker', 'journal'] }]) {
       try {
-        return loadFor({ ...app, fixed }, context, flags);
+        return loadFor({ ...app, fixed }, context, flags, { onlyLocatesServer: true });
       } catch {
         // The first error is the one to report.
       }

@@ -61,8 +61,8 @@ export function streamSources({ clock, cluster }: Services<'cluster'>): StreamSo
     flow: {
       everyMs: 1000,
       role: getMessageFlow.role,
-      start: ({ topicFilter, groupPublishers }, { run }) =>
-        ifChanged(() => run(getMessageFlow, { topicFilter, groupPublishers })),
+      start: ({ topicFilter, groupPublishers, groupSubscribers }, { run }) =>
+        ifChanged(() => run(getMessageFlow, { topicFilter, groupPublishers, groupSubscribers })),
     },
   };
 }

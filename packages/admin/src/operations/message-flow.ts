@@ -20,14 +20,29 @@ export const getMessageFlow = defineOperation({
   input: z.strictObject({
     topicFilter: topicFilter.default('#'),
     groupPublishers: z.boolean().default(false).describe('Merges many small publishers by the prefix of their ids.'),
+    groupSubscribers: z
+      .boolean()
+      .optional()
+      .describe('Reports each queue or share group instead of one of its members.'),
   }),
   output: MessageFlow,
-  run: (input, { cluster }) => currentFlow(cluster, { filter: input.topicFilter, isGrouped: input.groupPublishers }),
+  run: (input, { cluster }) =>
+    currentFlow(cluster, {
+      filter: input.topicFilter,
+      isGrouped: input.groupPublishers,
+      groupSubscribers: input.groupSubscribers,
+    }),
 });
+
+interface FlowQuery {
+  readonly filter: string;
+  readonly isGrouped: boolean;
+  readonly groupSubscribers: boolean | undefined;
+}
 
 async function currentFlow(
   cluster: PeerQueryFanOut,
-  { filter, isGrouped }: { readonly filter: string; readonly isGrouped: boolean },
+  { filter, isGrouped, groupSubscribers }: FlowQuery,
 ): Promise<MessageFlow> {
   const by = filter === '#' ? 'first level' : 'filter';
   const publishing = await cluster.query('publishers', { filter, by, isGrouped });
@@ -37,7 +52,7 @@ async function currentFlow(
   const request = mergeTopics(publishing.answers)
     .map((topic) => ({ ...topic, group: groupOf(topic.path) }))
     .filter(({ group }) => topics.shown.has(group));
-  const receiving = await cluster.query('flow', { topics: request });
+  const receiving = await cluster.query('flow', { topics: request, groupSubscribers });
   const received = receiving.answers.flatMap(({ receivers }) => receivers);
 
   const publishers = publishing.answers.flatMap((response) => response.publishers);

@@ -187,8 +187,8 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
       published: found.published.map(({ publisher, ...rest }) => ({ ...rest, client: publisher })),
     };
   },
-  flow: async ({ topics: requested }) => {
-    const { receivers, more } = await brokerOf(node).admin.flowTo(requested);
+  flow: async ({ topics: requested, groupSubscribers = false }) => {
+    const { receivers, more } = await brokerOf(node).admin.flowTo(requested, { groupSubscribers });
     const busiest = [...receivers].sort((a, b) => b.rate - a.rate).slice(0, FLOW_RECEIVERS_MAX);
     return {
       receivers: busiest.map(({ clientId, ...rest }) => ({ client: clientId, ...rest })),

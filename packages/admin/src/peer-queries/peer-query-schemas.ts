@@ -376,6 +376,7 @@ export const QUERIES = {
   /** The node's sessions that receive these topics. */
   flow: {
     input: z.object({
+      groupSubscribers: z.boolean().optional(),
       topics: z.array(
         z.object({ path: z.string(), group: z.string(), rate: z.number(), qos, payloadBytes: z.number() }),
       ),

@@ -3,12 +3,14 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { earliest } from '../delivery/oldest-queued-message.js';
+import { shareName } from '../delivery/subscriber-queue.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { intervalRate } from '../diagnostics/message-rate.js';
 import { TopK } from '../diagnostics/top-k.js';
 import type { ProtocolVersion, QoS, Will } from '../protocol/packets.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { LinkToClient, Session } from '../session/session.js';
+import type { RegisteredWorker } from '../shared-subscriptions/worker-registry.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import { addressOf } from '../transport/transport.js';
 import { BacklogCounter, type BacklogCounterDeps } from './backlog-counter.js';
@@ -85,6 +87,7 @@ export interface ClientStatusQueriesDeps {
   readonly clock: Clock;
   readonly events: EventLog;
   readonly sessions: () => Iterable<Session>;
+  readonly workers: ReadonlyMap<string, RegisteredWorker>;
   readonly replays: Pick<ReplaySubscriptions, 'oldestWaiting'>;
   readonly log: BacklogSnapshotDeps & BacklogCounterDeps;
 }
@@ -110,12 +113,18 @@ export class ClientStatusQueries {
       total++;
       const { clientId } = session;
       if (after !== undefined && clientId <= after) return;
-      first.offer({ clientId, session, amount: top === undefined ? 0 : amountOf(session, top, about) });
+      first.offer({ clientId, client: session, amount: top === undefined ? 0 : amountOf(session, top, about) });
     });
+    for (const [clientId, client] of this.#deps.workers) {
+      if (![undefined, 'connected', 'now'].includes(state) || !clientId.includes(matching)) continue;
+      total++;
+      if (clientId > (after ?? '')) first.offer({ clientId, client, amount: 0 });
+    }
     const counter = this.#counterFor(query.countMs);
     const clients: ClientReport[] = [];
-    for (const { session } of first.items)
-      clients.push({ ...reportOf(session, about), ...(counter && (await this.#countQueue(session, counter))) });
+    for (const { client } of first.items)
+      if ('sinceMs' in client) clients.push(workerReport(client));
+      else clients.push({ ...reportOf(client, about), ...(counter && (await this.#countQueue(client, counter))) });
     return { total, clients };
   }
 
@@ -270,10 +279,10 @@ interface About {
   readonly wallOf: (atMs: number) => number;
 }
 
-/** A matching session. Its report is built only if the session is on the requested page. */
+/** A matching client. Its report is built only if it is on the requested page. */
 interface Found {
   readonly clientId: string;
-  readonly session: Session;
+  readonly client: Session | RegisteredWorker;
   /** The sort key; 0 if the list is sorted by client id. */
   readonly amount: number;
 }
@@ -310,3 +319,25 @@ function reportOf(session: Session, about: About): ClientReport {
     ...about.ratesOf(session),
   };
 }
+
+/** A worker of work() is reported as an MQTT 5 client with a clean session. */
+const workerReport = ({ consumer: { clientId }, sinceMs }: RegisteredWorker): ClientReport => ({
+  clientId,
+  username: undefined,
+  waiting: 0,
+  isWaitingExact: true,
+  state: 'now',
+  address: addressOf({ address: 'worker', port: 0 }),
+  version: 5,
+  sinceMs,
+  ...NO_RATES,
+});
+
+export const workerDetails = (worker: RegisteredWorker): ClientDetails => ({
+  ...workerReport(worker),
+  expirySeconds: 0,
+  subscriptions: [{ filter: shareName(worker.queue), qos: 1, noLocal: false }],
+  will: undefined,
+  keepAliveSeconds: undefined,
+  oldestMs: undefined,
+});

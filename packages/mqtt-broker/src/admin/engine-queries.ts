@@ -37,6 +37,7 @@ import type { Dispatcher } from '../publish/dispatcher.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { Session } from '../session/session.js';
 import type { OrphanSessionAdoption } from '../session-lifecycle/migration/orphan-session-adoption.js';
+import type { WorkerRegistry } from '../shared-subscriptions/worker-registry.js';
 import type { SilenceWatch } from '../silence/silence-watch.js';
 import { comparePermissions, type PermissionChanges, type PermissionComparison } from './acl-change-preview.js';
 import type { BacklogRanking } from './backlog-ranking.js';
@@ -48,6 +49,7 @@ import {
   ClientStatusQueries,
   type ClientsQuery,
   type SubscriptionsQuery,
+  workerDetails,
 } from './client-status-queries.js';
 import type { DeletionPreview } from './deletion-preview.js';
 import type { DeletionRecorder } from './deletion-recorder.js';
@@ -61,6 +63,7 @@ import { StreamQueries, type StreamQueriesDeps } from './stream-queries.js';
 
 export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly sessions: BridgeSessionQueriesDeps['sessions'] & { values(): Iterable<Session> };
+  readonly workers: WorkerRegistry;
   readonly clock: Clock;
   readonly liveTopics: LiveTopicCounters;
   readonly silence: SilenceWatch;
@@ -136,7 +139,7 @@ export interface FlowTopic {
 
 export interface FlowReceiver {
   readonly group: string;
-  /** For a share group, its subscription. */
+  /** With `shareGroup`, its subscription. */
   readonly clientId: string;
   readonly shareGroup?: { readonly queue: string | undefined; readonly memberCount: number } | undefined;
   readonly rate: number;
@@ -191,6 +194,7 @@ export class EngineQueries {
       events,
       replays,
       log: deps.log,
+      workers: deps.workers.all,
       sessions: () => sessions.values(),
     });
   }
@@ -250,6 +254,8 @@ export class EngineQueries {
 
   /** @internal Returns undefined if the client has neither a connection nor a session on this broker or a stopped one. */
   async client(clientId: string, countMs?: number): Promise<ClientDetails | undefined> {
+    const worker = this.#deps.workers.all.get(clientId);
+    if (worker !== undefined) return workerDetails(worker);
     const session = this.#deps.sessions.get(clientId) ?? (await this.#deps.adoption.adoptNow(clientId));
     return session && this.#clients.of(session, countMs);
   }
@@ -273,7 +279,10 @@ export class EngineQueries {
   ): Promise<'connected' | 'away' | 'unknown'> {
     check.string('clientId', clientId);
     check.oneOf('what', what, ['connection', 'session']);
-    return await this.#deps.disconnectClient(clientId, what);
+    const worker = this.#deps.workers.get(clientId);
+    if (worker === undefined) return await this.#deps.disconnectClient(clientId, what);
+    worker.evict('operator', 'an operator has disconnected it');
+    return 'connected';
   }
 
   /** @deprecated Use `disconnectClient()`. */
@@ -439,7 +448,7 @@ export class EngineQueries {
    * @internal Returns this broker's clients that receive these topics, by group. For each topic, the earliest
    * subscribers are listed.
    */
-  async flowTo(topics: readonly FlowTopic[]): Promise<FlowReport> {
+  async flowTo(topics: readonly FlowTopic[], { groupSubscribers = false } = {}): Promise<FlowReport> {
     this.#viewTopics();
     const { dispatcher } = this.#deps;
     const found = new Map<string, { -readonly [Field in keyof FlowReceiver]: FlowReceiver[Field] }>();
@@ -451,13 +460,16 @@ export class EngineQueries {
       most = Math.max(most, more);
       for (const { clientId: member, fate, waiting, group: shared } of receivers) {
         if (fate === 'no local' || fate === 'nobody') continue;
-        const clientId = shared?.name ?? member;
-        const shareGroup = shared && { queue: this.#queueOf(shared.name), memberCount: shared.members };
+        const whole = groupSubscribers ? shared : undefined;
+        const members = whole ? 1 : (shared?.members ?? 1);
+        if (members === 0) continue;
+        const clientId = whole?.name ?? member;
+        const shareGroup = whole && { queue: this.#queueOf(whole.name), memberCount: whole.members };
         const key = JSON.stringify([group, clientId]);
         const known = found.get(key);
-        if (known === undefined) found.set(key, { group, clientId, shareGroup, rate, fate, waiting });
+        if (known === undefined) found.set(key, { group, clientId, shareGroup, rate: rate / members, fate, waiting });
         else {
-          known.rate += rate;
+          known.rate += rate / members;
           if (known.fate === 'got') known.fate = fate;
         }
       }

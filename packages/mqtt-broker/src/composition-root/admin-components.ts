@@ -105,6 +105,7 @@ export function createAdminComponents(
     events,
     traces,
     sessions: registry,
+    workers: deps.workerRegistry,
     replays,
     retained,
     streams,

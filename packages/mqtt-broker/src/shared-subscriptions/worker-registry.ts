@@ -1,5 +1,6 @@
 // Connects the workers of this process to their queues, as session-routing.ts does for sessions.
 
+import type { Clock } from '@robustmq/stdx/clock';
 import type { Consumer } from '../delivery/share-group-member.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { GroupCoordinator } from './group-coordinator.js';
@@ -16,7 +17,15 @@ interface WorkerEnvironment {
   readonly queuedBytesMax: number;
 }
 
+export interface RegisteredWorker {
+  readonly consumer: Consumer;
+  readonly queue: GroupName;
+  /** When it joined, in Unix milliseconds. */
+  readonly sinceMs: number;
+}
+
 interface WorkerRegistryDeps {
+  readonly clock: Clock;
   readonly index: SessionIndex;
   readonly groups: GroupCoordinator;
   readonly shares: ShareDispatcher;
@@ -28,22 +37,27 @@ const TERMS = { qos: 1, retainAsPublished: false, subscriptionIdentifier: undefi
 export class WorkerRegistry {
   readonly environment: WorkerEnvironment;
   readonly #deps: WorkerRegistryDeps;
-  readonly #workers = new Map<string, Consumer>();
+  readonly #workers = new Map<string, RegisteredWorker>();
 
   constructor(environment: WorkerEnvironment, deps: WorkerRegistryDeps) {
     this.environment = environment;
     this.#deps = deps;
   }
 
+  /** By client id. */
+  get all(): ReadonlyMap<string, RegisteredWorker> {
+    return this.#workers;
+  }
+
   get(clientId: string): Consumer | undefined {
-    return this.#workers.get(clientId);
+    return this.#workers.get(clientId)?.consumer;
   }
 
   /** Resolves when the coordinator knows the worker. The queue has announced its filter. Errors: StorageError. */
   async add(queue: GroupName, worker: Consumer): Promise<void> {
-    const { index, groups } = this.#deps;
+    const { clock, index, groups } = this.#deps;
     const subscription = { session: worker, ...TERMS };
-    this.#workers.set(worker.clientId, worker);
+    this.#workers.set(worker.clientId, { consumer: worker, queue, sinceMs: Math.round(clock.wallTime()) });
     index.addShared(queue, subscription);
     await groups.register(queue, subscription, 'new');
     groups.joined(queue);

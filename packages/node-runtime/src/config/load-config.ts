@@ -5,6 +5,7 @@
 
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import { RuntimeError } from '../errors.js';
 import { isLoopback, isWildcard } from './address.js';
@@ -54,6 +55,8 @@ export interface ConfigSources {
   readonly program?: Readonly<Record<string, unknown>>;
   /** Default: the host name of this machine. */
   readonly hostName?: string;
+  /** Whether the settings only serve to find a running server. Default: false. */
+  readonly onlyLocatesServer?: boolean;
 }
 
 export interface LoadedConfig {
@@ -80,8 +83,26 @@ export interface LoadedConfig {
   readonly warnings?: readonly string[];
 }
 
+/** Only a broker reads these lists, so a malformed entry must stop nothing else. */
+const WITHOUT_BROKER_LISTS = ['mqtt.topics.share_groups=[]', 'mqtt.topics.streams=[]'];
+
 /** Throws CONFIG_UNREADABLE, CONFIG_INVALID or USAGE. */
 export function loadConfig(sources: ConfigSources): LoadedConfig {
+  try {
+    return loadAll(sources);
+  } catch (error) {
+    try {
+      const loaded = loadAll({ ...sources, set: [...(sources.set ?? []), ...WITHOUT_BROKER_LISTS] });
+      const warnings = [...(loaded.warnings ?? []), `a broker would not start: ${errorMessage(error)}`];
+      if (sources.onlyLocatesServer || !loaded.config.roles.includes('broker')) return { ...loaded, warnings };
+    } catch {
+      // The first error has all problems.
+    }
+    throw error;
+  }
+}
+
+function loadAll(sources: ConfigSources): LoadedConfig {
   const { settings: variables, ignored = [] } = sources.environment ?? readEnvironment();
   const warnings = [
     ...unknownKeys(

@@ -24,6 +24,7 @@ export const StreamQuery = z.strictObject({
   topic: topicFilter.optional().describe('For `topic` and `messages`. `messages` also accepts a filter.'),
   topicFilter: topicFilter.default('#').describe('For `flow`.'),
   groupPublishers: z.boolean().default(false).describe('For `flow`.'),
+  groupSubscribers: z.boolean().optional().describe('For `flow`.'),
   traceId: z.string().optional().describe('For `trace`.'),
 });
 export type StreamQuery = z.input<typeof StreamQuery>;

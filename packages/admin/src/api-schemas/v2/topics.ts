@@ -102,7 +102,7 @@ export const MessageFlow = z.object({
       shareGroup: z
         .object({ queue: z.string().optional(), memberCount: z.number() })
         .optional()
-        .describe('Set for a queue or share group, whose subscription is in `clientId`.'),
+        .describe('Only with `groupSubscribers`: set for a queue or share group, whose subscription is in `clientId`.'),
       messagesPerSecond,
       deliveryState: ClientState,
       queuedMessages: z.number().describe('An upper bound.'),
