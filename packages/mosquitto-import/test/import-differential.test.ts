@@ -230,7 +230,7 @@ function remarksForLoss(fact: Fact, isPlain: boolean): string[] {
   if (does === 'subscribes') return ['a subscription that matches no readable topic'];
   if (does === 'joins') return ['a shared subscription'];
   const remarks = [
-    `on listener ${port}, clients that can also use`,
+    `listener ${port} has no access rules`,
     topic.startsWith('$SYS') && !topic.includes(`/${clientId}/`) && 'only its own state',
     topic.startsWith('$') && `on listener ${port}, a topic that starts with $`,
     topic.startsWith('$') && 'do not allow every topic that starts with $',
