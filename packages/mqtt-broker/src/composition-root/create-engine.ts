@@ -6,6 +6,7 @@ import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import { Backlog } from '../limits/backlog.js';
 import { allStorages } from '../log/stream-shard-assignment.js';
 import { readQueues } from '../queues/queue-store.js';
+import { initialPolicy } from '../routing/share-group-policy.js';
 import { SessionRegistry } from '../session-lifecycle/session-registry.js';
 import { createAdminComponents } from './admin-components.js';
 import { createCompaction } from './compaction-components.js';
@@ -23,7 +24,10 @@ import { startEngine } from './startup-order.js';
 /** Resolves when the broker may accept clients. Errors: StorageError, MetaError, MqttError INVALID_OPTION. */
 export async function createEngine(configured: ResolvedEngineOptions, deps: CreateEngineDeps): Promise<Engine> {
   // A stored queue may need the dead-letter stream, which would end if this broker started without it.
-  const policies = [...configured.shareGroups, ...(await readQueues(deps.meta, configured.tenant))];
+  const declared = await readQueues(deps.meta, configured.tenant);
+  const names = new Set(declared.map(({ group }) => group));
+  const entries = configured.shareGroups.map((entry) => (names.has(entry.group) ? entry : initialPolicy(entry)));
+  const policies = [...entries, ...declared];
   const options = { ...configured, streams: withDeadLetterStream(configured.streams, policies) };
   const { storages = {}, meta, sessionMeta, clock, logger, onProgress, batchSessionWrites } = deps;
   const { limitReporter, cluster } = deps;

@@ -128,7 +128,9 @@ export class StreamChanges implements StreamControl {
   /** Called once the broker has joined and has adopted the sessions of stopped brokers. */
   start(): void {
     this.#state = 'open';
-    if (this.#deps.cluster.admitsPeers || this.publisherShards.status().reason !== undefined) this.check();
+    // A queue that was declared during startup may have changed the wanted streams.
+    const isPending = this.status.pending !== undefined || this.publisherShards.status().reason !== undefined;
+    if (this.#deps.cluster.admitsPeers || isPending) this.check();
   }
 
   async set(streams: readonly (StreamPolicy | string)[]): Promise<void> {
