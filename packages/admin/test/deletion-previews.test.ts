@@ -177,7 +177,7 @@ async function compare(name: string, input: object): Promise<number> {
     undelivered: missing.size,
     retainedMessages: before.retained - after.retained,
     streamMessages: before.stream - after.stream,
-    listed: missing.size + streamMessages,
+    listed: missing.size + streamMessages + (preview.wouldDelete.deadLetters ?? 0),
   });
   return missing.size;
 }

@@ -211,7 +211,7 @@ it('Secure: a user over TLS; users, rules and bans', async () => {
   await server.until(/"username":"ann"/);
 
   const others = commandsIn(root, 'docs/secure.md').filter((line) =>
-    /^robust-server (users|acl|bans|tokens) /.test(line),
+    /^robust-server (users|acls|bans|tokens) /.test(line),
   );
   for (const command of others) await reader.type('docs/secure.md', command, password);
 }, 120_000);
@@ -257,7 +257,7 @@ it('Work queues: a worker, its group and the dead letters', async () => {
   });
   const hasFailed = new Promise((resolve) => failing.on('message', (topic) => topic.startsWith('$') && resolve(topic)));
   await failing.subscribeAsync('$share/workers/jobs/#', { qos: 1 });
-  await failing.subscribeAsync('$replay/earliest/$refused/#');
+  await failing.subscribeAsync('$replay/earliest/$refused/$share/workers/#');
   await hasFailed;
   await failing.endAsync();
   expect(await reader.type(page, 'robust-server queues dead-letters')).toMatch(/jobs\/1 +10 .*0x80/);
@@ -357,7 +357,7 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     await arrive('three');
     const [first] = await startLocalNodes('README.md');
     const own = { '--config robust-server.toml': '--data-path node1' };
-    const ofBrokers = commandsIn(root, PAGE).filter((line) => /^robust-server (brokers|clients) /.test(line));
+    const ofBrokers = commandsIn(root, PAGE).filter((line) => /^robust-server (nodes (?!delete)|clients )/.test(line));
     for (const command of ofBrokers) await reader.type(PAGE, command, { own });
     await reader.type('docs/upgrade.md', 'robust-server stop --when-safe', { own });
     expect(await first?.ended).toEqual({ code: 0 });
