@@ -1,6 +1,6 @@
 // The libraries in the `robustmq` package, as one set of files without dependencies. Each entry point, such as
 // `mqtt-broker/testing`, has an ES module in lib/packages, a CommonJS file in lib/commonjs, and its types in lib/types.
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 import { BUNDLED } from './bundling.mjs';
 import { ForeignTypes } from './foreign-types.mjs';
@@ -34,6 +34,7 @@ export async function writeLibraries(root, lib) {
   const foreign = new ForeignTypes(join(lib, 'types/foreign'));
   for (const name of PACKAGES) copyTypes(root, name, { types: join(lib, 'types'), foreign });
   for (const { entry, types } of entries) writeEntry(join(lib, 'types'), entry, types);
+  removeUnreachableTypes(join(lib, 'types'), entries);
   markAsCommonJs(join(lib, 'types')); // TypeScript lets both kinds of modules import such declarations
   return inputs;
 }
@@ -62,6 +63,19 @@ function copyTypes(root, name, { types, foreign }) {
     mkdirSync(dirname(target), { recursive: true });
     writeFileSync(target, foreign.placed(text.replace(/^\/\/# sourceMappingURL=.*$/m, ''), { source, target }));
   }
+}
+
+/** Most source files are internal, and no entry point refers to their declarations. */
+function removeUnreachableTypes(types, entries) {
+  const reachable = new Set(entries.map(({ entry }) => join(types, `${entry}.d.ts`)));
+  for (const file of reachable) {
+    if (!existsSync(file)) continue; // a path in a comment
+    for (const [, path] of readFileSync(file, 'utf8').matchAll(/["'](\.\.?\/[^"']+)\.js["']/g))
+      reachable.add(join(dirname(file), `${path}.d.ts`));
+  }
+  for (const folder of PACKAGES.map((name) => join(types, name)))
+    for (const file of readdirSync(folder, { recursive: true }))
+      if (file.endsWith('.d.ts') && !reachable.has(join(folder, file))) rmSync(join(folder, file));
 }
 
 function writeEntry(types, entry, file) {

@@ -36,8 +36,16 @@ export async function writeBundles({ modules, commonjs }, options) {
     write: false,
     ...options,
   });
-  const { target, lineLimit, minifyWhitespace } = BUNDLED;
-  const toCommonJs = { format: 'cjs', supported: { 'dynamic-import': false }, target, lineLimit, minifyWhitespace };
+  const { target, lineLimit } = BUNDLED;
+  // This second copy is minified further. Its stack traces still have the names of functions.
+  const toCommonJs = {
+    format: 'cjs',
+    supported: { 'dynamic-import': false },
+    target,
+    lineLimit,
+    minify: true,
+    keepNames: true,
+  };
   for (const { path, text } of outputFiles) {
     const prelude = (code) => (NEEDS_PRELUDE.test(text) ? code : '');
     if (modules !== undefined) write(join(modules, relative(commonjs, path)), prelude(MODULE_PRELUDE) + text);
