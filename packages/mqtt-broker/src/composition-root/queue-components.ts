@@ -134,7 +134,7 @@ export function createQueueComponents(
   // The workers of work().
   const workerRegistry: WorkerRegistry = new WorkerRegistry(
     { epoch: cluster.epoch, jobIds: deps.jobIds, inflightMax: options.inflightMax, queuedBytesMax },
-    { clock, index, groups, shares, inboxes },
+    { clock, index, groups, shares, inboxes, jobs: deps.jobs },
   );
   const log = {
     clock,

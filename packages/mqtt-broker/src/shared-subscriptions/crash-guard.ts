@@ -55,6 +55,13 @@ export class CrashGuard {
     this.#store = store;
   }
 
+  /** Stores the marker in advance, so that the first job need not wait for it. */
+  async prepare(): Promise<void> {
+    if (this.#isClosed) return;
+    this.#store.hasMarker = true;
+    await this.#store.flush();
+  }
+
   onCrash(): void {
     this.#recording = 'pending';
   }

@@ -47,6 +47,11 @@ export class JobRecovery {
     return sharePolicies.all.some(({ group }) => sharePolicies.queueFilterOf(group) !== undefined);
   }
 
+  /** Call before a worker of this process joins. Only the coordinator may write. */
+  async prepareForWorker(): Promise<void> {
+    if (this.#deps.shares.isCoordinator === 'here') await this.#deps.crashGuard.prepare();
+  }
+
   inherit(job: InheritedJob): void {
     const { group } = job.assignment.queue;
     const jobs = this.#inherited.get(group) ?? [];

@@ -70,7 +70,7 @@ export class JobStore {
     return this.#queues;
   }
 
-  /** Whether workers of work() have had jobs since the last orderly stop of a coordinator. */
+  /** Whether workers of work() may have had jobs since the last orderly stop of a coordinator. */
   get hasMarker(): boolean {
     return this.#hasMarker;
   }

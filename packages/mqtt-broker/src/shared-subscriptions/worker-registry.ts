@@ -5,6 +5,7 @@ import type { Consumer } from '../delivery/share-group-member.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { GroupCoordinator } from './group-coordinator.js';
 import type { JobIds } from './job-id.js';
+import type { JobRecovery } from './job-recovery.js';
 import type { MemberInboxes } from './member-inboxes.js';
 import type { ShareDispatcher } from './share-dispatcher.js';
 import type { GroupName } from './share-groups.js';
@@ -30,6 +31,7 @@ interface WorkerRegistryDeps {
   readonly groups: GroupCoordinator;
   readonly shares: ShareDispatcher;
   readonly inboxes: MemberInboxes;
+  readonly jobs: JobRecovery;
 }
 
 const TERMS = { qos: 1, retainAsPublished: false, subscriptionIdentifier: undefined } as const;
@@ -51,6 +53,10 @@ export class WorkerRegistry {
 
   get(clientId: string): Consumer | undefined {
     return this.#workers.get(clientId)?.consumer;
+  }
+
+  prepare(): Promise<void> {
+    return this.#deps.jobs.prepareForWorker();
   }
 
   /** Resolves when the coordinator knows the worker. The queue has announced its filter. Errors: StorageError. */

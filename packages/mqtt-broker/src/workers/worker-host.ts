@@ -47,6 +47,7 @@ export class WorkerHost {
     const kept = withOptions({ ...queue, ...defaults, ...withoutUndefined(stored ?? {}) }, reset);
     const base = concurrency > (kept.inflightMax ?? QUEUE_INFLIGHT_MAX) ? { ...kept, inflightMax: concurrency } : kept;
     await this.#groups.declare({ ...withOptions(base, entry ?? {}), ...queue });
+    await this.#registry.prepare();
   }
 
   /**
