@@ -32,6 +32,15 @@ describe('brokers with random features and an operator', () => {
     expect(total('exempt')).toBeLessThan(total('recorded') / 10);
     expect(await simulate({})).toEqual(reports.slice(0, 1));
   });
+
+  it.each([
+    ['deleted messages that a group held in memory during a backup', 1_000_004],
+    ['expired messages in a stream whose retention is lowered', 1_000_005],
+    ['expired messages that a session skipped before a restart', 1_000_046],
+    ['QoS 2 messages of a group that retention deletes from a member', 1_000_074],
+  ])('account for %s', async (_, from) => {
+    expect(violationsOf(await simulate({ from }))).toEqual([]);
+  });
 });
 
 describe('a fault planted in queues or their records', () => {

@@ -48,6 +48,16 @@ it('a copy shares no storage with the original or another copy, and knows none o
   expect(await readRestoreRecord(meta)).toMatchObject({ firstOffset: 1_000_000 });
 });
 
+it('keeps of a retention checkpoint only the messages that were held in memory', async () => {
+  const { meta } = await original();
+  const key = 'mqtt/default/retention/2';
+  const held = { from: 3, to: 5, isHeld: true };
+  await meta.put(key, Buffer.from(JSON.stringify([held, { from: 5, to: 9 }])));
+  await separateCluster(configWith(), meta, COPY);
+  const { kvs } = await meta.range({ prefix: key });
+  expect(kvs.map(({ value }) => JSON.parse(value.toString()))).toEqual([[held]]);
+});
+
 it('a takeover inherits the storage and bridges of the backup, even of a restored cluster, but not its backups', async () => {
   const { meta, placesOf, keysOf } = await original();
   const places = await placesOf();

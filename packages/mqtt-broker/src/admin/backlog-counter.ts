@@ -32,6 +32,8 @@ export interface MessageCount {
 export interface BacklogCount extends MessageCount {
   /** The stored messages by shard. The rest of `messages` is in memory. */
   readonly byShard: ReadonlyMap<number, number>;
+  /** The expired messages that were read. They are not part of `messages`. */
+  readonly expired: number;
 }
 
 export interface BacklogCounterDeps extends LogInspectionDeps {
@@ -60,11 +62,12 @@ export class BacklogCounter {
     this.#deadlineMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Expired messages are not counted. Never rejects. */
+  /** Never rejects. */
   async count({ inMemory, stored }: BacklogSnapshot): Promise<BacklogCount> {
-    const total = { messages: inMemory, isExact: true, byShard: new Map<number, number>() };
+    const total = { messages: inMemory, expired: 0, isExact: true, byShard: new Map<number, number>() };
     for (const part of stored) {
-      const { messages, isExact } = await this.#countStored(part);
+      const { messages, expired, isExact } = await this.#countStored(part);
+      total.expired += expired;
       total.messages += messages;
       total.isExact &&= isExact;
       if (messages > 0) total.byShard.set(part.shard, messages + (total.byShard.get(part.shard) ?? 0));
@@ -72,22 +75,18 @@ export class BacklogCounter {
     return total;
   }
 
-  async #countStored({ shard, ranges, includes }: StoredBacklog): Promise<MessageCount> {
+  async #countStored({ shard, ranges, includes }: StoredBacklog): Promise<Omit<BacklogCount, 'byShard'>> {
     const { clock, counter } = this.#deps;
-    const total = { messages: 0, isExact: true };
+    const total = { messages: 0, expired: 0, isExact: true };
     let page: RecordPage | undefined;
     for (const range of ranges) {
       let { from } = range;
-      const isQueued = ({ offset, message }: RecordPage['records'][number]): boolean =>
-        offset >= from &&
-        offset < range.to &&
-        message !== undefined &&
-        !message.isExpiredAt(expiryNow(clock, message)) &&
-        includes(message, { shard, offset });
       while (from < range.to) {
         if (page === undefined || page.next <= from) page = await this.#read({ shard, offset: from });
         if (page === undefined) break;
-        total.messages += page.records.filter(isQueued).length;
+        for (const { offset, message } of page.records)
+          if (offset >= from && offset < range.to && message !== undefined && includes(message, { shard, offset }))
+            total[message.isExpiredAt(expiryNow(clock, message)) ? 'expired' : 'messages']++;
         from = page.next;
       }
       if (from >= range.to) continue;

@@ -66,7 +66,7 @@ export interface PreviewedDeletion extends MessageCount {
   readonly delayed?: { readonly messages: number; readonly unchecked: number };
 }
 
-export interface ShareGroupBacklog extends BacklogCount {
+export interface ShareGroupBacklog extends Omit<BacklogCount, 'expired'> {
   /** `$share/GROUP/FILTER` */
   readonly name: string;
   /** On all brokers, connected or not. */
@@ -103,7 +103,8 @@ export class DeletionPreview {
     for (const backlog of [...shares.backlogs()]) {
       const { shareName: name, group } = backlog;
       if (wanted?.has(name) === false) continue;
-      groups.push({ name, members: group.members.length, ...(await counter.count(groupBacklog(backlog))) });
+      const { messages, isExact, byShard } = await counter.count(groupBacklog(backlog));
+      groups.push({ name, members: group.members.length, messages, isExact, byShard });
     }
     return groups;
   }

@@ -8,7 +8,13 @@ import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { ResolvedStreamPolicy } from '../log/stream-config-parser.js';
 import type { DiscardRecorder } from '../losses/discard-recorder.js';
-import { BacklogCounter, type BacklogSnapshot, isEmptyBacklog, type MessageCount } from './backlog-counter.js';
+import {
+  type BacklogCount,
+  BacklogCounter,
+  type BacklogSnapshot,
+  isEmptyBacklog,
+  type MessageCount,
+} from './backlog-counter.js';
 import { below } from './backlog-snapshots.js';
 import { findExpiring } from './retention-change.js';
 import type { RetentionMonitor } from './retention-monitor.js';
@@ -39,7 +45,7 @@ export async function prepareLowerRetention(
     if (!isEmptyBacklog(backlog)) backlogs.set(queue, backlog);
   });
   const counter = new BacklogCounter(log, COUNT_MS_MAX);
-  const counts = new Map<string, MessageCount & { readonly offsets: number }>();
+  const counts = new Map<string, BacklogCount & { readonly offsets: number }>();
   for (const [queue, backlog] of backlogs)
     counts.set(queue, { offsets: retention.countBelow(backlog.stored, starts), ...(await counter.count(backlog)) });
   const record = (queue: string, details: string, { messages, isExact }: MessageCount) =>
@@ -53,11 +59,11 @@ export async function prepareLowerRetention(
       // A queue that has advanced or arrived since the count, or has messages in flight, has only an upper bound.
       const counted = counts.get(queue);
       const bound = { messages: Math.min(offsets, counted?.messages ?? offsets), isExact: false };
-      record(
-        queue,
-        'they were queued in a stream whose retention was lowered',
-        counted?.offsets === offsets && !hasInflight() ? counted : bound,
-      );
+      const count = counted?.offsets === offsets && !hasInflight() ? counted : bound;
+      record(queue, 'they were queued in a stream whose retention was lowered', count);
+      // Expiry is otherwise recorded when a message is read.
+      const expired = Math.min(offsets, counted?.expired ?? 0);
+      discards.record({ queue, cause: 'expired', messages: expired, isExact: count.isExact, isPersistent: true });
     });
     void discards.flush();
   };

@@ -326,7 +326,9 @@ export class RetentionMonitor {
     const positions = held();
     return starts.flatMap((to, shard) => {
       const from = to - positions.filter((one) => one.shard === shard && one.offset < to).length;
-      return from < to ? { shard: at(this.#deps.log.ids, shard), queue: shortText(queue), cause, from, to } : [];
+      return from < to
+        ? { shard: at(this.#deps.log.ids, shard), queue: shortText(queue), cause, from, to, isHeld: true }
+        : [];
     });
   }
 

@@ -260,10 +260,14 @@ export class PersistentSessionDelivery
     for (const { at } of this.#flight?.inflight.values() ?? []) if (at !== undefined) yield at;
   }
 
-  /** Like cursors(), but ignores the unread messages below the given offsets. */
+  /** Like cursors(), but ignores the unread messages below the given offsets, and includes assigned QoS 2 messages. */
   lowestFrom(offsets: readonly number[]): number[] {
     const lowest = this.#positions.lowestFrom(offsets);
     this.#flight?.inflight.lower(lowest, 'own');
+    // The cursor of their share group or replay has passed them.
+    for (const { qos, stage, at } of this.#flight?.inflight.values() ?? [])
+      if (qos === 2 && stage !== 'released' && at !== undefined && at.offset >= (offsets[at.shard] ?? 0))
+        lowest[at.shard] = Math.min(lowest[at.shard] ?? at.offset, at.offset);
     return lowest;
   }
 
@@ -734,7 +738,10 @@ export class PersistentSessionDelivery
     const terms = this.#queuedGrant(message, at);
     if (terms === undefined) return 'taken';
     const link = this.#link;
-    if (!checkExpiry(message, nowMs, this.#deps.stats, this.queue)) return 'taken';
+    if (!checkExpiry(message, nowMs, this.#deps.stats, this.queue)) {
+      this.#deps.onProgress(at.shard); // no ack may follow, and a restart would record the message again
+      return 'taken';
+    }
     if (link === undefined || this.capacity === 0 || !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
     if (this.#isImported(at) && !this.#mayRead(link, message)) return 'taken';
     const outcome = this.#send(link, { message, terms, at, assignment: undefined });

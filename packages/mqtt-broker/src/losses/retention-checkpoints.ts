@@ -15,6 +15,8 @@ export interface QueuedSpan {
   readonly to?: number;
   /** Whether the messages after `to` count for this queue too. A stream usually has no entry that stands for them. */
   readonly isGrowing?: boolean;
+  /** Whether it stands for deleted messages that only the broker's memory holds. A restore keeps only these spans. */
+  readonly isHeld?: boolean;
   /** The offsets after `from` that a restore has skipped. They cannot be located once retention has passed them. */
   readonly gaps?: readonly { readonly from: number; readonly to: number }[];
 }
