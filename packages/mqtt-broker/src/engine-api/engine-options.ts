@@ -80,7 +80,7 @@ export const ENGINE_OPTIONS: readonly string[] = [...Object.keys(SESSION_OPTIONS
 
 const refuse = (problem: string): MqttError => new MqttError('INVALID_OPTION', problem);
 
-/** Applies defaults and rejects out-of-range values. Errors: INVALID_OPTION. */
+/** @internal Applies defaults and rejects out-of-range values. Errors: INVALID_OPTION. */
 export function resolveEngineOptions(given: EngineOptions, warn?: Warn): ResolvedEngineOptions {
   const { tenant = DEFAULTS.tenant, streams = DEFAULTS.streams, storageRules = DEFAULTS.storageRules } = given;
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(tenant)) throw refuse(`tenant "${tenant}": 1 to 64 of A-Z a-z 0-9 _ - are allowed`);
