@@ -899,6 +899,9 @@ importers:
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
+      fast-check:
+        specifier: 'catalog:'
+        version: 4.10.2
       jest:
         specifier: 'catalog:'
         version: 30.5.2(@types/node@20.19.43)

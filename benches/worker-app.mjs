@@ -32,6 +32,7 @@ async function openBroker() {
 
 async function openBullMq() {
   const require = createRequire(library);
+  // biome-ignore lint/correctness/noUndeclaredDependencies: they are installed outside the repository
   const [{ Queue, Worker }, Redis] = [require('bullmq'), require('ioredis')];
   const connection = { host: '127.0.0.1', port: redisPort };
   const jobs = new Queue('jobs', { connection, defaultJobOptions: { attempts: 10, removeOnComplete: true } });

@@ -193,7 +193,9 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
       filters: ['orders/1', '+/1'],
       warnings: [
         saying('"+/1" also matches topics without a stream'),
-        saying('"plain" is not rewound: no stream stores its topics. To store them from now on, add "NAME plain"'),
+        saying(
+          '"plain" is not rewound: no stream stores its topics. To store them from now on, set streams.NAME.filter = "plain"',
+        ),
         saying('"$share/g/orders/#" is not rewound: a shared subscription'),
         saying('"$replay/latest/orders/#" is not rewound: a replay subscription'),
         saying('"orders/2" is not rewound: nothing is queued at QoS 0'),

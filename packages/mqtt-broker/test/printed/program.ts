@@ -4,7 +4,7 @@ import { connectAsync } from 'mqtt';
 
 const broker = await createBroker({
   port: 0,
-  engine: { streams: ['readings keep=7d readings/#'] },
+  engine: { streams: [{ name: 'readings', topicFilter: 'readings/#' }] },
 });
 
 const unsubscribe = broker.subscribe('readings/+', ({ topicName, payload }) => console.log(`${topicName} ${payload}`));
