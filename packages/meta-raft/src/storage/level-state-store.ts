@@ -15,6 +15,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { BufferSlabAllocator, MAPPED_BLOCK_BYTES } from '@robustmq/stdx/buffer-slab-allocator';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { allMembers } from '../core/membership.js';
 import { MetaError } from '../errors.js';
 import type { RecordSink } from '../state/record-change-sink.js';
 import { LEASE_PREFIX } from '../state/record-codec.js';
@@ -60,6 +61,11 @@ const RECORD_OVERHEAD_BYTES = 64;
 
 /** Node.js allocates smaller buffers from its pool. */
 const POOLED_BYTES = Buffer.poolSize / 2;
+
+function hasPeers(header: StoredHeader | undefined): boolean {
+  const membership = header?.applied.membership;
+  return membership !== undefined && allMembers(membership).length > 1;
+}
 
 const FIRST_GENERATION = 1;
 /** Sorts after every key. */
@@ -167,7 +173,9 @@ export class LevelStateStore implements RecordSink {
   async commit(header: StoredHeader): Promise<void> {
     this.#throwIfFailed();
     this.#pendingHeader = header;
-    if (this.#pendingBytes < BATCH_BYTES) this.#writeLater();
+    // A repair must know that this node has peers, even if its log is damaged.
+    const hasJoined = !hasPeers(this.#written) && hasPeers(header);
+    if (this.#pendingBytes < BATCH_BYTES && !hasJoined) this.#writeLater();
     else void this.#write();
     while (this.#pendingBytes > PENDING_BYTES_MAX && !this.#failure) await this.#write();
     this.#throwIfFailed();

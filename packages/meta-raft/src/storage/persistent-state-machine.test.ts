@@ -321,7 +321,18 @@ describe('MetaStateMachine', () => {
     }
   });
 
+  const alone = { ...membership, voters: [1], learners: [] };
+
+  it('writes at once that the node has peers', async () => {
+    const db = await openMemoryDatabase();
+    const machine = await MetaStateMachine.open(db, clock);
+    await machine.apply({ entries: entries([put('a', '1')]), membership });
+    await clock.advanceAndSettle(1);
+    expect(await db.iterator({ lt: 'current' }).nextv(1)).toHaveLength(1);
+  });
+
   it('writes a batch after a minute, without short-lived records', async () => {
+    const membership = alone;
     const db = await openMemoryDatabase();
     const machine = await MetaStateMachine.open(db, clock);
     const keys = async () => (await db.iterator({ lt: 'current' }).nextv(100)).map(([key]) => key);
