@@ -220,7 +220,7 @@ describe('a job that ends the process', () => {
     ['among others', 'abcde!fgh', { deliveriesMax: 1, concurrency: 16 }, 500],
     ['with a second one', 'ab!cde!fgh', { deliveriesMax: 1, concurrency: 16 }, 500],
     ['at the head of its key', 'ab!cdefgh', { deliveriesMax: 1, strategy: 'hash_topic' }, 500],
-    ['after running for long', 'abcde!fgh', { deliveriesMax: 1, concurrency: 16 }, 70_000],
+    ['after running for long [alone: hours pass]', 'abcde!fgh', { deliveriesMax: 1, concurrency: 16 }, 70_000],
   ] as const)('becomes the only dead letter: %s', async (_, q, options, crashMs) => {
     expect(await supervise({ q, r: 'xyz' }, options, crashMs)).toBe('abcdefghxyz');
     const letter = { attempts: options.deliveriesMax, reason: expect.stringContaining('process ended') };

@@ -42,7 +42,8 @@ it.each([0, 1] as const)(
     store();
     await settle();
     await run.clock.advanceAndSettle(2_000);
-    const repeats = qos === 0 ? 1 : 0; // QoS 0 is retained at once, so the listing has it too
+    // Without peers, QoS 0 is retained at once, so the listing has it too.
+    const repeats = qos === 0 && !process.env['BESIDE_PEERS'] ? 1 : 0;
     expect([before, latest(reader), reader.received.length]).toEqual(['new', 'new', TOPICS.length + repeats]);
   },
 );

@@ -97,7 +97,10 @@ it('the guides name only existing commands and flags', () => {
     }),
   );
   expect(lines.length).toBeGreaterThan(100);
-  expect(lines.filter(({ line }) => !isValid(line))).toEqual([]);
+  // The upgrade notes address scripts that use the earlier commands.
+  const earlier = read('docs/reference/earlier-forms.md');
+  const current = lines.filter(({ page, line }) => page !== 'docs/upgrade.md' || !earlier.includes(`\`${line}`));
+  expect(current.filter(({ line }) => !isValid(line))).toEqual([]);
 });
 
 it('the cluster guide shows config/cluster-node.toml', () => {
