@@ -45,7 +45,8 @@ async function publishTraffic(url: string, count: number, isReady = () => true):
   for (const command of commands) {
     await recorder.publishAsync('valve', command, { qos: 1 });
     for (let i = 0; i < 4; i++) await recorder.publishAsync('camera', IMAGE, { qos: 1 });
-    await until(isReady);
+    const deadlineMs = systemClock.now() + 2000; // the next round may need more growth
+    await until(() => isReady() || systemClock.now() > deadlineMs);
   }
   await recorder.endAsync();
   return commands;
@@ -107,8 +108,11 @@ async function expectCommands(url: string, commands: readonly string[]): Promise
         () => true,
         () => false,
       );
-    while (await publish()) await pause(systemClock, 5);
-    await until(async () => (await health()).includes("clients delete 'old archive'"));
+    // A round can still free delivered messages after the first refusal.
+    await until(async () => {
+      while (await publish()) await pause(systemClock, 5);
+      return (await health()).includes("clients delete 'old archive'");
+    });
     await until(async () => JSON.parse((await run('status')).stdout).backlogs.items[0]?.name === 'old archive');
 
     expect(await run('clients', 'delete', 'old archive')).toMatchObject({ code: 0 });
