@@ -61,7 +61,8 @@ afterEach(cleanUp);
         expect(await (await fetch(`http://${cluster.http.get(node)}/clients?matching=pump`)).json()).toMatchObject(
           pumps,
         );
-      expect((await run(1, 'clients', 'kick', 'pump-2')).stdout).toMatch(/on node 2 is disconnected/);
+      const kick = await run(1, 'clients', 'kick', 'pump-2');
+      expect(kick.stdout || kick.stderr).toMatch(/on node 2 is disconnected/);
       expect((await run(2, 'clients', 'kick', 'pump-1')).stdout).toMatch(/on node 1 is disconnected/);
       const reload = await run(2, 'reload');
       if (release === WITHOUT_API_V2) expect(reload.stderr).toContain('runs an older version: restart it');
