@@ -9,7 +9,7 @@ import { type Column, DataTable } from './data-table.js';
 const about = ({ isEstimated }: Backlog): string => (isEstimated ? 'about ' : '');
 
 const pageOf = ({ kind, name }: Backlog): string =>
-  kind === 'session' ? link('clients', { id: name }) : link(kind === 'bridge' ? 'bridges' : 'groups');
+  kind === 'session' ? link('clients', { id: name }) : link(kind === 'bridge' ? 'bridges' : 'queues');
 
 const COLUMNS: readonly Column<Backlog>[] = [
   {
