@@ -149,8 +149,9 @@ export class ShardTrimmer {
   async #youngerThan({ log, registration }: ShardHandle, retentionMs: number): Promise<number> {
     const { clock, reader } = this.#deps;
     const { pauses } = registration.current.record;
+    // A segment that only spans the offset gap of a restore has no timestamp.
     const last = log.segments.findLast(
-      ({ isEmpty, lastTimestampMs }) => !isEmpty && lastTimestampMs < this.#grace.startedAtMs,
+      ({ isEmpty, lastTimestampMs }) => !isEmpty && lastTimestampMs > 0 && lastTimestampMs < this.#grace.startedAtMs,
     );
     const cutoffMs = retentionCutoff(clock.wallTime(), retentionMs, pauses, clock.steps?.all);
     return await reader.offsetAtTime(
