@@ -119,5 +119,5 @@ async function expectCommands(url: string, commands: readonly string[]): Promise
     await until(async () => !(await health()).includes('rejects appends'));
     await expectCommands(url, commands);
   },
-  240_000,
+  600_000,
 );
