@@ -99,7 +99,7 @@ export class NodeConnectionPool {
     const found = this.#known.find((known) => known.node === node);
     if (!found || this.#state === 'closed') return 'is not registered';
     try {
-      await this.#open(found).call('describe', {}, timeoutMs);
+      await this.#open(found).probe(timeoutMs);
       return 'answers';
     } catch (thrown) {
       // call() rejects with a FailedCall

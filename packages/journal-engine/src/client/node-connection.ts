@@ -5,8 +5,9 @@ import { channelCredentials } from '@robustmq/meta-raft/client';
 import { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
-import { StorageError } from '@robustmq/storage-adapter';
+import { STORAGE_LIMITS, StorageError } from '@robustmq/storage-adapter';
 import { JournalServiceClient } from '../gen/robustmq/journal/v1/journal.js';
+import { timeoutFor } from '../model/size-scaled-timeout.js';
 import { type CallIdentity, callMetadata } from '../transport/call-metadata.js';
 import { CHANNEL_OPTIONS } from '../transport/channel-options.js';
 import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
@@ -16,6 +17,7 @@ import type { ResolvedRemoteStorageOptions } from './remote-options.js';
 import { TailConnection } from './tail-connection.js';
 
 const RECONNECT = { firstMs: 20, longestMs: 250 };
+const PAGE_TRANSFER_MS = Math.ceil(timeoutFor(0, STORAGE_LIMITS.recordBytesMax));
 
 export interface JournalNode {
   readonly node: number;
@@ -41,6 +43,7 @@ export class NodeConnection {
   readonly append: AppendConnection;
   readonly tail: TailConnection;
   readonly #client: JournalServiceClient;
+  #probeClient: JournalServiceClient | undefined;
   readonly #options: ResolvedRemoteStorageOptions & CallIdentity;
   readonly #clock: Clock;
 
@@ -72,6 +75,28 @@ export class NodeConnection {
     request: RequestOf<Method>,
     timeoutMs: number,
   ): Promise<ResponseOf<Method>> {
+    return this.#call(this.#client, name, request, timeoutMs);
+  }
+
+  /**
+   * Resolves if the node responds, and rejects with a FailedCall otherwise. Probes have their own socket, because they
+   * would wait behind large appends and pages, so that a busy node would count as unreachable.
+   */
+  async probe(timeoutMs: number): Promise<void> {
+    this.#probeClient ??= new JournalServiceClient(
+      this.address,
+      channelCredentials(this.#options.credentials),
+      CHANNEL_OPTIONS,
+    );
+    await this.#call(this.#probeClient, 'describe', {}, timeoutMs);
+  }
+
+  #call<Method extends UnaryMethod>(
+    client: JournalServiceClient,
+    name: Method,
+    request: RequestOf<Method>,
+    timeoutMs: number,
+  ): Promise<ResponseOf<Method>> {
     // The compiler cannot correlate the method with its request type.
     const { path, requestSerialize, responseDeserialize } = JOURNAL_SERVICE[name] as unknown as UnaryShape<Method>;
     const metadata = callMetadata(this.#options, this.node);
@@ -81,18 +106,22 @@ export class NodeConnection {
         if (failure) reject(fromRpcFailure(failure, this.where));
         else resolve(response as ResponseOf<Method>); // set unless the call failed
       };
-      const call = this.#client.makeUnaryRequest(
-        path,
-        requestSerialize,
-        responseDeserialize,
-        request,
-        metadata,
-        answered,
-      );
-      const timer = this.#clock.setTimer(timeoutMs, () => {
-        const text = `${this.where} did not respond within ${Math.round(timeoutMs)} ms`;
+      const call = client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, metadata, answered);
+      const timeOut = (afterMs: number) => {
+        const text = `${this.where} did not respond within ${Math.round(afterMs)} ms`;
         reject({ error: new StorageError('UNAVAILABLE', text), fate: 'lost' });
         call.cancel();
+      };
+      // A page that has begun to arrive may hold a large record, and a retry would start its transfer again. The keepalive
+      // detects a node that dies meanwhile.
+      let isArriving = false;
+      if (name === 'read')
+        call.once('metadata', () => {
+          isArriving = true;
+        });
+      let timer = this.#clock.setTimer(timeoutMs, () => {
+        if (isArriving) timer = this.#clock.setTimer(PAGE_TRANSFER_MS, () => timeOut(timeoutMs + PAGE_TRANSFER_MS));
+        else timeOut(timeoutMs);
       });
     });
   }
@@ -101,5 +130,6 @@ export class NodeConnection {
     this.append.close();
     this.tail.close();
     this.#client.close();
+    this.#probeClient?.close();
   }
 }
