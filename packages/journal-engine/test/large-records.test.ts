@@ -1,8 +1,9 @@
 // Tests large records on slow disks.
 
 import { expect, it, jest } from '@jest/globals';
-import { parseShardId } from '@robustmq/storage-adapter';
+import { parseOffset, parseShardId } from '@robustmq/storage-adapter';
 import type { JournalOptions } from '../src/model/options.js';
+import { SimulatedJournal } from './simulated-journal.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
 jest.setTimeout(120_000); // a busy machine
@@ -21,6 +22,23 @@ it('a record whose write exceeds the follower timeout stays in its segment', asy
 it('a record whose write exceeds the maximum segment age is stored', async () => {
   const { appended } = await appendLarge({ segmentBytes: 4096, segmentAgeMs: 500, retentionIntervalMs: 100 });
   expect(appended).toEqual({ firstOffset: 0, lastOffset: 0 });
+});
+
+it('a read that one record fills does not load the next record', async () => {
+  const world = new SimulatedJournal({ segmentBytes: RECORD_BYTES, flushBytes: 1, tailCacheBytes: 0 });
+  const journal = await world.start();
+  const { storage } = journal;
+  await storage.createShard(SHARD, { cleanup: 'keep' });
+  for (let i = 0; i < 3; i++) await storage.append(SHARD, [{ payload: Buffer.alloc(RECORD_BYTES / 4) }]);
+  await journal.checkpoint();
+  let reads = 0;
+  world.disk.before = async ({ kind }) => {
+    if (kind === 'read') reads++;
+  };
+  const { records, next } = await storage.read(SHARD, { from: parseOffset(1), maxRecords: 10, maxBytes: 1024 });
+  // One read for the header, and one for the batch.
+  expect({ records: records.length, next, reads }).toEqual({ records: 1, next: 2, reads: 2 });
+  await journal.close();
 });
 
 async function appendLarge(options: Partial<JournalOptions>) {

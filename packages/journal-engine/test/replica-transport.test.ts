@@ -163,6 +163,20 @@ describe('pushes between journal nodes', () => {
     expect(heard.bytes).toEqual([bytes]);
   });
 
+  it('stay in order behind large batches', async () => {
+    const { receiver, address } = await peer();
+    const heard = new Heard();
+    const stream = sender(() => address).connect(to, heard.receiver);
+    const sizes = [1, 3_000_000, 2, 3_000_001, 3_000_002, 3];
+    const total = sizes.reduce((sum, size) => sum + size);
+    // The second round finds the stream connected.
+    for (const round of [1, 2]) {
+      for (const size of sizes) stream.send([frame(Buffer.alloc(size))]);
+      await heard.until(() => heard.bytes.at(-1) === round * total);
+    }
+    expect(receiver.frames.map(({ batches }) => batches[0]?.length)).toEqual([...sizes, ...sizes]);
+  });
+
   it('connect in time, however long it takes to copy the backlog', async () => {
     const { address } = await peer();
     const heard = new Heard();

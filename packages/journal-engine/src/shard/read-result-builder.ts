@@ -38,6 +38,13 @@ export class ReadResultBuilder {
     this.#full = true;
   }
 
+  /** Ends the page if it can take no further record. add() finds that out only with the next batch. */
+  stopAtLimit(): 'full' | 'more' {
+    const { maxRecords, maxBytes } = this.#options;
+    this.#full ||= this.#records.length >= maxRecords || this.#bytes >= maxBytes;
+    return this.#full ? 'full' : 'more';
+  }
+
   /** Adds the records of a batch, starting at `next`. */
   add(batch: Buffer): 'full' | 'more' {
     const { maxRecords, maxBytes } = this.#options;

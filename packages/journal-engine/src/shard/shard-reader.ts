@@ -222,6 +222,8 @@ export class ShardReader {
       damaged = false;
       intactTo = baseOffset + offsetSpan;
       if (page.add(step.batch) === 'full') return 'read';
+      // The next batch may be as large, and would be loaded and verified for nothing.
+      if (step.batch.length > CHUNK_BYTES_MAX && page.stopAtLimit() === 'full') return 'read';
     }
     return damaged ? { from: intactTo, to: segment.endOffset } : 'read';
   }

@@ -5,16 +5,24 @@
 //   - The receiver is notified of the end once, asynchronously, and gets no calls afterwards.
 //   - Nothing is sent before the peer's welcome message, because the peer may reject this node. Messages are not
 //     encoded before then either, because copying large batches would use up part of the connect timeout.
+//   - Messages behind a large one are encoded when it has left, so that a follower's backlog is not copied.
 
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { JournalError } from '../model/errors.js';
-import type { PushFrame, PushReceiver, PushStream } from '../model/replica-transport.js';
+import {
+  PUSH_MESSAGE_BYTES_MAX,
+  type PushFrame,
+  type PushReceiver,
+  type PushStream,
+} from '../model/replica-transport.js';
 import { decodeAnswers, encodePush, pushFrameBytes } from './push-frame.js';
 
 /** Timeout for connecting and receiving the peer's welcome message. */
 const CONNECT_TIMEOUT_MS = 3_000;
+/** Only a single large batch makes a message of this size. */
+const LARGE_MESSAGE_BYTES = 2 * PUSH_MESSAGE_BYTES_MAX;
 
 interface OpenCall {
   readonly call: ClientDuplexStream<Buffer, Buffer>;
@@ -45,6 +53,7 @@ export class GrpcPushStream implements PushStream {
   #phase: Phase = { kind: 'opening' };
   #waiting: PushMessage[] = [];
   #bufferedBytes = 0;
+  #isWritingLarge = false;
   #timer: Timer | undefined;
 
   constructor(init: GrpcPushStreamInit) {
@@ -72,7 +81,7 @@ export class GrpcPushStream implements PushStream {
     let bytes = 0;
     for (const frame of frames) bytes += pushFrameBytes(frame);
     this.#bufferedBytes += bytes;
-    if (this.#phase.kind === 'connected') this.#write(this.#phase.open, { frames, bytes });
+    if (this.#phase.kind === 'connected' && !this.#isWritingLarge) this.#write(this.#phase.open, { frames, bytes });
     else this.#waiting.push({ frames, bytes });
   }
 
@@ -99,7 +108,7 @@ export class GrpcPushStream implements PushStream {
     if (this.#phase.kind === 'greeting') {
       this.#timer?.cancel();
       this.#phase = { kind: 'connected', open };
-      for (const message of this.#waiting.splice(0)) this.#write(open, message);
+      this.#writeWaiting(open);
     }
     if (frame.length === 0) return; // the welcome message
     try {
@@ -109,11 +118,22 @@ export class GrpcPushStream implements PushStream {
     }
   }
 
-  #write({ call }: OpenCall, { frames, bytes }: PushMessage): void {
-    call.write(encodePush(frames, bytes), () => {
+  #writeWaiting(open: OpenCall): void {
+    for (const message of this.#waiting.splice(0))
+      if (this.#isWritingLarge) this.#waiting.push(message);
+      else this.#write(open, message);
+  }
+
+  #write(open: OpenCall, { frames, bytes }: PushMessage): void {
+    const isLarge = bytes > LARGE_MESSAGE_BYTES;
+    this.#isWritingLarge = isLarge;
+    open.call.write(encodePush(frames, bytes), () => {
       if (this.#phase.kind === 'over') return; // the counter has been reset
       this.#bufferedBytes -= bytes;
       assert(this.#bufferedBytes >= 0, 'the buffered byte count is not negative');
+      if (!isLarge) return;
+      this.#isWritingLarge = false;
+      this.#writeWaiting(open);
     });
   }
 
