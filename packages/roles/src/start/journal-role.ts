@@ -170,12 +170,18 @@ function tailCacheBytes({ config, loaded, facts: { memory } }: Node): number {
   return isFixed ? bytes : Math.min(bytes, Math.floor(memory.limitBytes / 32));
 }
 
+/**
+ * A healthy follower lags by a large message from each broker. Dropping it costs more memory than waiting for it, because
+ * the segment rolls and is then copied.
+ */
+const FOLLOWER_BYTES_MIN = 48 * MiB;
+
 /** Lowers the journal's buffers to the payload budget. The upper bounds are the journal's defaults. */
 function payloadLimits({
   facts: { memory },
 }: Node): Record<'flushBytes' | 'followerBytesMax' | 'replicaBytesMax', number> {
   const { appendBytes, replicationBytes } = payloadBudgetOf(memory?.limitBytes ?? systemMemoryLimitBytes());
-  const followerBytesMax = Math.min(96 * MiB, replicationBytes);
+  const followerBytesMax = Math.min(96 * MiB, Math.max(FOLLOWER_BYTES_MIN, replicationBytes));
   // A replica must also buffer what no quorum has stored yet, which can be one large message from each broker.
   return {
     flushBytes: Math.min(16 * MiB, appendBytes),
