@@ -12,7 +12,6 @@ export function packagedReadme(readme, { platform, withNode }) {
       `${needs}. ${place}:\n\n\`\`\`sh\nbin/robust-server start\n\`\`\`\n\n`,
     ],
     [/`npm start`/g, 'the server'],
-    [/[:.]\n\n```sh\n(npm run example .*)\n```/g, '. A clone of the repository has an example: `$1`.'],
     [/and receive it\./g, 'and read it back.'],
     [/^npx mqtt pub .*/gm, 'bin/robust-server publish hello/world "it works" --retain'],
     [/^npx mqtt sub .*/gm, 'bin/robust-server retained list'],

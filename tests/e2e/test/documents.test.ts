@@ -66,6 +66,12 @@ it('messages, alerts and comments cite existing pages and headings', () => {
 
 const guides = pagesIn(repositoryRoot).filter((page) => /^docs\/[^/]+$/.test(page));
 
+it('the index links to every guide and reference page', () => {
+  const index = read('docs/README.md');
+  const pages = pagesIn(repositoryRoot).filter((page) => /^docs\/(reference\/)?(?!README)[^/]+$/.test(page));
+  expect(pages.filter((page) => !index.includes(`](${page.slice('docs/'.length)})`))).toEqual([]);
+});
+
 /** Returns the inline code of a page. */
 function spansIn(page: string): string[] {
   const prose = read(page).replace(/^ *```[\s\S]*?^ *```$/gm, '');

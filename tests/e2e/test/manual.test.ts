@@ -20,8 +20,6 @@ const TYPED_ELSEWHERE = {
   'docs/backup.md: ': ['backup', 'backup-s3', 'etcd-postgres', 'libraries'],
   'docs/etcd-postgres.md: ': ['etcd-postgres'],
   'docs/recovery.md: robust-server': ['cluster-recovery'],
-  'README.md: tar': ['platforms'],
-  'README.md: cd robustmq-': ['platforms'],
   'docs/install.md: tar': ['platforms'],
   'docs/install.md: cd robustmq-': ['platforms'],
   'docs/install.md: apt install': ['debian'],
@@ -39,7 +37,6 @@ const TYPED_ELSEWHERE = {
 /** Commands that no test runs from the manual's text, by prefix. */
 const NOT_TYPED = {
   'npm run package': 'archive.test.ts runs its script',
-  'npm run example': 'archive.test.ts runs the examples',
   'npm install PATH/TO': 'archive.test.ts installs the package',
   'docs/embed-cluster.md: node app.mjs': 'archive.test.ts runs the program on free ports',
   'docs/embed-cluster.md: npx mqtt': 'its port is fixed',
@@ -166,6 +163,16 @@ it('Tutorial: queued messages survive kill -9', async () => {
   await begin(page, start).until(READY);
   expect(await reader.type(page, resume)).toBe('first order\nsecond order\n');
 }, 90_000);
+
+it('Concepts: a session, a queue and a stream store messages while nobody is connected', async () => {
+  const page = 'docs/concepts.md';
+  await writeSettings(await arrive('concepts'), page, 'queues.workers');
+  const [start = '', ...clients] = commandsIn(root, page);
+  await begin(page, start).until(READY);
+  let received = '';
+  for (const command of clients) received += await reader.type(page, command);
+  expect(received).toBe('stop\norder 17\n21.5\n');
+}, 60_000);
 
 it('Run: start, clients, status, stop', async () => {
   const directory = await arrive('run');

@@ -115,10 +115,10 @@ itIf(existsSync('/usr/bin/xz') && canCreateRoot(), 'xz, root and overlayfs')(
     await callScript('self-contained.mjs', `writeSelfContained('${packages}', 'linux-${process.arch}', 0)`);
     await using root = await ThrowawayRoot.create(packages);
     await root.run('cp *.tar.xz /tmp && umount /proc && ! command -v node');
-    const quickStart = (page: string) =>
-      commandsIn(repositoryRoot, page).filter((line) => line.includes('-self-contained') && !line.startsWith('npm'));
-    expect(quickStart('README.md')).toEqual(quickStart('docs/install.md'));
-    const server = root.start(['cd /tmp', ...quickStart('README.md')].join('\n').replaceAll('x64', process.arch));
+    const quickStart = commandsIn(repositoryRoot, 'docs/install.md').filter(
+      (line) => line.includes('-self-contained') && !line.startsWith('npm'),
+    );
+    const server = root.start(['cd /tmp', ...quickStart].join('\n').replaceAll('x64', process.arch));
     await server.until(/"msg":"ready"/);
 
     const inArchive = (script: string) => root.run(`cd /tmp/robustmq-*/\n${script}`);
