@@ -9,7 +9,6 @@
 //   - An append that cannot be encoded is rejected. The rest of the message is still sent.
 //   - An append that its queue has withdrawn is not sent.
 
-import type { Client } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
 import { KiB } from '@robustmq/stdx/byte-size';
@@ -19,6 +18,7 @@ import { StorageError } from '@robustmq/storage-adapter';
 import { type Outcome, readOutcomes, writeAppend } from '../transport/append-frame.js';
 import { type CallIdentity, callMetadata, takesFeedHints, takesIfEnd } from '../transport/call-metadata.js';
 import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
+import type { JournalChannel } from '../transport/journal-channel.js';
 import { storageError } from '../transport/rpc-error-mapping.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/zero-copy-protobuf-codec.js';
 import { ReconnectingStream } from './reconnecting-stream.js';
@@ -46,7 +46,7 @@ interface PendingGroup {
 }
 
 export interface AppendConnectionInit {
-  readonly client: Client;
+  readonly channel: JournalChannel;
   readonly identity: CallIdentity;
   readonly node: number;
   readonly where: () => string;
@@ -154,14 +154,8 @@ export class AppendConnection {
   }
 
   #open() {
-    const { client, identity, node } = this.#init;
-    const { path, requestSerialize, responseDeserialize } = JOURNAL_SERVICE.append;
-    const call = client.makeBidiStreamRequest(
-      path,
-      requestSerialize,
-      responseDeserialize,
-      callMetadata(identity, node),
-    );
+    const { channel, identity, node } = this.#init;
+    const call = channel.stream(JOURNAL_SERVICE.append, callMetadata(identity, node));
     this.#supportsIfEnd = false;
     this.#supportsHints = false;
     call.on('metadata', (abilities) => {

@@ -1,11 +1,9 @@
 // Discovers the cluster's journal nodes and pools the connections to them.
 
-import type { Clock } from '@robustmq/stdx/clock';
 import { waitAtMost } from '@robustmq/stdx/pause';
-import type { Prng } from '@robustmq/stdx/prng';
 import { type Claim, StorageError } from '@robustmq/storage-adapter';
 import type { FailedCall } from '../transport/rpc-error-mapping.js';
-import { type JournalNode, NodeConnection } from './node-connection.js';
+import { type JournalNode, NodeConnection, type NodeConnectionDeps } from './node-connection.js';
 import type { ResolvedRemoteStorageOptions } from './remote-options.js';
 
 /** How long the node list is cached. Many shards lose their writer at the same time, and they share one lookup. */
@@ -18,9 +16,7 @@ const REFRESH_TIMEOUT_MS = 3_500;
 
 export type NodeAnswer = 'answers' | 'is silent' | 'is not registered';
 
-export interface NodeConnectionsDeps {
-  readonly clock: Clock;
-  readonly prng: Prng;
+export interface NodeConnectionsDeps extends NodeConnectionDeps {
   /** Lists the nodes currently registered with the journal role. */
   readonly findNodes: () => Promise<readonly JournalNode[]>;
 }

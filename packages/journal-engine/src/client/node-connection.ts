@@ -1,6 +1,6 @@
 // The connection to one journal node: its streams and its unary calls.
 
-import type { ServiceError } from '@grpc/grpc-js';
+import type { MethodDefinition, ServiceError } from '@grpc/grpc-js';
 import { channelCredentials } from '@robustmq/meta-raft/client';
 import { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -11,6 +11,7 @@ import { timeoutFor } from '../model/size-scaled-timeout.js';
 import { type CallIdentity, callMetadata } from '../transport/call-metadata.js';
 import { CHANNEL_OPTIONS } from '../transport/channel-options.js';
 import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
+import { grpcChannel, type JournalChannel, type LocalJournal } from '../transport/journal-channel.js';
 import { type FailedCall, fromRpcFailure } from '../transport/rpc-error-mapping.js';
 import { AppendConnection } from './append-connection.js';
 import type { ResolvedRemoteStorageOptions } from './remote-options.js';
@@ -31,10 +32,11 @@ export type UnaryMethod = keyof Methods;
 export type RequestOf<Method extends UnaryMethod> = Parameters<Methods[Method]['requestSerialize']>[0];
 export type ResponseOf<Method extends UnaryMethod> = ReturnType<Methods[Method]['responseDeserialize']>;
 
-interface UnaryShape<Method extends UnaryMethod> {
-  readonly path: string;
-  readonly requestSerialize: (request: RequestOf<Method>) => Buffer;
-  readonly responseDeserialize: (bytes: Buffer) => ResponseOf<Method>;
+export interface NodeConnectionDeps {
+  readonly clock: Clock;
+  readonly prng: Prng;
+  /** The journal node of this process, which is called without the network. */
+  readonly local?: LocalJournal | undefined;
 }
 
 export class NodeConnection {
@@ -42,25 +44,30 @@ export class NodeConnection {
   readonly address: string;
   readonly append: AppendConnection;
   readonly tail: TailConnection;
-  readonly #client: JournalServiceClient;
-  #probeClient: JournalServiceClient | undefined;
+  readonly #channel: JournalChannel;
+  readonly #openChannel: () => JournalChannel;
+  #probeChannel: JournalChannel | undefined;
   readonly #options: ResolvedRemoteStorageOptions & CallIdentity;
   readonly #clock: Clock;
 
   constructor(
     { node, address }: JournalNode,
     options: ResolvedRemoteStorageOptions & CallIdentity,
-    { clock, prng }: { readonly clock: Clock; readonly prng: Prng },
+    { clock, prng, local }: NodeConnectionDeps,
   ) {
     this.node = node;
     this.address = address;
     this.#options = options;
     this.#clock = clock;
-    const channel = { ...CHANNEL_OPTIONS, 'grpc-node.flow_control_window': options.receiveWindowBytes };
-    this.#client = new JournalServiceClient(address, channelCredentials(options.credentials), channel);
+    const channelOptions = { ...CHANNEL_OPTIONS, 'grpc-node.flow_control_window': options.receiveWindowBytes };
+    this.#openChannel = () =>
+      local?.node === node
+        ? local.channel
+        : grpcChannel(new JournalServiceClient(address, channelCredentials(options.credentials), channelOptions));
+    this.#channel = this.#openChannel();
     const { attemptTimeoutMs: connectTimeoutMs, frameBytes, lingerMs } = options;
     const where = () => this.where;
-    const shared = { client: this.#client, identity: options, node, where, clock, connectTimeoutMs };
+    const shared = { channel: this.#channel, identity: options, node, where, clock, connectTimeoutMs };
     this.append = new AppendConnection({ ...shared, backoff: new Backoff(RECONNECT, prng), frameBytes, lingerMs });
     this.tail = new TailConnection({ ...shared, backoff: new Backoff(RECONNECT, prng) });
   }
@@ -75,7 +82,7 @@ export class NodeConnection {
     request: RequestOf<Method>,
     timeoutMs: number,
   ): Promise<ResponseOf<Method>> {
-    return this.#call(this.#client, name, request, timeoutMs);
+    return this.#call(this.#channel, name, request, timeoutMs);
   }
 
   /**
@@ -83,22 +90,18 @@ export class NodeConnection {
    * would wait behind large appends and pages, so that a busy node would count as unreachable.
    */
   async probe(timeoutMs: number): Promise<void> {
-    this.#probeClient ??= new JournalServiceClient(
-      this.address,
-      channelCredentials(this.#options.credentials),
-      CHANNEL_OPTIONS,
-    );
-    await this.#call(this.#probeClient, 'describe', {}, timeoutMs);
+    this.#probeChannel ??= this.#openChannel();
+    await this.#call(this.#probeChannel, 'describe', {}, timeoutMs);
   }
 
   #call<Method extends UnaryMethod>(
-    client: JournalServiceClient,
+    channel: JournalChannel,
     name: Method,
     request: RequestOf<Method>,
     timeoutMs: number,
   ): Promise<ResponseOf<Method>> {
     // The compiler cannot correlate the method with its request type.
-    const { path, requestSerialize, responseDeserialize } = JOURNAL_SERVICE[name] as unknown as UnaryShape<Method>;
+    const method = JOURNAL_SERVICE[name] as unknown as MethodDefinition<RequestOf<Method>, ResponseOf<Method>>;
     const metadata = callMetadata(this.#options, this.node);
     return new Promise((resolve, reject: (failed: FailedCall) => void) => {
       const answered = (failure: ServiceError | null, response?: ResponseOf<Method>) => {
@@ -106,7 +109,7 @@ export class NodeConnection {
         if (failure) reject(fromRpcFailure(failure, this.where));
         else resolve(response as ResponseOf<Method>); // set unless the call failed
       };
-      const call = client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, metadata, answered);
+      const call = channel.call(method, request, metadata, answered);
       const timeOut = (afterMs: number) => {
         const text = `${this.where} did not respond within ${Math.round(afterMs)} ms`;
         reject({ error: new StorageError('UNAVAILABLE', text), fate: 'lost' });
@@ -129,7 +132,7 @@ export class NodeConnection {
   close(): void {
     this.append.close();
     this.tail.close();
-    this.#client.close();
-    this.#probeClient?.close();
+    this.#channel.close();
+    this.#probeChannel?.close();
   }
 }

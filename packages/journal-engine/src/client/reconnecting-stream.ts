@@ -5,21 +5,12 @@
 //   - Nothing is written until the peer has sent its first message.
 //   - A broken stream is reported once. The caller must resend what it wrote to that stream.
 
-import type { ServiceError } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { StorageError } from '@robustmq/storage-adapter';
+import type { DuplexCall } from '../transport/journal-channel.js';
 import { fromRpcFailure } from '../transport/rpc-error-mapping.js';
-
-/** The subset of ClientDuplexStream used here. */
-export interface DuplexCall<Request, Response> {
-  write(request: Request, taken: () => void): boolean;
-  cancel(): void;
-  on(event: 'data', listener: (response: Response) => void): unknown;
-  on(event: 'error', listener: (failure: ServiceError) => void): unknown;
-  on(event: 'end', listener: () => void): unknown;
-}
 
 export interface ReconnectingStreamInit<Request, Response> {
   readonly clock: Clock;

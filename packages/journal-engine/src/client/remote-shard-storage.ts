@@ -50,6 +50,7 @@ import {
 import { checkOptions } from '../model/option-checks.js';
 import { partitionOf } from '../model/partition-name.js';
 import { type GroupOffsets, groupOffsetsOf } from '../registry/group-offsets.js';
+import type { LocalJournal } from '../transport/journal-channel.js';
 import { registerRemoteMetrics } from '../transport/metrics.js';
 import { decodePage } from '../transport/read-response-codec.js';
 import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
@@ -108,6 +109,8 @@ export interface RemoteStorageDeps {
   readonly logger?: Logger;
   /** The node id of this process, if it is a cluster node. Default: none. */
   readonly nodeId?: number;
+  /** @internal */
+  readonly local?: LocalJournal | undefined;
   /**
    * Receives the error for which a call other than an append is retried, and undefined once it has succeeded. Default:
    * none.
@@ -201,7 +204,7 @@ export class RemoteShardStorage extends ShardStorage {
       deps.meta ??
       connectMeta({ endpoints: Object.values(peers), secret, ...(credentials && { credentials }) }, { clock, logger });
     const { offsets = meta, findNodes = async () => listed } = deps;
-    const nodes = new NodeConnectionPool(options, { clock, prng, findNodes });
+    const nodes = new NodeConnectionPool(options, { clock, prng, findNodes, local: deps.local });
     try {
       const calls = new RetryingCaller(options, { clock, prng, onWaiting: deps.onWaiting });
       const described = await calls.retry(

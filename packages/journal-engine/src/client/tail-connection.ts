@@ -6,16 +6,13 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock } from '@robustmq/stdx/clock';
 import { type FeedFilter, type ShardId, StorageError, type StoredRecord } from '@robustmq/storage-adapter';
-import type {
-  JournalServiceClient,
-  TailDemand,
-  TailRequest,
-  TailResponse,
-} from '../gen/robustmq/journal/v1/journal.js';
+import type { TailDemand, TailRequest, TailResponse } from '../gen/robustmq/journal/v1/journal.js';
 import { type CallIdentity, callMetadata } from '../transport/call-metadata.js';
+import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
+import type { JournalChannel } from '../transport/journal-channel.js';
 import { decodePage } from '../transport/read-response-codec.js';
 import { storageError } from '../transport/rpc-error-mapping.js';
-import { type DuplexCall, ReconnectingStream } from './reconnecting-stream.js';
+import { ReconnectingStream } from './reconnecting-stream.js';
 
 export interface TailListener {
   readonly shard: ShardId;
@@ -43,7 +40,7 @@ export interface TailPage {
 }
 
 export interface TailConnectionInit {
-  readonly client: Pick<JournalServiceClient, 'tail'>;
+  readonly channel: Pick<JournalChannel, 'stream'>;
   readonly identity: CallIdentity;
   readonly node: number;
   readonly where: () => string;
@@ -60,11 +57,10 @@ export class TailConnection {
   #lastId = 0;
 
   constructor(init: TailConnectionInit) {
-    const { client, identity, node, ...rest } = init;
+    const { channel, identity, node, ...rest } = init;
     this.#call = new ReconnectingStream({
       ...rest,
-      // the generated overloads are less precise
-      open: () => client.tail(callMetadata(identity, node)) as DuplexCall<TailRequest, TailResponse>,
+      open: () => channel.stream(JOURNAL_SERVICE.tail, callMetadata(identity, node)),
       onMessage: (response) => this.#onResponse(response),
       onLost: (error) => this.#lost(error),
       isWanted: () => this.#listeners.size > 0,

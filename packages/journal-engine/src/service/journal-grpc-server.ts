@@ -28,6 +28,8 @@ import { check } from '../model/errors.js';
 import { checkOptions } from '../model/option-checks.js';
 import { checkCall, claimOf } from '../transport/call-metadata.js';
 import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
+import { inProcessChannel } from '../transport/in-process-channel.js';
+import type { LocalJournal } from '../transport/journal-channel.js';
 import { registerServiceMetrics } from '../transport/metrics.js';
 import { encodePage } from '../transport/read-response-codec.js';
 import { toRpcFailure } from '../transport/rpc-error-mapping.js';
@@ -82,6 +84,8 @@ export interface JournalServiceDeps {
 }
 
 export interface JournalService extends AsyncDisposable {
+  /** @internal */
+  readonly local?: LocalJournal;
   /**
    * Ends all streams and rejects new calls with UNAVAILABLE, so that clients retry on another node or after the
    * restart. Call it after the journal's handOver(), and before closing the storage.
@@ -105,6 +109,7 @@ export function mountJournalService(options: JournalServiceOptions, deps: Journa
 
 class ServedJournal implements JournalService {
   readonly implementation: JournalServiceServer;
+  readonly local: LocalJournal;
   readonly #options: JournalServiceOptions;
   readonly #storage: ShardStorage;
   readonly #claims: ServedClaims | undefined;
@@ -143,6 +148,7 @@ class ServedJournal implements JournalService {
         stream.start();
       },
     };
+    this.local = { node: options.nodeId, channel: inProcessChannel(this.implementation, clock) };
     registerServiceMetrics(metrics ?? nullMetrics, {
       appendStreams: () => this.#appends.size,
       tailStreams: () => this.#tails.size,

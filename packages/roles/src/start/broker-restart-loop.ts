@@ -128,10 +128,10 @@ async function startInstance(
   restored?.addEventListener('abort', () => claim.lose(restored.reason), { signal: lost });
   const epoch = claim.join ? undefined : claim.epoch;
   try {
-    // A single node uses its journal directly; in a cluster the shards are reached over gRPC.
+    // A single node uses its journal directly; in a cluster a client finds each shard's writer.
     const own = journal?.isStandalone ? journal.storage : undefined;
     const storages = await steps.step(STEPS.storage, { signal: lost }, (signal) =>
-      startStorageRole(node, { instance, meta, journal: own, claim }, signal),
+      startStorageRole(node, { instance, meta, journal: own, local: journal?.local, claim }, signal),
     );
     await steps.step(STEPS.broker, { signal: lost }, (signal) =>
       startBroker(node, { instance, claim, meta, storages }, signal),

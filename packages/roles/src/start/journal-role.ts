@@ -1,6 +1,12 @@
 // Starts the journal of this node, standalone or as a member of a cluster.
 
-import { GrpcReplicaTransport, mountJournalService, REPLICA_SERVICE, startJournal } from '@robustmq/journal-engine';
+import {
+  GrpcReplicaTransport,
+  type JournalService,
+  mountJournalService,
+  REPLICA_SERVICE,
+  startJournal,
+} from '@robustmq/journal-engine';
 import {
   highestReplicationFactor,
   isRecovered,
@@ -28,6 +34,8 @@ import { openTier } from './open-tiered-storage.js';
 
 export interface JournalRole extends AsyncDisposable {
   readonly storage: ShardStorage;
+  /** Lets the broker of this node call the journal without the network. */
+  readonly local?: JournalService['local'];
   /** See Journal.handOver(). */
   handOver(removed: () => readonly number[]): Promise<void>;
   /** See RunningJournal.underReplicatedSegments. */
@@ -119,6 +127,7 @@ export async function startJournalRole(
   node.health.bind('storage', () => lost.appendTo(fullDisk.appendTo(checkJournal(journal))));
   return {
     storage,
+    local: service.local,
     handOver: (removed) => journal.handOver(removed),
     underReplicatedSegments: () => journal.underReplicatedSegments,
     isStandalone: alone,

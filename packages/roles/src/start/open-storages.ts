@@ -1,7 +1,7 @@
 // Opens the message storages of a broker: the storage of storage.type, and those named by rules and streams.
 
 import { chmod } from 'node:fs/promises';
-import { RemoteShardStorage } from '@robustmq/journal-engine/client';
+import { RemoteShardStorage, type RemoteStorageDeps } from '@robustmq/journal-engine/client';
 import { type CheckResult, type Config, otherStorages, RuntimeError } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
 import { LevelShardStorage, parseOffset, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
@@ -38,6 +38,8 @@ export interface StorageRoleDeps {
   readonly meta: Pick<MetaRole, 'client' | 'clientOf'>;
   /** The local journal, if it is standalone. The caller closes it. */
   readonly journal: ShardStorage | undefined;
+  /** The service of the local journal, if this node has one. */
+  readonly local: RemoteStorageDeps['local'];
   /** A broker that has peers always uses the remote journal client. */
   readonly claim: BrokerClaim;
 }
@@ -71,7 +73,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
     const storage = await retryUntilReady(node, `the storage ${wanted}`, {
       signal,
       open: () =>
-        openStorage(node, wanted, { instance: deps.instance, meta: deps.meta, offsets }).catch((error: unknown) => {
+        openStorage(node, wanted, { ...deps, offsets }).catch((error: unknown) => {
           throw withSetting(error, `storage.${wanted}`);
         }),
     });
@@ -129,14 +131,10 @@ export function withSetting(error: unknown, table: string): unknown {
 async function openStorage(
   node: Node,
   type: StorageType,
-  {
-    instance,
-    meta,
-    offsets,
-  }: Pick<StorageRoleDeps, 'instance' | 'meta'> & { readonly offsets: StorageRollbackDetector | undefined },
+  { instance, meta, local, offsets }: StorageRoleDeps & { readonly offsets: StorageRollbackDetector | undefined },
 ): Promise<ShardStorage> {
   const { clock, log, config } = node;
-  if (type === 'journal') return await openRemoteJournal(node, instance, meta);
+  if (type === 'journal') return await openRemoteJournal(node, instance, meta, local);
   const { storage } = config;
   const restore = await readRestoreRecord(meta.client);
   if (type === 'memory') return new VolatileStorage({ meta: meta.client, clock, restoredOffset: restore.firstOffset });
@@ -184,6 +182,7 @@ function openRemoteJournal(
   { config, clock, tls, log, steps }: Node,
   { prng, metrics }: BrokerInstance,
   { client: meta, clientOf }: StorageRoleDeps['meta'],
+  local: StorageRoleDeps['local'],
 ): Promise<RemoteShardStorage> {
   // Use only live nodes. A call to a stalled node would hang, even though its shards have already failed over.
   const nodes = new JournalNodeCache(meta, clock, 'alive');
@@ -205,6 +204,7 @@ function openRemoteJournal(
       offsets: clientOf('offset'),
       findNodes,
       nodeId: config.node_id,
+      local,
       onWaiting: (error) =>
         steps.reportWait(error && `waiting for the journal: ${error.message.replace(/\.$/, '')}. ${JOURNAL_ADVICE}`),
     },

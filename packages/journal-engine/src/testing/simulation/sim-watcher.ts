@@ -97,7 +97,7 @@ export class SimWatcher {
     const connection =
       this.#connections.get(node) ??
       new TailConnection({
-        client: { tail: () => this.#open(node) } as unknown as TailConnectionInit['client'], // a partial call
+        channel: { stream: () => this.#open(node) } as unknown as TailConnectionInit['channel'], // a partial call
         identity: { clusterName: 'simulated' },
         node: node.id,
         where: () => `node ${node.id}`,
