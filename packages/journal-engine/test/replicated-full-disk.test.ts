@@ -14,12 +14,12 @@ class Cluster extends SimulatedNodes {
   readonly acknowledged: string[] = [];
   #sequence = 0;
 
-  static async start(): Promise<Cluster> {
+  static async start(cleanup: 'keep' | 'delete' = 'keep'): Promise<Cluster> {
     const cluster = new Cluster({ diskReserveBytes: RESERVE_BYTES, diskCheckIntervalMs: 100 });
     await cluster.pass(1_000, () => {
       for (const node of cluster.nodes) node.start();
     });
-    await cluster.pass(1_000, () => lifeOf(cluster.nodes[0]).storage.createShard(SHARD, { cleanup: 'keep' }));
+    await cluster.pass(1_000, () => lifeOf(cluster.nodes[0]).storage.createShard(SHARD, { cleanup }));
     return cluster;
   }
 
@@ -103,3 +103,31 @@ it('an append is rejected while the other nodes have no space, and accepted once
   expect(await cluster.publish(1_000)).toEqual(new Set(['NOT_LEADER']));
   expect(await cluster.read()).toEqual(cluster.acknowledged);
 });
+
+it.each([
+  { full: [1, 2, 3], isRejecting: true },
+  { full: [2, 3], isRejecting: true },
+  { full: [3], isRejecting: false },
+])(
+  'a shard has no free space while it rejects appends, and can still be compacted: %j',
+  async ({ full, isRejecting }) => {
+    const cluster = await Cluster.start('delete');
+    await cluster.publish(3_000);
+    // The second step is above the reserve, but too little for appends to resume.
+    for (const freeBytes of [0.5 * RESERVE_BYTES, 1.2 * RESERVE_BYTES])
+      await cluster.pass(2_000, () => {
+        for (const { disk } of cluster.nodes.flatMap(({ id, disks }) => (full.includes(id) ? disks : [])))
+          disk.capacityBytes = disk.usedBytes + freeBytes;
+      });
+    const writer = cluster.nodes.find((node) => lifeOf(node).engine.shards.find(SHARD)) ?? cluster.nodes[0];
+    const { storage } = lifeOf(writer);
+    expect((await cluster.pass(100, () => storage.describeSpace(SHARD)))?.freeBytes === 0).toBe(isRejecting);
+
+    const last = cluster.acknowledged.length - 1;
+    await cluster.pass(3_000, () =>
+      storage.reclaimRecords(SHARD, { bounds: [1, last], examinedTo: last, urgency: 'urgent' }),
+    );
+    expect(await cluster.read()).toEqual(['0', `${last}`]);
+    expect((await cluster.meta.range({ prefix: 'journal/tombstones/' })).kvs).toEqual([]);
+  },
+);

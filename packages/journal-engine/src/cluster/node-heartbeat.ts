@@ -93,6 +93,8 @@ export class NodeHeartbeat {
   readonly #fullNodes: PeerDiskWarnings;
   /** Whether something has changed since the last audit started. */
   #hasChanges = false;
+  /** Whether a file has got a tombstone since the last removal started. */
+  #hasNewTombstones = false;
   /** Counts the notifications of the watches. */
   #events = 0;
   /** The result of the last read, and the metadata revision, lease and notifications for which it holds. */
@@ -124,7 +126,7 @@ export class NodeHeartbeat {
       JOURNAL_KEYS.unreached,
       JOURNAL_KEYS.takeOvers(options.nodeId),
     ];
-    this.#watches = [...urgent, JOURNAL_KEYS.nodes, JOURNAL_KEYS.recoveredAndPolicy].map(
+    const nodeWatches = [...urgent, JOURNAL_KEYS.nodes, JOURNAL_KEYS.recoveredAndPolicy].map(
       (prefix) =>
         new MetadataPrefixWatch(prefix, {
           ...deps,
@@ -136,6 +138,11 @@ export class NodeHeartbeat {
           },
         }),
     );
+    const changed = (events: readonly WatchEvent[]): void => {
+      this.#hasNewTombstones ||= events.some(({ type }) => type === 'put');
+    };
+    const tombstoneWatch = new MetadataPrefixWatch(JOURNAL_KEYS.tombstones(options.nodeId), { ...deps, changed });
+    this.#watches = [...nodeWatches, tombstoneWatch];
   }
 
   get audits(): boolean {
@@ -238,10 +245,10 @@ export class NodeHeartbeat {
     const { audits } = this.#lastRead;
     if (this.#stopped) return; // stopped during the reads
     this.#fullNodes.update(this.#deps.directory.known);
-    if (this.#rounds % ROUNDS_BETWEEN_REMOVALS === 0) {
-      this.#inBackground('removal', () => this.#deps.removal.removeTombstoned());
-      this.#inBackground('shard reconciliation', () => this.#deps.maintainLocalReplicas());
-    }
+    const isMaintenanceDue = this.#rounds % ROUNDS_BETWEEN_REMOVALS === 0;
+    // A follower that kept deleted segments until then could fill its disk while the writer has space.
+    if (isMaintenanceDue || this.#hasNewTombstones) this.#removeTombstoned();
+    if (isMaintenanceDue) this.#inBackground('shard reconciliation', () => this.#deps.maintainLocalReplicas());
     this.#applyPolicy();
     const ownId = this.#options.nodeId;
     const drains = this.#deps.directory.known.some(({ replica, mode }) => replica.node === ownId && mode === 'drains');
@@ -253,15 +260,21 @@ export class NodeHeartbeat {
     if (this.#audits) this.#inBackground('audit', () => this.#audit());
   }
 
+  #removeTombstoned(): void {
+    this.#inBackground('removal', () => {
+      this.#hasNewTombstones = false;
+      return this.#deps.removal.removeTombstoned();
+    });
+  }
+
   #applyPolicy(): void {
-    const { directory, removal, convertShards } = this.#deps;
+    const { directory, convertShards } = this.#deps;
     const {
       policy: { replicationFactor },
       policyRevision: revision,
     } = directory;
     if (revision > this.#policyChange.revision) this.#policyChange = { revision, round: this.#rounds };
-    if (this.#rounds - this.#policyChange.round < PROMPT_REMOVAL_ROUNDS)
-      this.#inBackground('removal', () => removal.removeTombstoned());
+    if (this.#rounds - this.#policyChange.round < PROMPT_REMOVAL_ROUNDS) this.#removeTombstoned();
     if (replicationFactor) this.#inBackground('shard conversion', () => convertShards(replicationFactor));
   }
 

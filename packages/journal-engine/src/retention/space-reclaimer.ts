@@ -12,6 +12,8 @@ import { countReclaimable, type ReclaimRequest, type ShardSpace, StorageError } 
 import { BatchCursor } from '../batch/batch-decoder.js';
 import { BATCH_HEADER_BYTES } from '../batch/batch-format.js';
 import type { NodeDiskSet } from '../disk/node-disk-set.js';
+import { ackQuorum } from '../model/quorum.js';
+import { onePerNode } from '../model/replica-placement.js';
 import type { NodeListCache } from '../registry/node-list-cache.js';
 import { countPerTransaction } from '../registry/transaction-builders.js';
 import { readWholeSegment, type WholeSegmentDeps } from '../replica/read-whole-segment.js';
@@ -26,7 +28,7 @@ import type { ShardTrimmer } from './shard-trimmer.js';
 interface SpaceReclaimerDeps extends WholeSegmentDeps {
   readonly clock: Clock;
   readonly disks: NodeDiskSet;
-  readonly directory: Pick<NodeListCache, 'known'>;
+  readonly directory: Pick<NodeListCache, 'known' | 'copiesFor'>;
   readonly roller: SegmentRoller;
   readonly trimmer: ShardTrimmer;
   readonly compactor: Compactor;
@@ -49,13 +51,14 @@ export class SpaceReclaimer {
     this.#deps = deps;
   }
 
-  describe({ log }: ShardHandle): ShardSpace {
+  describe(handle: ShardHandle): ShardSpace {
+    const { log } = handle;
     const { trimmer, diskReserveBytes } = this.#deps;
     trimmer.sizeDelayOf(log);
     return {
       bytes: sizeOf(log.segments),
       limitBytes: log.config.retentionBytes,
-      freeBytes: Math.max(0, this.#freeBytes(log) - diskReserveBytes),
+      freeBytes: this.#isFull(handle) ? 0 : Math.max(0, this.#freeBytes(log) - diskReserveBytes),
     };
   }
 
@@ -137,6 +140,17 @@ export class SpaceReclaimer {
       found.liveBytes -= batch.length - (keptBytes > 0 ? BATCH_HEADER_BYTES + keptBytes : 0);
     }
     return found;
+  }
+
+  /** A disk that has filled up rejects appends until it has well more than its reserve, so its free space cannot tell. */
+  #isFull({ log, registration }: ShardHandle): boolean {
+    const { disks, directory } = this.#deps;
+    if (disks.next?.state.refusal()) return true;
+    const live = log.isReplicated ? directory.known.filter(({ standing }) => standing === 'live') : [];
+    const withSpace = live.filter(({ full, hangs }) => !full || hangs !== undefined);
+    if (withSpace.length === live.length) return false;
+    const { replication = 1 } = registration.current.record;
+    return onePerNode(withSpace).length < ackQuorum(directory.copiesFor(replication));
   }
 
   /** Returns the least free space among the nodes that may hold the shard, each of which uses its emptiest disk. */

@@ -47,3 +47,16 @@ it('stays below a size limit that the backlog nearly fills', () => {
 it('frees a delivered backlog within a day, although the shard does not grow', () => {
   expect(simulate(300 + 1440, (offset, minute) => offset === 0 || minute < 300, { endMax: 100 }).size).toBe(1);
 });
+
+it.each([
+  { isDiskFull: true, pauseMs: 40_000 },
+  { isDiskFull: false, pauseMs: 1_000_000 },
+])('repeats a futile round of ten seconds without headroom or growth: %j', ({ isDiskFull, pauseMs }) => {
+  const schedule = new CompactionSchedule(10 * MINUTE_MS);
+  const sampleAt = (nowMs: number) => ({ nowMs, end: 100, bytes: 100 * MiB, headroomBytes: 0, isDiskFull });
+  const dueAt = (nowMs: number) => (schedule.needsSample(100, nowMs) ? schedule.observe(sampleAt(nowMs)) : undefined);
+  const round = dueAt(0);
+  if (round) schedule.completed(round, sampleAt(10_000), 0);
+  expect(dueAt(8_000 + pauseMs)).toBeUndefined();
+  expect(dueAt(10_000 + pauseMs)).toMatchObject({ priority: 'critical' });
+});

@@ -8,6 +8,8 @@ export interface ShardSample {
   readonly bytes: number;
   /** The growth after which the size limit deletes messages or the disk rejects them. May be negative. */
   readonly headroomBytes: number;
+  /** Whether appends are rejected for lack of space. */
+  readonly isDiskFull?: boolean;
 }
 
 export interface DueRound {
@@ -21,14 +23,15 @@ export interface DueRound {
 const GROWTH_BYTES_MIN = 16 * MiB;
 /** A backlog can be delivered without any growth, so a shard of this size is also compacted by time. */
 const DAILY = { bytesMin: MiB, intervalMs: 86_400_000 } as const;
-/** How often a shard that does not grow is sampled. */
-const IDLE_SAMPLE_MS = { ample: 60_000, full: 10_000 } as const;
-/** A full shard that hardly grows spends at most 1% of the time in rounds. */
-const IDLE_PAUSE_FACTOR = 100;
+/** How often a shard that does not grow is sampled. Space is short once the shard is larger than its headroom. */
+const IDLE_SAMPLE_MS = { ample: 60_000, short: 2_000 } as const;
+/**
+ * The pause between the rounds of a shard without headroom that hardly grows, as a multiple of the last round's duration.
+ * On a full disk, publishers are rejected until a round notices that a backlog was delivered or deleted.
+ */
+const IDLE_PAUSE = { nearLimit: { factor: 100, msMin: 10_000 }, diskFull: { factor: 4, msMin: 2_000 } } as const;
 /** The pause after a round that freed little, because the shard holds a real backlog. */
 const FUTILE_PAUSE = { factor: 4, msMax: 30_000 } as const;
-
-const isFull = ({ headroomBytes, bytes }: ShardSample): boolean => headroomBytes <= bytes / 16;
 
 export class CompactionSchedule {
   readonly #intervalMs: number;
@@ -45,7 +48,8 @@ export class CompactionSchedule {
   needsSample(end: number, nowMs: number): boolean {
     const last = this.#last;
     if (last?.end !== end || this.#isUrgent(last)) return true;
-    return nowMs - last.nowMs >= Math.min(this.#intervalMs, IDLE_SAMPLE_MS[isFull(last) ? 'full' : 'ample']);
+    const idleMs = IDLE_SAMPLE_MS[last.headroomBytes < last.bytes ? 'short' : 'ample'];
+    return nowMs - last.nowMs >= Math.min(this.#intervalMs, idleMs);
   }
 
   /** Records a sample, and returns the round that is due, if any. */
@@ -87,6 +91,7 @@ export class CompactionSchedule {
     if (sample.bytes === 0) return false;
     const grownBytes = Math.min(sample.bytes, this.#appendedBytes - appendedBytes);
     if (grownBytes >= Math.max(sample.headroomBytes / 3, sample.bytes / 64)) return true;
-    return isFull(sample) && sample.nowMs - endedMs >= Math.max(IDLE_SAMPLE_MS.full, IDLE_PAUSE_FACTOR * tookMs);
+    const { factor, msMin } = IDLE_PAUSE[sample.isDiskFull ? 'diskFull' : 'nearLimit'];
+    return sample.headroomBytes <= sample.bytes / 16 && sample.nowMs - endedMs >= Math.max(msMin, factor * tookMs);
   }
 }

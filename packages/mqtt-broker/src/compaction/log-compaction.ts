@@ -125,7 +125,7 @@ export class LogCompaction {
       if (space === undefined) return { nowMs: clock.now(), end, bytes: 0, headroomBytes: Number.POSITIVE_INFINITY };
       const { bytes, limitBytes = Number.POSITIVE_INFINITY, freeBytes = Number.POSITIVE_INFINITY } = space;
       const headroomBytes = Math.min(limitBytes - bytes, freeBytes / shards.current.length);
-      return { nowMs: clock.now(), end, bytes, headroomBytes };
+      return { nowMs: clock.now(), end, bytes, headroomBytes, isDiskFull: freeBytes === 0 };
     } catch (error) {
       logger.debug({ shard: id, error: errorMessage(error) }, 'the size of a shard is unknown; retrying');
       return undefined;
@@ -154,6 +154,7 @@ export class LogCompaction {
       signal.throwIfAborted();
       resumedMs = clock.now();
     };
+    logger.debug({ shard: id, priority }, 'compacting a message shard');
     let unneededBytes = 0;
     for await (const { bounds, examinedTo, bytes } of findUnneeded(id, live, { storage, afterPage })) {
       if (!isValid()) return;
