@@ -1,6 +1,6 @@
 // Compaction beside a node of 0.5.0, which must also serve the compacted log after a downgrade, and on a small disk.
 
-import { readdirSync, statSync } from 'node:fs';
+import { appendFileSync, readdirSync, statfsSync, statSync, truncateSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -30,6 +30,15 @@ function segmentBytes(journal: string): number {
   return readdirSync(directory).reduce((sum, name) => sum + sizeOf(name), 0);
 }
 
+/** Resizes another program's file on the disk. */
+function leaveFree(disk: string, freeBytes: number): void {
+  const file = join(disk, 'other');
+  const { bavail, bsize } = statfsSync(disk);
+  const growthBytes = bavail * bsize - freeBytes;
+  appendFileSync(file, Buffer.alloc(Math.max(0, growthBytes)));
+  if (growthBytes < 0) truncateSync(file, Math.max(0, statSync(file).size + growthBytes));
+}
+
 async function leaveSession(url: string, clientId: string, filter: string): Promise<void> {
   const client = await connect(url, { ...DASHBOARD, clientId });
   await client.subscribeAsync(filter, { qos: 1 });
@@ -37,7 +46,7 @@ async function leaveSession(url: string, clientId: string, filter: string): Prom
 }
 
 /** Queues `count` commands for an offline valve, each followed by 1 MiB that is delivered at once. */
-async function publishTraffic(url: string, count: number, isReady = () => true): Promise<string[]> {
+async function publishTraffic(url: string, count: number): Promise<string[]> {
   await leaveSession(url, 'valve', 'valve');
   const recorder = await connect(url, { ...DASHBOARD, clientId: 'recorder' });
   await recorder.subscribeAsync('camera', { qos: 1 });
@@ -45,8 +54,6 @@ async function publishTraffic(url: string, count: number, isReady = () => true):
   for (const command of commands) {
     await recorder.publishAsync('valve', command, { qos: 1 });
     for (let i = 0; i < 4; i++) await recorder.publishAsync('camera', IMAGE, { qos: 1 });
-    const deadlineMs = systemClock.now() + 2000; // the next round may need more growth
-    await until(() => isReady() || systemClock.now() > deadlineMs);
   }
   await recorder.endAsync();
   return commands;
@@ -85,39 +92,39 @@ async function expectCommands(url: string, commands: readonly string[]): Promise
 );
 
 (canMount() ? it : it.skip)(
-  'delivered messages do not fill a small disk, and the queue that does is named',
+  'a small disk is compacted early, and a full one recovers when the queue that it names is deleted',
   async () => {
     const disk = await mkdtemp(join(tmpdir(), 'robustmq-small-'));
     cleanups.push(() => rm(disk, { recursive: true, force: true }));
-    mountSmall(disk, 512);
+    mountSmall(disk, 288);
     cleanups.push(async () => unmount(disk));
     await using server = await ServingTogether.start([1], {
       'journal.data_dirs': disk,
-      'journal.disk_reserve_bytes': String(128 * MiB),
+      'journal.disk_reserve_size': '64MiB',
     });
     const url = server.urlOf(1);
     const run = (...args: string[]) => runCommand([...args, '--data-path', server.pathOf(1)]);
     const health = async () => (await fetch(`http://${server.http.get(1)}/health/ready`)).text();
-    // The publisher waits for a round that is slow. Only the lack of space can start one within ten minutes.
-    const commands = await publishTraffic(url, 256, () => segmentBytes(disk) < 140 * MiB);
+    // Only the lack of space can start a round within ten minutes.
+    const commands = await publishTraffic(url, 72);
+    await until(() => segmentBytes(disk) < 48 * MiB);
 
     await leaveSession(url, 'old archive', 'video');
-    const publisher = await connect(url, { protocolVersion: 5, reconnectPeriod: 0 });
-    const publish = () =>
-      publisher.publishAsync('video', IMAGE, { qos: 1 }).then(
-        () => true,
-        () => false,
-      );
-    // A round can still free delivered messages after the first refusal.
+    const publisher = await connect(url);
+    for (let bytes = 0; bytes < 20 * MiB; bytes += IMAGE.length)
+      await publisher.publishAsync('video', IMAGE, { qos: 1 });
+    // A round first frees the remaining delivered messages.
     await until(async () => {
-      while (await publish()) await pause(systemClock, 5);
-      return (await health()).includes("clients delete 'old archive'");
+      const isCompacted = segmentBytes(disk) > 20 * MiB && segmentBytes(disk) < 24 * MiB;
+      leaveFree(disk, 56 * MiB);
+      return isCompacted && (await health()).includes("clients delete 'old archive'");
     });
+    leaveFree(disk, 72 * MiB); // above the reserve, but appends resume only at 80 MiB
     await until(async () => JSON.parse((await run('status')).stdout).backlogs.items[0]?.name === 'old archive');
 
     expect(await run('clients', 'delete', 'old archive')).toMatchObject({ code: 0 });
     await until(async () => !(await health()).includes('rejects appends'));
     await expectCommands(url, commands);
   },
-  600_000,
+  120_000,
 );
