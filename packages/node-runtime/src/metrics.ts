@@ -1,4 +1,4 @@
-import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
+import type { RecordableHistogram } from 'node:perf_hooks';
 import { assert } from '@robustmq/stdx/assert';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import type {
@@ -8,8 +8,10 @@ import type {
   MetricSample,
   MetricsRegistry,
 } from '@robustmq/stdx/metrics';
+import { onAbort } from '@robustmq/stdx/on-abort';
 import type { AddedMember } from '@robustmq/stdx/optional-member-type';
 import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
+import { EventLoopDelayMonitor } from './event-loop-delay.js';
 import { openHandles } from './open-handle-metrics.js';
 
 export interface PrometheusMetrics extends MetricsRegistry {
@@ -46,10 +48,11 @@ export function createMetrics(
     // the registry uses only a metric's name and get()
     registry.registerMetric(new CallbackMetric('gauge', { name, help }, read) as unknown as Metric);
   }
+  const { histogram } = registry.delay;
   for (const [reading, [help, read]] of Object.entries(EVENT_LOOP_DELAY)) {
     const name = `nodejs_eventloop_lag_${reading}_seconds`;
     registry.removeSingleMetric(name);
-    metrics.gauge({ name, help }, () => (registry.delay.count === 0 ? 0 : read(registry.delay) / 1e9));
+    metrics.gauge({ name, help }, () => (histogram.count === 0 ? 0 : read(histogram) / 1e9));
   }
   return metrics;
 }
@@ -65,41 +68,36 @@ function defaultMetrics(): Metric[] {
   return defaults.getMetricsAsArray().flatMap(({ name }) => defaults?.getSingleMetric(name) ?? []);
 }
 
-/** The default resolution of prom-client. Measured delays include it, so changing it would shift all values. */
-const RESOLUTION_MS = 10;
 /** The longest timer that Node.js supports, which effectively disables prom-client's own sampling. */
 const SAMPLING_DISABLED_MS = 2 ** 31 - 1;
 
-const EVENT_LOOP_DELAY: Readonly<Record<string, readonly [help: string, read: (delay: IntervalHistogram) => number]>> =
-  {
-    min: ['The minimum recorded event loop delay.', ({ min }) => min],
-    max: ['The maximum recorded event loop delay.', ({ max }) => max],
-    mean: ['The mean of the recorded event loop delays.', ({ mean }) => mean],
-    stddev: ['The standard deviation of the recorded event loop delays.', ({ stddev }) => stddev],
-    p50: ['The 50th percentile of the recorded event loop delays.', (delay) => delay.percentile(50)],
-    p90: ['The 90th percentile of the recorded event loop delays.', (delay) => delay.percentile(90)],
-    p99: ['The 99th percentile of the recorded event loop delays.', (delay) => delay.percentile(99)],
-  };
+const EVENT_LOOP_DELAY: Readonly<
+  Record<string, readonly [help: string, read: (delay: RecordableHistogram) => number]>
+> = {
+  min: ['The minimum recorded event loop delay.', ({ min }) => min],
+  max: ['The maximum recorded event loop delay.', ({ max }) => max],
+  mean: ['The mean of the recorded event loop delays.', ({ mean }) => mean],
+  stddev: ['The standard deviation of the recorded event loop delays.', ({ stddev }) => stddev],
+  p50: ['The 50th percentile of the recorded event loop delays.', (delay) => delay.percentile(50)],
+  p90: ['The 90th percentile of the recorded event loop delays.', (delay) => delay.percentile(90)],
+  p99: ['The 99th percentile of the recorded event loop delays.', (delay) => delay.percentile(99)],
+};
 
-/**
- * A registry that starts sampling the event-loop delay at the first scrape. Sampling wakes the process 100 times per
- * second, which is a third of the CPU usage of an idle single node.
- */
+/** A registry that starts measuring the event-loop delay at the first scrape. */
 class ProcessRegistry extends Registry {
   /** Event-loop delays since the last scrape. */
-  readonly delay = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
-  readonly #closed: AbortSignal | undefined;
+  readonly delay = new EventLoopDelayMonitor();
 
   constructor(closed: AbortSignal | undefined) {
     super();
-    this.#closed = closed;
-    closed?.addEventListener('abort', () => this.delay.disable(), { once: true });
+    if (closed) onAbort(closed, () => this.delay.stop());
   }
 
   override async metrics(): Promise<string> {
-    if (!this.#closed?.aborted) this.delay.enable();
+    this.delay.update();
+    this.delay.start();
     const text = await super.metrics();
-    this.delay.reset();
+    this.delay.histogram.reset();
     // prom-client gives three gauges names that end in `_total`, which `promtool check metrics` rejects. The names must
     // not change, so the gauges are declared untyped. An untyped metric may have any name.
     return text.replaceAll(/^(# TYPE nodejs_\w+_total) gauge$/gm, '$1 untyped');
