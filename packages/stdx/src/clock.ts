@@ -88,7 +88,9 @@ class NodeTimer implements Timer {
   }
 }
 
-const ALIGNMENT_MS = { aligned: 500, coarse: 750, deferrable: 500 };
+/** The interval at which `aligned` timers fire. */
+export const ALIGNED_MS = 500;
+const ALIGNMENT_MS = { aligned: ALIGNED_MS, coarse: 750, deferrable: ALIGNED_MS };
 /** Reads the clock of Node's timers, which counts whole milliseconds. */
 const timerMs = (): number => Number(process.hrtime.bigint() / 1_000_000n);
 /** Differs between processes, so that the nodes of one machine are not in step. */
@@ -102,15 +104,26 @@ function aligned(delayMs: number, stepMs: number): number {
   return excessMs >= stepMs - 1 ? delayMs - excessMs + stepMs : delayMs - excessMs;
 }
 
+/** Returns the latest time at which `aligned` timers were due. A schedule that starts there shares their wake-ups. */
+export function lastAlignedMs(clock: Clock): number {
+  if (clock !== systemClock) return clock.now();
+  return clock.now() - ((Number(process.hrtime.bigint()) / 1e6 + 2 * ALIGNED_MS - phaseMs) % ALIGNED_MS);
+}
+
 const STEP_CHECK_MS = 1_000;
 
 /** Also checks on a timer while anyone listens, because an idle process may not read the clock. */
 class SystemClockSteps extends ClockSteps {
   override onStep(listener: Parameters<ClockSteps['onStep']>[0]): () => void {
     const stop = super.onStep(listener);
-    const timer = timers.setInterval(() => this.check(), STEP_CHECK_MS).unref();
+    const schedule = (): NodeJS.Timeout => timers.setTimeout(check, aligned(STEP_CHECK_MS, ALIGNED_MS)).unref();
+    const check = (): void => {
+      timer = schedule();
+      this.check();
+    };
+    let timer = schedule();
     return () => {
-      timers.clearInterval(timer);
+      timers.clearTimeout(timer);
       stop();
     };
   }

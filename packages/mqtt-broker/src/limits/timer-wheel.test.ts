@@ -1,5 +1,5 @@
-import { describe, expect, it } from '@jest/globals';
-import { ManualClock } from '@robustmq/stdx/clock';
+import { describe, expect, it, jest } from '@jest/globals';
+import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { Deadline, TICK_MS, TimerWheel } from './timer-wheel.js';
 
 class Recorder extends Deadline {
@@ -34,6 +34,21 @@ describe('TimerWheel', () => {
     expect(wheel.count).toBe(0);
     clock.advance(10_000);
     expect(clock.pendingTimers).toBe(0); // an empty wheel does not tick
+  });
+
+  it.each([111, 333])('ticks together with aligned timers if it is created after %i ms', (ms) => {
+    jest.useFakeTimers();
+    try {
+      jest.advanceTimersByTime(1000 + ms);
+      const wheel = new TimerWheel(systemClock);
+      wheel.set(new Recorder(new ManualClock()), 100);
+      let alignedMs = 0;
+      systemClock.setTimer(1000, () => (alignedMs = systemClock.now()), 'aligned');
+      while (wheel.tick < 4) jest.advanceTimersToNextTimer();
+      expect((systemClock.now() - alignedMs) % TICK_MS).toBe(0);
+    } finally {
+      jest.useRealTimers();
+    }
   });
 
   it('checks again after the number of ticks that the deadline returns', () => {

@@ -11,7 +11,7 @@
 //   - An entry is in at most one slot. Removal is O(1), so a closed connection leaves no entry behind.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { type Clock, lastAlignedMs, type Timer } from '@robustmq/stdx/clock';
 
 export const TICK_MS = 500;
 /** Deadlines beyond one revolution (256 s) stay in their slot and are checked once per revolution. */
@@ -49,7 +49,7 @@ export class TimerWheel {
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.#startMs = clock.now();
+    this.#startMs = lastAlignedMs(clock);
     for (let i = 0; i < SLOTS; i++) this.#slots.push(new SlotHead());
   }
 
@@ -108,7 +108,8 @@ export class TimerWheel {
   #arm(): void {
     assert(this.#motion === 'turning', 'an idle wheel must have no timer');
     const nextTickMs = this.#startMs + (this.tick + 1) * TICK_MS;
-    this.#timer = this.#clock.setTimer(nextTickMs - this.#clock.now(), () => this.#onTick());
+    // Node rounds a delay down, and a timer that fires early costs a second wake-up.
+    this.#timer = this.#clock.setTimer(Math.ceil(nextTickMs - this.#clock.now()), () => this.#onTick());
   }
 
   #onTick(): void {

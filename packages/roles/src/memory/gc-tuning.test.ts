@@ -35,3 +35,14 @@ it('objects that clients leave are promoted after a few hundred more clients hav
   clock.advance(100);
   expect(clock.pendingTimers).toBe(0);
 });
+
+it('polls the client count slowly once clients have stopped connecting', () => {
+  const clock = new ManualClock();
+  let clients = 0;
+  promoteNewClients(clock, () => clients, new AbortController().signal);
+  clients = 7;
+  clock.advance(500);
+  expect(clock.nextDueMs).toBe(600);
+  clock.advance(100);
+  expect(clock.nextDueMs).toBe(1100);
+});

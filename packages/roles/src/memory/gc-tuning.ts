@@ -53,10 +53,12 @@ export function promoteLiveObjects(heapBytesMax = FULL_GC_BYTES_MAX): void {
 export function promoteNewClients(clock: Clock, clients: () => number, signal: AbortSignal): void {
   const collect = collector();
   let before = clients();
+  let atLastPoll = before;
   const poll = (): void => {
     if (signal.aborted) return;
     const now = clients();
-    const pace = now > before ? 'busy' : 'idle';
+    const pace = now > atLastPoll ? 'busy' : 'idle';
+    atLastPoll = now;
     if (now - before >= CLIENT_BATCH_SIZE) collect({ type: 'minor' });
     if (now < before || now - before >= CLIENT_BATCH_SIZE) before = now;
     clock.setTimer(POLL_INTERVAL_MS[pace], poll, 'aligned');
