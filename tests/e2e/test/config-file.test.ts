@@ -31,7 +31,7 @@ itWith('taplo', 'the JSON Schema')(
       for (const [n, text] of texts.entries()) write(`${n}.toml`, text.replace(/^#:schema.*/, ''));
       const files = texts.map((_, n) => `${n}.toml`);
       const { status, stderr } = spawnSync('taplo', ['check', '--schema', schema, ...files], { cwd, encoding: 'utf8' });
-      return status === 0 ? 'valid' : stderr;
+      return { status, stderr };
     };
     const blocks = pagesIn(repositoryRoot).flatMap((page) => blocksIn(repositoryRoot, page));
     const manual = blocks.filter(({ language }) => language === 'toml').map(({ text }) => text);
@@ -49,14 +49,15 @@ itWith('taplo', 'the JSON Schema')(
       'bridges.a.url = "mqtt://a"',
     ];
     expect(manual.length).toBeGreaterThan(30);
-    expect(check([...manual, ...files, ...others])).toBe('valid');
+    expect(check([...manual, ...files, ...others])).toEqual({ status: 0, stderr: expect.any(String) });
+    // Taplo can exit before it has written all its messages, so only the status is reliable.
     for (const mistake of [
       'journal.retention = 30',
       'streams.a.max_size = "5GB"',
       'queues.a.filtre = "a"',
       'log.level = "loud"',
     ])
-      expect(check([mistake])).toContain('schema validation failed');
+      expect([mistake, check([mistake]).status]).toEqual([mistake, 1]);
   },
 );
 
