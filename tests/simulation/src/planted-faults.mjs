@@ -213,7 +213,7 @@ export const PLANTED_FAULTS = [
   {
     name: 'header-before-data',
     what: 'the applied index is written separately from its data',
-    from: 164,
+    from: 192,
     file: `${STORAGE}/level-state-store.ts`,
     changes: [
       [

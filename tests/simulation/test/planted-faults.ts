@@ -21,9 +21,12 @@ export function eachIsFound(faults: readonly PlantedFault[], { simulate, seeds }
     it(`is detected: ${what}`, async () => {
       const job = { plant: name, until: 'violation', ...(seconds === undefined ? {} : { seconds }) } as const;
       const timings = [...new Set([timing, ...TIMINGS])];
-      let violations = from === undefined ? [] : violationsOf(await simulate({ ...job, from, timings }));
-      if (violations.length === 0) violations = violationsOf(await simulate({ ...job, from: (from ?? 0) + 1, seeds }));
-      expect(violations).toHaveLength(1);
+      const reports = from === undefined ? [] : [...(await simulate({ ...job, from, timings }))];
+      const isPinned = violationsOf(reports).length > 0;
+      if (!isPinned) reports.push(...(await simulate({ ...job, from: (from ?? 0) + 1, seeds })));
+      expect(violationsOf(reports)).toHaveLength(1);
+      const pin = `from: ${reports.at(-1)?.seed}, timing: ${isPinned ? timings[reports.length - 1] : 0}`;
+      if (reports.length > 2) process.stderr.write(`${name} took ${reports.length} runs. To save them, set ${pin}\n`);
     });
   }
   // Runs last, so that it also fails if a fault outlives its test.

@@ -2,6 +2,7 @@
 // and client. Only the disk, database, network and clock are simulated.
 
 import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
 import { SimDisk, type SimOperation } from '@robustmq/wal/testing';
@@ -180,10 +181,13 @@ export class SimNode {
     const logger = nullLogger;
     const logStore = await RaftLogStore.open(options, { disk, clock });
     const machines = new Map<GroupName, MetaStateMachine>();
+    // The state is written once a minute, which is a whole run. Most nodes write sooner, so that crashes hit writes.
+    const speedUp = lifePrng.fork('batches').pick([1, 60, 60, 600]);
+    const batchClock: Clock = { ...clock, setTimer: (delayMs, fire) => clock.setTimer(delayMs / speedUp, fire) };
     for (const name of settings.groups) {
       const open = async () => this.#levelOf(name).open();
       const reopening = { open, freeBytes: () => disk.freeBytes(), clock, logger };
-      machines.set(name, await MetaStateMachine.open(await open(), clock, reopening));
+      machines.set(name, await MetaStateMachine.open(await open(), batchClock, reopening));
     }
     const guard = new DiskSpaceGuard({ ...settings.space, directory: '/data' }, { disk, clock, logger });
     const spool = await SnapshotSpool.open(disk, '/data/incoming');
