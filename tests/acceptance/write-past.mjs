@@ -3,8 +3,8 @@
 //
 // Populates a data directory with the server that LAUNCHER starts (tests/e2e/build-earlier.mjs builds one), and
 // stores it in past/ four times: NAME-killed, NAME-stopped (after a graceful shutdown), NAME-imported (the directory
-// began as the import of a Mosquitto, which must be installed) and NAME-backup. NAME-fleet and NAME-queues have the
-// state of src/past-fleet.ts and src/past-queues.ts. test/data-directories.test.ts opens them.
+// began as the import of a Mosquitto, which must be installed) and NAME-backup. NAME-fleet, NAME-queues and NAME-jobs
+// have the state of the corresponding src/past-*.ts. test/data-directories.test.ts opens them.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -25,6 +25,7 @@ const modules = [
   './src/past.ts',
   './src/past-fleet.ts',
   './src/past-queues.ts',
+  './src/past-jobs.ts',
   './src/programs.ts',
   '@robustmq/e2e/server-process',
 ];
@@ -46,6 +47,7 @@ const {
   freePort,
   GENERATED,
   leaveQueues,
+  leaveJobs,
   leaveBehind,
   leaveFleet,
   leaveInMosquitto,
@@ -62,6 +64,7 @@ const variants = {
   backup: { signal: 'SIGKILL', directory: 'backup' },
   fleet: { signal: 'SIGKILL', populate: leaveFleet, files: [] },
   queues: { signal: 'SIGTERM', populate: leaveQueues, files: [GENERATED.file] },
+  jobs: { signal: 'SIGKILL', populate: leaveJobs, files: [] },
 };
 for (const [variant, options] of Object.entries(variants)) {
   const { signal, prepare, populate = leaveBehind, directory = '1', files = [TOKEN_FILE] } = options;

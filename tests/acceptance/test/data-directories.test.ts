@@ -28,12 +28,21 @@ import {
   WORKER,
 } from '../src/past.js';
 import { BACKEND, DEVICES, FLEET_SETTINGS } from '../src/past-fleet.js';
+import { JOBS_SETTINGS, leaveJobs, VALVE } from '../src/past-jobs.js';
 import { GENERATED } from '../src/past-queues.js';
 import { clientPrograms } from '../src/programs.js';
 
 const archives = fileURLToPath(new URL('../past', import.meta.url));
 const killed = readdirSync(archives).filter((name) => name.includes('killed'));
 const clients = clientPrograms();
+
+const COMMON = { suffix: 'sessions', settings: PAST_SETTINGS, leave: leaveBehind, find: findAgain };
+const JOB_STATE = { suffix: 'jobs', settings: JOBS_SETTINGS, leave: leaveJobs, find: findJobs };
+const VARIANTS = [
+  { suffix: 'fleet', settings: FLEET_SETTINGS, find: findFleet },
+  { suffix: 'queues', settings: PAST_SETTINGS, find: findQueues },
+  JOB_STATE,
+];
 
 afterAll(() => Promise.all(clients.map((client) => client.close())));
 
@@ -42,8 +51,7 @@ it.each(readdirSync(archives))('opens %s', async (name) => {
     await promisify(execFile)('tar', ['-xzf', join(archives, name), '-C', root]);
     if (name.includes('backup')) await restore(root);
   };
-  const settings = name.includes('fleet') ? FLEET_SETTINGS : PAST_SETTINGS;
-  const find = name.includes('fleet') ? findFleet : name.includes('queues') ? findQueues : findAgain;
+  const { settings, find } = VARIANTS.find(({ suffix }) => name.includes(suffix)) ?? COMMON;
   const deployment = await deploy('one node', { settings, prepare });
   try {
     await find(deployment, clients);
@@ -67,16 +75,19 @@ it.each(killed)('opens %s with damaged files whose content is stored elsewhere t
   }
 });
 
-it('opens a directory written by this version', async () => {
-  const deployment = await deploy('one node', { settings: PAST_SETTINGS });
-  try {
-    await leaveBehind(deployment, clients);
-    await deployment.restart('SIGKILL', { settings: PAST_SETTINGS });
-    await findAgain(deployment, clients);
-  } finally {
-    await deployment.stop();
-  }
-});
+it.each([COMMON, JOB_STATE])(
+  'opens a directory with $suffix written by this version',
+  async ({ settings, leave, find }) => {
+    const deployment = await deploy('one node', { settings: PAST_SETTINGS });
+    try {
+      await leave(deployment, clients);
+      await deployment.restart('SIGKILL', { settings });
+      await find(deployment, clients);
+    } finally {
+      await deployment.stop();
+    }
+  },
+);
 
 async function restore(root: string): Promise<void> {
   const settings = Object.entries(PAST_SETTINGS).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
@@ -103,6 +114,27 @@ async function findQueues(deployment: Deployment, clients: readonly ClientProgra
     await worker.leave();
   }
   expect(await deployment.command(['losses', 'list'])).toContain('10 messages of "$share/deleted/jobs/#"');
+}
+
+async function findJobs(deployment: Deployment, clients: readonly ClientProgram[]): Promise<void> {
+  const { broker } = deployment;
+  for (const client of clients.slice(0, 1)) {
+    const valve = await client.listen(broker, VALVE);
+    expect((await valve.inbox.count(WAITING.length)).map(({ payload }) => payload)).toEqual(WAITING);
+    const eve = await client.listen(broker, { filters: ['$share/mail/mail/#'], login: EVE });
+    expect(eve.granted[0]).toBeGreaterThanOrEqual(0x80);
+    for (const { leave } of [valve, eve]) await leave();
+  }
+  const nextJob = async (queue: string) =>
+    (await PacketClient.connect(broker, { clientId: queue, ...ANN })).next('publish');
+  await deployment.command(['queues', 'add', 'mail', '--retry-delay', '1s']); // makes the retry due
+  expect(await nextJob('mail')).toMatchObject({
+    topic: 'mail/retried',
+    properties: { userProperties: { attempt: '2' } },
+  });
+  expect((await deployment.command(['queues', 'dead-letters', 'bills'])).match(/bills\/\w+/g)).toEqual(['bills/dead']);
+  await deployment.command(['queues', 'retry', 'bills', '--all']);
+  expect(await nextJob('bills')).toMatchObject({ topic: 'bills/dead' });
 }
 
 async function findFleet(deployment: Deployment, clients: readonly ClientProgram[]): Promise<void> {
