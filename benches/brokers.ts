@@ -16,6 +16,7 @@ export interface BrokerKind {
   readonly env?: NodeJS.ProcessEnv;
   /** Native code needs no warm-up. */
   readonly isNative?: boolean;
+  readonly usesAllCores?: boolean;
   command(port: number, directory: string): Promise<readonly string[]>;
 }
 
@@ -45,7 +46,7 @@ export class Broker {
   /** Starts the stopped broker. Resolves when it has accepted an MQTT client. */
   async restart(): Promise<void> {
     const command = await this.#kind.command(this.port, this.directory);
-    this.#process = launch(pinned(SERVER_CORE, command), this.#kind.env);
+    this.#process = launch(this.#kind.usesAllCores ? command : pinned(SERVER_CORE, command), this.#kind.env);
     await waitForPort(this.#process, this.port);
     await poll('a CONNACK', () => runClient(this.port, [connectPacket(`probe${this.port}`, 'clean')]).then(() => true));
   }
@@ -166,17 +167,24 @@ export function withPlugin(source: string): readonly [ours: BrokerKind, aedes: B
 }
 
 /** Returns a NATS node that serves MQTT from streams with a replica on each node. Without routes, it runs alone. */
-export function natsNode(peer: NatsPeer, routePorts: readonly number[] = [], index = 0, natsPort?: number): BrokerKind {
+export function natsNode(
+  peer: NatsPeer,
+  routePorts: readonly number[] = [],
+  index = 0,
+  natsPort?: number,
+  routeHost = '127.0.0.1',
+): BrokerKind {
   return {
     name: peer.name,
     isNative: true,
     command: async (port, directory) => {
-      const routes = routePorts.map((route) => `"nats://127.0.0.1:${route}"`).join(', ');
+      const routes = routePorts.map((route) => `"nats://${routeHost}:${route}"`).join(', ');
+      const own = `listen: 127.0.0.1:${routePorts[index]}, advertise: "${routeHost}:${routePorts[index]}"`;
       const lines = [
         `server_name: node${index}`,
         `listen: 127.0.0.1:${natsPort ?? (await freePort())}`,
         jetStreamConfig(peer, directory),
-        routes && `cluster { name: bench, listen: 127.0.0.1:${routePorts[index]}, routes: [${routes}] }`,
+        routes && `cluster { name: bench, ${own}, routes: [${routes}] }`,
         `mqtt { listen: 127.0.0.1:${port}, stream_replicas: ${routePorts.length || 1}, max_ack_pending: 1000, ack_wait: "60s" }`,
       ];
       return [peer.program, '-c', writeConfig(directory, lines)];

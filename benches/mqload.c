@@ -21,13 +21,14 @@
  *   --e2e N                  Messages per publisher that its subscribers have not received yet. This window prevents
  *                            a broker from looking fast by dropping messages. 0 sets no limit.
  *   --batch N                Messages per write().
- *   --rate N                 Messages per second in total. Latency counts from the time at which a message was due,
- *                            which avoids coordinated omission.
+ *   --rate N                 Messages per second in total, at random times. Latency counts from the time at which a
+ *                            message was due, which avoids coordinated omission.
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
 #include <getopt.h>
+#include <math.h>
 #include <netinet/tcp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -93,7 +94,7 @@ typedef struct {
   /* Publishers only: an encoded PUBLISH, the progress, and the send time by packet ID (0 if the ID is free). */
   uint8_t *message;
   size_t message_bytes;
-  uint64_t sent, delivered, *sent_at;
+  uint64_t sent, delivered, due_after, *sent_at;
   uint16_t *free_ids;
   int free_id_count;
 } client;
@@ -273,7 +274,7 @@ static bool has_window(const client *c) {
 }
 
 static uint64_t next_due_at(const client *c, uint64_t time) {
-  return options.rate ? started_at + (uint64_t)((c->sent * options.pubs + c->id) * 1e9 / options.rate) : time;
+  return options.rate ? started_at + c->due_after : time;
 }
 
 /* Sends at most one batch per publisher. Returns the nanoseconds until a publisher can send again. */
@@ -290,6 +291,7 @@ static uint64_t publish(void) {
         put_u16(payload - 2, id);
         c->sent_at[id] = time;
       }
+      if (options.rate) c->due_after += -log(1 - drand48()) * 1e9 * options.pubs / options.rate; /* a Poisson process */
       c->sent++;
       sent++;
     }

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { cpus } from 'node:os';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 export const SERVER_CORE = 0;
@@ -24,6 +25,16 @@ export function pinned(core: number, command: readonly string[]): readonly strin
 /** Keeps the clients in this process off the server's core. */
 export function pinToClientCore(): void {
   if (CAN_PIN) spawnSync('taskset', ['-a', '-c', '-p', String(CLIENT_CORE), String(process.pid)]);
+}
+
+/** Compiles a C program of this folder into `directory`, and returns its path. */
+export function compile(name: string, directory: string): string {
+  const program = join(directory, name);
+  const args = ['-O2', '-pthread', '-o', program, `benches/${name}.c`, '-lm'];
+  const { error, status, stderr } = spawnSync('cc', args, { encoding: 'utf8', timeout: POLL_TIMEOUT_MS });
+  if (error) throw new Error(`cannot run the C compiler "cc" (${error.message}). Install gcc or clang.`);
+  if (status !== 0) throw new Error(`cannot compile ${name}.c, which needs Linux and glibc 2.35 or newer: ${stderr}`);
+  return program;
 }
 
 /** Starts a process. Its standard error is shown only if it exits with an error. */

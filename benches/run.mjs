@@ -22,6 +22,7 @@ const SECTIONS = {
   sessions: 12,
   startup: 7,
   cluster: 20,
+  steady: 15,
   fleet: 10,
   'scale-out': 14,
   journal: 4,

@@ -3,6 +3,8 @@
 import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { at } from '@robustmq/stdx/at';
+import { createPrng } from '@robustmq/stdx/prng';
+import { atRandomTimes } from './arrivals.js';
 import { mosquitto } from './brokers.js';
 import { deviceOf } from './fleet-setup.js';
 import { cpuMicroseconds, elapsedMs, residentMib, stop } from './processes.js';
@@ -144,17 +146,17 @@ class TlsFleet {
     });
   }
 
-  /** Publishes from each device in turn, `gapMs` apart. Resolves when all messages are acknowledged and delivered. */
+  /** Publishes from each device in turn, `gapMs` apart on average. Resolves when all are acknowledged and delivered. */
   publish(count: number, gapMs: number): Promise<void> {
-    const startMs = performance.now();
-    return concurrently(count, IN_FLIGHT, async (i) => {
-      if (gapMs > 0) await sleep(Math.max(0, startMs + i * gapMs - performance.now()));
+    const send = async () => {
       const n = this.#published++;
       const topic = `devices/${deviceOf(n % this.size)}/telemetry`;
       const delivered = new Promise<void>((resolve) => this.#undelivered.set(n, resolve));
       await Promise.all([at(this.#devices, n % this.size).publish(topic, n, PAYLOAD_BYTES), delivered]);
       this.#undelivered.delete(n);
-    });
+    };
+    if (gapMs === 0) return concurrently(count, IN_FLIGHT, send);
+    return atRandomTimes({ count, durationMs: count * gapMs }, createPrng(this.#published), send);
   }
 
   async #open(i: number): Promise<Device> {

@@ -1,9 +1,8 @@
 // The MQTT workloads, and the load generator (mqload.c) that runs them. RESULTS.md describes each workload.
 
-import { execFile, spawnSync } from 'node:child_process';
-import { join } from 'node:path';
+import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { CLIENT_CORE, pinned } from './processes.js';
+import { CLIENT_CORE, compile, pinned } from './processes.js';
 import type { BenchContext } from './section.js';
 
 interface Workload {
@@ -92,12 +91,8 @@ export class LoadGenerator {
 
   /** Compiles the generator. */
   constructor({ scratch, quick }: BenchContext) {
-    this.#program = join(scratch, 'mqload');
+    this.#program = compile('mqload', scratch);
     this.#quick = quick;
-    const args = ['-O2', '-o', this.#program, 'benches/mqload.c'];
-    const { error, status, stderr } = spawnSync('cc', args, { encoding: 'utf8', timeout: TIMEOUT_MS });
-    if (error) throw new Error(`cannot run the C compiler "cc" (${error.message}). Install gcc or clang.`);
-    if (status !== 0) throw new Error(`cannot compile mqload.c, which needs Linux and glibc 2.35 or newer: ${stderr}`);
   }
 
   /** Runs a workload on topics of its own, so that it matches no session of another workload. */
