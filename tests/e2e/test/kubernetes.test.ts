@@ -124,6 +124,10 @@ it('the common values reach every object and pod, and change no immutable field'
     expect.objectContaining({ selector, volumeClaimTemplates, updateStrategy: { type: 'OnDelete' } }),
   );
   expect(clients.spec.selector).toEqual(selector.matchLabels);
+  for (const [partition, given] of ['', 'updateStrategy: { rollingUpdate: { partition: 1 } }'].entries())
+    expect(renderChart(given).set.spec).toMatchObject({
+      updateStrategy: { type: 'RollingUpdate', rollingUpdate: { partition } },
+    });
   expect(set.spec.template.metadata.labels).toMatchObject(selector.matchLabels);
   expect(objectOf('ServiceAccount', values)).toHaveProperty('metadata.annotations.identity', 's3');
   expect(objectOf('PodMonitor', values)).toHaveProperty('metadata.labels.release', 'prometheus');

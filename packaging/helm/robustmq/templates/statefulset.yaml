@@ -13,8 +13,12 @@ spec:
   replicas: {{ len .Values.nodeIds }}
   podManagementPolicy: Parallel # no pod is ready without a quorum
   minReadySeconds: 30 # some controllers ignore this for parallel pods, so the preStop hook also waits
-  {{- /* An explicit type keeps the API server from adding `rollingUpdate`, which would prevent a change to OnDelete. */}}
-  updateStrategy: {{ .Values.updateStrategy | default (dict "type" "RollingUpdate") | toJson }}
+  {{- /* Without a partition, a pod that is deleted during a rollout can return with the old template. OnDelete allows none. */}}
+  {{- $strategy := deepCopy (.Values.updateStrategy | default dict) }}
+  {{- if ne ($strategy.type | default "RollingUpdate") "OnDelete" }}
+  {{- $strategy = merge $strategy (dict "type" "RollingUpdate" "rollingUpdate" (dict "partition" 0)) }}
+  {{- end }}
+  updateStrategy: {{ toJson $strategy }}
   selector:
     matchLabels: {{- include "robustmq.selector" . | nindent 6 }}
   template:
