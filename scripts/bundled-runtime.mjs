@@ -1,4 +1,5 @@
 // What the Debian package and the self-contained archive include, so that they need neither Node nor npm.
+import { createHash } from 'node:crypto';
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { homedir } from 'node:os';
@@ -9,8 +10,9 @@ import { root, run } from './run.mjs';
 import { packagesIn } from './third-party.mjs';
 
 export const THIS_PLATFORM = `${process.platform}-${process.arch}`;
-export const RUNTIME_PLATFORMS = ['linux-x64', 'linux-arm64'];
-const NODE_MAJOR = 24;
+/** The version of the bundled Node, and the SHA-256 of `bin/node` by platform. */
+const NODE = JSON.parse(readFileSync(new URL('bundled-node.json', import.meta.url), 'utf8'));
+export const RUNTIME_PLATFORMS = Object.keys(NODE.sha256);
 /** Users of the other packages install these with npm. */
 const CLIENTS = ['@aws-sdk/client-s3', 'ioredis', 'pg'];
 
@@ -46,7 +48,8 @@ async function bundleClients(home) {
 }
 
 function copyNode(home, platform) {
-  const { folder: from, version } = findNode(platform);
+  const from = findNode(platform);
+  const { version } = NODE;
   copyFileSync(join(from, 'bin/node'), join(home, 'lib/node'));
   return {
     type: 'platform',
@@ -59,27 +62,26 @@ function copyNode(home, platform) {
   };
 }
 
-/** Returns a self-contained Node distribution: the running one if it qualifies, otherwise the one from npm. */
+/** Returns the directory of the pinned Node: the running one if it matches, otherwise the one from npm. */
 function findNode(platform) {
-  const running = dirname(dirname(process.execPath));
-  const isStatic = !Object.entries(process.config.variables).some(
-    ([key, on]) => /^node_shared/.test(key) && on === true,
+  const isPinned = (folder) =>
+    ['LICENSE', 'bin/node'].every((file) => existsSync(join(folder, file))) &&
+    createHash('sha256')
+      .update(readFileSync(join(folder, 'bin/node')))
+      .digest('hex') === NODE.sha256[platform];
+  const major = Number.parseInt(NODE.version, 10);
+  const cache = join(homedir(), `.cache/robustmq/runtime-${platform}-${major}`); // shared with .ci/run
+  const cached = join(cache, `node_modules/node-${platform}`);
+  const found = [cached, dirname(dirname(process.execPath))].find(isPinned);
+  if (found !== undefined) return found;
+  rmSync(cache, { recursive: true, force: true });
+  mkdirSync(cache, { recursive: true });
+  // Without --force, npm refuses a package for another platform.
+  const flags = ['--force', '--ignore-scripts', '--loglevel=error', '--no-audit', '--no-fund', '--prefix', cache];
+  run('npm', ['install', ...flags, `node-${platform}@${NODE.version}`], cache);
+  if (isPinned(cached)) return cached;
+  throw new Error(
+    `${cached}/bin/node does not have the checksum in scripts/bundled-node.json, so it was not packaged. ` +
+      `Run the build with Node ${NODE.version} from https://nodejs.org, or check your npm registry.`,
   );
-  const { node: version } = process.versions;
-  if (
-    platform === THIS_PLATFORM &&
-    version.startsWith(`${NODE_MAJOR}.`) &&
-    isStatic &&
-    existsSync(join(running, 'LICENSE'))
-  )
-    return { folder: running, version };
-  const cache = join(homedir(), `.cache/robustmq/runtime-${platform}-${NODE_MAJOR}`); // shared with .ci/run
-  const folder = join(cache, `node_modules/node-${platform}`);
-  if (!existsSync(folder)) {
-    mkdirSync(cache, { recursive: true });
-    // Without --force, npm refuses a package for another platform.
-    const flags = ['--force', '--loglevel=error', '--no-audit', '--no-fund', '--prefix', cache];
-    run('npm', ['install', ...flags, `node-${platform}@${NODE_MAJOR}`], cache);
-  }
-  return { folder, version: JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')).version.replace(/^v/, '') };
 }

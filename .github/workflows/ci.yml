@@ -23,7 +23,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with: { persist-credentials: false, fetch-depth: 0 } # the upgrade tests build earlier releases
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with: { init-shell: none, micromamba-binary-path: /usr/local/bin/micromamba }
       - run: git config --global --add safe.directory "$PWD" && bash .ci/run
         env: { REQUIRE_ALL_TESTS: "${{ inputs.require-all-tests }}" }
