@@ -24,7 +24,7 @@ RUN groupadd --gid 1000 robustmq \
  && groupadd --gid 1000 --non-unique node \
  && useradd --uid 1000 --gid 1000 --home-dir /home/node --create-home robustmq \
  && useradd --uid 1000 --gid 1000 --home-dir /home/node --non-unique node \
- && install --directory --owner=1000 --group=1000 /data
+ && install --directory --owner=1000 --group=1000 /data /backup
 RUN --mount=type=bind,from=package,target=/package \
     dpkg --install /package/robustmq_*_"$(dpkg --print-architecture)".deb \
  && rm /etc/robustmq/robust-server.toml /etc/robustmq/grpc.secret

@@ -11,12 +11,16 @@ services:
     environment:
       # In a container, every client is remote. The ports below are published on localhost only.
       ROBUSTMQ_MQTT__AUTH__ANONYMOUS: everywhere
-      # For Kafka consumers, uncomment these two lines and the port.
+      # For the dashboard, uncomment these two lines and port 8080.
+      # ROBUSTMQ_HTTP__BIND: 0.0.0.0:8080
+      # ROBUSTMQ_HTTP__LOGIN: everywhere
+      # For Kafka consumers, uncomment these two lines and port 9092.
       # ROBUSTMQ_KAFKA__BIND: 0.0.0.0:9092
       # ROBUSTMQ_KAFKA__ADVERTISE: 127.0.0.1:9092
     ports:
       - "127.0.0.1:1883:1883"
       - "127.0.0.1:8083:8083"
+      # - "127.0.0.1:8080:8080"
       # - "127.0.0.1:9092:9092"
     volumes:
       - data:/data

@@ -1,12 +1,16 @@
 // Uses the installed libraries with other tools: bundlers, a CommonJS TypeScript project, Jest and Fastify.
 
+import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import fs from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
 import { expect, it } from '@jest/globals';
 import { build } from 'esbuild';
+import { commandsIn } from './manual.js';
 import { ScratchProject } from './scratch-project.js';
-import { repositoryRoot } from './server-process.js';
+import { freePort, repositoryRoot } from './server-process.js';
 
 const LIBRARIES = ['mqtt-broker', 'meta-raft', 'journal-engine', 'storage-adapter', 'cluster'];
 
@@ -37,6 +41,34 @@ export function testEcosystem(prefix: 'robustmq' | '@robustmq', installed: () =>
     });
     expect(await project.run(outfile)).toBe('bundled\n');
   });
+
+  if (prefix === 'robustmq')
+    it("the manual's esbuild recipe deploys an application with a directory and a cluster", async () => {
+      const app = `
+        import { createBroker } from 'robustmq';
+        import { createClusterBroker } from 'robustmq/cluster';
+        const node = { nodeId: 1, peers: { 1: '127.0.0.1:${await freePort()}' }, secret: 'a secret of enough characters' };
+        for (const open of [
+          () => createBroker({ directory: 'single', logger: {} }),
+          () => createClusterBroker({ ...node, directory: 'cluster', logger: {} }),
+        ]) {
+          const first = await open();
+          await first.publish({ topicName: 't', payload: 'stored', qos: 1, retain: true });
+          await first.close();
+          const second = await open();
+          console.log(String((await new Promise((resolve) => second.subscribe('t', resolve))).payload));
+          await second.close();
+        }`;
+      // Outside the installation, so that the deployed directory can resolve only its own files.
+      await using project = await ScratchProject.create(tmpdir(), { 'app.mjs': app });
+      const modules = join(project.directory, 'node_modules');
+      await fs.symlink(join(installed(), 'node_modules/robustmq'), join(modules, 'robustmq'));
+      const recipe = commandsIn(repositoryRoot, 'docs/reference/embedding.md').filter((line) => line.includes('dist/'));
+      const script = recipe.join('\n').replace('npx ', join(repositoryRoot, 'node_modules/.bin/'));
+      await promisify(execFile)('sh', ['-ec', script], { cwd: project.directory });
+      await fs.rm(modules, { recursive: true });
+      expect(await project.run('dist/app.mjs')).toBe('stored\nstored\n');
+    }, 120_000);
 
   it('webpack bundles a broker', async () => {
     const bundle = `

@@ -25,7 +25,7 @@ const MOUNT = `
 const STRIP = `
   dpkg --purge robustmq 2>/dev/null
   rm -rf /usr/bin/node /usr/local/bin/node /usr/local/bin/np[mx] /usr/local/lib/node_modules /usr/sbin/policy-rc.d
-  rm -rf /etc/robustmq /var/lib/robustmq /var/backups/robustmq /opt/robustmq /opt/node_modules /home/node /data
+  rm -rf /etc/robustmq /var/lib/robustmq /var/backups/robustmq /opt/robustmq /opt/node_modules /home/node /data /backup
   rm -rf /var/lib/apt/lists/*
   sed -i -E '/^(node|robustmq):|^[^:]*:x:1000:/d' /etc/passwd /etc/group /etc/shadow /etc/gshadow`;
 

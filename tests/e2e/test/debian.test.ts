@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { itWith } from '../src/it-with.js';
-import { commandsIn } from '../src/manual.js';
+import { blocksIn, commandsIn } from '../src/manual.js';
 import { repositoryRoot } from '../src/server-process.js';
 import { canCreateRoot, ThrowawayRoot } from '../src/throwaway-root.js';
 
@@ -142,15 +142,33 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
     }
     const field = (name: string) => new RegExp(`^${name} (.*)$`, 'm').exec(stage)?.[1] ?? '';
     const words = (name: string) => JSON.parse(field(name).replace(/^[^[]*/, '')).join(' ');
+    expect(await root.run('ls /etc/robustmq')).toBe(''); // a secret in an image is public
+
+    const guide = commandsIn(repositoryRoot, 'docs/docker.md');
+    const [, mount, variable] = /conf:(\S+):ro" -e (\S+)/.exec(guide.join('\n')) ?? [];
+    const config = blocksIn(repositoryRoot, 'docs/docker.md').find(({ language }) => language === 'toml');
+    await root.run(`mkdir /tmp/conf && echo '${config?.text}' > /tmp/conf/robust-server.toml
+      mount --bind -o ro /tmp/conf ${mount}`);
+    const env = `HOME=/home/node ${field('ENV')} ${variable}`;
     const inContainer = (command: string) =>
-      `chroot --userspec=${field('USER')} / env -C ${field('WORKDIR')} HOME=/home/node ${field('ENV')} ${command}`;
+      `chroot --userspec=${field('USER')} / env -C ${field('WORKDIR')} ${env} ${command}`;
 
     await expect(root.run(inContainer(words('HEALTHCHECK')))).rejects.toThrow('exited with 69');
-    const server = root.start(inContainer(`ROBUSTMQ_HTTP__BIND=0.0.0.0:9090 ${words('ENTRYPOINT')} ${words('CMD')}`));
+    const server = root.start(inContainer(`${words('ENTRYPOINT')} ${words('CMD')}`));
     await server.until(/"msg":"ready"/);
     await root.run(`mosquitto_pub -q 1 -r -t plant/press -m on && ${inContainer(words('HEALTHCHECK'))}`);
     expect(await root.run('id -u node && stat -c %u /data/journal')).toBe('1000\n1000\n');
-    expect(await root.run('ls /etc/robustmq')).toBe(''); // a secret in an image is public
+
+    let output = '';
+    for (const [, command = ''] of guide.join('\n').matchAll(/^docker exec robustmq (.*)$/gm))
+      output += await root.run(inContainer(command));
+    expect(await root.run('ls /backup')).not.toBe('');
+    // Through a published port, the browser uses the link's host, but does not connect from the loopback address.
+    const [, code] = /^http:\/\/127\.0\.0\.1:8080\/#in=(\S+)$/m.exec(output) ?? [];
+    const logIn = `const headers = { origin: "http://127.0.0.1:8080", "content-type": "application/json" };
+      const options = { method: "POST", headers, localAddress: "192.0.2.1" };
+      http.request(headers.origin + "/api/v1/login", options, (reply) => reply.pipe(process.stdout)).end(JSON.stringify({ code: "${code}" }))`;
+    expect(await root.run(`ip address add 192.0.2.1/32 dev lo && node -e '${logIn}'`)).toContain('"role":"admin"');
 
     const load = (name: string, exported: string) =>
       root.run(

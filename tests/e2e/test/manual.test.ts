@@ -20,6 +20,8 @@ const TYPED_ELSEWHERE = {
   'docs/backup.md: ': ['backup', 'backup-s3', 'etcd-postgres', 'libraries'],
   'docs/etcd-postgres.md: ': ['etcd-postgres'],
   'docs/recovery.md: robust-server': ['cluster-recovery'],
+  'docs/reference/embedding.md: npx esbuild': ['archive'],
+  'docs/reference/embedding.md: mkdir -p dist': ['archive'],
   'docs/install.md: tar': ['platforms'],
   'docs/install.md: cd robustmq-': ['platforms'],
   'docs/install.md: apt install': ['debian'],
