@@ -10,8 +10,8 @@ import { readAll, SimulatedJournal, texts } from './simulated-journal.js';
 
 const DAY_MS = 86_400_000;
 
-/** Restores records with the given offsets into a new directory, eight days after the backup. */
-async function restored(config: ShardConfig, offsets: readonly number[]) {
+/** Restores records with the given offsets into a new directory, `ageMs` after the backup. */
+async function restored(config: ShardConfig, offsets: readonly number[], ageMs = 8 * DAY_MS) {
   const world = new SimulatedJournal();
   const { disk, clock, meta } = world;
   const old = await world.start();
@@ -25,7 +25,7 @@ async function restored(config: ShardConfig, offsets: readonly number[]) {
   async function* pages() {
     for (let at = 0; at < records.length; at += 4) yield records.slice(at, at + 4);
   }
-  clock.suspend(8 * DAY_MS);
+  clock.suspend(ageMs);
   const end = (offsets.at(-1) ?? 0) + 1;
   const backup = {
     pause: { fromMs, toMs: clock.wallTime() },
@@ -74,6 +74,14 @@ it('does not count the time in the backup toward retention', async () => {
   await journal.runMaintenance();
   expect(await readAll(journal, shard)).toEqual(expected);
   clock.standStill(DAY_MS);
+  await journal.runMaintenance();
+  expect(await readAll(journal, shard)).toEqual([]);
+});
+
+it('applies retention at once, because the offset gap is no downtime', async () => {
+  const { clock, journal, shard } = await restored({ cleanup: 'delete', retentionMs: 10_000 }, run(0, 9), 60_000);
+  await journal.storage.append(shard, texts('new'));
+  clock.standStill(11_000);
   await journal.runMaintenance();
   expect(await readAll(journal, shard)).toEqual([]);
 });

@@ -8,6 +8,7 @@ import { parseOffset } from '../src/index.js';
 import { describeShardStorage } from '../src/suite/index.js';
 import { codeOf, record, texts } from '../src/suite/suite-context.js';
 import { hasPostgres, PostgresServer } from './postgres-server.js';
+import { itExpiresProducers } from './producer-expiry.js';
 import { SilentWay, skipAloud, until } from './servers.js';
 
 if (!hasPostgres) skipAloud('storage in postgres', 'no server in /usr/lib/postgresql (apt-get install postgresql)');
@@ -32,6 +33,8 @@ withPostgres('postgres', () => {
     openers: 'many',
     raceRounds: 50,
   });
+
+  itExpiresProducers((options) => openPostgresStorage({ url: server.url, schema: 'expiry', ...options }));
 
   it('is single-fsync without standbys', async () => {
     await using storage = await open('class');

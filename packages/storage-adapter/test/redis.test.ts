@@ -7,6 +7,7 @@ import { openRedisStorage, ROLLBACK_MARGIN, RollbackError } from '../src/externa
 import { parseOffset, type ShardStorage } from '../src/index.js';
 import { describeShardStorage } from '../src/suite/index.js';
 import { codeOf, record, texts } from '../src/suite/suite-context.js';
+import { itExpiresProducers } from './producer-expiry.js';
 import { hasRedis, RedisServer } from './redis-server.js';
 import { SilentWay, skipAloud, until } from './servers.js';
 
@@ -34,6 +35,8 @@ withRedis('redis', () => {
     openers: 'many',
     raceRounds: 50,
   });
+
+  itExpiresProducers((options) => openRedisStorage({ url: server.url, prefix: 'expiry:', ...options }));
 
   it('reports the durability class bounded-loss', async () => {
     await using storage = await open('class:');

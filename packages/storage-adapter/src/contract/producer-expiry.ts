@@ -20,6 +20,13 @@ export class ProducerExpiry {
 
   /** Call it periodically, with the monotonic time and the log end. Returns a test for expired entries, if any are due. */
   advance(nowMs: number, end: number): ((id: string, state: ProducerState) => boolean) | undefined {
+    const below = this.expiredBelow(nowMs, end);
+    if (below === undefined) return undefined;
+    return (id, { batches }) => SINGLE_USE_ID.test(id) && batches.every(({ firstOffset }) => firstOffset < below);
+  }
+
+  /** Like advance(), but returns the offset below which the single-use entries have expired. */
+  expiredBelow(nowMs: number, end: number): number | undefined {
     if (end === this.#last?.end) return undefined;
     this.#ageMs += Math.min(nowMs - (this.#last?.atMs ?? nowMs), IDLE_MS_MAX);
     this.#last = { atMs: nowMs, end };
@@ -28,6 +35,6 @@ export class ProducerExpiry {
     const below = this.#agingBelow;
     this.#agingBelow = end;
     this.#ageMs = 0;
-    return (id, { batches }) => SINGLE_USE_ID.test(id) && batches.every(({ firstOffset }) => firstOffset < below);
+    return below;
   }
 }

@@ -142,5 +142,7 @@ export interface ExternalEngine {
   diagnose?(): Promise<string | undefined>;
   /** Applies retention and deletes expired tombstones in all shards. Records do not age beyond `trustedUntilMs`. */
   housekeep(trustedUntilMs: number): Promise<void>;
+  /** Deletes the single-use producers (producer-expiry.ts) of a broker's shard whose record is below the offset. */
+  expireProducers?(shard: ShardId, below: number): Promise<void>;
   close(): Promise<void>;
 }

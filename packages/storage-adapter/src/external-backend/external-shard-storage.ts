@@ -12,6 +12,7 @@ import { check } from '../contract/argument-validation.js';
 import type { Capabilities } from '../contract/capabilities.js';
 import { type DriverOptions, resolveDriverOptions } from '../contract/driver-options.js';
 import { StorageError } from '../contract/errors.js';
+import { ProducerExpiry } from '../contract/producer-expiry.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
 import {
   type AppendOptions,
@@ -87,6 +88,7 @@ export class ExternalShardStorage extends ShardStorage {
   readonly #grace: StartupGrace;
   /** The time of the last append before this instance opened, among the shards with a retention time. */
   #lastAppendMs: number | undefined;
+  #producerExpiries = new Map<ShardId, ProducerExpiry>();
   readonly #retention: PeriodicTask;
 
   /** @internal */
@@ -193,6 +195,7 @@ export class ExternalShardStorage extends ShardStorage {
     this.#detector?.forget(shard);
     await this.#engine.deleteShard(shard, options);
     this.#ends.reset(shard);
+    this.#producerExpiries.delete(shard);
   }
 
   protected override _listShards(prefix: string): Promise<ShardId[]> {
@@ -342,11 +345,24 @@ export class ExternalShardStorage extends ShardStorage {
     return lastMs || startedAtMs;
   }
 
+  async #expireProducers(): Promise<void> {
+    if (this.#engine.expireProducers === undefined) return;
+    const shards = await this.#engine.listShards('mqtt/');
+    const known = this.#producerExpiries;
+    this.#producerExpiries = new Map(shards.map((shard) => [shard, known.get(shard) ?? new ProducerExpiry()]));
+    const ends = await this.#engine.endsOf(shards);
+    for (const [index, shard] of shards.entries()) {
+      const below = this.#producerExpiries.get(shard)?.expiredBelow(this.#clock.now(), ends[index] ?? 0);
+      if (below !== undefined) await this.#engine.expireProducers(shard, below);
+    }
+  }
+
   async #housekeep(): Promise<void> {
     try {
       // If the time cannot be read, nothing ages during the grace period.
       this.#lastAppendMs ??= await this.#findLastAppend().catch(() => 0);
       await this.#engine.housekeep(this.#grace.trustedUntil(this.#lastAppendMs));
+      await this.#expireProducers();
     } catch (error) {
       this.#logger.warn({ engine: this.#engine.name }, `retention failed and will be retried: ${errorMessage(error)}`);
     }

@@ -381,6 +381,27 @@ class PostgresEngine implements ExternalEngine {
     }
   }
 
+  /** The table has only hashes of the ids, so a single-use producer is recognized by its only batch. */
+  async expireProducers(shard: ShardId, below: number): Promise<void> {
+    for (let after: unknown = Buffer.alloc(0); after !== undefined; ) {
+      const [last] = await this.#connections.transact((query) =>
+        query(
+          `WITH page AS (
+             SELECT shard, id FROM producer WHERE shard = (SELECT id FROM shard WHERE name = $1) AND id > $2
+             ORDER BY id LIMIT $3 FOR UPDATE SKIP LOCKED
+           ), expired AS (
+             DELETE FROM producer p USING page WHERE (p.shard, p.id) = (page.shard, page.id)
+               AND state::jsonb @> '{"epoch": 0, "batches": [{"sequence": 0, "records": 1}]}'
+               AND jsonb_array_length(state::jsonb -> 'batches') = 1
+               AND (state::jsonb #>> '{batches,0,result,firstOffset}')::bigint < $4
+           ) SELECT id FROM page ORDER BY id DESC LIMIT 1`,
+          [shard, after, STEP_RECORDS, below],
+        ),
+      );
+      after = last?.['id'];
+    }
+  }
+
   /** Applies one step of retention or tombstone expiry. Returns whether there may be more. */
   async #expireStep(shard: ShardId, trustedUntilMs: number): Promise<boolean> {
     return await this.#connections.transact(async (query) => {

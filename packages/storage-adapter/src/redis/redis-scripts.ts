@@ -317,6 +317,22 @@ if gone > 0 then redis.call('HSET', H, 'logStart', num(logStart), 'bytes', num(b
 return {'OK', gone >= limit and '1' or '0'}
 `;
 
+/**
+ * Deletes single-use producers (producer-expiry.ts). ARGV: scan cursor, entries to examine, the offset below which they
+ * have expired. Reply: the next cursor.
+ */
+export const EXPIRE_PRODUCERS = `
+local P = KEYS[1]..':p'
+local cursor, entries = unpack(redis.call('HSCAN', P, ARGV[1], 'COUNT', ARGV[2]))
+for i = 1, #entries, 2 do
+  local kind, state = string.match(entries[i], '^mqtt/[^/]+/(%a+)/'), cmsgpack.unpack(entries[i + 1])
+  if (kind == 'will' or kind == 'delayed') and state[#state][3] < tonumber(ARGV[3]) then
+    redis.call('HDEL', P, entries[i])
+  end
+end
+return {cursor}
+`;
+
 /** Creates a shard. KEYS: base, shard set. ARGV: name, config, id. Reply: OK, or EXISTS and the existing config. */
 export const CREATE = `${MAINTENANCE}
 local existing = redis.call('HGET', KEYS[1]..':h', 'config')

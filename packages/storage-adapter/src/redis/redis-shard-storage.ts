@@ -275,6 +275,14 @@ class RedisEngine implements ExternalEngine {
     }
   }
 
+  async expireProducers(shard: ShardId, below: number): Promise<void> {
+    let cursor = '0';
+    do {
+      const args = [cursor, `${STEP_RECORDS}`, `${below}`];
+      cursor = String((await this.#connection.run(scripts.EXPIRE_PRODUCERS, [this.#base(shard)], args))[0]);
+    } while (cursor !== '0');
+  }
+
   async close(): Promise<void> {
     this.#connection.close();
   }
