@@ -104,7 +104,7 @@ export class MqttConnection implements ClientPacketHandler {
   #state: 'opening' | 'introduced' | 'subscribing' | 'ready' | 'leaving' | 'closed' = 'opening';
   #reason: string | undefined;
   #acksAt = 0;
-  #leaving: 'no' | 'when ready' = 'no';
+  #leavesWhenReady = false;
   /** The broker's Receive Maximum. */
   receiveMaximum = 65_535;
   /** The arrival time of the current chunk, from clock.now(). */
@@ -149,7 +149,7 @@ export class MqttConnection implements ClientPacketHandler {
   leave(): void {
     if (this.#state === 'closed' || this.#state === 'leaving') return;
     if (this.#state !== 'ready') {
-      this.#leaving = 'when ready';
+      this.#leavesWhenReady = true;
       return;
     }
     this.#state = 'leaving';
@@ -279,7 +279,7 @@ export class MqttConnection implements ClientPacketHandler {
   #becomeReady(): void {
     this.#state = 'ready';
     this.#receiver.onReady();
-    if (this.#leaving === 'when ready') this.leave();
+    if (this.#leavesWhenReady) this.leave();
   }
 
   #abort(reason: string): void {

@@ -31,7 +31,13 @@ import { bridgeLinkDeps, type LinkOptions } from './connection/in-process-bridge
 import { createReaders, type Readers } from './connection/readers.js';
 import { isRedirect, type Redirect } from './connection/server-redirect.js';
 import type { MessageListener, SubscriptionScope } from './delivery/in-process-message-types.js';
-import { type DrainOptions, drainBroker, type PeersAccept, type RebalanceOptions, rebalanceClients } from './drain.js';
+import {
+  type DrainOptions,
+  drainBroker,
+  type PeerAvailability,
+  type RebalanceOptions,
+  rebalanceClients,
+} from './drain.js';
 import type { Engine } from './engine.js';
 import type {
   BrokerClusterStatus,
@@ -486,11 +492,11 @@ export class Broker implements AsyncDisposable {
     this.#drainAbort?.abort();
     const leaving = new AbortController();
     this.#drainAbort = leaving;
-    this.#engine.acceptClients('no');
+    this.#engine.setClientAdmission('drained');
     const parts = {
       clock: this.#connectionDeps.clock,
       connections: this.#connections,
-      peersAccept: () => this.#peersAccept(),
+      peerAvailability: () => this.#peerAvailability(),
       closeListeners: () => {
         this.#state = 'drained';
         // QUIC connections share the listening socket, so it stays open and new clients are refused individually.
@@ -504,7 +510,7 @@ export class Broker implements AsyncDisposable {
   async serve(): Promise<void> {
     this.#drainAbort?.abort();
     if (this.#state === 'drained') await this.#reopenListeners();
-    if (this.#state === 'open') this.#engine.acceptClients('yes');
+    if (this.#state === 'open') this.#engine.setClientAdmission('serving');
   }
 
   async #reopenListeners(): Promise<void> {
@@ -533,21 +539,21 @@ export class Broker implements AsyncDisposable {
   async rebalance(count: number, options: RebalanceOptions = {}): Promise<void> {
     if (typeof count !== 'number' || !(count >= 0)) throw check.error('count', count, 'a number of clients');
     checkDrainOptions(options);
-    const peersAccept = () => (this.#state === 'open' ? this.#peersAccept() : 'no');
+    const peerAvailability = () => (this.#state === 'open' ? this.#peerAvailability() : 'none');
     const { clock } = this.#connectionDeps;
-    await rebalanceClients({ clock, connections: this.#connections, peersAccept: peersAccept }, { ...options, count });
+    await rebalanceClients({ clock, connections: this.#connections, peerAvailability }, { ...options, count });
   }
 
   /** Whether at least one reachable peer accepts clients. */
   get hasAvailablePeer(): boolean {
-    return this.#peersAccept() === 'yes';
+    return this.#peerAvailability() === 'available';
   }
 
-  #peersAccept(): PeersAccept {
+  #peerAvailability(): PeerAvailability {
     const { here, nodes = [], silent = [], drained = [] } = this.cluster ?? {};
     const taking = nodes.filter((node) => node !== here && !drained.includes(node));
-    if (taking.length === 0) return 'no';
-    return taking.every((node) => silent.includes(node)) ? 'unheard' : 'yes';
+    if (taking.length === 0) return 'none';
+    return taking.every((node) => silent.includes(node)) ? 'unreachable' : 'available';
   }
 
   /** Whether at least one healthy peer accepts clients. */

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { Connection } from './connection/connection.js';
-import { drainBroker, type PeersAccept, rebalanceClients } from './drain.js';
+import { drainBroker, type PeerAvailability, rebalanceClients } from './drain.js';
 import { ReasonCode } from './protocol/reason-codes.js';
 
 const DRAIN = { delayMs: 5_000, durationMs: 10_000 };
@@ -12,7 +12,7 @@ let beganMs: number;
 /** Disconnected clients, with the milliseconds elapsed since the start. */
 let left: { readonly atMs: number; readonly told: unknown; readonly why: string | undefined }[];
 let listenersClosedMs: number | undefined;
-let peersAccept: PeersAccept;
+let peerAvailability: PeerAvailability;
 let signal: AbortController;
 
 beforeEach(() => {
@@ -21,7 +21,7 @@ beforeEach(() => {
   beganMs = clock.now();
   left = [];
   listenersClosedMs = undefined;
-  peersAccept = 'yes';
+  peerAvailability = 'available';
   signal = new AbortController();
 });
 
@@ -42,7 +42,7 @@ function empty(options: Partial<Parameters<typeof drainBroker>[1]> = {}): Promis
   const closeListeners = () => {
     listenersClosedMs = clock.now() - beganMs;
   };
-  const broker = { clock, connections, peersAccept: () => peersAccept, closeListeners };
+  const broker = { clock, connections, peerAvailability: () => peerAvailability, closeListeners };
   return drainBroker(broker, { ...DRAIN, ...options }, signal.signal);
 }
 
@@ -83,7 +83,7 @@ describe('A draining broker', () => {
     come(2_000);
     const emptied = empty({ delayMs: 0 });
     await pass(4_950);
-    peersAccept = 'no';
+    peerAvailability = 'none';
     await pass(50);
     await emptied;
     expect(left.length).toBe(1_000);
@@ -94,10 +94,10 @@ describe('A draining broker', () => {
     const emptied = empty({ delayMs: 0 });
     await pass(4_950);
     expect(left.length).toBe(500);
-    peersAccept = 'unheard';
+    peerAvailability = 'unreachable';
     await pass(2_000);
     expect(left.length).toBe(500);
-    peersAccept = 'yes';
+    peerAvailability = 'available';
     await pass(2_500);
     expect(left.length).toBe(750);
     await pass(2_500);
@@ -107,7 +107,7 @@ describe('A draining broker', () => {
 
   it.each([0, 5_000])('keeps its clients when its peers become unreachable, with a delay of %i ms', async (delayMs) => {
     come(1_000);
-    peersAccept = 'unheard';
+    peerAvailability = 'unreachable';
     const emptied = empty({ delayMs });
     clock.advance(1_000); // no peer was reachable during the stall
     await pass(2_600);
@@ -130,7 +130,7 @@ it('A broker with more clients than its peers disconnects the surplus at an even
   come(1, '$bridge/cloud'); // skipped: it would reconnect
   come(999);
   const sent = rebalanceClients(
-    { clock, connections, peersAccept: () => peersAccept },
+    { clock, connections, peerAvailability: () => peerAvailability },
     { count: 500, durationMs: 10_000 },
   );
   await pass(2_450);
@@ -147,7 +147,7 @@ it('A broker with more clients than its peers disconnects the surplus at an even
 
 it('The list of servers is rotated for each redirected client', async () => {
   come(4);
-  const broker = { clock, connections, peersAccept: () => peersAccept };
+  const broker = { clock, connections, peerAvailability: () => peerAvailability };
   const sent = rebalanceClients(broker, { count: 4, durationMs: 0, serverReference: 'b:1883 c:1883 d:1883' });
   await pass(50);
   await sent;

@@ -29,13 +29,13 @@ export interface DrainOptions extends RebalanceOptions {
 
 const durationOf = ({ durationMs, overMs }: RebalanceOptions): number => durationMs ?? overMs ?? 10_000;
 
-/** Whether a peer accepts clients. `unheard`: such peers exist, but none is currently reachable. */
-export type PeersAccept = 'yes' | 'unheard' | 'no';
+/** Whether a peer accepts clients. `unreachable`: such peers exist, but none is currently reachable. */
+export type PeerAvailability = 'available' | 'unreachable' | 'none';
 
 interface DrainedBroker {
   readonly clock: Clock;
   readonly connections: Iterable<Connection> & { readonly size: number };
-  readonly peersAccept: () => PeersAccept;
+  readonly peerAvailability: () => PeerAvailability;
   readonly closeListeners: () => void;
 }
 
@@ -52,13 +52,13 @@ assert(PER_SECOND_MIN * STEP_MS >= 1000, 'each step must disconnect at least one
 type Step = 'go' | 'wait' | 'end';
 
 /** Returns a function that decides the next step. Call it once per step. */
-function stepsWhile(peersAccept: () => PeersAccept): () => Step {
+function stepsWhile(peerAvailability: () => PeerAvailability): () => Step {
   let unreachable = 0;
   return () => {
-    const answer = peersAccept();
-    unreachable = answer === 'unheard' ? unreachable + 1 : 0;
-    if (answer === 'yes') return 'go';
-    return answer === 'unheard' && unreachable <= UNREACHABLE_STEPS_MAX ? 'wait' : 'end';
+    const answer = peerAvailability();
+    unreachable = answer === 'unreachable' ? unreachable + 1 : 0;
+    if (answer === 'available') return 'go';
+    return answer === 'unreachable' && unreachable <= UNREACHABLE_STEPS_MAX ? 'wait' : 'end';
   };
 }
 
@@ -68,9 +68,9 @@ export async function drainBroker(
   { delayMs = 0, ...options }: DrainOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const { clock, connections, peersAccept, closeListeners } = broker;
+  const { clock, connections, peerAvailability, closeListeners } = broker;
   const untilMs = clock.now() + delayMs;
-  const look = stepsWhile(peersAccept);
+  const look = stepsWhile(peerAvailability);
   const next = () => (connections.size === 0 || signal.aborted ? 'end' : look());
   while (clock.now() < untilMs && next() !== 'end') await pause(clock, STEP_MS, signal);
   if (signal.aborted) return;
@@ -86,7 +86,7 @@ export async function drainBroker(
  * are skipped because they connect only to their own node's broker.
  */
 export async function rebalanceClients(
-  { clock, connections, peersAccept }: Omit<DrainedBroker, 'closeListeners'>,
+  { clock, connections, peerAvailability }: Omit<DrainedBroker, 'closeListeners'>,
   { count, serverReference, ...options }: RebalanceOptions & { readonly count: number },
 ): Promise<void> {
   const chosen = [...connections]
@@ -95,7 +95,7 @@ export async function rebalanceClients(
   const reference = rotating(serverReference);
   const leave = (connection: Connection) =>
     send(connection, reference(), ReasonCode.useAnotherServer, 'other nodes have fewer clients');
-  await evenly(chosen, { clock, durationMs: durationOf(options), next: stepsWhile(peersAccept) }, leave);
+  await evenly(chosen, { clock, durationMs: durationOf(options), next: stepsWhile(peerAvailability) }, leave);
 }
 
 /** Rotates the server list on each call, because clients connect to the first server listed. */

@@ -110,8 +110,8 @@ export class Engine implements SessionEngine {
     return cluster.admitsPeers ? cluster.peerStats : undefined;
   }
 
-  acceptClients(answer: 'yes' | 'no'): void {
-    this.#deps.cluster.acceptClients(answer);
+  setClientAdmission(state: 'serving' | 'drained'): void {
+    this.#deps.cluster.setClientAdmission(state);
   }
 
   drawTicket: SessionEngine['drawTicket'] = () => this.#deps.connectCoordinator.drawTicket();

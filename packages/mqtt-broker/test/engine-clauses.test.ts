@@ -54,7 +54,7 @@ describe('sessions', () => {
 
   it('may be ended by DISCONNECT with an expiry interval of 0', async () => {
     const client = await run.connect(durable('c'));
-    await client.link.detach({ kind: 'disconnect', keepsWill: 'no', sessionExpirySeconds: 0 });
+    await client.link.detach({ kind: 'disconnect', keepsWill: false, sessionExpirySeconds: 0 });
     expect(run.engine.stats.sessions).toBe(0);
   });
 });

@@ -50,7 +50,7 @@ class Actor {
   readonly filters: readonly { readonly filter: string; readonly qos: QoS }[];
   readonly topics: readonly string[];
   client: ScriptedClient | undefined;
-  subscribed: 'no' | 'asked' | 'yes' = 'no';
+  subscription: 'none' | 'asked' | 'granted' = 'none';
   /** In arrival order. QoS 2 duplicates are removed by packet id, as a client does. */
   readonly arrived: { readonly payload: string; readonly topic: string; readonly qos: QoS }[] = [];
   readonly acked: Sent[] = [];
@@ -112,10 +112,10 @@ class Actor {
     if (old !== undefined) world.takenOver.push(old);
     if (this.topics.length > 0) world.armedWills.set(this.clientId, willId);
     this.wills++;
-    if (!client.sessionPresent && this.subscribed === 'yes')
+    if (!client.sessionPresent && this.subscription === 'granted')
       throw new Error(`the session of ${this.clientId} was lost`);
     if (!client.sessionPresent) this.#held.clear();
-    if (this.subscribed !== 'yes') this.#subscribe(client);
+    if (this.subscription !== 'granted') this.#subscribe(client);
     for (const [packetId, sent] of this.unacked) this.#resend(client, packetId, sent);
   }
 
@@ -169,7 +169,7 @@ class Actor {
   }
 
   #subscribe(client: ScriptedClient): void {
-    this.subscribed = 'asked';
+    this.subscription = 'asked';
     for (const { filter, qos } of this.filters) client.subscribe(filter, { qos });
   }
 
@@ -220,9 +220,9 @@ class Actor {
 
   /** Processes the received SUBACKs. */
   noteSubscribed(): void {
-    if (this.subscribed !== 'asked' || !this.isConnected) return;
+    if (this.subscription !== 'asked' || !this.isConnected) return;
     const subacks = this.client?.log.filter((line) => line.startsWith('suback')).length ?? 0;
-    if (subacks === this.filters.length) this.subscribed = 'yes';
+    if (subacks === this.filters.length) this.subscription = 'granted';
   }
 }
 
@@ -400,7 +400,7 @@ async function run(seed: number): Promise<World> {
     if (actor.filters.length === 0) actor.client?.subscribe('nobody');
   }
   await world.settle(20);
-  for (const actor of world.actors) if (actor.filters.length === 0) actor.subscribed = 'yes';
+  for (const actor of world.actors) if (actor.filters.length === 0) actor.subscription = 'granted';
   for (let i = 0; i < 250; i++) await step(world);
   await world.quiesce();
   return world;

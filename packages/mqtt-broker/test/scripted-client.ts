@@ -239,7 +239,7 @@ export class ScriptedClient {
   /** DISCONNECT, discarding the will. */
   async disconnect(): Promise<void> {
     this.closeCause ??= 'orderly';
-    await this.#leave({ kind: 'disconnect', keepsWill: 'no', sessionExpirySeconds: undefined });
+    await this.#leave({ kind: 'disconnect', keepsWill: false, sessionExpirySeconds: undefined });
   }
 
   /** The socket breaks. */

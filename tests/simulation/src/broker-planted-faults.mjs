@@ -29,7 +29,7 @@ export const BROKER_PLANTED_FAULTS = [
     name: 'will-after-disconnect',
     what: 'a will is published although its client sent DISCONNECT',
     file: `${BROKER}/session-lifecycle/session-lifecycle.ts`,
-    changes: [["if (reason.keepsWill === 'no') this.#wills.discard(session);", '']],
+    changes: [['if (!reason.keepsWill) this.#wills.discard(session);', '']],
   },
   {
     name: 'will-without-producer',

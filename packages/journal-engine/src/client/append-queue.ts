@@ -70,7 +70,7 @@ export class AppendQueue {
   #sequence = 0;
   /** The epoch of the next conditional (`ifEnd`) append. */
   #ifEndEpoch = 0;
-  #established: 'no' | 'yes' = 'no';
+  #isEstablished = false;
   /** Whether the current writer has stored a group. */
   #isWriterReady = false;
   /** The error with which the in-flight appends will be rejected. */
@@ -145,7 +145,7 @@ export class AppendQueue {
   }
 
   #isWindowFull(next: ShardAppendBatch): boolean {
-    const limit = this.#established === 'yes' ? IN_FLIGHT_MAX : 1;
+    const limit = this.#isEstablished ? IN_FLIGHT_MAX : 1;
     if (this.#sent.length < limit) return false;
     if (!this.#isWriterReady || this.#sent.length >= ALL_IN_FLIGHT_MAX) return true;
     const producer = this.#producerIdOf(next);
@@ -197,7 +197,7 @@ export class AppendQueue {
   }
 
   #done(group: ShardAppendBatch, firstOffset: number): void {
-    if (group.origin === 'gathered') this.#established = 'yes';
+    if (group.origin === 'gathered') this.#isEstablished = true;
     this.#isWriterReady = true;
     this.#lastError = undefined;
     this.#deps.backoff.reset();
@@ -233,7 +233,7 @@ export class AppendQueue {
     this.#refusal = undefined;
     this.#epoch++;
     this.#sequence = 0;
-    this.#established = 'no';
+    this.#isEstablished = false;
     for (const group of this.#waiting) if (group.origin === 'gathered') group.producer = undefined;
   }
 

@@ -40,7 +40,7 @@ export class StoredUserAuthenticator implements UserSource, ScramSource {
   /** A login reads its user several times in a row. */
   #lastDecoded: { readonly record: Buffer; readonly user: UserRecord } | undefined;
   #watched: PrefixWatcher | undefined;
-  #renewing: 'yes' | 'no' = 'no';
+  #isRenewing = false;
   scramSize = 0;
   hasHadUsers = false;
   onRevoked: OnUsersRevoked | undefined;
@@ -88,14 +88,14 @@ export class StoredUserAuthenticator implements UserSource, ScramSource {
     if (user.scram === 'not yet') {
       const value = await withScram(record, text).catch(() => undefined); // retried at next login
       if (value !== undefined) void this.#replace(username, { record, value, what: 'a SCRAM-SHA-256 verifier' });
-    } else if (this.#renewing === 'no' && needsNewHash(user)) {
+    } else if (!this.#isRenewing && needsNewHash(user)) {
       // Rehash one user at a time, so that a reconnecting fleet is not delayed. Skipped users are rehashed later.
-      this.#renewing = 'yes';
+      this.#isRenewing = true;
       void withNewHash(record, text)
         .then((value) => this.#replace(username, { record, value, what: 'a hash with the current cost' }))
         .catch(() => {}) // retried at next login
         .finally(() => {
-          this.#renewing = 'no';
+          this.#isRenewing = false;
         });
     }
   }

@@ -97,7 +97,7 @@ export class DeletionPreview {
   /** Counts the backlog of the named groups, or of all. Returns undefined unless this broker is the coordinator. */
   async shareGroups(names?: readonly string[], budgetMs = COUNT_MS_MAX): Promise<ShareGroupBacklog[] | undefined> {
     const { log, shares } = this.#deps;
-    if (shares.isCoordinator !== 'here') return undefined;
+    if (!shares.isCoordinator) return undefined;
     const [counter, wanted] = [new BacklogCounter(log, budgetMs), names && new Set(names)];
     const groups: ShareGroupBacklog[] = [];
     for (const backlog of [...shares.backlogs()]) {
@@ -115,7 +115,7 @@ export class DeletionPreview {
    */
   async ofQueue(queue: QueueDeclaration, keptFilter?: string): Promise<MessageCount | undefined> {
     const { log, shares } = this.#deps;
-    const backlog = shares.isCoordinator === 'here' ? shares.find(queue) : undefined;
+    const backlog = shares.isCoordinator ? shares.find(queue) : undefined;
     if (!backlog?.isDurable) return undefined;
     const { messages, isExact } = await new BacklogCounter(log, COUNT_MS_MAX).count(purgedBacklog(backlog, keptFilter));
     return { messages, isExact };

@@ -30,7 +30,7 @@ export async function disconnectClient(
   if (what === 'connection')
     deletions.beforeDisconnect(clientId, 'an operator disconnected the client, which ended its session');
   if (link !== undefined) {
-    const ends = { kind: 'disconnect', keepsWill: 'yes', sessionExpirySeconds: 0 } as const;
+    const ends = { kind: 'disconnect', keepsWill: true, sessionExpirySeconds: 0 } as const;
     const ended = what === 'session' ? lifecycle.detach(link, ends, record) : undefined; // before disconnect() detaches it
     link.port.disconnect(ReasonCode.administrativeAction, 'operator', 'an operator ended the connection');
     await ended;

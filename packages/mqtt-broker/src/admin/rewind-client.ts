@@ -82,7 +82,7 @@ const COUNT_MS_MAX = 700;
 const APPLY_MS_MAX = 200;
 /** A full page takes about a millisecond to match. Pages start small, because S3 may need one request per record. */
 const PAGE_RECORDS = { first: 16, max: 1024 };
-const WITHOUT_WILL = { kind: 'disconnect', keepsWill: 'no', sessionExpirySeconds: undefined } as const;
+const WITHOUT_WILL = { kind: 'disconnect', keepsWill: false, sessionExpirySeconds: undefined } as const;
 
 /** See EngineQueries.rewindClient(). */
 export async function rewindClient(id: string, options: RewindOptions, deps: RewindDeps): Promise<RewindResult> {

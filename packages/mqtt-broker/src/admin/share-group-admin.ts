@@ -148,7 +148,7 @@ export class ShareGroupAdmin {
     check.string('after', after);
     check.integer('limit', limit ?? 0);
     const { log, shares, deadLetterCounter, queueLetters } = this.#deps;
-    const isCoordinator = shares.isCoordinator === 'here';
+    const { isCoordinator } = shares;
     if (isCoordinator)
       await waitAtMost(
         log.clock,

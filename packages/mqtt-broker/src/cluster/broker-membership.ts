@@ -110,7 +110,7 @@ export class BrokerMembership {
   readonly #writes = new SerialQueue();
   /** The write that is queued after the write in flight. */
   #nextWrite: Promise<void> | undefined;
-  #closed: 'no' | 'yes' = 'no';
+  #isClosed = false;
   readonly #leaving = new AbortController();
 
   private constructor(place: OwnAddress, deps: MembershipDeps, drawn: AllocatedEpoch) {
@@ -227,8 +227,8 @@ export class BrokerMembership {
   }
 
   /** Sets whether this broker accepts clients. Peers see the change as soon as the metadata is writable. */
-  acceptClients(answer: 'yes' | 'no'): void {
-    this.#state = answer === 'yes' ? 'serving' : 'drained';
+  setClientAdmission(state: 'serving' | 'drained'): void {
+    this.#state = state;
     const { node } = this.#address;
     const own = this.#brokers.get(node);
     if (own !== undefined) this.#brokers.set(node, { ...own, state: this.#state });
@@ -276,7 +276,7 @@ export class BrokerMembership {
 
   /** Removes this broker from the list during a graceful shutdown. */
   async leave(): Promise<void> {
-    this.#closed = 'yes';
+    this.#isClosed = true;
     this.#renewer.stop();
     for (const watch of this.#watches) watch.close();
     const timer = this.#deps.clock.setTimer(LEAVE_MS_MAX, () => this.#leaving.abort());
@@ -321,13 +321,13 @@ export class BrokerMembership {
       this.#changed();
     };
     const watch = await PrefixWatcher.open(prefix, { meta, clock, logger, onChange });
-    if (this.#closed === 'yes') watch.close();
+    if (this.#isClosed) watch.close();
     else this.#watches.push(watch);
     assert(this.#watches.length <= 2, 'only the broker list and the instances are watched');
   }
 
   #changed(): void {
-    if (this.#closed === 'yes') return;
+    if (this.#isClosed) return;
     // This broker may have been evicted. Either watch can report that first: the watch on the broker list, or the watch
     // on the instances. isListed() checks both.
     if (this.#watches.length === 2 && !this.isListed(this.epoch)) {
@@ -372,14 +372,14 @@ export class BrokerMembership {
     try {
       await this.#evict(instance);
     } catch (error) {
-      if (this.#closed === 'yes') return; // a remaining broker evicts it
+      if (this.#isClosed) return; // a remaining broker evicts it
       logger.warn(
         { node: instance.node, error: errorMessage(error) },
         'a stopped broker could not be evicted from the broker list; retrying',
       );
       clock.setTimer(RETRY_MS, () => {
         this.#ending.delete(instance.epoch);
-        if (this.#closed === 'no') this.#checkEvictions();
+        if (!this.#isClosed) this.#checkEvictions();
       });
       return;
     }
@@ -468,8 +468,8 @@ export class BrokerMembership {
   }
 
   #lost(error: unknown): void {
-    if (this.#closed === 'yes') return;
-    this.#closed = 'yes';
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     this.#renewer.stop();
     for (const watch of this.#watches) watch.close();
     this.#deps.onLost(error);

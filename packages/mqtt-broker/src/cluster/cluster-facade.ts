@@ -451,8 +451,8 @@ export class ClusterFacade {
     this.#joined.reportStreams(report);
   }
 
-  acceptClients(answer: 'yes' | 'no'): void {
-    this.#joined.acceptClients(answer);
+  setClientAdmission(state: 'serving' | 'drained'): void {
+    this.#joined.setClientAdmission(state);
   }
 
   /**

@@ -45,7 +45,7 @@ export class PeerConnectionPool {
   readonly #silenceFromMs = new Map<number, number>();
   #handshakes = 0;
   /** Whether any peer has been on the list since this broker started. */
-  #hasHadPeers: 'never any' | 'some' = 'never any';
+  #hasHadPeers = false;
   #timer: Timer | undefined;
   #state: 'open' | 'closed' = 'open';
 
@@ -77,7 +77,7 @@ export class PeerConnectionPool {
       peer.dismiss();
       this.#deps.onPeerLeft(peer);
     }
-    if (peers.length > 0) this.#hasHadPeers = 'some';
+    if (peers.length > 0) this.#hasHadPeers = true;
     const nowMs = this.#deps.clock.now();
     for (const broker of peers) {
       assert(broker.epoch !== this.#deps.self.epoch, 'a broker must not be its own peer');
@@ -138,7 +138,7 @@ export class PeerConnectionPool {
     const silentFromMs = this.#deps.clock.now() - SILENCE_MS;
     for (const { isRefused, lastActivityMs } of this.#peers.values())
       if (!isRefused && lastActivityMs >= silentFromMs) return false;
-    return this.#hasHadPeers === 'some';
+    return this.#hasHadPeers;
   }
 
   /** Returns the time, on the given local clock, until which the state received from all peers is valid. */

@@ -137,11 +137,11 @@ export class PeerConnection {
   /** QoS 0 messages are accepted only once the peer has answered a heartbeat that was sent at or after this time. */
   #qos0FromMs = 0;
   #state: 'open' | 'closed' = 'open';
-  #wasReachable: 'yes' | 'no' = 'no';
+  #wasReachable = false;
   /**
    * Whether the peer is consuming data, and when it last did. Publishers are paused only for a peer that is consuming.
    */
-  #isConsuming: 'yes' | 'no' = 'no';
+  #isConsuming = false;
   #lastConsumedMs = Number.NEGATIVE_INFINITY;
   /** Unsent bytes at the previous heartbeat tick. */
   #unsentBytes = 0;
@@ -150,7 +150,7 @@ export class PeerConnection {
   /** Whether the peer's last heartbeat reported it as unhealthy. Earlier versions never report this. */
   isImpaired = false;
   /** Whether the peer supports requests to pause its publishers. Earlier versions do not. */
-  #pausesPublishers: 'yes' | 'no' = 'no';
+  #pausesPublishers = false;
   /** How far the peer's clock is ahead of the local clock; undefined while the skew is within CLOCK_SKEW_MS_MAX. */
   clockSkewMs: number | undefined;
   #port: 'open' | 'refuses' = 'open';
@@ -158,7 +158,7 @@ export class PeerConnection {
   #takenAt: string | undefined;
   /** True until the peer's host name has resolved, or a warning about the name has been logged. */
   #nameMayBeWrong = true;
-  #dialing: 'no' | 'yes' = 'no';
+  #isDialing = false;
   #heartbeatTimer: Timer | undefined;
   #dialTimer: Timer | undefined;
   constructor(place: PeerLocation, deps: PeerConnectionDeps) {
@@ -169,7 +169,7 @@ export class PeerConnection {
     this.#unconfirmed = new FrameResendBuffer(this.#backlog);
     this.queues = new Backlog(backlogs.elsewhere, NO_LIMITS);
     this.publishers = new RemoteBackpressure(deps.clock, (type, content) => {
-      if (this.#pausesPublishers === 'yes') this.#frames?.send(type, content);
+      if (this.#pausesPublishers) this.#frames?.send(type, content);
     });
     this.#lastAnswered = later(momentOf(deps.clock), -REACHABLE_MS); // initially unreachable
     this.#armHeartbeat();
@@ -254,7 +254,7 @@ export class PeerConnection {
 
   /** Pauses the publisher if the peer is lagging. Call after sending the publisher's message. */
   holdIfBehind(publisher: PausablePublisher): void {
-    if (this.#isConsuming === 'yes') this.#backlog.holdIfFull(publisher);
+    if (this.#isConsuming) this.#backlog.holdIfFull(publisher);
   }
 
   /** `sent` is written instead of `frame` on the current connection. */
@@ -374,7 +374,7 @@ export class PeerConnection {
     this.#unconfirmed.confirm(applied);
     if (this.#backlog.messages < messages) {
       this.#lastConsumedMs = this.#deps.clock.now();
-      this.#isConsuming = 'yes';
+      this.#isConsuming = true;
     }
   }
 
@@ -387,9 +387,9 @@ export class PeerConnection {
     const unsentBytes = this.#frames?.unsentBytes ?? this.#unsentBytes;
     if (unsentBytes < this.#unsentBytes) this.#lastConsumedMs = nowMs;
     this.#unsentBytes = unsentBytes;
-    const takes = nowMs - Math.max(this.#lastAnswered.nowMs, this.#lastConsumedMs) < REACHABLE_MS ? 'yes' : 'no';
-    if (takes === 'no' && this.#isConsuming === 'yes') this.#backlog.releaseAll();
-    this.#isConsuming = takes;
+    const isConsuming = nowMs - Math.max(this.#lastAnswered.nowMs, this.#lastConsumedMs) < REACHABLE_MS;
+    if (!isConsuming && this.#isConsuming) this.#backlog.releaseAll();
+    this.#isConsuming = isConsuming;
   }
 
   /**
@@ -489,19 +489,19 @@ export class PeerConnection {
     const { tickets } = this.#deps;
     this.sessions = content.readUInt32BE(12);
     this.isImpaired = content[IMPAIRED_AT] === 1;
-    this.#pausesPublishers = content[HOLDS_AT] === 1 ? 'yes' : 'no';
+    this.#pausesPublishers = content[HOLDS_AT] === 1;
     tickets.highest = Math.max(tickets.highest, Number(content.readBigUInt64BE(4)));
   }
 
   #updateReachability(): void {
-    const isReachable = this.isHeard ? 'yes' : 'no';
+    const isReachable = this.isHeard;
     if (isReachable === this.#wasReachable) return;
     this.#wasReachable = isReachable;
-    if (isReachable === 'no') {
+    if (!isReachable) {
       this.queues.releaseAll();
       this.#unconfirmed.stopWaiting();
       this.#payloads?.abandon();
-    } else this.#isConsuming = 'yes';
+    } else this.#isConsuming = true;
     this.#deps.onReachabilityChange(this);
   }
 
@@ -523,8 +523,8 @@ export class PeerConnection {
 
   /** Retries until a connection is established. */
   async #dial(): Promise<void> {
-    if (this.#dialing === 'yes') return;
-    this.#dialing = 'yes';
+    if (this.#isDialing) return;
+    this.#isDialing = true;
     const { clock, logger, failures } = this.#deps;
     const { node, address } = this.#location;
     try {
@@ -544,7 +544,7 @@ export class PeerConnection {
         );
       } else logger.debug({ node, address, error: errorMessage(error) }, 'a peer broker is unreachable');
     }
-    this.#dialing = 'no';
+    this.#isDialing = false;
     if (this.#state === 'closed' || this.#frames !== undefined) return;
     this.#dialTimer?.cancel();
     this.#dialTimer = clock.setTimer(REDIAL_MS, () => void this.#dial());

@@ -54,7 +54,7 @@ export function singleNodeCluster(deps: SingleNodeClusterDeps): ClusterFacade {
     isMetaUnresponsive: false,
     probeMeta: nothing,
     report: nothing,
-    acceptClients: nothing,
+    setClientAdmission: nothing,
     removed: nothing,
     abandon: nothing,
     serve: done,

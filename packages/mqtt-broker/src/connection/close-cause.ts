@@ -26,7 +26,7 @@ export function endByDisconnect(packet: DisconnectPacket, expiryInConnect: numbe
     });
   }
   const sessionExpirySeconds = asked === undefined ? undefined : Math.min(asked, expiryMax);
-  const keepsWill = packet.reasonCode === ReasonCode.normalDisconnection ? 'no' : 'yes'; // [MQTT-3.14.4-3]
+  const keepsWill = packet.reasonCode !== ReasonCode.normalDisconnection; // [MQTT-3.14.4-3]
   const by = isFailure(packet.reasonCode) ? 'client' : 'orderly';
   return { kind: 'disconnect', by, detach: { kind: 'disconnect', keepsWill, sessionExpirySeconds } };
 }

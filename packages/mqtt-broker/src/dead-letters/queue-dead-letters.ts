@@ -76,7 +76,7 @@ export class QueueDeadLetters {
   }
 
   get isCoordinator(): boolean {
-    return this.#deps.shares.isCoordinator === 'here';
+    return this.#deps.shares.isCoordinator;
   }
 
   /** Returns false if some of the queue's dead letters may have to stay in the stream. */

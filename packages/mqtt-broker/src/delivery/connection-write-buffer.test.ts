@@ -20,7 +20,7 @@ class RecordingTransport implements ClientTransport {
   pendingBytes = 0;
   unsentBytes = 0;
   /** Whether the kernel stops accepting writes. */
-  stuck: 'yes' | 'no' = 'no';
+  stuck = false;
 
   get bytes(): Buffer {
     return Buffer.concat(this.#taken);
@@ -39,7 +39,7 @@ class RecordingTransport implements ClientTransport {
   writeAll(chunks: readonly Buffer[]): void {
     this.writes.push(chunks);
     this.#taken.push(...chunks.map((chunk) => Buffer.from(chunk)));
-    if (this.stuck === 'yes') for (const chunk of chunks) this.pendingBytes += chunk.length;
+    if (this.stuck) for (const chunk of chunks) this.pendingBytes += chunk.length;
   }
 }
 
@@ -179,7 +179,7 @@ describe('ConnectionWriteBuffer', () => {
 
   it('is congested above the high-water mark until it has drained', async () => {
     const { writeBuffer, transport, owner } = setUp();
-    transport.stuck = 'yes';
+    transport.stuck = true;
     writeBuffer.write(Buffer.alloc(1001));
     await nextTurn();
     expect(writeBuffer.congested).toBe(true);
@@ -193,7 +193,7 @@ describe('ConnectionWriteBuffer', () => {
 
   it('disconnects a client whose unread data exceeds the limit', async () => {
     const { writeBuffer, transport, owner } = setUp();
-    transport.stuck = 'yes';
+    transport.stuck = true;
     for (let i = 0; i < 2; i++) writeBuffer.write(Buffer.alloc(3000));
     await nextTurn();
     expect(owner.events).toEqual(['congested', 'overflow 6000']);
@@ -201,7 +201,7 @@ describe('ConnectionWriteBuffer', () => {
 
   it('does not disconnect a client for a single message larger than the limit', async () => {
     const { writeBuffer, transport, owner } = setUp();
-    transport.stuck = 'yes';
+    transport.stuck = true;
     writeBuffer.write(Buffer.alloc(6000));
     await nextTurn();
     writeBuffer.writeAck(0x40, 1); // of an earlier publish by the client
@@ -211,7 +211,7 @@ describe('ConnectionWriteBuffer', () => {
 
   it('retains only the needed bytes for a client that does not read, not their source chunks, and releases them all', async () => {
     const { writeBuffer, transport, flushScheduler } = setUp({ highWaterBytes: 1e6, bytesMax: 1e7, ...NO_BURST });
-    transport.stuck = 'yes';
+    transport.stuck = true;
     writeBuffer.write(Buffer.from('taken by the socket;'));
     await nextTurn();
     const sent: Buffer[] = [];
@@ -229,7 +229,7 @@ describe('ConnectionWriteBuffer', () => {
     expect(flushScheduler.outboundMemory.bytes).toBeGreaterThanOrEqual(waiting.length);
     expect(flushScheduler.outboundMemory.bytes).toBeLessThan(waiting.length + 2 * BLOCK_BYTES);
 
-    transport.stuck = 'no';
+    transport.stuck = false;
     transport.pendingBytes = 0;
     writeBuffer.drained();
     expect(transport.bytes.equals(Buffer.concat([Buffer.from('taken by the socket;'), waiting]))).toBe(true);
@@ -238,7 +238,7 @@ describe('ConnectionWriteBuffer', () => {
 
   it('counts the part of a payload that the socket has not written yet', async () => {
     const { writeBuffer, transport, flushScheduler } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
-    transport.stuck = 'yes';
+    transport.stuck = true;
     writeBuffer.write(Buffer.alloc(60_000));
     await nextTurn();
     expect(flushScheduler.outboundMemory.bytes).toBe(60_000);
@@ -250,7 +250,7 @@ describe('ConnectionWriteBuffer', () => {
   it('preserves the order across partial writes', async () => {
     const step = fc.record({
       size: fc.oneof(fc.integer({ min: 1, max: 9000 }), fc.integer({ min: 100_000, max: 200_000 })),
-      stuck: fc.constantFrom('yes', 'no', 'no'),
+      stuck: fc.constantFrom(true, false, false),
       turn: fc.boolean(),
     });
     await fc.assert(
@@ -264,11 +264,11 @@ describe('ConnectionWriteBuffer', () => {
           if (!isOver) continue;
           transport.stuck = stuck;
           await nextTurn();
-          if (stuck === 'yes') continue;
+          if (stuck) continue;
           transport.pendingBytes = 0;
           writeBuffer.drained();
         }
-        transport.stuck = 'yes';
+        transport.stuck = true;
         await nextTurn();
         while (writeBuffer.pendingBytes > 0) {
           transport.pendingBytes = 0;
@@ -318,7 +318,7 @@ describe('FanOutFrameBuffer', () => {
     const flushScheduler = new FlushScheduler(new ManualClock());
     const limits = { highWaterBytes: 10, bytesMax: 1e6, ...NO_BURST };
     const slow = new RecordingTransport();
-    slow.stuck = 'yes';
+    slow.stuck = true;
     const fast = new RecordingTransport();
     const members = [slow, fast].map(
       (transport) => new ConnectionWriteBuffer(transport, { flushScheduler, limits, owner: new RecordingOwner() }),

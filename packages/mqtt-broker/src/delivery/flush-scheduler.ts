@@ -37,7 +37,7 @@ export class FlushScheduler {
   #dirty: Flushable[] = [];
   /** An empty list for reuse, so that a flush allocates nothing. */
   #spare: Flushable[] | undefined;
-  #scheduled: 'no' | 'yes' = 'no';
+  #isScheduled = false;
   readonly #flushAll = (): void => this.flushAll();
   slab: Buffer = Buffer.alloc(0);
   #taken = 0;
@@ -66,14 +66,14 @@ export class FlushScheduler {
   /** Schedules a flush at the end of this event-loop iteration. Call at most once per write buffer and flush. */
   schedule(flushable: Flushable): void {
     this.#dirty.push(flushable);
-    if (this.#scheduled === 'yes') return;
-    this.#scheduled = 'yes';
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
     this.clock.setImmediate(this.#flushAll);
   }
 
   /** Flushes all scheduled write buffers. Runs automatically, but tests and shutdown call it directly. */
   flushAll(): void {
-    this.#scheduled = 'no';
+    this.#isScheduled = false;
     this.#large = undefined;
     this.#deferred = undefined;
     const flushing = this.#dirty;

@@ -57,7 +57,7 @@ export interface AttachOutcome {
 
 export type DetachReason =
   /** The client sent DISCONNECT. The will is discarded unless the reason code is 0x04. [MQTT-3.14.4-3] */
-  | { readonly kind: 'disconnect'; readonly keepsWill: 'yes' | 'no'; readonly sessionExpirySeconds: number | undefined }
+  | { readonly kind: 'disconnect'; readonly keepsWill: boolean; readonly sessionExpirySeconds: number | undefined }
   /** Any other cause: a closed socket, a keep-alive timeout, a protocol error or a server shutdown. The will is due. */
   | { readonly kind: 'lost'; readonly cause: string; readonly reasonCode?: ReasonCode };
 
@@ -274,7 +274,7 @@ export interface SessionEngine {
   /** The `$SYS` statistics that the brokers of a cluster exchange; undefined for a standalone broker. */
   readonly peerStats: Pick<PeerSysStats, 'node' | 'broadcast' | 'byNode'> | undefined;
   /** Announces to peers whether this broker accepts clients. */
-  acceptClients(answer: 'yes' | 'no'): void;
+  setClientAdmission(state: 'serving' | 'drained'): void;
   /**
    * Persists cursors and sessions, and stops the engine. Close the connections first: a session that is still attached
    * is treated as having lost its connection.

@@ -225,7 +225,7 @@ export class Dispatcher {
 
   /** Returns the matching share groups if this broker is the group coordinator, and none otherwise. */
   groupsOf({ groups }: SessionMatch): SessionMatch['groups'] {
-    return this.#shares.isCoordinator === 'here' ? groups : NO_GROUPS;
+    return this.#shares.isCoordinator ? groups : NO_GROUPS;
   }
 
   #deliver(message: OutgoingMessage, receiver: Receiver<Session>, at: StoredAt | undefined): void {

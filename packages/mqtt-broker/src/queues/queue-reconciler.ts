@@ -106,7 +106,7 @@ export class QueueReconciler {
 
   #coordinate(record: QueueRecord, age: 'new' | 'known'): void {
     const { clock, store, shares, groups } = this.#deps;
-    if (shares.isCoordinator !== 'here') return;
+    if (!shares.isCoordinator) return;
     for (const name of subscriptionsOf(record)) void groups.ensureCursor(name, age);
     if (record.state === 'active') return;
     const { group } = record.queue;

@@ -63,7 +63,7 @@ interface Reading {
   /** Matches that were deferred because a newer message was replacing them. */
   replaced: Buffer[];
   /** Whether the page was read in an earlier event-loop iteration. */
-  waited: 'no' | 'yes';
+  waited: boolean;
   /** `missing`: the client was blocked or offline for a while. */
   room: 'there' | 'missing';
 }
@@ -107,7 +107,7 @@ export class PagedRetainedDelivery {
       at: 0,
       rest: 'more',
       replaced: [],
-      waited: 'no',
+      waited: false,
       room: 'there',
     };
     const readings = this.#readings.get(session) ?? [];
@@ -187,11 +187,11 @@ export class PagedRetainedDelivery {
       reading.page = values;
       reading.at = 0;
       reading.rest = state;
-      reading.waited = 'no';
+      reading.waited = false;
     }
     const outcome = this.#sendPage(session, reading, budget);
     assert(reading.at <= reading.page.length, 'the position must be within the page');
-    if (reading.at < reading.page.length) reading.waited = 'yes';
+    if (reading.at < reading.page.length) reading.waited = true;
     if (outcome === 'blocked') {
       reading.room = 'missing';
       return 'idle'; // resume() is called when the client is unblocked
@@ -214,7 +214,7 @@ export class PagedRetainedDelivery {
     reading.page = reading.replaced;
     reading.at = 0;
     reading.replaced = [];
-    reading.waited = 'yes';
+    reading.waited = true;
     reading.rest = 'done';
     this.resume(session);
   }
@@ -240,7 +240,7 @@ export class PagedRetainedDelivery {
    */
   #stillDue({ page, at: next, waited, room }: Reading): StoredMessage | undefined {
     const found = new StoredMessage(at(page, next));
-    if (waited === 'no') return found;
+    if (!waited) return found;
     const current = this.#deps.retained.bytesOf(found.topicName);
     if (current === found.bytes) return found;
     return current !== undefined && room === 'missing' ? new StoredMessage(current) : undefined;

@@ -134,7 +134,7 @@ export class BacklogScan {
   #filtersOf(topicName: string): FilterOffsets[] {
     const { index, shares } = this.#deps;
     const filters = index.filtersOf(topicName).flatMap((subscribers) => queuedOffsetsOf(subscribers) ?? []);
-    for (const group of shares.isCoordinator === 'here' ? index.groupsMatching(topicName) : []) {
+    for (const group of shares.isCoordinator ? index.groupsMatching(topicName) : []) {
       const backlog = shares.backlogOf(group);
       if (backlog.isDurable) filters.push(backlog.places);
     }

@@ -20,7 +20,7 @@ import { SessionRegistry } from './session-registry.js';
 
 const [THIS_BROKER, PEER] = [7, 8];
 const LOST = { kind: 'lost', cause: 'test' } as const;
-const DISCONNECT = { kind: 'disconnect', keepsWill: 'no', sessionExpirySeconds: undefined } as const;
+const DISCONNECT = { kind: 'disconnect', keepsWill: false, sessionExpirySeconds: undefined } as const;
 const RESUME = { cleanStart: false, username: undefined, address: 'here' };
 const UNAVAILABLE = new MetaError('UNAVAILABLE', 'down', { next: 'unknown' });
 const FENCED = new MqttError('SESSION_FENCED', 'a peer owns it');
@@ -389,7 +389,7 @@ describe('A disconnect', () => {
   it('is recorded at once if it discards the will or changes the expiry interval', async () => {
     const session = await offline({ willDelay: 0 }, DISCONNECT);
     expect([stored?.record.will, count('will')]).toEqual([undefined, 0]);
-    await lifecycle.detach(await connect(session, { willDelay: 0 }), { ...DISCONNECT, keepsWill: 'yes' });
+    await lifecycle.detach(await connect(session, { willDelay: 0 }), { ...DISCONNECT, keepsWill: true });
     expect(count('will')).toBe(1);
     await lifecycle.detach(await connect(session), { ...DISCONNECT, sessionExpirySeconds: 5 });
     expect(stored?.record.expirySeconds).toBe(5);
@@ -487,7 +487,7 @@ describe('An expired session', () => {
 
   it('is not resumed', async () => {
     failures.will = new Error('disk full');
-    const session = await offline({ willDelay: 0 }, { ...DISCONNECT, keepsWill: 'yes', sessionExpirySeconds: 0 });
+    const session = await offline({ willDelay: 0 }, { ...DISCONNECT, keepsWill: true, sessionExpirySeconds: 0 });
     expect([await lifecycle.takeOver(session, RESUME), session.phase]).toEqual([undefined, 'ended']);
   });
 

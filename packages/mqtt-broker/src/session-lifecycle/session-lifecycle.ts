@@ -366,7 +366,7 @@ export class SessionLifecycle {
     if (reason.kind === 'disconnect') {
       session.expirySeconds = reason.sessionExpirySeconds ?? session.expirySeconds;
       if (reason.sessionExpirySeconds !== undefined) session.requestedExpirySeconds = undefined;
-      if (reason.keepsWill === 'no') this.#wills.discard(session); // [MQTT-3.14.4-3]
+      if (!reason.keepsWill) this.#wills.discard(session); // [MQTT-3.14.4-3]
     }
     if (isOver(session) || isUntold) {
       await this.#expire(session, link);

@@ -107,7 +107,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   /** The reasons why the next large packet must wait. Defined while the last PUBLISH was large, or a reason remains. */
   #uploadHolds: Set<Backlog> | undefined;
   #pendingLarge: PendingLarge | undefined;
-  #isEnding: 'no' | 'yes' = 'no';
+  #isEnding = false;
 
   constructor(
     session: Session,
@@ -178,7 +178,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   }
 
   publishNow(): void {
-    this.#isEnding = 'yes';
+    this.#isEnding = true;
     const pending = this.#pendingLarge;
     pending?.transfer?.sendRest();
     if (pending === undefined) return;
@@ -187,7 +187,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   }
 
   #mayWait({ topicName }: PublishPacket): boolean {
-    return this.#isEnding === 'no' && this.#state !== 'retired' && this.#whyInvalid(topicName) === undefined;
+    return !this.#isEnding && this.#state !== 'retired' && this.#whyInvalid(topicName) === undefined;
   }
 
   #sendAhead(packet: PublishPacket): PayloadTransfer | undefined {

@@ -12,7 +12,7 @@ it('A member stays in the group if it reconnects before its previous local sessi
   const groups = new GroupCoordinator({
     clock: { now: () => 0 },
     options: { inflightMax: 1 },
-    shares: { isCoordinator: 'elsewhere' },
+    shares: { isCoordinator: false },
     index: { groupOf: () => ({}) },
     delegation: { onBrokersChanged: () => {} },
     forwarded: { onBrokersChanged: () => {}, reportRunning: () => {} },

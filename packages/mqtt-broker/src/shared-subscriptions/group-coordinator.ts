@@ -171,7 +171,7 @@ export class GroupCoordinator {
   constructor(deps: GroupCoordinatorDeps) {
     this.#deps = deps;
     this.#migrating = new MigratingMembers(deps.clock);
-    deps.shares.isCoordinator = 'elsewhere';
+    deps.shares.isCoordinator = false;
   }
 
   /**
@@ -199,7 +199,7 @@ export class GroupCoordinator {
   /** Called once SUBACK is queued. Queued messages may now be sent to the member. */
   joined(name: GroupName): void {
     const { index, shares } = this.#deps;
-    const group = shares.isCoordinator === 'here' ? index.groupOf(name) : undefined;
+    const group = shares.isCoordinator ? index.groupOf(name) : undefined;
     const backlog = group === undefined ? shares.find(name) : shares.backlogOf(group);
     backlog?.queue.onMembersChanged();
     backlog?.wake();
@@ -223,8 +223,7 @@ export class GroupCoordinator {
       this.#sendUpdate({ is: 'capacity', clientId: session.clientId, ...this.#limitsOf(session) });
     this.#onMemberRemoved(membership, member?.removalCause);
     const rest = this.#deps.index.groupOf(membership);
-    if (rest !== undefined && this.#deps.shares.isCoordinator === 'here')
-      this.#dropCursor(this.#deps.shares.backlogOf(rest));
+    if (rest !== undefined && this.#deps.shares.isCoordinator) this.#dropCursor(this.#deps.shares.backlogOf(rest));
   }
 
   onQueueRemoved(name: GroupName): void {
@@ -285,7 +284,7 @@ export class GroupCoordinator {
       cursors.restored(backlog, places);
       shares.wake(backlog);
     }
-    shares.isCoordinator = 'here';
+    shares.isCoordinator = true;
     queues.resume();
   }
 
@@ -425,7 +424,7 @@ export class GroupCoordinator {
    */
   get hasAllCursors(): boolean {
     const isOpen = !this.#ended.signal.aborted;
-    return isOpen && this.isSettled && this.#deps.shares.isCoordinator === 'here' && this.#unconfirmed === 0;
+    return isOpen && this.isSettled && this.#deps.shares.isCoordinator && this.#unconfirmed === 0;
   }
 
   /** Takes over the cursors of all groups after the previous coordinator has stopped. */
@@ -447,7 +446,7 @@ export class GroupCoordinator {
       logger.debug({ error: errorMessage(error) }, 'share group messages cannot be dispatched yet');
     await retryUntilAborted(load, { clock, delays: RETRY_MS, signal, onRetry });
     if (signal.aborted) return;
-    shares.isCoordinator = 'here';
+    shares.isCoordinator = true;
     this.#begin();
     queues.resume();
     for (const { membership, waiters } of this.#own.values())
@@ -488,9 +487,9 @@ export class GroupCoordinator {
   /** Determines the group's cursor and stores it. A failed write is retried. */
   async #resolveCursor(name: GroupName, age: 'new' | 'known'): Promise<void> {
     const { index, shares, cursors, knownEnds } = this.#deps;
-    if (shares.isCoordinator === 'elsewhere') await this.#begun;
+    if (!shares.isCoordinator) await this.#begun;
     const group = index.groupOf(name);
-    if (group === undefined || shares.isCoordinator === 'elsewhere') return; // group gone, or broker stopping
+    if (group === undefined || !shares.isCoordinator) return; // group gone, or broker stopping
     if (!shares.needsCursor(group)) return;
     const backlog = shares.backlogOf(group);
     const { consumer } = backlog;
@@ -682,11 +681,11 @@ export class GroupCoordinator {
       if (index.addShared({ group, filter }, subscription) === 'added') this.foreign++;
       assert(this.foreign <= index.sharedSize, 'remote members must not exceed the total');
       if (age === 'copy') {
-        if (shares.isCoordinator === 'elsewhere') this.joined(update);
+        if (!shares.isCoordinator) this.joined(update);
         return;
       }
       void this.ensureCursor(update, age).then(() => {
-        if (shares.isCoordinator === 'elsewhere') return;
+        if (!shares.isCoordinator) return;
         if (this.#ended.signal.aborted && !this.#hasCursor(update)) return; // left to the next coordinator
         from.send(FrameType.memberConfirmed, encodeMembership(update));
         this.joined(update);

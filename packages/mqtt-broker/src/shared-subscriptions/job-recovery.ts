@@ -49,7 +49,7 @@ export class JobRecovery {
 
   /** Call before a worker of this process joins. Only the coordinator may write. */
   async prepareForWorker(): Promise<void> {
-    if (this.#deps.shares.isCoordinator === 'here') await this.#deps.crashGuard.prepare();
+    if (this.#deps.shares.isCoordinator) await this.#deps.crashGuard.prepare();
   }
 
   inherit(job: InheritedJob): void {

@@ -71,7 +71,7 @@ export class ShardDelegation {
   /** Returns whether this broker may dispatch messages of the shard to a group. */
   dispatches(shard: number): boolean {
     const { shares } = this.#deps;
-    if (shares.isCoordinator === 'elsewhere') return this.#held.has(shard);
+    if (!shares.isCoordinator) return this.#held.has(shard);
     return this.#revoking.size > 0 || (this.#counts[shard] ?? 0) < Math.max(1, shares.size);
   }
 
@@ -135,7 +135,7 @@ export class ShardDelegation {
     const { signal } = this.#closed;
     this.#isRunning = true;
     while (!signal.aborted) {
-      const isMoving = shares.isCoordinator === 'here' ? this.#check() : this.#held.check();
+      const isMoving = shares.isCoordinator ? this.#check() : this.#held.check();
       await pause(clock, isMoving ? CHECK_MS.moving : CHECK_MS.steady, signal);
     }
   }

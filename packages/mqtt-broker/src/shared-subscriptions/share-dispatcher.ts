@@ -39,7 +39,7 @@ export class ShareDispatcher {
   /** Saves building a key for each message. */
   readonly #byGroup = new Map<SharedGroup<GroupMember>, ShareBacklog>();
   /** Whether this broker is the group coordinator. */
-  isCoordinator: 'here' | 'elsewhere' = 'here';
+  isCoordinator = true;
   readonly storesAll: boolean;
   readonly #node = { isPaused: false, heldBytes: 0, scheduled: 0, wake: (backlog: ShareBacklog) => this.wake(backlog) };
 
@@ -116,7 +116,7 @@ export class ShareDispatcher {
   }
 
   canResend(name: GroupName): boolean {
-    return this.isCoordinator === 'here' && !this.#node.isPaused && this.find(name) !== undefined;
+    return this.isCoordinator && !this.#node.isPaused && this.find(name) !== undefined;
   }
 
   /** Delivers a dead letter again. Resolves with true when it is settled, or false if the group is not here. */
@@ -140,7 +140,7 @@ export class ShareDispatcher {
 
   /** Dispatches a stored message to the groups whose coordinator has delegated its shard to this broker. */
   dispatchDelegated(message: OutgoingMessage, groups: Iterable<SharedGroup<GroupMember>>, at: StoredAt): void {
-    if (this.isCoordinator === 'here' || message.qos === 0 || this.#byGroup.size === 0) return;
+    if (this.isCoordinator || message.qos === 0 || this.#byGroup.size === 0) return;
     for (const group of groups) {
       const backlog = this.#byGroup.get(group);
       if (backlog?.isDelegate && backlog.holds(at.shard)) this.dispatch(message, group, at);

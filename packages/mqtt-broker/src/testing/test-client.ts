@@ -65,7 +65,7 @@ export class TestClient {
   /** Received packets that have not been consumed yet, in order. */
   readonly #received: ReceivedPacket[] = [];
   #waiting: ((outcome: Outcome) => void)[] = [];
-  #closed: 'no' | 'yes' = 'no';
+  #isClosed = false;
   #packetId = 0;
 
   constructor(link: MemoryLink, version: ProtocolVersion) {
@@ -81,7 +81,7 @@ export class TestClient {
     });
     link.onBytes((bytes) => this.faults.pass('to-client', bytes));
     void link.closed.then(() => {
-      this.#closed = 'yes';
+      this.#isClosed = true;
       for (const waiting of this.#waiting) waiting({ kind: 'closed' });
       this.#waiting = [];
     });
@@ -103,7 +103,7 @@ export class TestClient {
   }
 
   get isOpen(): boolean {
-    return this.#closed === 'no';
+    return !this.#isClosed;
   }
 
   /** Returns the next packet. Throws if it has another type or the connection closes. */
@@ -207,7 +207,7 @@ export class TestClient {
   #next(): Promise<Outcome> {
     const packet = this.#received.shift();
     if (packet !== undefined) return Promise.resolve({ kind: 'packet', packet });
-    if (this.#closed === 'yes') return Promise.resolve({ kind: 'closed' });
+    if (this.#isClosed) return Promise.resolve({ kind: 'closed' });
     return new Promise((resolve) => {
       this.#waiting.push(resolve);
     });

@@ -69,7 +69,7 @@ export interface ListenDeps extends Address {
   readonly credentials: TlsCredentials | undefined;
   readonly refusals: RefusalLog;
   /** Creates the acceptor that listens on behalf of the server `behind`. */
-  acceptorFor(behind: Server, allowHalfOpen: 'yes' | 'no'): SocketAcceptor;
+  acceptorFor(behind: Server, options: { readonly allowHalfOpen: boolean }): SocketAcceptor;
 }
 
 /** Creates the error for a failed bind, including advice on how to fix it. */

@@ -31,7 +31,7 @@ export async function openListener(options: ResolvedListener, deps: OpenListener
     clock,
     credentials,
     refusals,
-    acceptorFor: (behind, allowHalfOpen) =>
+    acceptorFor: (behind, { allowHalfOpen }) =>
       new SocketAcceptor(behind, {
         sockets,
         backpressure: deps.backpressure,

@@ -50,14 +50,14 @@ export class SocketAcceptor {
   #inheritsNoDelay = false;
 
   /** `inner` is the TCP, TLS or HTTP server, which must not be listening. */
-  constructor(inner: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: 'yes' | 'no' }) {
+  constructor(inner: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: boolean }) {
     assert(!inner.listening, 'the inner server must not listen');
     this.#options = options;
     const connect = (socket: Socket): void => void inner.emit('connection', socket);
     this.#handOver = inner instanceof TlsServer ? this.#throughHandshakeQueue(inner) : connect;
     const { sockets, trusted } = options;
     inner.emit('listening'); // starts an HTTP server's request timeouts
-    const allowHalfOpen = options.allowHalfOpen === 'yes';
+    const { allowHalfOpen } = options;
     const take = (socket: Socket): void => {
       const address = plainAddress(socket.remoteAddress);
       // A socket has no address if it was reset before accept, as by a health check. It is closed, because only the

@@ -16,7 +16,7 @@ export async function listenTcp(deps: ListenDeps, accept: Accept): Promise<Liste
   const { port, backlog, reusePort, credentials } = deps;
   const peerOf = (socket: Socket): PeerAddress => acceptor.peerOf(socket);
   const server = credentials === undefined ? plainServer({ accept, peerOf }) : tlsServer(deps, { accept, peerOf });
-  const acceptor = deps.acceptorFor(server, 'no');
+  const acceptor = deps.acceptorFor(server, { allowHalfOpen: false });
   await listenAt(acceptor, { host: deps.host, port, backlog, reusePort });
   if (credentials === undefined) acceptor.acceptDirectly(accept);
   const bound = boundPort(acceptor.server, port);

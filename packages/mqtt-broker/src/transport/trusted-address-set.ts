@@ -5,21 +5,21 @@ import { plainAddress } from './transport.js';
 /** A set of addresses and networks, such as `10.0.0.0/8`, `192.0.2.7` and `2001:db8::/32`. */
 export class TrustedAddressSet {
   readonly #list = new BlockList();
-  readonly #trusts: 'nobody' | 'some';
+  readonly #isEmpty: boolean;
 
   /** Errors: INVALID_OPTION for an invalid address or network. */
   constructor(networks: readonly string[]) {
-    this.#trusts = networks.length === 0 ? 'nobody' : 'some';
+    this.#isEmpty = networks.length === 0;
     for (const network of networks) this.#add(network);
   }
 
   get isEmpty(): boolean {
-    return this.#trusts === 'nobody';
+    return this.#isEmpty;
   }
 
   /** Returns whether the set contains the address. Accepts IPv4-mapped IPv6 addresses. */
   has(address: string): boolean {
-    if (this.#trusts === 'nobody') return false; // fast path for most listeners
+    if (this.#isEmpty) return false; // fast path for most listeners
     const plain = plainAddress(address);
     const version = isIP(plain);
     return version !== 0 && this.#list.check(plain, version === 4 ? 'ipv4' : 'ipv6');

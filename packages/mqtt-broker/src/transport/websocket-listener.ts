@@ -38,7 +38,7 @@ export async function listenWebSocket(options: WebSocketListenerOptions, accept:
   const server = httpServer(options);
   // Allow half-open sockets as node:http does, but not with TLS, where a close would be detected only after the
   // handshake.
-  const acceptor = options.acceptorFor(server, credentials === undefined ? 'yes' : 'no');
+  const acceptor = options.acceptorFor(server, { allowHalfOpen: credentials === undefined });
   const peerOf = (socket: Socket): PeerAddress => acceptor.peerOf(socket);
   const take = upgradesTo(accept, options);
   server.on('clientError', (error: RequestError, socket: Socket) => {

@@ -177,15 +177,15 @@ class Meetings {
     const connections = [await this.#connect({ ...terms, to: one })];
     await connections[0]?.subscribe('moving', 1);
     const sent: string[] = [];
-    let moves: 'yes' | 'no' = 'yes';
+    let moves = true;
     const publishing = (async () => {
-      for (let i = 0; moves === 'yes'; i++) {
+      for (let i = 0; moves; i++) {
         await this.#publish(publisher, { topic: 'moving', payload: `moving ${i}`, qos: 1 }, sent);
       }
     })();
     for (let i = 0; i < ROUNDS; i++)
       connections.push(await this.#connect({ ...terms, to: i % 2 === 0 ? other : one, resumes: true }));
-    moves = 'no';
+    moves = false;
     await publishing;
     await this.#pass(ARRIVED_MS);
     const got = connections.flatMap((connection) => connection.got);

@@ -104,7 +104,7 @@ export class SimClient {
   /** Packet ids of QoS 2 messages between PUBLISH and PUBREL. */
   readonly #held = new Set<number>();
   readonly #unacknowledged = new Map<number, Unacknowledged>();
-  #subscribed: 'no' | 'asked' | 'yes' = 'no';
+  #subscription: 'none' | 'asked' | 'granted' = 'none';
   /** The session state, with the disconnect time if the session is offline. */
   #session: 'none' | 'present' | { readonly leftMs: number } = 'none';
   /** An unanswered CONNECT may have started a new session, which is indistinguishable from the old one. */
@@ -123,7 +123,7 @@ export class SimClient {
   connects = 0;
   readonly #connackMsMax: number;
   /** Whether it sets DUP on a resend. MQTT.js does not. */
-  readonly #marksAgain: 'yes' | 'no';
+  readonly #marksAgain: boolean;
 
   constructor(plan: ClientPlan, deps: SimClientDeps, prng: Prng) {
     this.plan = plan;
@@ -131,7 +131,7 @@ export class SimClient {
     this.#prng = prng;
     const isHasty = deps.temper === 'hasty';
     this.#connackMsMax = isHasty ? prng.fork('patience').pick(HASTY_CONNACK_MS_MAX) : CONNACK_MS_MAX;
-    this.#marksAgain = isHasty ? prng.fork('again').pick(['yes', 'no']) : 'yes';
+    this.#marksAgain = isHasty ? prng.fork('again').pick([true, false]) : true;
   }
 
   get isOpen(): boolean {
@@ -144,7 +144,7 @@ export class SimClient {
   }
 
   get hasSubscribed(): boolean {
-    return this.plan.filters.length === 0 || this.#subscribed === 'yes';
+    return this.plan.filters.length === 0 || this.#subscription === 'granted';
   }
 
   /** Whether it competes for an exclusive filter. */
@@ -343,7 +343,7 @@ export class SimClient {
     if (!sessionPresent) {
       this.#held.clear();
       this.#unacknowledged.clear();
-      this.#subscribed = 'no';
+      this.#subscription = 'none';
       history.forget(clientId);
     }
     this.#session = expirySeconds > 0 ? 'present' : 'none';
@@ -351,7 +351,7 @@ export class SimClient {
       if (stage === 'pubrel') this.#sendAck(PacketType.pubrel, packetId);
       else this.#send(message, packetId, 'again');
     }
-    if (this.#subscribed !== 'yes') this.#subscribe();
+    if (this.#subscription !== 'granted') this.#subscribe();
     this.#later(this.#spread(this.plan.stayMs), () => {
       if (this.#connection === connection && this.#mode === 'moves') this.#leaveSomehow(connection);
     });
@@ -387,7 +387,7 @@ export class SimClient {
     const leftMs = session === 'present' ? nowMs : session.leftMs;
     const awayMs = nowMs - this.#lostMs(leftMs);
     // A session without subscriptions may be lost in a kill.
-    if (!sessionPresent && this.#subscribed === 'yes' && awayMs < expirySeconds * 1000 - EARLY_MS)
+    if (!sessionPresent && this.#subscription === 'granted' && awayMs < expirySeconds * 1000 - EARLY_MS)
       violate(`the session of ${clientId} was gone after ${Math.round(awayMs)} ms, and was to stay ${expirySeconds} s`);
     if (sessionPresent && nowMs - Math.max(leftMs, this.#triedMs, calmSinceMs()) > expirySeconds * 1000 + LATE_MS)
       violate(
@@ -398,7 +398,7 @@ export class SimClient {
   #subscribe(): void {
     const { filters } = this.plan;
     if (filters.length === 0) return;
-    this.#subscribed = 'asked';
+    this.#subscription = 'asked';
     const subscriptions = filters.map(({ filter, qos, group }) => ({
       topicFilter: group === undefined ? filter : `$share/${group}/${filter}`,
       qos,
@@ -415,12 +415,12 @@ export class SimClient {
     this.#deps.say(client, `has asked for its filters, and hears ${reasonCodes}`);
     if (reasonCodes.some(isFailure)) {
       this.#later(500, () => {
-        if (this.isOpen && this.#subscribed === 'no') this.#subscribe();
+        if (this.isOpen && this.#subscription === 'none') this.#subscribe();
       });
-      this.#subscribed = 'no';
+      this.#subscription = 'none';
       return;
     }
-    this.#subscribed = 'yes';
+    this.#subscription = 'granted';
     const kind = expirySeconds > 0 ? 'kept' : 'live';
     for (const { filter, qos, group } of filters) history.subscribed({ client, filter, qos, kind, group });
   }
@@ -470,7 +470,7 @@ export class SimClient {
       qos,
       retain,
       packetId,
-      dup: time === 'again' && this.#marksAgain === 'yes',
+      dup: time === 'again' && this.#marksAgain,
       properties: expirySeconds > 0 ? { messageExpiryInterval: expirySeconds } : undefined,
     };
     this.#write(encodePublish(packet, 5));
