@@ -51,6 +51,9 @@ export class NodeConnectionPool {
   async connection(node: number): Promise<NodeConnection> {
     const open = this.#connections.get(node);
     if (open?.append.isUp) return open;
+    // A client that only reads from the node has no append stream, and a refresh takes several round trips.
+    if (open?.tail.isUp && this.#known.some((known) => known.node === node && known.address === open.address))
+      return open;
     await this.#refresh();
     const found = this.#known.find((known) => known.node === node);
     if (!found)

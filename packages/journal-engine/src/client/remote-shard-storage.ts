@@ -49,6 +49,7 @@ import {
 } from '@robustmq/storage-adapter';
 import { checkOptions } from '../model/option-checks.js';
 import { partitionOf } from '../model/partition-name.js';
+import { isPrivateShard } from '../model/private-shard.js';
 import { type GroupOffsets, groupOffsetsOf } from '../registry/group-offsets.js';
 import type { LocalJournal } from '../transport/journal-channel.js';
 import { registerRemoteMetrics } from '../transport/metrics.js';
@@ -123,6 +124,7 @@ export class RemoteShardStorage extends ShardStorage {
   readonly capabilities: Capabilities;
   readonly #options: ResolvedRemoteStorageOptions;
   readonly #clock: Clock;
+  readonly #nodeId: number | undefined;
   readonly #unreached: UnreachableNodeReporter;
   readonly #writers: WriterLookup;
   readonly #nodes: NodeConnectionPool;
@@ -152,6 +154,7 @@ export class RemoteShardStorage extends ShardStorage {
     this.capabilities = capabilities;
     this.#options = options;
     this.#clock = clock;
+    this.#nodeId = nodeId;
     this.#unreached = new UnreachableNodeReporter({
       clock,
       logger,
@@ -321,14 +324,17 @@ export class RemoteShardStorage extends ShardStorage {
 
   /**
    * Returns the node that should create the shard. If the shard exists, this is its writer. Otherwise the hash of the
-   * shard's name, or its partition number, selects a node, and each retry moves on to the next node.
+   * shard's name, or its partition number, selects a node, and each retry moves on to the next node. A private
+   * shard starts with this process's node.
    */
   async #creator(shard: ShardId, attempt: number): Promise<NodeConnection> {
     const node = await this.#writers.nodeOf(shard);
     if (node !== undefined) return await this.#writerAt(shard, node);
     const ids = await this.#nodes.ids();
     const partition = partitionOf(shard);
-    const first = partition ? Math.floor((partition.index * ids.length) / partition.count) : hash32(shard);
+    const spread = partition ? Math.floor((partition.index * ids.length) / partition.count) : hash32(shard);
+    const local = this.#nodeId !== undefined && isPrivateShard(shard) ? ids.indexOf(this.#nodeId) : -1;
+    const first = local >= 0 ? local : spread;
     const chosen = ids[(first + attempt) % Math.max(1, ids.length)];
     return chosen === undefined ? await this.#nodes.any() : await this.#nodes.connection(chosen);
   }

@@ -67,6 +67,10 @@ export class TailConnection {
     });
   }
 
+  get isUp(): boolean {
+    return this.#call.isUp;
+  }
+
   subscribe(listener: TailListener): number {
     const id = ++this.#lastId;
     this.#listeners.set(id, listener);

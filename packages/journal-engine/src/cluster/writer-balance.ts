@@ -4,6 +4,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { cutOffFrom } from '../model/broken-links.js';
 import { isReplicated, type Replica, type ShardRecord } from '../model/meta-records.js';
 import { partitionOf } from '../model/partition-name.js';
+import { isPrivateShard } from '../model/private-shard.js';
 import { isSameDisk, type NodeView } from '../model/replica-placement.js';
 import type { LoadedRegistry } from '../registry/journal-metadata-store.js';
 import { viewOf } from './writer-selection.js';
@@ -21,7 +22,7 @@ const IMBALANCE_MAX = 1.25;
 interface Load {
   readonly node: number;
   count: number;
-  /** The shards that can still be moved. */
+  /** The shards that can still be moved, with the private ones last. */
   readonly shards: ShardRecord[];
 }
 
@@ -104,5 +105,7 @@ function loadsOf({ shards }: Pick<LoadedRegistry, 'shards'>, nodes: ReadonlySet<
     load.count++;
     load.shards.push(record);
   }
+  for (const load of loads.values())
+    load.shards.sort((a, b) => Number(isPrivateShard(a.name)) - Number(isPrivateShard(b.name)));
   return [...loads.values()];
 }

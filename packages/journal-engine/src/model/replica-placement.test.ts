@@ -103,3 +103,11 @@ it('spreads the writers and replicas of partitions over added nodes, regardless 
   const replicas = writers.flatMap((writer) => nodesOf(placeSegment(disk(writer), nodes, 3, 'ring')));
   expect(replicas.toSorted().join('')).toBe('111222333444555666');
 });
+
+it('moves other shards before a private one', () => {
+  const shards = ['t/session-log/1', 't/streams/a'].map((name) => ({
+    record: { name, replication: 3, writer: { node: 1 } },
+  }));
+  const loaded = { shards, segments: new Map() } as unknown as LoadedRegistry;
+  expect(planBalance(loaded, [node(1), node(2)], 'any node').map(({ record }) => record.name)).toEqual(['t/streams/a']);
+});
