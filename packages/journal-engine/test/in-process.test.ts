@@ -1,4 +1,4 @@
-import { afterEach, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
@@ -62,5 +62,36 @@ it('is unavailable once the service has closed', async () => {
   expect(await failure).toMatchObject({
     code: 'UNAVAILABLE',
     message: expect.stringContaining('the node is stopping'),
+  });
+});
+
+describe.each(['orders', 'orders/0-of-2'])('appends to %s that may wait', (shard) => {
+  /** Makes such appends frequent. append() returns the log end that follows while time stands still. */
+  async function startBusy() {
+    const { clock, journal, first, second } = await start(shard);
+    const end = async () => {
+      for (let turn = 0; turn < 20; turn++) await clock.advanceAndSettle(0);
+      return (await journal.storage.describeShard(shard)).end;
+    };
+    const append = (client: RemoteShardStorage, delayMs: number) => {
+      void client.append(shard, [{ payload: 'a' }], { delayMs });
+      return end();
+    };
+    for (const client of [first, second]) await client.append(shard, [{ payload: 'a' }]);
+    for (let i = 0; i < 11; i++) await first.append(shard, [{ payload: 'rare' }], { delayMs: 4 });
+    return { clock, first, second, append, end };
+  }
+
+  it('are combined across clients, within the shortest delay', async () => {
+    const { clock, first, second, append, end } = await startBusy();
+    expect([await append(first, 50), await append(second, 4)]).toEqual([13, 13]);
+    clock.advance(4);
+    expect(await end()).toBe(15);
+  });
+
+  it.each([1, 3, 4, 5])('do not hold back an append that follows %i of them', async (count) => {
+    const { first, append } = await startBusy();
+    for (let i = 0; i < count; i++) await append(first, 4);
+    expect(await append(first, 0)).toBe(14 + count);
   });
 });

@@ -15,7 +15,7 @@ it('holds the messages of a fleet until the delay ends or a frequent publisher s
     return device;
   };
   for (let i = 0; i < 18; i++) await publishOnce(`device-${i}`);
-  expect(backend.payloads).toHaveLength(16);
+  expect(backend.payloads).toHaveLength(11);
   await run.clock.advanceAndSettle(3);
   const frequent = await publishOnce('frequent');
   await run.clock.advanceAndSettle(1);

@@ -4,7 +4,7 @@
 //   - In-flight bytes stay within the window from the node's welcome message. An append larger than the window is sent
 //     alone.
 //   - A message is normally sent at the end of the event-loop iteration. If it is smaller than frameBytes and other
-//     appends are in flight, it waits for up to lingerMs.
+//     appends are in flight, it waits for up to lingerMs. It does not wait behind an append that the node may hold.
 //   - When the stream breaks, each queue with pending appends is notified once.
 //   - An append that cannot be encoded is rejected. The rest of the message is still sent.
 //   - An append that its queue has withdrawn is not sent.
@@ -16,7 +16,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 import { type Outcome, readOutcomes, writeAppend } from '../transport/append-frame.js';
-import { type CallIdentity, callMetadata, takesFeedHints, takesIfEnd } from '../transport/call-metadata.js';
+import { type CallIdentity, callMetadata, takesDelay, takesFeedHints, takesIfEnd } from '../transport/call-metadata.js';
 import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
 import type { JournalChannel } from '../transport/journal-channel.js';
 import { storageError } from '../transport/rpc-error-mapping.js';
@@ -69,6 +69,7 @@ export class AppendConnection {
   #windowBytes = 0;
   #supportsIfEnd = false;
   #supportsHints = false;
+  #supportsDelay = false;
   #ordinal = 0;
   #flush: 'idle' | 'scheduled' = 'idle';
   /**
@@ -117,6 +118,7 @@ export class AppendConnection {
     assert(group.producer !== undefined, 'a sent group has a producer, so that retries are idempotent');
     assert(!this.#outgoing.has(group), 'a group is queued once');
     if (!this.#supportsHints) group.hints = undefined;
+    if (!this.#supportsDelay) group.delayMs = 0;
     const bytes = group.framedBytes;
     this.#outgoing.set(group, { queue, group, attempt: group.attempt, bytes });
     this.#outgoingBytes += bytes;
@@ -158,9 +160,11 @@ export class AppendConnection {
     const call = channel.stream(JOURNAL_SERVICE.append, callMetadata(identity, node));
     this.#supportsIfEnd = false;
     this.#supportsHints = false;
+    this.#supportsDelay = false;
     call.on('metadata', (abilities) => {
       this.#supportsIfEnd = takesIfEnd(abilities);
       this.#supportsHints = takesFeedHints(abilities);
+      this.#supportsDelay = takesDelay(abilities);
     });
     return call;
   }
@@ -175,12 +179,17 @@ export class AppendConnection {
       if (!next) return;
       const isFull = this.#inFlightBytes > 0 && this.#inFlightBytes + next.bytes > this.#windowBytes;
       if (isFull) return;
-      if (why === 'gathered' && this.#inFlight.size > 0 && this.#outgoingBytes < this.#init.frameBytes) {
+      if (why === 'gathered' && this.#shouldLinger()) {
         this.#wait();
         return;
       }
       this.#writeMessage();
     }
+  }
+
+  #shouldLinger(): boolean {
+    const mayBeHeld = (this.#inFlight.get(this.#ordinal)?.group.delayMs ?? 0) > 0;
+    return this.#inFlight.size > 0 && !mayBeHeld && this.#outgoingBytes < this.#init.frameBytes;
   }
 
   #wait(): void {

@@ -14,6 +14,7 @@
 //     one of them is in flight at a time. Rejecting such an append therefore leaves no sequence gap.
 //   - Ordinary appends are gathered into groups. If such a group is rejected or times out, all later gathered groups
 //     fail too, even unsent ones. The next group starts a new epoch.
+//   - A group without a delay never waits here for a group that the writer is holding.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
@@ -114,7 +115,7 @@ export class AppendQueue {
         group = new ShardAppendBatch(this.shard, this.#deps.clock.now(), options);
         this.#waiting.push(group);
       }
-      group.add({ records, resolve, reject }, recordBytes, options.feedHints);
+      group.add({ records, resolve, reject }, recordBytes, options);
     });
   }
 
@@ -139,7 +140,8 @@ export class AppendQueue {
     if (!next || this.#isWindowFull(next)) return false;
     if (next.attempt > 0) return true;
     const mayGrow = next.origin === 'gathered' && this.#waiting.length === 1 && this.#sent.length > 0;
-    if (this.#isPartition && mayGrow && next.recordBytes < PARTITION_GROUP_BYTES) return false;
+    const releasesHeld = next.delayMs === 0 && this.#sent.at(-1)?.delayMs !== 0;
+    if (this.#isPartition && mayGrow && !releasesHeld && next.recordBytes < PARTITION_GROUP_BYTES) return false;
     if (next.ifEnd !== undefined && !next.producer && this.#sent.some(({ ifEnd }) => ifEnd !== undefined)) return false;
     return this.#refusal === undefined && !this.#sent.some(({ gap }) => gap);
   }
@@ -168,6 +170,7 @@ export class AppendQueue {
     assert(!this.#isWindowFull(group), 'the journal can deduplicate all in-flight groups');
     group.attempt++;
     this.#sent.push(group);
+    if (group.delayMs > 0 && this.#isWindowFull(group)) group.delayMs = 0; // no later group could release it
     connection.send(this, group);
   }
 

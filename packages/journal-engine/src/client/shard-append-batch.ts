@@ -3,7 +3,6 @@ import type {
   AppendOptions,
   AppendRecord,
   AppendResult,
-  FeedHint,
   Offset,
   Producer,
   StorageError,
@@ -36,6 +35,8 @@ export class ShardAppendBatch {
   producer: Producer | undefined;
   hints: RangeHint[] | undefined;
   #hintBytes = 0;
+  /** How long the writer may hold the group: the shortest delay of its appends. */
+  delayMs = 0;
   recordCount = 0;
   recordBytes = 0;
   /** `written`: the group may have reached a journal node. */
@@ -65,13 +66,14 @@ export class ShardAppendBatch {
     return this.recordCount + recordCount <= GROUP_RECORDS_MAX && this.recordBytes + recordBytes <= GROUP_BYTES_MAX;
   }
 
-  add(append: WaitingAppend, recordBytes: number, hints: readonly FeedHint[] = []): void {
+  add(append: WaitingAppend, recordBytes: number, { feedHints = [], delayMs = 0 }: AppendOptions = {}): void {
     const isFree = this.origin === 'gathered' ? this.producer === undefined : this.appends.length === 0;
     assert(isFree, 'a group does not grow after it has a sequence');
+    this.delayMs = this.appends.length === 0 ? delayMs : Math.min(this.delayMs, delayMs);
     this.appends.push(append);
     const from = this.recordCount;
     this.recordCount += append.records.length;
-    for (const { listener, version, needed } of hints) {
+    for (const { listener, version, needed } of feedHints) {
       this.#hintBytes += hintBytes(needed);
       if (this.#hintBytes > HINT_BYTES_MAX) break;
       this.hints ??= [];

@@ -136,8 +136,8 @@ export interface JournalOptions {
    */
   readonly followerBytesMax?: number;
   /**
-   * How long a writer may gather batches for a replica that its quorum does not need, in milliseconds. It does so only
-   * while batches commit in less than half this time. Default: 10. With 0, all replicas get every batch at once.
+   * How long a writer may gather batches for a replica that its quorum does not need, in milliseconds. A batch that is
+   * not committed within 10 ms goes to all replicas. Default: 100. With 0, all replicas get every batch at once.
    */
   readonly spareReplicaDelayMs?: number;
   /**
@@ -259,7 +259,7 @@ const RANGES: Readonly<Record<NumericOption, OptionRange>> = {
   replicationFactor: { standard: 1, low: 1, high: 7 },
   followerTimeoutMs: { standard: 5_000, low: 10, high: DAY_MS, alias: 'followerSilenceMs' },
   followerBytesMax: { standard: 96 * MiB, low: 1 * KiB, high: 1024 * MiB },
-  spareReplicaDelayMs: { standard: 10, low: 0, high: 100 },
+  spareReplicaDelayMs: { standard: 100, low: 0, high: 100 },
   degradedMs: { standard: 30_000, low: 0, high: DAY_MS },
   followerCheckIntervalMs: { standard: 250, low: 10, high: 60_000, alias: 'tendIntervalMs' },
   closeGraceMs: { standard: 200, low: 0, high: 60_000 },

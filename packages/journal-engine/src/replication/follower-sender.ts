@@ -103,6 +103,11 @@ export class FollowerSender implements PushedSegment {
     else this.#gathering ??= clock.setTimer(Math.ceil(waitMs), () => this.#sendGathered());
   }
 
+  /** Sends the gathered batches now. */
+  flush(): void {
+    if (this.#gathering) this.#sendGathered();
+  }
+
   #sendGathered(): void {
     this.#gathering?.cancel();
     this.#gathering = undefined;
@@ -153,6 +158,7 @@ export class FollowerSender implements PushedSegment {
   end(): void {
     this.#pause?.cancel();
     this.#gathering?.cancel();
+    this.#gathering = undefined;
     this.#addUnacked(-this.#unackedBytes);
     this.#sentTo = this.ackedBytes;
     this.#push.remove(this);

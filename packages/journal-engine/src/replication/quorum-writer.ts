@@ -10,12 +10,12 @@
 //     response ends the freeze.
 //   - `deposed` is permanent. In-flight appends fail with UNKNOWN_OUTCOME.
 //   - While the local disk and the same followers commit quickly, the other followers are spares. They get batches
-//     together, which saves messages and syncs. If the quorum stalls, a spare has the batch within spareReplicaDelayMs.
+//     together, which saves messages and syncs. If the quorum stalls, a spare is sent the batch after STALL_MS.
 //   - A batch is retained until every active follower has it. A follower that lags too far is dropped.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { Clock } from '@robustmq/stdx/clock';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { StorageError } from '@robustmq/storage-adapter';
 import { extendDigest } from '../batch/batch-format.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
@@ -30,6 +30,9 @@ import type { WalBatchWriter } from '../shard/wal-batch-writer.js';
 import { type FollowerOwner, FollowerSender } from './follower-sender.js';
 import type { PeerPushStream } from './peer-push-stream.js';
 import { isFailing, isOverdue, type Moment, type RollLimits, shouldRoll } from './slow-replica-roll-policy.js';
+
+/** A commit that takes longer counts as stalled, and ends the delay of the spare replicas. */
+const STALL_MS = 10;
 
 export interface QuorumWriterDeps {
   readonly clock: Clock;
@@ -70,6 +73,8 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   #followers: readonly FollowerSender[] = [];
   /** The followers that the last commit did not need, if it was quick. */
   #spares: readonly FollowerSender[] = [];
+  /** Set while there are spares and uncommitted batches. */
+  #stallTimer: Timer | undefined;
   #uncommitted: Uncommitted[] = [];
   /** The batches that followers may still need, in position order. */
   #retained: StoredBatch[] = [];
@@ -158,11 +163,27 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     assert(batch.position === this.#sentBytes, 'batches are sent contiguously');
     this.#sentBytes = batch.position + batch.buffer.length;
     this.#deps.writer.write(this.#log, batch, (error) => this.#settledHere(batch, error));
-    const { spareReplicaDelayMs } = this.#deps.limits;
-    for (const follower of this.#followers)
-      follower.add(batch, this.#spares.includes(follower) ? spareReplicaDelayMs : 0);
+    const { spareReplicaDelayMs, followerTimeoutMs } = this.#deps.limits;
+    const delayMs = Math.min(spareReplicaDelayMs, followerTimeoutMs / 4); // the delay counts toward the timeout
+    for (const follower of this.#followers) follower.add(batch, this.#spares.includes(follower) ? delayMs : 0);
+    this.#watchForStall();
     if (this.#followers.some(({ peerUnackedBytes }) => peerUnackedBytes > this.#deps.limits.followerBytesMax))
       this.#dropOverdue();
+  }
+
+  #watchForStall(): void {
+    const [oldest] = this.#uncommitted;
+    if (oldest === undefined || this.#spares.length === 0) return;
+    this.#stallTimer ??= this.clock.setTimer(Math.ceil(oldest.sentMs + STALL_MS - this.clock.now()), () =>
+      this.#setSpares([]),
+    );
+  }
+
+  #setSpares(spares: readonly FollowerSender[]): void {
+    for (const follower of this.#spares) if (!spares.includes(follower)) follower.flush();
+    this.#spares = spares;
+    this.#stallTimer?.cancel();
+    this.#stallTimer = undefined;
   }
 
   *batchesFrom(position: number): Iterable<StoredBatch> {
@@ -199,6 +220,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   stop(): void {
     if (this.#state === 'deposed') return;
     this.#state = 'deposed';
+    this.#setSpares([]);
     const error = unknownOutcome(this.#log);
     this.#log.fence(error);
     for (const follower of this.#followers) follower.end();
@@ -258,6 +280,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   /** Stops committing and sending, so that the end recorded in the metadata is final. continueIn() resumes. */
   freeze(): SegmentEnd {
     if (this.#state === 'open') this.#state = 'frozen';
+    this.#setSpares([]); // the segment should close on all replicas
     return this.#end;
   }
 
@@ -349,15 +372,16 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
       };
       // Update the local replica before acknowledging the appends, so that its vote in a takeover covers them.
       this.#local.committedBytes = this.#end.bytes;
-      this.#spares = this.#sparesAfter(next);
+      this.#setSpares(this.#sparesAfter(next));
       this.#log.commits.committed(batch, next);
     }
+    this.#watchForStall();
     this.#trimRetained();
   }
 
   #sparesAfter({ sentMs }: Uncommitted): readonly FollowerSender[] {
     const { bytes } = this.#end;
-    const isQuick = this.clock.now() - sentMs < this.#deps.limits.spareReplicaDelayMs / 2;
+    const isQuick = this.clock.now() - sentMs < Math.min(STALL_MS, this.#deps.limits.spareReplicaDelayMs);
     return isQuick && this.#segment.bytes >= bytes
       ? this.#followers.filter(({ ackedBytes }) => ackedBytes < bytes)
       : [];

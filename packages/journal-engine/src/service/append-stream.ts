@@ -14,6 +14,7 @@ import { parseOffset, parseShardId, type ShardStorage, StorageError } from '@rob
 import { type Outcome, OutcomeWriter, type ReceivedAppend, readAppends } from '../transport/append-frame.js';
 import { appendCapabilities } from '../transport/call-metadata.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/zero-copy-protobuf-codec.js';
+import type { AppendCombiner } from './append-combiner.js';
 import { closedToUnavailable } from './shutdown-error.js';
 import type { StoredAppend } from './tail-stream.js';
 
@@ -23,6 +24,7 @@ export type AppendCall = ServerDuplexStream<Buffer, Buffer>;
 export interface AppendStreamDeps {
   readonly storage: ShardStorage;
   readonly clock: Clock;
+  readonly combiner: AppendCombiner;
   readonly windowBytes: number;
   /** Called for a committed append with a producer, before its outcome is sent. */
   readonly onStored: (append: StoredAppend) => void;
@@ -66,22 +68,29 @@ export class AppendStream {
     try {
       for (const append of readAppends(frame)) {
         if (this.#state !== 'open') return;
-        this.#append(append);
+        this.#admit(append);
       }
     } catch (error) {
       this.#fail(status.DATA_LOSS, `an append cannot be read: ${errorMessage(error)}`);
     }
   }
 
-  #append(append: ReceivedAppend): void {
-    const { ordinal, bytes, shard, producer, hints } = append;
-    const { storage, windowBytes, onStored } = this.#deps;
+  #admit(append: ReceivedAppend): void {
+    const { bytes, delayMs } = append;
+    const { combiner, windowBytes } = this.#deps;
     // If nothing is in flight, any size is accepted. Otherwise an append larger than the window could never be sent.
     if (this.#inFlightBytes > 0 && this.#inFlightBytes + bytes > windowBytes) {
       this.#fail(status.RESOURCE_EXHAUSTED, `more than ${windowBytes} bytes are in flight`);
       return;
     }
     this.#inFlightBytes += bytes;
+    combiner.add(delayMs, () => this.#append(append));
+  }
+
+  #append(append: ReceivedAppend): void {
+    if (this.#state === 'over') return; // the client resends it
+    const { ordinal, bytes, shard, producer, hints } = append;
+    const { storage, onStored } = this.#deps;
     const settled = (outcome: Outcome) => {
       this.#inFlightBytes -= bytes;
       assert(this.#inFlightBytes >= 0, 'the in-flight byte count is not negative');

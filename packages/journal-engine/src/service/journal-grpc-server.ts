@@ -35,6 +35,7 @@ import { encodePage } from '../transport/read-response-codec.js';
 import { toRpcFailure } from '../transport/rpc-error-mapping.js';
 import { RPC_LIMITS } from '../transport/rpc-limits.js';
 import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
+import { AppendCombiner } from './append-combiner.js';
 import { type AppendCall, AppendStream } from './append-stream.js';
 import { ReadResponseCache } from './read-response-cache.js';
 import { boundedRead, pageOf } from './read-size-limits.js';
@@ -127,6 +128,7 @@ class ServedJournal implements JournalService {
     this.#claims = claims;
     const { windowBytes = RPC_LIMITS.windowBytes } = options;
     const pages = new ReadResponseCache({ storage, clock });
+    const combiner = new AppendCombiner(clock);
     const onStored = (append: StoredAppend) => {
       for (const stream of this.#tails) stream.onStored(append);
     };
@@ -136,7 +138,7 @@ class ServedJournal implements JournalService {
       ...this.#spaceCalls(),
       append: (call) => {
         if (this.#refuses(call, this.#appends.size)) return;
-        const deps = { storage: this.#storageFor(call.metadata), clock, windowBytes, onStored };
+        const deps = { storage: this.#storageFor(call.metadata), clock, combiner, windowBytes, onStored };
         const stream = new AppendStream(call as unknown as AppendCall, deps); // raw frames; see grpc-service-definitions.ts
         track(this.#appends, stream, call);
         stream.start();

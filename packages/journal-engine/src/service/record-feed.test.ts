@@ -81,18 +81,22 @@ describe('a subscription to log ends', () => {
   });
 
   it.each([
-    [3, 5],
-    [8, 20],
+    [3, 50],
+    [20, 60],
     [1000, 100],
   ])('among %i subscribers, gets progress after %i ms, but a record after 5 ms', async (subscribers, progressMs) => {
     const { append, take } = await subscribe('batched', subscribers);
     await append('peer', [10], []);
     expect(await take()).toEqual(['1-2: ', 'end 2']);
     await append('peer', [10], []);
+    expect(await take(5)).toEqual(['2-3: ', 'end 3']); // not yet frequent
+    for (let i = 0; i < 20; i++) await append('peer', [10], []);
     expect(await take(progressMs - 1)).toEqual([]);
-    expect(await take(1)).toEqual(['2-3: ', 'end 3']);
+    expect(await take(1)).toEqual(['3-23: ', 'end 23']);
+    await append('peer', [MiB], []);
+    expect(await take()).toEqual([]);
     await append('peer', [10, 10], [1]);
-    expect(await take(5)).toEqual(['3-5: 4', 'end 5']);
+    expect(await take(5)).toEqual(['23-26: 25', 'end 26']);
   });
 
   it('stops batching when the demand rises, or when its own append follows', async () => {

@@ -8,9 +8,10 @@
 //   - The subscriber's own appends are omitted, because their outcomes tell it their offsets. The records before such an
 //     append are sent before its outcome.
 //   - Records wait for a timer only if the demand is `batched` and a page was sent recently. They wait at most BATCH_MS.
-//   - A page without records only reports progress. It waits longer the more subscribers the node has, so that the rate
-//     of such pages does not grow with the cluster.
+//   - Records that the subscriber does not need get no page of their own while they are frequent and the demand is
+//     `batched`. The next page covers them, or a report of the progress after PROGRESS_MS.
 
+import { ArrivalRate } from '@robustmq/stdx/arrival-rate';
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { FeedFilter, PageDemand, ShardId, ShardStorage, StoredRecord } from '@robustmq/storage-adapter';
@@ -22,7 +23,7 @@ import { boundedRead } from './read-size-limits.js';
 /** The interval between pages under a `batched` demand. */
 const BATCH_MS = 5;
 /** The interval between pages without records. It bounds the age of the subscriber's log end. */
-const PROGRESS_MS = { perSubscriber: 3, max: 100 };
+const PROGRESS_MS = { min: 50, perSubscriber: 3, max: 100 };
 /** The delay before a log end is reported that only the subscriber's own appends moved, in case an outcome is lost. */
 const OWN_END_MS = 100;
 /** Maximum encoded size of a page. Beyond it, the overhead of a read is negligible. */
@@ -76,8 +77,12 @@ export class RecordFeed {
   /** The hints from `#next` on, in offset order. */
   #hints: StoredHint[] = [];
   #state: 'idle' | 'scheduled' | 'reading' | 'closed' = 'idle';
-  #batching: Timer | undefined;
-  #sentMs = 0;
+  /** The number of records that `#hints` omit. */
+  #omitted = 0;
+  readonly #hintRate = new ArrivalRate();
+  #areHintsFrequent = false;
+  #batching: { readonly dueMs: number; readonly timer: Timer } | undefined;
+  #sentMs = Number.NEGATIVE_INFINITY;
   #ownEnd: Timer | undefined;
 
   constructor(
@@ -115,18 +120,19 @@ export class RecordFeed {
     if (firstOffset + from < (this.#hints.at(-1)?.to ?? this.#next) || this.#state === 'reading') return;
     const omittedBytes = Math.floor((bytes * (to - from - needed.length)) / (append.to - firstOffset));
     this.#hints.push({ listener, version, from: firstOffset + from, to: firstOffset + to, needed, omittedBytes });
+    this.#omitted += to - from - needed.length;
+    this.#areHintsFrequent = this.#hintRate.record(this.#deps.clock.now(), PROGRESS_MS.min / 2) === 'frequent';
     this.onEnd(firstOffset + to);
   }
 
   close(): void {
     this.#state = 'closed';
-    this.#batching?.cancel();
+    this.#batching?.timer.cancel();
     this.#ownEnd?.cancel();
   }
 
   #schedule(): void {
     if (this.#state !== 'idle' || this.#next >= this.#end) return;
-    if (this.#batching !== undefined && this.#own.length === 0) return;
     this.#state = 'scheduled';
     // The deferral lets onOwnAppend() follow onEnd(). A read from the tail cache completes before the write.
     this.#deps.clock.setImmediate(() => this.#advance());
@@ -136,10 +142,18 @@ export class RecordFeed {
   #advance(): void {
     if (this.#state === 'closed') return;
     const { clock, output } = this.#deps;
+    const dueMs = this.#sentMs + this.#intervalMs();
+    if (dueMs > clock.now()) {
+      this.#batchUntil(dueMs);
+      return;
+    }
+    this.#batching?.timer.cancel();
+    this.#batching = undefined;
     const ranges = rangesBetween(this.#own, { from: this.#next, to: this.#end });
     const hints = this.#hints;
     this.#own = [];
     this.#hints = [];
+    this.#omitted = 0;
     this.#next = this.#end;
     if (ranges.length > 0) {
       void this.#send(ranges, hints, this.#end);
@@ -168,22 +182,28 @@ export class RecordFeed {
     if (this.#state !== 'reading') return;
     this.#state = 'idle';
     output.send(pages, end);
-    if (this.#demand === 'batched') {
-      this.#sentMs = clock.now();
-      this.#batch();
-    }
+    this.#sentMs = clock.now();
     this.#schedule();
   }
 
-  #batch(): void {
-    const { clock, subscriberCount } = this.#deps;
-    this.#batching ??= clock.setTimer(BATCH_MS, () => {
-      this.#batching = undefined;
-      const dueMs = this.#sentMs + Math.min(subscriberCount() * PROGRESS_MS.perSubscriber, PROGRESS_MS.max);
-      const hasRecords = omittedCount(this.#hints) < this.#end - this.#next;
-      if (hasRecords || clock.now() + BATCH_MS > dueMs) this.#schedule();
-      else this.#batch();
+  /** Returns how long after the previous page the next one is due. */
+  #intervalMs(): number {
+    if (this.#demand === 'immediate' || this.#own.length > 0) return 0;
+    if (this.#omitted < this.#end - this.#next || !this.#areHintsFrequent) return BATCH_MS;
+    const { min, perSubscriber, max } = PROGRESS_MS;
+    return Math.min(Math.max(min, this.#deps.subscriberCount() * perSubscriber), max);
+  }
+
+  #batchUntil(dueMs: number): void {
+    const { clock } = this.#deps;
+    this.#state = 'idle';
+    if (this.#batching?.dueMs === dueMs) return;
+    this.#batching?.timer.cancel();
+    const timer = clock.setTimer(Math.ceil(dueMs - clock.now()), () => {
+      this.#sentMs = Number.NEGATIVE_INFINITY; // due, even if the timer is a little early
+      this.#schedule();
     });
+    this.#batching = { dueMs, timer };
   }
 
   /** Returns as much of the range as fits, or undefined if its first record is too large. */
@@ -195,7 +215,9 @@ export class RecordFeed {
     const filter = oldestOf(hints);
     const omittedBytes = filter && hints.reduce((sum, hint) => sum + hint.omittedBytes, 0);
     if (omittedCount(hints) === to - from) return { page: NO_RECORDS, from, next: to, filter, omittedBytes };
-    const options = boundedRead({ from, maxRecords: to - from, maxBytes });
+    // The omitted records of a whole progress interval may not fit into one read.
+    const start = hints.reduce((next, hint) => (hint.from === next && hint.needed.length === 0 ? hint.to : next), from);
+    const options = boundedRead({ from: start, maxRecords: to - start, maxBytes });
     const { records: all, next } = await this.#deps.storage.read(this.#shard, options);
     const records = filter ? neededOf(all, hints) : all;
     if (recordBytes(records) <= maxBytes) return { page: encodePage(records), from, next, filter, omittedBytes };

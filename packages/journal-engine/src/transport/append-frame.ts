@@ -6,9 +6,11 @@
 //     8  u64  ordinal: counts the appends of the stream from 1
 //    16  u16  size of the shard name, then the name
 //        u16  size of the producer id, 0 for no producer; otherwise the id, u32 epoch, u64 sequence (producer-codec.ts)
-//        u32  record count; its highest bit is set if u64 ifEnd follows, and the next bit if feed hints follow
+//        u32  record count; its three highest bits tell whether ifEnd, feed hints and a delay are present
+//        u64  ifEnd
 //        u32  number of feed hints, each: u64 listener, u64 version, u32 first record, u32 record count,
 //             u32 number of needed records, and a u32 index for each, counted from the first record
+//        u8   delay: the milliseconds for which the append may wait for others
 //        the records, encoded as in a batch
 //
 //   response: a sequence of outcomes, each
@@ -38,6 +40,7 @@ const NO_PRODUCER_BYTES = 2;
 /** Flags in the record count field. Real counts are far smaller. */
 const HAS_IF_END = 0x8000_0000;
 const HAS_HINTS = 0x4000_0000;
+const HAS_DELAY = 0x2000_0000;
 
 /** A feed hint for the records from `from` to `to`, exclusive. Its indexes count from `from`. */
 export interface RangeHint extends FeedHint {
@@ -50,6 +53,7 @@ export interface FramedAppend {
   readonly producer: Producer | undefined;
   readonly ifEnd?: number | undefined;
   readonly hints?: readonly RangeHint[] | undefined;
+  readonly delayMs?: number;
   /** The caller's appends that are sent as one. */
   readonly appends: readonly { readonly records: readonly AppendRecord[] }[];
   readonly recordCount: number;
@@ -63,6 +67,7 @@ export interface ReceivedAppend {
   readonly producer: Producer | undefined;
   readonly ifEnd: number | undefined;
   readonly hints: readonly RangeHint[] | undefined;
+  readonly delayMs: number;
   readonly records: readonly AppendRecord[];
   /** The encoded size of the append. */
   readonly bytes: number;
@@ -76,10 +81,18 @@ export type Outcome =
 export const hintBytes = (needed: readonly number[]): number => 28 + 4 * needed.length;
 
 /** Returns the encoded size of an append. */
-export function framedBytes({ shard, producer, ifEnd, hints, recordBytes }: Omit<FramedAppend, 'appends'>): number {
+export function framedBytes({
+  shard,
+  producer,
+  ifEnd,
+  hints,
+  delayMs,
+  recordBytes,
+}: Omit<FramedAppend, 'appends'>): number {
   const named = producer ? producerBytes(producer) : NO_PRODUCER_BYTES;
   const hinted = hints?.reduce((sum, { needed }) => sum + hintBytes(needed), 4) ?? 0;
-  return FIXED_BYTES + 2 + Buffer.byteLength(shard) + named + 4 + (ifEnd === undefined ? 0 : 8) + hinted + recordBytes;
+  const optional = (ifEnd === undefined ? 0 : 8) + hinted + (delayMs ? 1 : 0);
+  return FIXED_BYTES + 2 + Buffer.byteLength(shard) + named + 4 + optional + recordBytes;
 }
 
 /** Writes one append, which takes framedBytes() bytes. Returns the end position. */
@@ -89,14 +102,16 @@ export function writeAppend(into: Buffer, append: FramedAppend, target: { ordina
   writeU64(into, target.ordinal, start + 8);
   let at = writeName(into, append.shard, start + FIXED_BYTES);
   at = append.producer ? encodeProducer(into, append.producer, at) : into.writeUInt16BE(0, at);
-  const { recordCount, ifEnd, hints } = append;
-  assert(recordCount < HAS_HINTS, 'the record count leaves the flag bits free');
-  at = into.writeUInt32BE((ifEnd === undefined ? 0 : HAS_IF_END) + (hints ? HAS_HINTS : 0) + recordCount, at);
+  const { recordCount, ifEnd, hints, delayMs } = append;
+  assert(recordCount < HAS_DELAY, 'the record count leaves the flag bits free');
+  const flags = (ifEnd === undefined ? 0 : HAS_IF_END) + (hints ? HAS_HINTS : 0) + (delayMs ? HAS_DELAY : 0);
+  at = into.writeUInt32BE(flags + recordCount, at);
   if (ifEnd !== undefined) {
     writeU64(into, ifEnd, at);
     at += 8;
   }
   if (hints) at = writeHints(into, hints, at);
+  if (delayMs) at = into.writeUInt8(delayMs, at);
   let delta = 0;
   for (const { records } of append.appends) {
     at = encodeRecords(into, records, { at, delta });
@@ -166,8 +181,9 @@ function readAppend(frame: Buffer, start: number, end: number): ReceivedAppend {
       : fromEncodedProducer({ id: reader.raw(idBytes).toString(), epoch: reader.u32(), sequence: reader.u64() });
   const counted = reader.u32();
   const ifEnd = counted >= HAS_IF_END ? reader.u64() : undefined;
-  const count = counted % HAS_HINTS;
+  const count = counted % HAS_DELAY;
   const hints = counted & HAS_HINTS ? readHints(reader, count) : undefined;
+  const delayMs = counted & HAS_DELAY ? reader.u8() : 0;
   const found = new RecordReader(frame, start + reader.position, end);
   const records: AppendRecord[] = [];
   for (let i = 0; i < count; i++) {
@@ -175,7 +191,7 @@ function readAppend(frame: Buffer, start: number, end: number): ReceivedAppend {
     records.push(key === undefined ? { tags, payload } : { key, tags, payload });
   }
   if (!found.done) throw new RangeError('an append is longer than its records');
-  return { ordinal, shard, producer, ifEnd, hints, records, bytes: end - start };
+  return { ordinal, shard, producer, ifEnd, hints, delayMs, records, bytes: end - start };
 }
 
 /** Encodes outcomes into one frame, after `header` reserved bytes. */

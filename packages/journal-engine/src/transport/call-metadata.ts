@@ -15,6 +15,7 @@ const KEYS = {
   writer: 'robustmq-claimed-writer',
   takesIfEnd: 'robustmq-takes-if-end',
   takesFeedHints: 'robustmq-takes-feed-hints',
+  takesDelay: 'robustmq-takes-delay',
 } as const;
 
 export interface CallIdentity {
@@ -82,6 +83,7 @@ export function appendCapabilities(): Metadata {
   const metadata = new Metadata();
   metadata.set(KEYS.takesIfEnd, 'yes');
   metadata.set(KEYS.takesFeedHints, 'yes');
+  metadata.set(KEYS.takesDelay, 'yes');
   return metadata;
 }
 
@@ -91,6 +93,10 @@ export function takesIfEnd(capabilities: Metadata): boolean {
 
 export function takesFeedHints(capabilities: Metadata): boolean {
   return capabilities.get(KEYS.takesFeedHints).length > 0;
+}
+
+export function takesDelay(capabilities: Metadata): boolean {
+  return capabilities.get(KEYS.takesDelay).length > 0;
 }
 
 /** Returns the reason to reject a call, if any. The server has already checked the cluster secret. */

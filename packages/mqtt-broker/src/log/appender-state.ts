@@ -18,6 +18,8 @@ export interface Batch<P> {
   /** Publications to release after publication i, keyed by i. A map, because there are few. */
   readonly orderedAfter: Map<number, OrderedAfter<P>[]>;
   bytes: number;
+  /** How long storage may hold the batch: the shortest delay of its records. */
+  delayMs: number;
   /** Set for an idempotent single-record batch (enqueueOnce). */
   readonly producer: Producer | undefined;
   outcome: BatchOutcome;

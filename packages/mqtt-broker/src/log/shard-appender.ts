@@ -20,6 +20,7 @@
 //     reported. Otherwise the publisher's retry could change their order. Storage enforces this rule for batches that
 //     were already sent, and this class enforces it for the rest.
 
+import { ArrivalRate } from '@robustmq/stdx/arrival-rate';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -132,6 +133,8 @@ export class ShardAppender<P> {
   #dirty: AppenderShard<P>[] = [];
   /** When the dirty shards are submitted. */
   #submission: 'immediate' | Timer | undefined;
+  /** The rate of the records that may wait. */
+  readonly #delayable = new ArrivalRate();
   readonly #backlogs = new Map<string, Backlog>();
   #onIdle: (() => void)[] = [];
   #searches: 'until-found-out' | 'once' = 'until-found-out';
@@ -189,14 +192,19 @@ export class ShardAppender<P> {
     return accumulating !== undefined || inFlight.length > 0;
   }
 
-  /** The record waits up to `delayMs` for others, or else for the end of the event-loop iteration. */
+  /**
+   * The record waits up to `delayMs` if others are likely to follow, or else for the end of the event-loop iteration.
+   * Storage may hold it as long again, for the records of other brokers.
+   */
   enqueue(shard: number, record: AppendRecord, publication: P, delayMs = 0): void {
     const target = this.#at(shard);
     const accumulated = target.accumulating?.bytes ?? 0;
     // Send a large record in its own batch.
     if (accumulated > 0 && accumulated + record.payload.length > BATCH_BYTES_MAX) this.#submit(target);
     const batch = target.accumulating ?? this.#open(target);
-    this.#submitWithin(delayMs);
+    batch.delayMs = batch.records.length === 0 ? delayMs : Math.min(batch.delayMs, delayMs);
+    const waits = delayMs > 0 && this.#delayable.record(this.#clock.now(), delayMs) === 'frequent';
+    this.#submitWithin(waits ? delayMs : 0);
     assert(batch.producer === undefined, 'an idempotent record must be alone in its batch');
     batch.records.push(record);
     batch.publications.push(publication);
@@ -220,6 +228,14 @@ export class ShardAppender<P> {
     batch.bytes = record.payload.length;
     target.backlog.add(record.payload.length);
     this.#submit(target);
+  }
+
+  /** Lets the current batch wait only for the end of the event-loop iteration. */
+  cancelDelay(shard: number): void {
+    const { accumulating } = this.#at(shard);
+    if (accumulating === undefined) return;
+    accumulating.delayMs = 0;
+    this.#submitWithin(0);
   }
 
   /** Sends the current batch to storage now, instead of at the end of the event-loop iteration. */
@@ -272,6 +288,7 @@ export class ShardAppender<P> {
       publications: [],
       orderedAfter: new Map(),
       bytes: 0,
+      delayMs: 0,
       producer,
       outcome: { kind: 'under-way' },
     };
@@ -331,11 +348,11 @@ export class ShardAppender<P> {
   }
 
   #send(target: AppenderShard<P>, batch: Batch<P>): void {
-    const { producer } = batch;
+    const { producer, delayMs } = batch;
     batch.sentMs = this.#clock.now();
     const options =
       producer === undefined
-        ? { priority: this.#priority, feedHints: this.#handler.feedHintsOf?.(batch.publications) }
+        ? { priority: this.#priority, feedHints: this.#handler.feedHintsOf?.(batch.publications), delayMs }
         : { producer };
     this.#storage.append(target.id, batch.records, options).then(
       (result) => {

@@ -55,7 +55,7 @@ import type { LinkToClient } from '../session/session.js';
 import type { SessionMatch } from '../session/subscription-index-types.js';
 import { AckLatency } from './ack-latency.js';
 import { AppendGate } from './append-gate.js';
-import { CommitDelay } from './commit-delay.js';
+import { commitDelayOf } from './commit-delay.js';
 import { describeReceivers, reportReceivers } from './dispatch-dry-run.js';
 import type { Audience, Dispatcher } from './dispatcher.js';
 import { feedHintsFor } from './feed-hints.js';
@@ -112,7 +112,6 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   readonly gate = new AppendGate();
   readonly #deps: PublishPathDeps;
   readonly #undispatched = new UndispatchedMessages();
-  readonly #commitDelay: CommitDelay;
   readonly #follower: OrderedLogDispatcher;
   /** Failed appends, counted by error code. */
   readonly #failures: RateLimitedEventLog<string>;
@@ -137,7 +136,6 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
 
   constructor(deps: PublishPathDeps) {
     this.#deps = deps;
-    this.#commitDelay = new CommitDelay(deps.commitDelayMs);
     this.acks = new AckLatency(deps.clock);
     this.settlement = new PublishAckTracker(this.#once, this.acks);
     const { clock, logger, storage, shards, newBacklog, reader, dispatched } = deps;
@@ -440,7 +438,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   #store(publication: PendingPublish, shard: number, producer: Producer | undefined): void {
-    const { message, session, packetId, acks } = publication;
+    const { message, session, packetId } = publication;
     if (!message.retain) message.stamp(this.#deps.clock.wallTime()); // already stamped if retained
     this.settlement.begin(publication);
     // Only a publisher with a persistent session resends the same packet id after a restart.
@@ -449,8 +447,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const payload = encodeStoredMessage(message, origin);
     message.ownFrom(payload);
     this.#undispatched.add(message);
-    const delayMs = acks === undefined ? 0 : this.#commitDelay.next(acks, message.publishedAtMs);
-    if (producer === undefined) this.log.enqueue(shard, { payload }, publication, delayMs);
+    if (producer === undefined) this.log.enqueue(shard, { payload }, publication, this.#delayOf(publication));
     else this.log.enqueueOnce(producer.shard ?? shard, { payload }, { publication, producer });
   }
 
@@ -459,6 +456,11 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     this.settlement.begin(publication);
     this.#undispatched.add(publication.message);
     this.log.enqueueAfterPending(shard, publication, publication.message.heldBytes);
+    if (publication.packetId !== 0 && this.#delayOf(publication) === 0) this.log.cancelDelay(shard);
+  }
+
+  #delayOf({ acks, message }: PendingPublish): number {
+    return acks === undefined ? 0 : commitDelayOf(acks, message.publishedAtMs, this.#deps.commitDelayMs);
   }
 
   feedHintsOf(publications: readonly PendingPublish[]): FeedHint[] | undefined {

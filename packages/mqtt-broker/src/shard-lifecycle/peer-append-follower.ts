@@ -30,21 +30,24 @@ export class PeerAppendFollower {
   follow(shard: number, id: ShardId): void {
     const { storage, clock, publishPath, dispatched } = this.#deps;
     let state: 'quiet' | 'looking' = 'quiet';
-    const look = () => {
+    const look = (lookAgain: () => void) => {
       state = 'quiet';
       const grownTo = dispatched.knownEndOf(shard);
       if (this.#isClosed || grownTo <= dispatched.endOf(shard)) return;
       if (!publishPath.log.isBusy(shard)) publishPath.onGrown(shard, grownTo);
       else {
         state = 'looking';
-        clock.setTimer(RECHECK_MS, look);
+        lookAgain();
       }
     };
+    const lookLater = (): void => void clock.setTimer(RECHECK_MS, () => look(lookLater));
+    // The end of an own append is reported just before its result, and a timer for each would wake the process.
+    const lookSoon = (): void => clock.setImmediate(() => look(lookLater));
     this.#stops.push(
       storage.watch(id, {
         onEnd: (end) => {
           dispatched.recordEnd({ shard, offset: end });
-          if (state === 'quiet') look();
+          if (state === 'quiet') look(lookSoon);
         },
         onPage: (page) => publishPath.pages.onPage(shard, page),
         demand: () => publishPath.pages.demandOf(shard),

@@ -77,6 +77,11 @@ export interface AppendOptions<Position extends number = Offset> {
   readonly priority?: 'reclaim' | undefined;
   /** The records that listeners of watch() need. Default: each listener needs all. */
   readonly feedHints?: readonly FeedHint[] | undefined;
+  /**
+   * How long the append may wait to share a sync with the appends of other clients, from 0 to 100 milliseconds. Only a
+   * journal node waits, and only while such appends are frequent. Default: 0.
+   */
+  readonly delayMs?: number | undefined;
 }
 
 export interface AppendResult {
@@ -137,7 +142,7 @@ const GROUPS_READ_TOGETHER = 256;
 const OPTIONS = {
   'createShard()': ['cleanup', 'durability', ...SHARD_LIMIT_FIELDS],
   'deleteShard()': ['keepOffsets'],
-  'append()': ['producer', 'ifEnd', 'priority', 'feedHints'],
+  'append()': ['producer', 'ifEnd', 'priority', 'feedHints', 'delayMs'],
   'read()': ['from', 'maxRecords', 'maxBytes'],
   'readByTag()': ['tag', 'from', 'maxRecords', 'maxBytes'],
   'watch()': ['signal'],
@@ -291,12 +296,13 @@ export abstract class ShardStorage implements AsyncDisposable {
   }
 
   #parseAppendOptions(options: AppendOptions<number>, records: number): AppendOptions {
-    const { producer, ifEnd, priority, feedHints } = check.object('options', options);
+    const { producer, ifEnd, priority, feedHints, delayMs } = check.object('options', options);
     this.#checkOptions('append()', options);
     const parsed: { -readonly [Name in keyof AppendOptions]: AppendOptions[Name] } = {};
     if (producer !== undefined) parsed.producer = parseProducer(producer, records);
     if (priority !== undefined) parsed.priority = check.oneOf('priority', priority, ['reclaim'] as const);
     if (feedHints !== undefined) parsed.feedHints = parseFeedHints(feedHints, records);
+    if (delayMs !== undefined) parsed.delayMs = check.integer('delayMs', delayMs, { high: 100 });
     if (ifEnd === undefined) return parsed;
     parsed.ifEnd = parseOffsetArgument('ifEnd', ifEnd);
     const { manyWriters, conditionalAppend } = this.capabilities;
