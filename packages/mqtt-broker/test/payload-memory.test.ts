@@ -3,6 +3,7 @@
 
 import { describe, expect, it, jest } from '@jest/globals';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
+import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import { encodePublish } from '../src/client/index.js';
 import { PacketType } from '../src/protocol/packets.js';
 import { TestBroker, type TestBrokerOptions, type TestClient } from '../src/testing/index.js';
@@ -100,6 +101,25 @@ describe('Uploads', () => {
     upload(first, series.subarray(MiB, 4 * MiB));
     await broker.idle();
     expect(countOf(second, 'puback')).toBe(1);
+  });
+
+  it('leave no memory reserved when their clients vanish while sending, waiting, or being stored', async () => {
+    const gauges = new Map<string, () => unknown>();
+    const metrics: MetricsRegistry = { ...nullMetrics, gauge: ({ name }, read) => void gauges.set(name, read) };
+    const nothing = { labels: { place: 'packets' }, value: 0 };
+    await using broker = await start({ metrics });
+    await slowDevices(broker, 1, { ...PERSISTENT, clientId: 'archive' });
+    const cameras = await connectMany(broker, 24);
+    const release = broker.holdAppends();
+    const packet = packetOf('all', PICTURE);
+    for (const [i, camera] of cameras.entries()) upload(camera, packet.subarray(0, [3, 100 * KiB, MiB][i % 3]));
+    await broker.idle();
+    expect(broker.broker.limits.countOf('node_packets')).toBeGreaterThan(0);
+    expect(gauges.get('mqtt_waiting_bytes')?.()).not.toContainEqual(nothing);
+    for (const camera of cameras) camera.link.cut();
+    release();
+    await broker.idle();
+    expect(gauges.get('mqtt_waiting_bytes')?.()).toContainEqual(nothing);
   });
 
   it('of up to 1 MiB are not subject to a limit that is set for larger ones', async () => {
@@ -201,6 +221,18 @@ describe('An image for each device', () => {
     await broker.advance('60s');
     expect(countOf(backend, 'puback')).toBe(5); // the fifth exceeds three quarters of 16 MiB
     await expectImages(broker, devices);
+  });
+
+  it('does not wait for a clean session that has stopped acknowledging', async () => {
+    await using broker = await start();
+    const stuck = await broker.connect({ properties: { receiveMaximum: 1 } });
+    await stuck.subscribe('0', { qos: 1 });
+    await broker.broker.publish({ topicName: '0', payload: 'fills the window', qos: 1 });
+    const devices = await slowDevices(broker, 2, PERSISTENT);
+    await broker.broker.publish({ topicName: '0', payload: Buffer.alloc(6 * MiB), qos: 1 });
+    await broker.broker.publish({ topicName: '1', payload: IMAGE, qos: 1 });
+    devices[0]?.link.thaw();
+    await expectImages(broker, devices.slice(1));
   });
 
   it('ends a stalled download when another one waits, but not a slow one', async () => {

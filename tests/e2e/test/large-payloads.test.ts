@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
 import type { MqttClient } from 'mqtt';
+import { until } from '../../../packages/storage-adapter/test/servers.js';
 import { cleanUp, cleanups, connect } from '../src/clients.js';
 import { freePort, ServerProcess } from '../src/server-process.js';
 
@@ -69,9 +70,10 @@ it.each([
     const uploads = devices.map((device) => device.publishAsync('pictures', PICTURE, { qos: 1 }));
     await Promise.all([...uploads, receive(backend, PICTURE, DEVICES)]);
 
-    const metrics = await (await fetch(`http://${http}/metrics`)).text();
-    expect(Number(/^memory_resident_bytes\S* (.+)$/m.exec(metrics)?.[1])).toBeLessThan(LIMIT_MIB * MIB);
-    expect(metrics).toMatch(/^mqtt_waiting_bytes\S*"packets"\S* 0$/m);
+    const metrics = async () => (await fetch(`http://${http}/metrics`)).text();
+    expect(Number(/^memory_resident_bytes\S* (.+)$/m.exec(await metrics())?.[1])).toBeLessThan(LIMIT_MIB * MIB);
+    // The last PUBACK may be incomplete, because MQTT.js sends it in several WebSocket messages.
+    await until(async () => (await metrics()).match(/^mqtt_waiting_bytes\S* 0$/gm)?.length === 3);
   },
   180_000,
 );

@@ -4,6 +4,7 @@
 //   - A stored payload can be read again, so its download starts only with a reservation. Its publisher is never paused.
 //   - A volatile payload exists only in memory. Near the limit, the next upload of its publisher waits for as long as
 //     some download makes progress. At the limit, new volatile payloads are dropped.
+//   - Only sockets keep a reservation. A queue may never move, so a payload that only queues hold counts as volatile.
 //   - A download is ended only if it has stalled, and others need its memory.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -41,9 +42,11 @@ interface Download {
   payload: Buffer | undefined;
 }
 
+export type PayloadHolder = 'socket' | 'queue';
+
 interface HeldPayload {
   readonly bytes: number;
-  holders: number;
+  readonly holders: Record<PayloadHolder, number>;
   lastSlice?: Buffer;
 }
 
@@ -105,9 +108,10 @@ export class DownloadBudget {
     return false;
   }
 
-  hold({ buffer, length }: Buffer): void {
-    const held = this.#held.get(buffer) ?? { bytes: length, holders: 0 };
-    if (held.holders++ > 0) return;
+  hold({ buffer, length }: Buffer, holder: PayloadHolder): void {
+    const held = this.#held.get(buffer) ?? { bytes: length, holders: { socket: 0, queue: 0 } };
+    held.holders[holder]++;
+    if (this.#held.has(buffer)) return;
     this.#held.set(buffer, held);
     this.bytes += length;
     if (!this.#stored.has(buffer)) this.#countVolatile(this.#capped(length));
@@ -123,15 +127,17 @@ export class DownloadBudget {
   }
 
   /** Returns the bytes that have become free. */
-  release({ buffer }: Buffer): number {
+  release({ buffer }: Buffer, holder: PayloadHolder): number {
     const held = this.#held.get(buffer);
     assert(held !== undefined, 'a released payload must have a holder');
-    if (--held.holders > 0) return 0;
+    held.holders[holder]--;
+    if (held.holders.socket > 0) return 0;
+    const download = this.#stored.get(buffer);
+    if (download !== undefined) this.#end(download);
+    if (held.holders.queue > 0) return 0;
     this.#held.delete(buffer);
     this.bytes -= held.bytes;
-    const download = this.#stored.get(buffer);
-    if (download === undefined) this.#countVolatile(-this.#capped(held.bytes));
-    else this.#end(download);
+    this.#countVolatile(-this.#capped(held.bytes));
     if (!this.isCrowded) this.#publishers?.releaseAll();
     return held.bytes;
   }
@@ -202,14 +208,18 @@ export class DownloadBudget {
     this.#stored.set(buffer, download);
     this.#countVolatile(-this.#capped(this.#held.get(buffer)?.bytes ?? 0));
     this.#clock.setImmediate(() => {
-      if (!this.#held.has(buffer)) this.#end(download); // a hook may have withheld it
+      if (!this.#held.get(buffer)?.holders.socket) this.#end(download); // a hook may have withheld it
     });
   }
 
   #end(download: Download): void {
     if (this.#downloads.get(download.key) !== download) return;
     this.#downloads.delete(download.key);
-    if (download.payload !== undefined) this.#stored.delete(download.payload.buffer);
+    if (download.payload !== undefined) {
+      const { buffer } = download.payload;
+      this.#stored.delete(buffer);
+      this.#countVolatile(this.#capped(this.#held.get(buffer)?.bytes ?? 0));
+    }
     this.#reservations.release(download);
   }
 

@@ -19,7 +19,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { SMALL_BYTES_MAX } from '../protocol/frame-reader.js';
 import { isTight, tightCopy } from '../protocol/publish-frame.js';
 import { REUSED_BYTES_MAX } from '../transport/transport.js';
-import { DownloadBudget } from './download-budget.js';
+import { DownloadBudget, type PayloadHolder } from './download-budget.js';
 
 export const BLOCK_BYTES = 8192;
 assert(BLOCK_BYTES <= REUSED_BYTES_MAX, 'a block must be small enough for the transport to copy');
@@ -172,13 +172,13 @@ export class OutboundMemoryPool {
   }
 
   /** Like hold(), for a part of a single packet. A large one counts as a download. */
-  holdPayload(payload: Buffer): void {
-    if (payload.length > SMALL_BYTES_MAX) this.downloads.hold(payload);
+  holdPayload(payload: Buffer, holder: PayloadHolder = 'socket'): void {
+    if (payload.length > SMALL_BYTES_MAX) this.downloads.hold(payload, holder);
     else this.hold(payload);
   }
 
-  releasePayload(payload: Buffer): void {
-    if (payload.length > SMALL_BYTES_MAX) this.#onReleased(this.downloads.release(payload));
+  releasePayload(payload: Buffer, holder: PayloadHolder = 'socket'): void {
+    if (payload.length > SMALL_BYTES_MAX) this.#onReleased(this.downloads.release(payload, holder));
     else this.release(payload);
   }
 

@@ -92,8 +92,8 @@ export class QueueMemoryBudget {
     this.#sockets.queuedBytes += sign * bytes;
     if (payload !== undefined && payload.length > SMALL_BYTES_MAX) {
       this.#sockets.queuedBytes -= sign * payload.length; // it counts as a download
-      if (sign === 1) this.#sockets.holdPayload(payload);
-      else this.#sockets.releasePayload(payload);
+      if (sign === 1) this.#sockets.holdPayload(payload, 'queue');
+      else this.#sockets.releasePayload(payload, 'queue');
     }
     const change = this.#sockets.usedBytes - this.#backlog.bytes;
     if (change > 0) this.#backlog.add(change, 0);

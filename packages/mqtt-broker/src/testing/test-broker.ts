@@ -35,6 +35,8 @@ export interface TestBrokerOptions extends BrokerOptions {
   readonly logger?: LoggerOption;
   /** @internal Default: 4 GiB, so that a test does not depend on its machine. */
   readonly memoryLimitBytes?: number;
+  /** @internal */
+  readonly metrics?: StartBrokerDeps['metrics'];
 }
 
 /** The options, including the metadata store that survives kill(). */
@@ -226,6 +228,7 @@ async function open(
       meta,
       clock,
       memoryLimitBytes: options.memoryLimitBytes ?? 4 * GiB,
+      ...(options.metrics && { metrics: options.metrics }),
       newClientId: () => `assigned-${++assigned}`,
       ...(hooks === undefined ? {} : { hooks }),
       logger: toLogger(logger),
