@@ -2,6 +2,7 @@
 // for each entry point and one table row for each member. The usual Markdown theme needs five times as many lines.
 import { posix } from 'node:path';
 import { Application, makeRecursiveVisitor, ReflectionKind, UnknownType } from 'typedoc';
+import { commonFirst, isCommon } from './common-first.mjs';
 import { exportsOf } from './entry-points.mjs';
 
 const OPTIONS = {
@@ -84,10 +85,22 @@ function renderPage({ name: page, items }, homes) {
     const file = parent.name === page ? '' : posix.relative(posix.dirname(page), `${parent.name}.md`);
     return `[${text}](${file}#${name.toLowerCase()})`;
   };
+  const groups = [
+    [
+      'Start with',
+      commonFirst(
+        page,
+        items.filter((item) => isCommon(page, item)),
+      ),
+    ],
+    ...GROUPS.map(([title, kind]) => [
+      title,
+      items.filter((item) => !isCommon(page, item) && targetOf(item).kindOf(kind)),
+    ]),
+  ];
   const index = [];
   const sections = [];
-  for (const [title, kind] of GROUPS) {
-    const group = items.filter((item) => targetOf(item).kindOf(kind));
+  for (const [title, group] of groups) {
     if (group.length > 0)
       index.push(`**${title}:** ${group.map((item) => link(homes.get(targetOf(item)), item.name)).join(', ')}`);
     for (const item of group.filter((one) => homes.get(targetOf(one)) === one)) {
@@ -126,7 +139,7 @@ function describe(item, name) {
   return [
     textOf(item),
     bases && `Extends ${code(bases.join(', '))}.`,
-    table([...calls, ...membersOf(item).flatMap((member) => rowsOf(member))]),
+    table([...calls, ...commonFirst(name, membersOf(item)).flatMap((member) => rowsOf(member))]),
   ];
 }
 
