@@ -1,4 +1,4 @@
-// Tests calls to a journal node whose connection is busy with large records.
+// Tests calls to a journal node that is busy with a large record, or cut off meanwhile.
 
 import { once } from 'node:events';
 import { createServer, type ServerHttp2Stream } from 'node:http2';
@@ -8,60 +8,77 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { NodeConnection } from '../src/client/node-connection.js';
 import { resolveRemoteStorageOptions } from '../src/client/remote-options.js';
+import { ReadResponse, ReadSlicedResponse } from '../src/gen/robustmq/journal/v1/journal.js';
 
 const TIMEOUT_MS = 5000;
 const READ = { shard: 's', from: 0, maxRecords: 1, maxBytes: 1 };
-const EMPTY_MESSAGE = Buffer.alloc(5);
+const NEEDS_SLICES = ReadResponse.encode({ page: Buffer.alloc(0), next: 0, end: 0, needsSlices: true }).finish();
 
 let close = (): void => {};
 afterEach(() => close());
 
-function finish(stream: ServerHttp2Stream): void {
-  stream.once('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' })).end(EMPTY_MESSAGE);
+const framed = (message: Uint8Array) => Buffer.of(0, 0, 0, 0, message.length, ...message);
+
+function finish(stream: ServerHttp2Stream, message: Uint8Array = Buffer.alloc(0)): void {
+  stream.once('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' })).end(framed(message));
 }
 
-/** Starts a read, and returns when the client has the headers of its response. */
+/** Starts a read, and announces a response of 16 bytes. */
 async function startRead() {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const clock = new ManualClock();
   const node = { node: 1, address: `127.0.0.1:${(server.address() as AddressInfo).port}` };
   const connection = new NodeConnection(node, resolveRemoteStorageOptions({}), { clock, prng: createPrng('busy') });
-  close = () => {
-    connection.close();
-    server.close();
-  };
   const accept = async (): Promise<ServerHttp2Stream> => {
     const stream: ServerHttp2Stream = (await once(server, 'stream'))[0];
     stream.resume().respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });
     return stream;
   };
-  const page = connection.call('read', READ, TIMEOUT_MS);
+  const page = connection.read(READ, TIMEOUT_MS);
+  finish(await accept(), NEEDS_SLICES);
   const stream = await accept();
-  await Promise.all([connection.call('describe', {}, TIMEOUT_MS), accept().then(finish)]);
-  return { clock, connection, accept, page, stream };
+  close = () => {
+    stream.destroy();
+    connection.close();
+    server.close();
+  };
+  /** Returns when the client has the slice. */
+  const send = async (frame: Buffer) => {
+    await new Promise((resolve) => stream.write(framed(ReadSlicedResponse.encode({ frame }).finish()), resolve));
+    await Promise.all([connection.call('describe', {}, TIMEOUT_MS), accept().then(finish)]);
+  };
+  await send(Buffer.of(0, 0, 0, 16));
+  return { clock, connection, accept, page, stream, send };
 }
 
-it('a page that has begun to arrive may outlast the timeout', async () => {
-  const { clock, page, stream } = await startRead();
-  clock.advance(2 * TIMEOUT_MS);
-  finish(stream);
+it('a page whose slices keep arriving may outlast the timeout', async () => {
+  const { clock, page, send } = await startRead();
+  for (let i = 0; i < 4; i++) {
+    clock.advance(TIMEOUT_MS - 1);
+    await send(Buffer.alloc(4));
+  }
   await expect(page).resolves.toMatchObject({ next: 0 });
   expect(clock.pendingTimers).toBe(0);
 });
 
-it('a page that never ends times out', async () => {
-  const { clock, page } = await startRead();
-  clock.advance(60_000);
+it('a partition in the middle of a page fails the read and the probe within their usual timeouts', async () => {
+  const { clock, connection, accept, page, send } = await startRead();
+  await send(Buffer.alloc(8));
+  const probe = connection.probe(2000);
+  await accept();
+  clock.advance(2000);
+  await expect(probe).rejects.toMatchObject({ fate: 'lost' });
+  clock.advance(TIMEOUT_MS - 2000);
   await expect(page).rejects.toMatchObject({ fate: 'lost' });
 });
 
 it('a probe does not share its socket with pages', async () => {
-  const { connection, accept, page, stream } = await startRead();
+  const { connection, accept, page, stream, send } = await startRead();
   const answered = connection.probe(TIMEOUT_MS);
   const probe = await accept();
   const isShared = probe.session === stream.session;
-  for (const each of [probe, stream]) finish(each);
-  await Promise.all([answered, page]);
+  finish(probe);
+  await Promise.all([answered, page, send(Buffer.alloc(16))]);
   expect(isShared).toBe(false);
 });

@@ -5,6 +5,7 @@
 // because probes have no secret, and methods that check the secret themselves. With TLS, a caller without a certificate
 // from the cluster's CA fails the handshake and cannot reach any service, including health.
 
+import type { Http2Server } from 'node:http2';
 import {
   logVerbosity,
   Server,
@@ -171,6 +172,7 @@ class MountableServer implements RpcServer {
         else resolve(port);
       });
     });
+    widenReceiveWindow(this.#server);
     this.#destroySockets = trackAcceptedSockets(bind.host, this.#port);
     this.#log.debug({ address: formatAddress(this.address) }, 'gRPC server is listening');
   }
@@ -204,6 +206,20 @@ class MountableServer implements RpcServer {
         if (error) this.#server.forceShutdown();
         resolve();
       });
+    });
+  }
+}
+
+/** With the default of HTTP/2, every 64 KiB of a message wait for an event-loop iteration of both nodes. */
+const RECEIVE_WINDOW_BYTES = MiB;
+
+/** grpc-js has this option only for clients, and does not expose its HTTP/2 servers. */
+function widenReceiveWindow(server: Server): void {
+  const listeners: Map<Http2Server, unknown> | undefined = Reflect.get(server, 'http2Servers');
+  for (const listener of listeners?.keys() ?? []) {
+    listener.updateSettings({ initialWindowSize: RECEIVE_WINDOW_BYTES });
+    listener.on('session', (session) => {
+      if (!session.destroyed) session.setLocalWindowSize(RECEIVE_WINDOW_BYTES);
     });
   }
 }

@@ -16,10 +16,18 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 import { type Outcome, readOutcomes, writeAppend } from '../transport/append-frame.js';
-import { type CallIdentity, callMetadata, takesDelay, takesFeedHints, takesIfEnd } from '../transport/call-metadata.js';
+import {
+  type CallIdentity,
+  callMetadata,
+  takesDelay,
+  takesFeedHints,
+  takesIfEnd,
+  takesSlices,
+} from '../transport/call-metadata.js';
 import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
 import type { JournalChannel } from '../transport/journal-channel.js';
 import { storageError } from '../transport/rpc-error-mapping.js';
+import { freeFrame, UNSLICED_BYTES_MAX, type WriteMessage, writeSliced } from '../transport/sliced-frames.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/zero-copy-protobuf-codec.js';
 import { ReconnectingStream } from './reconnecting-stream.js';
 import type { ShardAppendBatch } from './shard-append-batch.js';
@@ -70,6 +78,9 @@ export class AppendConnection {
   #supportsIfEnd = false;
   #supportsHints = false;
   #supportsDelay = false;
+  #supportsSlices = false;
+  /** The message whose slices are being written. */
+  #sliced: Buffer | undefined;
   #ordinal = 0;
   #flush: 'idle' | 'scheduled' = 'idle';
   /**
@@ -160,10 +171,12 @@ export class AppendConnection {
     const call = channel.stream(JOURNAL_SERVICE.append, callMetadata(identity, node));
     this.#supportsIfEnd = false;
     this.#supportsHints = false;
+    this.#supportsSlices = false;
     this.#supportsDelay = false;
     call.on('metadata', (abilities) => {
       this.#supportsIfEnd = takesIfEnd(abilities);
       this.#supportsHints = takesFeedHints(abilities);
+      this.#supportsSlices = takesSlices(abilities);
       this.#supportsDelay = takesDelay(abilities);
     });
     return call;
@@ -174,7 +187,7 @@ export class AppendConnection {
    * lingerMs, so that more appends can join it.
    */
   #write(why: 'gathered' | 'lingered'): void {
-    while (this.isUp) {
+    while (this.isUp && this.#sliced === undefined) {
       const [next] = this.#outgoing.values();
       if (!next) return;
       const isFull = this.#inFlightBytes > 0 && this.#inFlightBytes + next.bytes > this.#windowBytes;
@@ -225,8 +238,22 @@ export class AppendConnection {
       this.#inFlight.set(++this.#ordinal, pending);
       this.#inFlightBytes += pending.bytes;
     }
-    if (at > MESSAGE_HEADER_BYTES) this.#call.write(sealMessage(message.subarray(0, at)), () => {});
+    if (at > UNSLICED_BYTES_MAX && this.#supportsSlices) this.#writeSliced(message.subarray(0, at));
+    else if (at > MESSAGE_HEADER_BYTES) this.#call.write(sealMessage(message.subarray(0, at)), () => {});
     for (const refuse of refused) refuse();
+  }
+
+  #writeSliced(message: Buffer): void {
+    this.#sliced = message;
+    const write: WriteMessage = (slice, onWritten) =>
+      this.#call.write(slice, () => {
+        if (this.#call.isUp && this.#sliced === message) onWritten(); // otherwise the stream was lost
+      });
+    writeSliced(write, [message.subarray(MESSAGE_HEADER_BYTES)], () => {
+      freeFrame(message);
+      this.#sliced = undefined;
+      this.#scheduleFlush();
+    });
   }
 
   #oldVersionMessage(): string {
@@ -287,6 +314,7 @@ export class AppendConnection {
     this.#inFlightBytes = 0;
     this.#windowBytes = 0;
     this.#ordinal = 0;
+    this.#sliced = undefined;
     this.#linger?.cancel();
     this.#linger = undefined;
     for (const queue of queues) queue.lost(error);

@@ -5,20 +5,22 @@ import { channelCredentials } from '@robustmq/meta-raft/client';
 import { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
-import { STORAGE_LIMITS, StorageError } from '@robustmq/storage-adapter';
+import { StorageError } from '@robustmq/storage-adapter';
 import { JournalServiceClient } from '../gen/robustmq/journal/v1/journal.js';
-import { timeoutFor } from '../model/size-scaled-timeout.js';
 import { type CallIdentity, callMetadata } from '../transport/call-metadata.js';
 import { CHANNEL_OPTIONS } from '../transport/channel-options.js';
 import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
 import { grpcChannel, type JournalChannel, type LocalJournal } from '../transport/journal-channel.js';
 import { type FailedCall, fromRpcFailure } from '../transport/rpc-error-mapping.js';
+import { UNSLICED_BYTES_MAX } from '../transport/sliced-frames.js';
 import { AppendConnection } from './append-connection.js';
 import type { ResolvedRemoteStorageOptions } from './remote-options.js';
+import { readSliced } from './sliced-read.js';
 import { TailConnection } from './tail-connection.js';
 
 const RECONNECT = { firstMs: 20, longestMs: 250 };
-const PAGE_TRANSFER_MS = Math.ceil(timeoutFor(0, STORAGE_LIMITS.recordBytesMax));
+/** After a large record, this many reads expect another. A wrong guess costs a stream; no guess costs a second disk read. */
+const SLICED_READS = 64;
 
 export interface JournalNode {
   readonly node: number;
@@ -26,7 +28,7 @@ export interface JournalNode {
   readonly address: string;
 }
 
-type Methods = Omit<typeof JOURNAL_SERVICE, 'append' | 'tail'>;
+type Methods = Omit<typeof JOURNAL_SERVICE, 'append' | 'tail' | 'readSliced'>;
 
 export type UnaryMethod = keyof Methods;
 export type RequestOf<Method extends UnaryMethod> = Parameters<Methods[Method]['requestSerialize']>[0];
@@ -49,6 +51,7 @@ export class NodeConnection {
   #probeChannel: JournalChannel | undefined;
   readonly #options: ResolvedRemoteStorageOptions & CallIdentity;
   readonly #clock: Clock;
+  #slicedReadsLeft = 0;
 
   constructor(
     { node, address }: JournalNode,
@@ -85,6 +88,23 @@ export class NodeConnection {
     return this.#call(this.#channel, name, request, timeoutMs);
   }
 
+  /** Like call('read'), but a large record arrives in slices. */
+  async read(request: RequestOf<'read'>, timeoutMs: number): Promise<ResponseOf<'read'>> {
+    if (this.#slicedReadsLeft <= 0) {
+      const response = await this.call('read', { ...request, takesSlices: true }, timeoutMs);
+      if (!response.needsSlices) return response;
+    }
+    const call = this.#channel.stream(JOURNAL_SERVICE.readSliced, callMetadata(this.#options, this.node));
+    try {
+      const response = await readSliced(call, { request, timeoutMs, clock: this.#clock, where: this.where });
+      this.#slicedReadsLeft = response.page.length > UNSLICED_BYTES_MAX ? SLICED_READS : this.#slicedReadsLeft - 1;
+      return response;
+    } catch (failed) {
+      this.#slicedReadsLeft = 0; // the node may have been downgraded
+      throw failed;
+    }
+  }
+
   /**
    * Resolves if the node responds, and rejects with a FailedCall otherwise. Probes have their own socket, because they
    * would wait behind large appends and pages, so that a busy node would count as unreachable.
@@ -110,21 +130,10 @@ export class NodeConnection {
         else resolve(response as ResponseOf<Method>); // set unless the call failed
       };
       const call = channel.call(method, request, metadata, answered);
-      const timeOut = (afterMs: number) => {
-        const text = `${this.where} did not respond within ${Math.round(afterMs)} ms`;
+      const timer = this.#clock.setTimer(timeoutMs, () => {
+        const text = `${this.where} did not respond within ${Math.round(timeoutMs)} ms`;
         reject({ error: new StorageError('UNAVAILABLE', text), fate: 'lost' });
         call.cancel();
-      };
-      // A page that has begun to arrive may hold a large record, and a retry would start its transfer again. The keepalive
-      // detects a node that dies meanwhile.
-      let isArriving = false;
-      if (name === 'read')
-        call.once('metadata', () => {
-          isArriving = true;
-        });
-      let timer = this.#clock.setTimer(timeoutMs, () => {
-        if (isArriving) timer = this.#clock.setTimer(PAGE_TRANSFER_MS, () => timeOut(timeoutMs + PAGE_TRANSFER_MS));
-        else timeOut(timeoutMs);
       });
     });
   }

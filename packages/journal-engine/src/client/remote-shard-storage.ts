@@ -386,7 +386,7 @@ export class RemoteShardStorage extends ShardStorage {
 
   protected override async _read(shard: ShardId, { from, maxRecords, maxBytes }: ReadOptions): Promise<ReadResult> {
     const request = { shard, from, ...bounds(maxRecords, maxBytes) };
-    return readResult(await this.#callWriter(shard, 'read', request));
+    return readResult(await this.#withWriter(shard, (writer, timeoutMs) => writer.read(request, timeoutMs)));
   }
 
   protected override async _readByTag(shard: ShardId, query: TagQuery): Promise<ReadResult> {
@@ -497,10 +497,17 @@ export class RemoteShardStorage extends ShardStorage {
     method: Method,
     request: RequestOf<Method>,
   ): Promise<ResponseOf<Method>> {
+    return this.#withWriter(shard, (writer, timeoutMs) => writer.call(method, request, timeoutMs));
+  }
+
+  #withWriter<Response>(
+    shard: ShardId,
+    call: (writer: NodeConnection, timeoutMs: number) => Promise<Response>,
+  ): Promise<Response> {
     return this.#calls.retry(
       () => this.#findWriter(shard),
       (connection, timeoutMs) =>
-        rejectIfMoved(connection.call(method, request, timeoutMs), {
+        rejectIfMoved(call(connection, timeoutMs), {
           clock: this.#clock,
           hasMoved: () => this.#writers.hasMoved(shard, connection.node),
         }),

@@ -13,6 +13,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { parseOffset, parseShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { type Outcome, OutcomeWriter, type ReceivedAppend, readAppends } from '../transport/append-frame.js';
 import { appendCapabilities } from '../transport/call-metadata.js';
+import { FrameAssembler, freeFrame } from '../transport/sliced-frames.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/zero-copy-protobuf-codec.js';
 import type { AppendCombiner } from './append-combiner.js';
 import { closedToUnavailable } from './shutdown-error.js';
@@ -33,6 +34,7 @@ export interface AppendStreamDeps {
 export class AppendStream {
   readonly #call: AppendCall;
   readonly #deps: AppendStreamDeps;
+  readonly #assembler = new FrameAssembler();
   #inFlightBytes = 0;
   #outcomes: OutcomeWriter | undefined;
   #state: 'open' | 'ending' | 'over' = 'open';
@@ -64,18 +66,20 @@ export class AppendStream {
     this.#fail(status.UNAVAILABLE, 'the node is stopping');
   }
 
-  #receive(frame: Buffer): void {
+  #receive(message: Buffer): void {
     try {
+      const frame = this.#assembler.add(message);
+      if (frame === undefined) return;
       for (const append of readAppends(frame)) {
         if (this.#state !== 'open') return;
-        this.#admit(append);
+        this.#admit(append, frame !== message && append.bytes === frame.length ? frame : undefined);
       }
     } catch (error) {
       this.#fail(status.DATA_LOSS, `an append cannot be read: ${errorMessage(error)}`);
     }
   }
 
-  #admit(append: ReceivedAppend): void {
+  #admit(append: ReceivedAppend, assembled: Buffer | undefined): void {
     const { bytes, delayMs } = append;
     const { combiner, windowBytes } = this.#deps;
     // If nothing is in flight, any size is accepted. Otherwise an append larger than the window could never be sent.
@@ -84,10 +88,11 @@ export class AppendStream {
       return;
     }
     this.#inFlightBytes += bytes;
-    combiner.add(delayMs, () => this.#append(append));
+    combiner.add(delayMs, () => this.#append(append, assembled));
   }
 
-  #append(append: ReceivedAppend): void {
+  /** `assembled` is the memory of a sliced append, which nothing else uses. */
+  #append(append: ReceivedAppend, assembled: Buffer | undefined): void {
     if (this.#state === 'over') return; // the client resends it
     const { ordinal, bytes, shard, producer, hints } = append;
     const { storage, onStored } = this.#deps;
@@ -99,6 +104,7 @@ export class AppendStream {
     };
     appendTo(storage, append).then(
       ({ firstOffset, lastOffset }) => {
+        if (assembled) freeFrame(assembled);
         if (producer) onStored({ shard, producer: producer.id, from: firstOffset, to: lastOffset + 1, hints, bytes });
         settled({ kind: 'done', ordinal, firstOffset });
       },

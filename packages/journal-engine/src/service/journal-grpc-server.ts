@@ -7,6 +7,7 @@
 
 import {
   type Metadata,
+  type ServerDuplexStream,
   type ServerUnaryCall,
   type ServiceDefinition,
   type sendUnaryData,
@@ -23,7 +24,13 @@ import {
   type ShardStorage,
   StorageError,
 } from '@robustmq/storage-adapter';
-import type { ClaimWriterRequest, JournalServiceServer, ReclaimRequest } from '../gen/robustmq/journal/v1/journal.js';
+import type {
+  ClaimWriterRequest,
+  JournalServiceServer,
+  ReadRequest,
+  ReadSlicedRequest,
+  ReclaimRequest,
+} from '../gen/robustmq/journal/v1/journal.js';
 import { check } from '../model/errors.js';
 import { checkOptions } from '../model/option-checks.js';
 import { checkCall, claimOf } from '../transport/call-metadata.js';
@@ -31,19 +38,24 @@ import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
 import { inProcessChannel } from '../transport/in-process-channel.js';
 import type { LocalJournal } from '../transport/journal-channel.js';
 import { registerServiceMetrics } from '../transport/metrics.js';
-import { encodePage } from '../transport/read-response-codec.js';
+import { encodePage, slicedResponseParts } from '../transport/read-response-codec.js';
 import { toRpcFailure } from '../transport/rpc-error-mapping.js';
 import { RPC_LIMITS } from '../transport/rpc-limits.js';
 import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
+import { UNSLICED_BYTES_MAX, type WriteMessage, writeSliced } from '../transport/sliced-frames.js';
 import { AppendCombiner } from './append-combiner.js';
 import { type AppendCall, AppendStream } from './append-stream.js';
 import { ReadResponseCache } from './read-response-cache.js';
-import { boundedRead, pageOf } from './read-size-limits.js';
+import { boundedRead, pageOf, withinPage } from './read-size-limits.js';
 import { closedToUnavailable } from './shutdown-error.js';
 import { type StoredAppend, TailStream } from './tail-stream.js';
 
 /** Maximum open streams of each kind. A cluster has tens of nodes with one stream each. */
 const STREAMS_MAX = 1024;
+
+const NEEDS_SLICES = { page: encodePage([]), next: 0, end: 0, needsSlices: true };
+
+type SlicedReadCall = ServerDuplexStream<ReadSlicedRequest, Buffer>;
 
 /** The part of the node's gRPC server that this package uses. The server checks the cluster secret. */
 export interface JournalRpcMount {
@@ -230,9 +242,12 @@ class ServedJournal implements JournalService {
   #readCalls() {
     type Wanted = { shard: string; from: number; maxRecords: number; maxBytes: number };
     return {
-      read: this.#unary(async (wanted: Wanted, storage) =>
-        pageOf(await storage.read(parseShardId(wanted.shard), boundedRead(wanted))),
-      ),
+      read: this.#unary(async (wanted: ReadRequest, storage) => {
+        const result = await storage.read(parseShardId(wanted.shard), boundedRead(wanted));
+        const isLarge = (result.records.at(-1)?.payload.length ?? 0) > UNSLICED_BYTES_MAX;
+        return isLarge && wanted.takesSlices ? NEEDS_SLICES : pageOf(result);
+      }),
+      readSliced: (call) => this.#readSliced(call as unknown as SlicedReadCall), // raw frames
       readByTag: this.#unary(async (wanted: Wanted & { tag: string }, storage) =>
         pageOf(await storage.readByTag(parseShardId(wanted.shard), { ...boundedRead(wanted), tag: wanted.tag })),
       ),
@@ -244,6 +259,22 @@ class ServedJournal implements JournalService {
         offset: await storage.offsetAtTime(parseShardId(shard), timestampMs),
       })),
     } satisfies Partial<JournalServiceServer>;
+  }
+
+  #readSliced(call: SlicedReadCall): void {
+    const fail = (failure: object) => void call.emit('error', failure);
+    const write: WriteMessage = (slice, onWritten) => {
+      if (!call.cancelled) call.write(slice, onWritten);
+    };
+    const serve = async (wanted: ReadSlicedRequest): Promise<void> => {
+      const refusal = this.#check(call.metadata);
+      if (refusal) return fail(refusal);
+      const result = await this.#storageFor(call.metadata).read(parseShardId(wanted.shard), boundedRead(wanted));
+      writeSliced(write, slicedResponseParts(withinPage(result)), () => call.end());
+    };
+    call.once('data', (wanted) =>
+      serve(wanted).catch((error: unknown) => fail(toRpcFailure(closedToUnavailable(error)))),
+    );
   }
 
   /** Returns the storage for a call, bound to the client's claim if it has one. */

@@ -24,17 +24,21 @@ export interface Page {
   readonly end: number;
 }
 
+export function pageOf(result: ReadResult): Page {
+  const { records, next, end } = withinPage(result);
+  const page = encodePage(records);
+  reportTransfer(page.length);
+  return { page, next, end };
+}
+
 /**
- * Encodes as many records as fit into a page. Some records may not fit, because the read's size limit counted only
+ * Keeps as many records as fit into a page. Some records may not fit, because the read's size limit counted only
  * payloads, not keys and tags.
  */
-export function pageOf({ records, next, end }: ReadResult): Page {
+export function withinPage({ records, next, end }: ReadResult): ReadResult {
   const fitting = fit(records);
   assert(fitting.length > 0 || records.length === 0, 'a page holds at least one available record');
-  const cut = records[fitting.length];
-  const page = encodePage(fitting);
-  reportTransfer(page.length);
-  return { page, next: cut ? cut.offset : next, end };
+  return { records: fitting, next: records[fitting.length]?.offset ?? next, end };
 }
 
 function fit(records: readonly StoredRecord[]): readonly StoredRecord[] {

@@ -16,6 +16,7 @@ const KEYS = {
   takesIfEnd: 'robustmq-takes-if-end',
   takesFeedHints: 'robustmq-takes-feed-hints',
   takesDelay: 'robustmq-takes-delay',
+  takesSlices: 'robustmq-takes-slices',
 } as const;
 
 export interface CallIdentity {
@@ -80,11 +81,22 @@ export function claimOf(metadata: Metadata): Claim | undefined {
  * does not announce.
  */
 export function appendCapabilities(): Metadata {
-  const metadata = new Metadata();
+  const metadata = pushCapabilities();
   metadata.set(KEYS.takesIfEnd, 'yes');
   metadata.set(KEYS.takesFeedHints, 'yes');
   metadata.set(KEYS.takesDelay, 'yes');
   return metadata;
+}
+
+/** The same for a Push stream. */
+export function pushCapabilities(): Metadata {
+  const metadata = new Metadata();
+  metadata.set(KEYS.takesSlices, 'yes');
+  return metadata;
+}
+
+export function takesSlices(capabilities: Metadata): boolean {
+  return capabilities.get(KEYS.takesSlices).length > 0;
 }
 
 export function takesIfEnd(capabilities: Metadata): boolean {

@@ -11,18 +11,13 @@ import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { JournalError } from '../model/errors.js';
-import {
-  PUSH_MESSAGE_BYTES_MAX,
-  type PushFrame,
-  type PushReceiver,
-  type PushStream,
-} from '../model/replica-transport.js';
-import { decodeAnswers, encodePush, pushFrameBytes } from './push-frame.js';
+import type { PushFrame, PushReceiver, PushStream } from '../model/replica-transport.js';
+import { takesSlices } from './call-metadata.js';
+import { decodeAnswers, encodePush, pushFrameBytes, pushParts } from './push-frame.js';
+import { UNSLICED_BYTES_MAX, type WriteMessage, writeSliced } from './sliced-frames.js';
 
 /** Timeout for connecting and receiving the peer's welcome message. */
 const CONNECT_TIMEOUT_MS = 3_000;
-/** Only a single large batch makes a message of this size. */
-const LARGE_MESSAGE_BYTES = 2 * PUSH_MESSAGE_BYTES_MAX;
 
 interface OpenCall {
   readonly call: ClientDuplexStream<Buffer, Buffer>;
@@ -54,6 +49,7 @@ export class GrpcPushStream implements PushStream {
   #waiting: PushMessage[] = [];
   #bufferedBytes = 0;
   #isWritingLarge = false;
+  #supportsSlices = false;
   #timer: Timer | undefined;
 
   constructor(init: GrpcPushStreamInit) {
@@ -98,6 +94,9 @@ export class GrpcPushStream implements PushStream {
     }
     assert(this.#phase.kind === 'opening', 'a stream has one call');
     this.#phase = { kind: 'greeting', open };
+    open.call.on('metadata', (capabilities) => {
+      this.#supportsSlices = takesSlices(capabilities);
+    });
     open.call.on('data', (frame: Buffer) => this.#onData(open, frame));
     open.call.on('error', (failure: ServiceError) => this.#end(failure));
     open.call.on('end', () => this.#end(new JournalError('UNAVAILABLE', 'the peer ended the stream')));
@@ -125,17 +124,23 @@ export class GrpcPushStream implements PushStream {
   }
 
   #write(open: OpenCall, { frames, bytes }: PushMessage): void {
-    const isLarge = bytes > LARGE_MESSAGE_BYTES;
+    const isLarge = bytes > UNSLICED_BYTES_MAX;
     this.#isWritingLarge = isLarge;
-    open.call.write(encodePush(frames, bytes), () => {
+    const onWritten = (): void => {
       if (this.#phase.kind === 'over') return; // the counter has been reset
       this.#bufferedBytes -= bytes;
       assert(this.#bufferedBytes >= 0, 'the buffered byte count is not negative');
       if (!isLarge) return;
       this.#isWritingLarge = false;
       this.#writeWaiting(open);
-    });
+    };
+    if (isLarge && this.#supportsSlices) writeSliced(this.#writeSlice, pushParts(frames), onWritten);
+    else open.call.write(encodePush(frames, bytes), onWritten);
   }
+
+  readonly #writeSlice: WriteMessage = (slice, onWritten) => {
+    if (this.#phase.kind === 'connected') this.#phase.open.call.write(slice, onWritten);
+  };
 
   #end(reason: unknown): void {
     // always asynchronous, both for gRPC events and for a failed open()

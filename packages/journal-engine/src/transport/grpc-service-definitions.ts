@@ -14,12 +14,13 @@ function serializePage({ page, ...rest }: ReadResponse): Buffer {
 }
 
 /**
- * The journal service definition. It uses ts-proto codecs for all methods except Append. Append writes messages that
- * sealMessage() has already encoded, and reads raw frames.
+ * The journal service definition. It uses ts-proto codecs for all methods except Append and ReadSliced, which write
+ * messages that sealMessage() has already encoded, and read raw frames.
  */
 export const JOURNAL_SERVICE = {
   ...JournalServiceService,
   read: { ...JournalServiceService.read, responseSerialize: serializePage },
+  readSliced: { ...JournalServiceService.readSliced, responseSerialize: asIs, responseDeserialize: openMessage },
   append: {
     ...JournalServiceService.append,
     requestSerialize: asIs,

@@ -34,7 +34,7 @@ export function inProcessChannel(service: JournalServiceServer, clock: Clock): J
       };
       // Not a microtask, because a loop of cached reads must yield to the event loop.
       clock.setImmediate(() => void serve().catch((error: unknown) => respond(serviceError(toRpcFailure(error)))));
-      return { cancel: () => {}, once: () => {} }; // a handler always runs to its end, and a response arrives whole
+      return { cancel: () => {} }; // a handler always runs to its end
     },
     close: () => {},
   };

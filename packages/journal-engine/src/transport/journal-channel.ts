@@ -23,7 +23,7 @@ export interface JournalChannel {
     request: Request,
     metadata: Metadata,
     respond: (failure: ServiceError | null, response?: Response) => void,
-  ): { cancel(): void; once(event: 'metadata', listener: () => void): unknown };
+  ): { cancel(): void };
   close(): void;
 }
 

@@ -17,6 +17,7 @@
 //     9  u64  bytes
 
 import { assert } from '@robustmq/stdx/assert';
+import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { crc32 } from '@robustmq/stdx/crc32';
 import { readU64, writeU64 } from '@robustmq/stdx/u64';
 import type { PushFrame, PushReply, RefusalReason } from '../model/replica-transport.js';
@@ -42,21 +43,34 @@ export function encodePush(frames: readonly PushFrame[], bytes: number): Buffer 
   return sealMessage(message);
 }
 
+/** Returns the encoding of frames in parts, without copying the batches. */
+export function pushParts(frames: readonly PushFrame[]): Buffer[] {
+  return frames.flatMap((frame) => {
+    const header = Buffer.allocUnsafe(FRAME_HEADER_BYTES);
+    writeHeader(header, frame, 0);
+    return [header, ...frame.batches.flatMap((batch) => [new ByteWriter(4).u32(batch.length).finish(), batch])];
+  });
+}
+
 function writeFrame(into: Buffer, frame: PushFrame, start: number): number {
+  writeHeader(into, frame, start);
   let at = start + FRAME_HEADER_BYTES;
   for (const batch of frame.batches) {
     at = into.writeUInt32BE(batch.length, at);
     into.set(batch, at);
     at += batch.length;
   }
-  into.writeUInt32BE(at - start - FRAME_HEADER_BYTES, start + 4);
+  return at;
+}
+
+function writeHeader(into: Buffer, frame: PushFrame, start: number): void {
+  into.writeUInt32BE(pushFrameBytes(frame) - FRAME_HEADER_BYTES, start + 4);
   into.writeUInt32BE(frame.batches.length, start + 8);
   into.writeUInt32BE(frame.shardUid, start + 12);
   into.writeUInt32BE(frame.epoch, start + 16);
   into.writeUInt32BE(frame.writerEpoch, start + 20);
   writeU64(into, frame.committedBytes, start + 24);
   into.writeUInt32BE(crc32(into.subarray(start + 4, start + FRAME_HEADER_BYTES)), start);
-  return at;
 }
 
 /** Decodes frames. The batches are views of the input. Throws RangeError on malformed input. */

@@ -7,7 +7,9 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Replica } from '../model/meta-records.js';
 import type { PushReply, ReplicaService } from '../model/replica-transport.js';
+import { pushCapabilities } from './call-metadata.js';
 import { decodePush, encodeAnswers } from './push-frame.js';
+import { FrameAssembler } from './sliced-frames.js';
 
 export interface ServePushDeps {
   readonly to: Replica;
@@ -37,10 +39,12 @@ export function servePush(call: ServerDuplexStream<Buffer, Buffer>, deps: ServeP
     gone();
     sink.ended();
   };
+  const assembler = new FrameAssembler();
   call.on('data', (message: Buffer) => {
     if (state === 'over') return;
     try {
-      sink.receive(decodePush(message));
+      const frames = assembler.add(message);
+      if (frames !== undefined) sink.receive(decodePush(frames));
     } catch (error) {
       over();
       call.emit('error', { code: status.DATA_LOSS, details: `a message cannot be read: ${errorMessage(error)}` });
@@ -51,5 +55,6 @@ export function servePush(call: ServerDuplexStream<Buffer, Buffer>, deps: ServeP
     over();
     call.end();
   });
+  call.sendMetadata(pushCapabilities());
   call.write(encodeAnswers([])); // the welcome message
 }

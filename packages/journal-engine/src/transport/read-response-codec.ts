@@ -7,16 +7,19 @@
 //    16  u64  timestampMs
 //    24  u32  record count, then the records, encoded as in a batch; offset = baseOffset + offsetDelta
 //
+//   the frame of a ReadSliced response: u64 next, u64 end, then the runs
+//
 // A run's checksum is verified before any of its records is returned.
 
 import { assert } from '@robustmq/stdx/assert';
 import { crc32 } from '@robustmq/stdx/crc32';
 import { readU64, writeU64 } from '@robustmq/stdx/u64';
-import type { Offset, StoredRecord } from '@robustmq/storage-adapter';
+import type { Offset, ReadResult, StoredRecord } from '@robustmq/storage-adapter';
 import { encodeRecord, recordBytes } from '../batch/batch-encoder.js';
 import { RecordReader } from '../batch/record-reader.js';
 
 const RUN_BYTES = 28;
+const SLICED_HEADER_BYTES = 16;
 const DELTA_MAX = 0xffff_ffff;
 
 export function encodePage(records: readonly StoredRecord[]): Buffer {
@@ -26,6 +29,27 @@ export function encodePage(records: readonly StoredRecord[]): Buffer {
   for (const run of runs) at = writeRun(page, run, at);
   assert(at === page.length, 'the page has the computed size');
   return page;
+}
+
+/** Returns the frame of a ReadSliced response in parts. The last payload, which has filled the page, is not copied. */
+export function slicedResponseParts({ records, next, end }: ReadResult): Buffer[] {
+  const header = Buffer.allocUnsafe(SLICED_HEADER_BYTES);
+  writeU64(header, next, 0);
+  writeU64(header, end, 8);
+  const last = records.at(-1);
+  if (last === undefined) return [header];
+  const { payload } = last;
+  const run = encodePage([{ ...last, payload: payload.subarray(0, 0) }]);
+  run.writeUInt32BE(run.length - 4 + payload.length, 0);
+  run.writeUInt32BE(payload.length, RUN_BYTES); // a record begins with the size of its payload, and ends with the payload
+  run.writeUInt32BE(crc32(payload, crc32(run.subarray(8))), 4);
+  return [header, encodePage(records.slice(0, -1)), run, payload];
+}
+
+/** Throws RangeError on malformed input. */
+export function decodeSlicedResponse(frame: Buffer): { page: Buffer; next: number; end: number } {
+  if (frame.length < SLICED_HEADER_BYTES) throw new RangeError(`${frame.length} bytes are too few for a response`);
+  return { next: readU64(frame, 0), end: readU64(frame, 8), page: frame.subarray(SLICED_HEADER_BYTES) };
 }
 
 function runsOf(records: readonly StoredRecord[]): StoredRecord[][] {

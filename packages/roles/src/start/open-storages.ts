@@ -4,6 +4,7 @@ import { chmod } from 'node:fs/promises';
 import { RemoteShardStorage, type RemoteStorageDeps } from '@robustmq/journal-engine/client';
 import { type CheckResult, type Config, otherStorages, RuntimeError } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
+import { MiB } from '@robustmq/stdx/byte-size';
 import { LevelShardStorage, parseOffset, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import {
   ExternalShardStorage,
@@ -193,6 +194,7 @@ function openRemoteJournal(
       secret: config.grpc.secret,
       credentials: tls?.client,
       appendTimeoutMs: BLOCKED_MS_MAX,
+      receiveWindowBytes: MiB,
       offsetCommitIntervalMs: OFFSET_COMMIT_INTERVAL_MS,
     },
     {

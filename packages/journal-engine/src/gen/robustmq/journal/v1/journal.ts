@@ -144,6 +144,8 @@ export interface ReadRequest {
   from: number;
   maxRecords: number;
   maxBytes: number;
+  /** Whether the caller can use ReadSliced. */
+  takesSlices?: boolean | undefined;
 }
 
 export interface ReadResponse {
@@ -151,6 +153,20 @@ export interface ReadResponse {
   page: Buffer;
   next: number;
   end: number;
+  /** Set instead of the other fields if the page has a large record, and the caller takes slices. */
+  needsSlices?: boolean | undefined;
+}
+
+export interface ReadSlicedRequest {
+  shard: string;
+  from: number;
+  maxRecords: number;
+  maxBytes: number;
+}
+
+export interface ReadSlicedResponse {
+  /** A slice of the response: docs/contributing/formats.md, "Between processes". */
+  frame: Buffer;
 }
 
 export interface ReadByTagRequest {
@@ -1277,7 +1293,7 @@ export const AppendResponse: MessageFns<AppendResponse> = {
 };
 
 function createBaseReadRequest(): ReadRequest {
-  return { shard: "", from: 0, maxRecords: 0, maxBytes: 0 };
+  return { shard: "", from: 0, maxRecords: 0, maxBytes: 0, takesSlices: undefined };
 }
 
 export const ReadRequest: MessageFns<ReadRequest> = {
@@ -1293,6 +1309,9 @@ export const ReadRequest: MessageFns<ReadRequest> = {
     }
     if (message.maxBytes !== 0) {
       writer.uint32(32).uint64(message.maxBytes);
+    }
+    if (message.takesSlices !== undefined) {
+      writer.uint32(40).bool(message.takesSlices);
     }
     return writer;
   },
@@ -1342,6 +1361,14 @@ export const ReadRequest: MessageFns<ReadRequest> = {
             message.maxBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.takesSlices = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1356,7 +1383,7 @@ export const ReadRequest: MessageFns<ReadRequest> = {
 };
 
 function createBaseReadResponse(): ReadResponse {
-  return { page: Buffer.alloc(0), next: 0, end: 0 };
+  return { page: Buffer.alloc(0), next: 0, end: 0, needsSlices: undefined };
 }
 
 export const ReadResponse: MessageFns<ReadResponse> = {
@@ -1369,6 +1396,9 @@ export const ReadResponse: MessageFns<ReadResponse> = {
     }
     if (message.end !== 0) {
       writer.uint32(24).uint64(message.end);
+    }
+    if (message.needsSlices !== undefined) {
+      writer.uint32(32).bool(message.needsSlices);
     }
     return writer;
   },
@@ -1408,6 +1438,139 @@ export const ReadResponse: MessageFns<ReadResponse> = {
             }
 
             message.end = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.needsSlices = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReadSlicedRequest(): ReadSlicedRequest {
+  return { shard: "", from: 0, maxRecords: 0, maxBytes: 0 };
+}
+
+export const ReadSlicedRequest: MessageFns<ReadSlicedRequest> = {
+  encode(message: ReadSlicedRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.shard !== "") {
+      writer.uint32(10).string(message.shard);
+    }
+    if (message.from !== 0) {
+      writer.uint32(16).uint64(message.from);
+    }
+    if (message.maxRecords !== 0) {
+      writer.uint32(24).uint32(message.maxRecords);
+    }
+    if (message.maxBytes !== 0) {
+      writer.uint32(32).uint64(message.maxBytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadSlicedRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadSlicedRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.shard = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.from = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.maxRecords = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.maxBytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReadSlicedResponse(): ReadSlicedResponse {
+  return { frame: Buffer.alloc(0) };
+}
+
+export const ReadSlicedResponse: MessageFns<ReadSlicedResponse> = {
+  encode(message: ReadSlicedResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.frame.length !== 0) {
+      writer.uint32(10).bytes(message.frame);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadSlicedResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadSlicedResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.frame = Buffer.from(reader.bytes());
             continue;
           }
         }
@@ -2936,6 +3099,16 @@ export const JournalServiceService = {
     responseSerialize: (value: ReadResponse): Buffer => Buffer.from(ReadResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReadResponse => ReadResponse.decode(value),
   },
+  /** Like Read, for pages with large records. Takes one request. */
+  readSliced: {
+    path: "/robustmq.journal.v1.JournalService/ReadSliced" as const,
+    requestStream: true as const,
+    responseStream: true as const,
+    requestSerialize: (value: ReadSlicedRequest): Buffer => Buffer.from(ReadSlicedRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ReadSlicedRequest => ReadSlicedRequest.decode(value),
+    responseSerialize: (value: ReadSlicedResponse): Buffer => Buffer.from(ReadSlicedResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ReadSlicedResponse => ReadSlicedResponse.decode(value),
+  },
   readByTag: {
     path: "/robustmq.journal.v1.JournalService/ReadByTag" as const,
     requestStream: false as const,
@@ -3025,6 +3198,8 @@ export interface JournalServiceServer extends UntypedServiceImplementation {
    */
   append: handleBidiStreamingCall<AppendRequest, AppendResponse>;
   read: handleUnaryCall<ReadRequest, ReadResponse>;
+  /** Like Read, for pages with large records. Takes one request. */
+  readSliced: handleBidiStreamingCall<ReadSlicedRequest, ReadSlicedResponse>;
   readByTag: handleUnaryCall<ReadByTagRequest, ReadByTagResponse>;
   readByKey: handleUnaryCall<ReadByKeyRequest, ReadByKeyResponse>;
   findOffset: handleUnaryCall<FindOffsetRequest, FindOffsetResponse>;
@@ -3168,6 +3343,13 @@ export interface JournalServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReadResponse) => void,
   ): ClientUnaryCall;
+  /** Like Read, for pages with large records. Takes one request. */
+  readSliced(): ClientDuplexStream<ReadSlicedRequest, ReadSlicedResponse>;
+  readSliced(options: Partial<CallOptions>): ClientDuplexStream<ReadSlicedRequest, ReadSlicedResponse>;
+  readSliced(
+    metadata: Metadata,
+    options?: Partial<CallOptions>,
+  ): ClientDuplexStream<ReadSlicedRequest, ReadSlicedResponse>;
   readByTag(
     request: ReadByTagRequest,
     callback: (error: ServiceError | null, response: ReadByTagResponse) => void,
