@@ -31,6 +31,26 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
     expect((await edge.subscriptionsOf())?.sort()).toEqual(after.out.map((filter) => `${filter} active`));
   });
 
+  it.each([
+    ['off', 3],
+    ['running', 0],
+  ])('ages only by uptime: ten days %s leave %i messages', async (state, left) => {
+    const config = { out: ['s/#'] };
+    await using edge = await ChangingEdge.start(target, config);
+    const { two } = edge;
+    for (let n = 0; n < 3; n++) await edge.publish('s/a', n);
+    await two.advance(20_000);
+    await two.bridge.close();
+    if (state === 'off') await two.edge.close();
+    two.clock.standStill('10d');
+    await two.cloud.idle();
+    await edge.restartWith(config);
+    two.clock.standStill('1d');
+    await two.advance(20_000);
+    await edge.restartWith(config); // a bridge holds its first messages in memory
+    expect(await edge.drain()).toEqual(numbered('s/a', 0, left));
+  });
+
   describe.each(['online', 'offline'])('that is %s', (state) => {
     it.each([
       ['added', [], STREAM],

@@ -44,7 +44,8 @@ it('has every record of any directory, including those newer than the metadata',
   const deps = { disk: nodeDisk(), clock: systemClock };
   const options = { directory: nodes.directoryOf(9), clusterName: CLUSTER, nodeId: 9, replicationFactor: 1 };
   const restored = await restoreJournal(meta, { ...options, from }, deps);
-  expect(restored).toEqual({ shards: 1, records: expected.length, lost: [], unknownShards: 1 });
+  const extents = [{ shard: expect.any(String), logStart: 0, gap: { from: expected.length, to: expect.any(Number) } }];
+  expect(restored).toEqual({ shards: 1, records: expected.length, lost: [], unknownShards: 1, extents });
 
   const journal = await startJournal(options, { ...deps, meta });
   expect(await readAll(journal, shard)).toEqual(expected);

@@ -329,6 +329,85 @@ it('a message that expires during its append is an upper bound, because a read c
   expect(await recorded()).toEqual(['c ~1 expired']);
 });
 
+it.each([
+  ['jobs/#', ['c 1 rejected', 'c 2 expired'], 1],
+  [GROUP, [`${GROUP} 1 rejected!`, `${GROUP} 2 expired!`], 1],
+  ['$replay/earliest/jobs/#', ['c ~1 rejected', 'c ~2 expired', 'c ~2 expired'], 2],
+])('a restart repeats no exact count behind an unacknowledged message of %s', async (filter, expected, resent) => {
+  await start({ engine: { streams: ['jobs jobs/#'] } });
+  await offline('c', filter);
+  await publish(2, ['jobs/1']);
+  await publish(2, ['jobs/1'], { messageExpiryInterval: 1 });
+  await pass(2);
+  const client = await resume('c');
+  await client.receive('publish');
+  client.ack(PacketType.puback, (await client.receive('publish')).packetId, ReasonCode.unspecifiedError);
+  await pass(2);
+  await test.restart();
+  expect(await respond(await resume('c'))).toBe(resent);
+  expect(await recorded()).toEqual(expected);
+});
+
+it('the expired messages that a session cannot remember are an upper bound', async () => {
+  await start({ engine: { inflightMax: 2 } });
+  await offline('c', 'a');
+  await publish(1, ['a']);
+  await publish(65, ['a'], { messageExpiryInterval: 1 });
+  await pass(2);
+  await resume('c');
+  expect(await recorded()).toEqual(['c ~65 expired']);
+});
+
+it('a change of the filter and a restart repeat no job that is recorded or delivered', async () => {
+  await start();
+  await test.broker.admin.shareGroups.declare('g filter=jobs/1');
+  await publish(2, ['jobs/1']);
+  await publish(2, ['jobs/1'], { messageExpiryInterval: 1 });
+  await pass(2);
+  const worker = await online('old', '$share/g/jobs/1', expiring(0));
+  await worker.receive('publish');
+  worker.puback((await worker.receive('publish')).packetId);
+  await pass(1);
+  await test.broker.admin.shareGroups.declare('g filter=jobs/#', { replacesFilter: 'jobs/1' });
+  await test.restart();
+  expect(await respond(await online('new', GROUP))).toBe(1);
+  expect(await recorded()).toEqual(['$share/g/jobs/1 2 expired!']);
+});
+
+it('a waiting retry that retention deletes is recorded once', async () => {
+  await start({ engine: { shareGroups: ['g max_deliveries=3 retry_delay=20s'] } });
+  const worker = await online('c', GROUP);
+  await publish(1, ['jobs/1']);
+  await respond(worker, ReasonCode.unspecifiedError);
+  await emptyLog();
+  await pass(30);
+  expect(test.broker.stats.messagesDiscarded.retention).toBe(1);
+});
+
+it('retention is recorded for a message in flight whose subscription to a stream has ended', async () => {
+  await start({ engine: { streams: ['jobs jobs/#'] } });
+  const client = await online('c', 'jobs/#');
+  await publish(1, ['jobs/1']);
+  await client.receive('publish');
+  await client.unsubscribe('jobs/#');
+  client.disconnect();
+  await emptyLog();
+  expect(await recorded()).toEqual(['c ~1 retention!']);
+});
+
+it('a backlog is recorded if the rules at startup deny it, and are reloaded before its client returns', async () => {
+  await start();
+  await offline('c', 'a');
+  await publish(3, ['a']);
+  await test.close();
+  const { meta, storage, clock } = test;
+  const rules = ['deny subscribe a', 'allow all #'];
+  await start({ meta, storage, clock, auth: { acl: { rules } } });
+  await test.broker.reconfigure({ rules: ['deny subscribe b', ...rules], limits: {} });
+  await resume('c');
+  expect(await recorded()).toEqual(['c 3 revoked!']);
+});
+
 it('UNSUBSCRIBE records the unsent messages that no other filter keeps', async () => {
   await start();
   const client = await online('c', ['a/#', 'a/kept'], { properties: { receiveMaximum: 1 } });

@@ -23,6 +23,7 @@ it.each([
   ['runs', 3],
   ['runs', 0],
   ['is down', 3],
+  ['has yet to start', 3],
 ])(
   'Retention across a restore, while the broker %s, records %i messages [alone: counts records]',
   async (when, queued) => {
@@ -39,15 +40,20 @@ it.each([
     for (let n = 0; n < queued; n++) await publish();
     await broker.close();
     addGaps(broker.storage);
-    await broker.restart();
-    await pass();
+    if (when === 'has yet to start') {
+      const gaps = { 'mqtt/default/streams/0-logs': { from: 1 + queued, to: RESTORED_END } };
+      await broker.meta.put('mqtt/default/restore-gaps', JSON.stringify(gaps));
+    } else {
+      await broker.restart();
+      await pass();
+    }
     if (when === 'is down') await broker.close();
     const describeShard = broker.storage.describeShard.bind(broker.storage);
     broker.storage.describeShard = async (shard) => {
       const found = await describeShard(shard);
       return found.end === RESTORED_END ? { ...found, logStart: RESTORED_END } : found;
     };
-    if (when === 'is down') await broker.restart();
+    if (when !== 'runs') await broker.restart();
     await pass();
     expect(broker.broker.stats.messagesDiscarded.retention).toBe(queued);
   },

@@ -13,6 +13,7 @@ import {
 } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
+import { restoreRetentionState } from './restore-retention-state.js';
 import { describeSeparation, separateCluster } from './separate-cluster.js';
 import { isStream } from './shard-kinds.js';
 
@@ -62,7 +63,8 @@ export async function restoreNode(
       return offsetGap;
     };
     const options = { ...messages, ...identity, directory: journalDirectory, replicationFactor, offsetGap: gapOf };
-    const journal = await restoreJournal(client, options, { disk, clock });
+    const { extents, ...journal } = await restoreJournal(client, options, { disk, clock });
+    await restoreRetentionState(client, extents);
     await client.put(RESTORE_KEYS.record, Buffer.from(JSON.stringify({ ...record, streamOffsets })));
     await finish?.(standalone.meta);
     const separation = [

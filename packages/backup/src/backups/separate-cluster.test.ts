@@ -23,7 +23,6 @@ async function original(grpc?: string) {
     'mqtt/broker-arriving/3': '{}',
     'mqtt/bridges-id': 'original',
     'mqtt/bridges/nodes/2': 'cloud',
-    'mqtt/default/retention/2': '[]',
     'backup/id': '0000000a',
     'stopping-node': '{}',
   };
@@ -46,16 +45,6 @@ it('a copy shares no storage with the original or another copy, and knows none o
   expect(new Set(places).size).toBe(12);
   expect(await keysOf()).toEqual(['restore/id', 'restore/record']);
   expect(await readRestoreRecord(meta)).toMatchObject({ firstOffset: 1_000_000 });
-});
-
-it('keeps of a retention checkpoint only the messages that were held in memory', async () => {
-  const { meta } = await original();
-  const key = 'mqtt/default/retention/2';
-  const held = { from: 3, to: 5, isHeld: true };
-  await meta.put(key, Buffer.from(JSON.stringify([held, { from: 5, to: 9 }])));
-  await separateCluster(configWith(), meta, COPY);
-  const { kvs } = await meta.range({ prefix: key });
-  expect(kvs.map(({ value }) => JSON.parse(value.toString()))).toEqual([[held]]);
 });
 
 it('a takeover inherits the storage and bridges of the backup, even of a restored cluster, but not its backups', async () => {

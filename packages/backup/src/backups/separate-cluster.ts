@@ -71,24 +71,9 @@ export async function separateCluster(
   await meta.delete(takeOver ? { key: DECOMMISSIONED_NODES + config.node_id } : { prefix: DECOMMISSIONED_NODES });
   // Leases restart with their full TTL, so the keys of the original's processes would outlive the restore.
   for (const prefix of [BROKER_KEYS.brokers, 'mqtt/broker-arriving/']) await meta.delete({ prefix });
-  await pruneRetentionCheckpoints(meta);
   for (const key of ['stopping-node', BACKUP_KEYS.running, BACKUP_KEYS.run, BACKUP_KEYS.clusterId])
     await meta.delete({ key });
   return record;
-}
-
-/**
- * The log may have been trimmed after the checkpoints were copied, so delivered messages would count as lost. Only the
- * spans of messages that a broker held in memory remain, because no backup contains those.
- */
-async function pruneRetentionCheckpoints(meta: MetaClient): Promise<void> {
-  const { kvs } = await meta.range({ prefix: 'mqtt/default/retention/' });
-  for (const { key, value } of kvs) {
-    const spans: readonly { readonly isHeld?: boolean }[] = JSON.parse(value.toString());
-    const held = spans.filter(({ isHeld }) => isHeld);
-    if (held.length === 0) await meta.delete({ key });
-    else await meta.put(key, Buffer.from(JSON.stringify(held)));
-  }
 }
 
 /** Tells the operator which external storage the new cluster uses. */

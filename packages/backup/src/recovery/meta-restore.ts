@@ -13,6 +13,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { assertNotArchive } from '../backups/backup-location.js';
 import type { OfflineTerminal } from '../backups/offline-terminal.js';
+import { restoreRetentionState } from '../backups/restore-retention-state.js';
 import { assertMayRestore, separateCluster } from '../backups/separate-cluster.js';
 
 export interface RestoreFlags {
@@ -35,6 +36,7 @@ export async function restoreMeta(
     const state = await restoreSnapshot(options, { disk, prng: createPrng(randomSeed()) });
     await using standalone = await openStandalone(config, { directory, disk });
     await separateCluster(config, standalone.meta.client, { takeOver, hasTieredSegments: true, nowMs });
+    await restoreRetentionState(standalone.meta.client);
     return state;
   };
   const { keys, revision } = await fillDataDirectory(config, fill, { isMetadataOnly: true }).catch((error: unknown) => {

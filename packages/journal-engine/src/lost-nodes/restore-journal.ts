@@ -75,6 +75,12 @@ export interface JournalRestoreResult {
   readonly lost: readonly LostRange[];
   /** The number of shards that were created after the metadata snapshot. Their names are unknown. */
   readonly unknownShards: number;
+  /** For each shard that has records: its first offset, and the skipped offsets after its last record. */
+  readonly extents?: readonly {
+    readonly shard: string;
+    readonly logStart: number;
+    readonly gap: { readonly from: number; readonly to: number };
+  }[];
 }
 
 const FILES_MAX = 64;
@@ -127,7 +133,8 @@ export async function restoreJournal(
     }
     const known = new Set(shards.map(({ record }) => record.uid));
     const unknown = new Set(found.map(({ name }) => name.shardUid).filter((uid) => !known.has(uid)));
-    return { shards: shards.length, records: restorer.records, lost: restorer.lost, unknownShards: unknown.size };
+    const { records, lost, extents } = restorer;
+    return { shards: shards.length, records, lost, unknownShards: unknown.size, extents };
   } finally {
     for (const source of sources) await source.close();
     await files.closeAll();
@@ -210,6 +217,7 @@ class ShardRestorer {
   readonly #atMs: number;
   readonly #offsetGap: JournalRestoreOptions['offsetGap'];
   readonly lost: LostRange[] = [];
+  readonly extents: NonNullable<JournalRestoreResult['extents']>[number][] = [];
   records = 0;
 
   constructor(
@@ -305,7 +313,10 @@ class ShardRestorer {
       'segment epochs increase',
     );
     const logStart = Math.max(old.logStart, segments[0]?.base ?? base);
-    if (segments.length > 0) segments.push(holeOf({ epoch: holeEpoch, generation: 0 }, { base: foundEnd, end: base }));
+    if (segments.length > 0) {
+      segments.push(holeOf({ epoch: holeEpoch, generation: 0 }, { base: foundEnd, end: base }));
+      this.extents.push({ shard: name, logStart, gap: { from: foundEnd, to: base } });
+    }
     segments.push({ epoch, state: 'open', base, generation: 0, replicas: [this.#home] });
     const shared = {
       replication: this.#replication,

@@ -79,6 +79,8 @@ export class DeletionRecorder {
   /** Earlier access rules, each with the log ends at which it was replaced. */
   #earlierRules: readonly { readonly rules: ReadRules; readonly ends: readonly number[] }[] = [];
   #rules: ReadRules | undefined;
+  /** By shard. Earlier messages may have been queued under rules that this process does not know. */
+  #rulesKnownFrom: readonly number[];
   /** The previous login of a session, if it had other permissions, and the log ends at which it was replaced. */
   readonly #earlierLogins = new WeakMap<Session, { client: ClientIdentity; ends: readonly number[] }>();
   #counter: DeletedQueueCounter | undefined;
@@ -87,6 +89,7 @@ export class DeletionRecorder {
   constructor(deps: DeletionRecorderDeps) {
     this.#deps = deps;
     this.#rules = deps.permissions.snapshot?.();
+    this.#rulesKnownFrom = [...deps.ends()];
   }
 
   /** Must precede the deletion. The first reason applies. */
@@ -180,7 +183,9 @@ export class DeletionRecorder {
         ? queuedWithout(ended, session, log)
         : (message, at) => (session.grantFor(message, at, log.index)?.qos ?? 0) > 0;
     const wasReadable: StoredBacklog['includes'] = ({ topicName }, at) =>
-      cause !== 'revoked' || (this.#wasReadable(client, topicName, at) ?? true);
+      cause !== 'revoked' ||
+      at.offset < (this.#rulesKnownFrom[at.shard] ?? 0) ||
+      (this.#wasReadable(client, topicName, at) ?? true);
     const isLost: StoredBacklog['includes'] = (message, at) =>
       wasQueued(message, at) && !staysQueued(message, at) && wasReadable(message, at);
     this.#add(cause, session.clientId, {
@@ -221,6 +226,7 @@ export class DeletionRecorder {
     const rules = this.#rules;
     this.#rules = permissions.snapshot?.();
     if (rules === undefined) return;
+    this.#rulesKnownFrom = this.#earlierRules.at(-RULE_VERSIONS_MAX)?.ends ?? this.#rulesKnownFrom;
     this.#earlierRules = [...this.#earlierRules, { rules, ends: [...ends()] }].slice(-RULE_VERSIONS_MAX);
   }
 

@@ -18,13 +18,12 @@ import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
-import { QUEUE_MEMBER } from '../delivery/share-group-member.js';
 import { TopK } from '../diagnostics/top-k.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { MessageShards } from '../log/message-shards.js';
-import { countOffsets, type OffsetRange } from '../log/offset-ranges.js';
+import { countOffsets, type OffsetRange, unionOf } from '../log/offset-ranges.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import type { DiscardRecorder, DiscardReport } from '../losses/discard-recorder.js';
 import type { QueuedSpan, RetentionCheckpoints } from '../losses/retention-checkpoints.js';
@@ -96,6 +95,7 @@ export class RetentionMonitor {
   #evaluatedFor: string | undefined;
   /** By shard. */
   readonly #endsAtStartup: readonly number[];
+  #hasRestoreGaps = false;
   #hasCheckpoint = false;
   /** Whether the checkpoint names deleted messages, which the next broker would record. */
   #isOutdated = false;
@@ -105,7 +105,7 @@ export class RetentionMonitor {
   constructor(deps: RetentionMonitorDeps) {
     this.#deps = deps;
     this.#endsAtStartup = [...deps.shards.ends];
-    void this.#locateGaps();
+    void this.#run(() => this.#locateGaps());
   }
 
   /** By shard. */
@@ -143,12 +143,7 @@ export class RetentionMonitor {
 
   /** Returns the messages that a group delivers from memory, even if the log loses them. */
   heldBy(backlog: ShareBacklog): readonly StoredAt[] {
-    return this.#keepsAssigned(backlog) ? backlog.contents().assigned : [];
-  }
-
-  /** Other groups read their assigned messages again when a shard or their last member moves to another broker. */
-  #keepsAssigned({ group }: ShareBacklog): boolean {
-    return !this.#deps.cluster.admitsPeers || group.members.some(({ session }) => session === QUEUE_MEMBER);
+    return backlog.keepsAssigned ? backlog.contents().assigned : [];
   }
 
   #forgetBelow(starts: readonly number[]): void {
@@ -167,9 +162,12 @@ export class RetentionMonitor {
     if (cause === 'retention') this.#deps.limitReporter.report('retention', { consumer, records });
   }
 
-  /** A gap must be located while the records around it exist. Never rejects. */
+  /** Only the gaps of the last restore are stored. Others must be found while their neighbors exist. Errors: MetaError. */
   async #locateGaps(): Promise<void> {
-    const { counter, endOf } = this.#deps.log;
+    const { counter, endOf, ids } = this.#deps.log;
+    const restored = this.#hasRestoreGaps ? {} : await this.#deps.checkpoints.restoreGaps();
+    this.#hasRestoreGaps = true;
+    for (const [shard, id] of ids.entries()) if (restored[id]) counter.addGap(shard, restored[id]);
     await Promise.all(this.recordedTo.map((from, shard) => counter.locateGaps(shard, { from, to: endOf(shard) })));
   }
 
@@ -186,7 +184,10 @@ export class RetentionMonitor {
   #mayHold(queue: string, shard: number): boolean {
     const { sessions, shards, log } = this.#deps;
     if (shards.trimmed.has(shard)) return true;
-    const subscriptions = sessions.get(queue)?.subscriptions.values();
+    const session = sessions.get(queue);
+    // A message in flight outlives its subscription.
+    for (const sent of session?.durable?.inflightPositions() ?? []) if (sent.shard === shard) return true;
+    const subscriptions = session?.subscriptions.values();
     const filters = subscriptions
       ? Array.from(subscriptions, ({ target }) => target.filter)
       : SHARE_FILTER.exec(queue)?.slice(1);
@@ -349,10 +350,10 @@ export class RetentionMonitor {
         parts: () =>
           this.#own(
             backlog.shareName,
-            this.#keepsAssigned(backlog) ? unreadGroupBacklog(backlog) : groupBacklog(backlog).stored,
+            backlog.keepsAssigned ? unreadGroupBacklog(backlog) : groupBacklog(backlog).stored,
           ),
         held: () => this.heldBy(backlog),
-        hasInflight: () => backlog.hasAssigned && !this.#keepsAssigned(backlog),
+        hasInflight: () => backlog.hasAssigned && !backlog.keepsAssigned,
       };
     for (const session of sessions.values()) {
       const replays = log.replays.allOf(session);
@@ -395,9 +396,11 @@ export class RetentionMonitor {
         const end = cluster.admitsPeers ? described[shard]?.end : this.#endsAtStartup[shard];
         const isGone = to !== undefined && to > (end ?? 0);
         const lostTo = isGone ? to : Math.min(to ?? Number.POSITIVE_INFINITY, starts[shard] ?? 0);
-        const count = (range: OffsetRange) => countOffsets([range], range, gaps ?? log.counter.gapsOf(shard));
+        const skipped = unionOf([...(gaps ?? []), ...log.counter.gapsOf(shard)]);
+        const count = (range: OffsetRange) => countOffsets([range], range, skipped);
         const details = isGone || described[shard]?.config.durability?.kind === 'memory' ? NOT_KEPT : WHILE_DOWN;
-        const later = isGrowing && details === WHILE_DOWN ? count({ from: lostTo, to: starts[shard] ?? 0 }) : 0;
+        const later =
+          isGrowing && details === WHILE_DOWN ? count({ from: Math.max(from, lostTo), to: starts[shard] ?? 0 }) : 0;
         const messages = count({ from, to: lostTo }) + later;
         lost += messages;
         this.#record({ queue, cause, messages, ...(cause === 'retention' && { details }) });

@@ -125,7 +125,7 @@ export function createQueueComponents(
     queues: {
       load: () => queueStore.load(), // created below
       resume: () => queueReconciler.resume(),
-      isRewound: (name, places) => queueReconciler.isRewound(name, places),
+      lastChangeOf: (name, places) => queueReconciler.lastChangeOf(name, places),
       deletedFrom: (name) => queueReconciler.deletedFrom(name),
     },
     onDeleting: (backlog, cause) => deletions.beforeGroupEnds(backlog, cause),

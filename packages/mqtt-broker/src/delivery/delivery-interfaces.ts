@@ -85,6 +85,8 @@ export interface Monitoring {
 
 /** Receives the outcome of messages that a share group has assigned to a member. */
 export interface AssignmentOwner {
+  /** Returns whether a restart would deliver the message again although it is settled. Default: false. */
+  mayRepeat?(at: StoredAt | undefined): boolean;
   /** Called when the member has received the message, or the message can never be delivered. */
   settled(at: StoredAt | undefined, undelivered?: Undelivered): void;
   /** Called when a monitored QoS 2 message has become the session's own. It must not be reassigned if it is returned. */

@@ -104,15 +104,20 @@ const QOS_0: Outgoing['entry'] = { packetId: 0, stage: 'sent', attempt: 'first' 
 /** Above this limit, queued QoS 0 frames are sent without waiting for the session log, which may be slow. */
 const QOS_0_BYTES_MAX = 256 * 1024;
 
+/** A step needs a packet id, but ends its handshake only if the position matches too. */
+const ANY_PACKET_ID = 1;
+
 export class DurableInflight {
   readonly #deps: DurableInflightDeps;
   /** Entries by packet id, in send order. PUBREC moves an entry to the end. */
   readonly #entries = new ChurnMap<number, Inflight>();
   /**
-   * QoS 2 messages that the client has received, but that the committed cursor has not passed yet. They must not be
-   * redelivered after a restart.
+   * QoS 2 messages that the client has received, and discarded messages, that the committed cursor has not passed yet.
+   * They must not be read again after a restart.
    */
   readonly #done = new OffsetSets();
+  /** The discarded ones among them that are not in the session log. */
+  readonly #unlogged = new OffsetSets();
   /** Messages that were in flight before a restart. Log reads skip them. */
   readonly #restored = new OffsetSets();
   /** Frames blocked by a pending session log write. Usually empty. */
@@ -231,6 +236,29 @@ export class DurableInflight {
     this.#rememberDone(entry);
   }
 
+  /** Remembers a discarded message that the cursor cannot pass yet. Returns false if `doneMax` prevents that. */
+  discard(at: StoredAt, doneMax: number): boolean {
+    if (this.#done.has(at) || !this.#holdsCursorBelow(at)) return true;
+    if (this.#done.countOf(at.shard) >= doneMax) return false;
+    this.#done.add(at);
+    this.#unlogged.add(at);
+    return true;
+  }
+
+  /** Call on a disconnect. Until then, acknowledgements usually make these writes unnecessary. */
+  logDiscards(): void {
+    for (const at of this.#unlogged.values()) {
+      this.#unlogged.delete(at);
+      if (this.#holdsCursorBelow(at)) this.#deps.logStep({ kind: 'completed', packetId: ANY_PACKET_ID, at });
+    }
+  }
+
+  #holdsCursorBelow({ shard, offset }: StoredAt): boolean {
+    for (const { source, stage, at } of this.#entries.values())
+      if (source === 'own' && stage !== 'released' && at?.shard === shard && at.offset < offset) return true;
+    return false;
+  }
+
   /** Marks a message so that the session's own log reads skip it. */
   #rememberDone({ source, at }: Inflight): void {
     if (source === 'own' && at !== undefined) this.#done.add(at);
@@ -336,7 +364,10 @@ export class DurableInflight {
     if (this.#done.isEmpty) return;
     const lowest = [...cursors];
     this.lower(lowest, 'own');
-    for (const [shard, cursor] of lowest.entries()) this.#done.dropBelow(shard, cursor);
+    for (const [shard, cursor] of lowest.entries()) {
+      this.#done.dropBelow(shard, cursor);
+      this.#unlogged.dropBelow(shard, cursor);
+    }
   }
 
   /** Yields the QoS 2 deliveries for a session log snapshot. */

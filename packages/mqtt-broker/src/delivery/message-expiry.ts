@@ -9,10 +9,19 @@ import type { DeliveryStats } from './delivery-stats.js';
 export function checkExpiry(message: OutgoingMessage, nowMs: number, stats: DeliveryStats, client?: string): boolean {
   if (message.expiresAtMs === undefined) return true;
   if (message.isExpiredAt(nowMs)) {
-    stats.drop('expired', { client, topic: message.topicName });
-    if (client !== undefined && message.qos > 0) stats.discards.record({ queue: client, cause: 'expired' });
+    recordExpiry(message, stats, { client, isExact: true });
     return false;
   }
   message.ageTo(nowMs);
   return true;
+}
+
+/** The count is not exact if a restart would read the message again. */
+export function recordExpiry(
+  { topicName, qos }: OutgoingMessage,
+  stats: DeliveryStats,
+  { client, isExact }: { readonly client: string | undefined; readonly isExact: boolean },
+): void {
+  stats.drop('expired', { client, topic: topicName });
+  if (client !== undefined && qos > 0) stats.discards.record({ queue: client, cause: 'expired', isExact });
 }

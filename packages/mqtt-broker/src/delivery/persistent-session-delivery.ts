@@ -39,7 +39,7 @@ import {
 import type { DeliveryStats } from './delivery-stats.js';
 import type { RestoredDelivery } from './durable-inflight.js';
 import { DurableInflight, type DurableInflightDeps, type Inflight } from './durable-inflight.js';
-import { checkExpiry } from './message-expiry.js';
+import { recordExpiry } from './message-expiry.js';
 import { oldestPublishTime } from './oldest-queued-message.js';
 import { PacketIdState } from './packet-id-table.js';
 import { sourceOf } from './qos2-log-position-codec.js';
@@ -115,6 +115,8 @@ const PLAIN_GRANT = { retainAsPublished: false, subscriptionIdentifiers: undefin
 const RANGES_MOVED_MAX = 256;
 /** While a QoS 2 message is unacknowledged, the client may receive this many send windows of later ones. */
 const WINDOWS_DONE_MAX = 64;
+/** Discarded messages count toward that limit, but must not cause a disconnect. */
+const WINDOWS_DISCARDED_MAX = WINDOWS_DONE_MAX / 2;
 /** Below this send quota, a read waits for the remaining acks of the current event-loop iteration. */
 const IMMEDIATE_READ_QUOTA = 64;
 
@@ -383,6 +385,7 @@ export class PersistentSessionDelivery
     if (this.#flight === undefined) return;
     const { window, inflight } = this.#flight;
     inflight.clearOutgoing();
+    inflight.logDiscards();
     inflight.endMonitoring();
     for (const { packetId, assignment } of inflight.takeReturnable()) {
       window.forget(packetId);
@@ -427,7 +430,7 @@ export class PersistentSessionDelivery
       !link.port.writeBuffer.admitsStored(message, at)
     )
       this.#positions.markUnread(at);
-    else this.#send(link, { message, terms, at, assignment: undefined });
+    else if (this.#send(link, { message, terms, at, assignment: undefined }) === 'tooLarge') this.#discard(at);
   }
 
   deliverAssigned(assignment: Assignment): OfferOutcome {
@@ -543,8 +546,11 @@ export class PersistentSessionDelivery
   #settled(packetId: number, reason: ReasonCode = ReasonCode.success, text?: string): void {
     const entry = this.#inflight.remove(packetId);
     const assignment = entry?.assignment ?? entry?.monitored;
-    if (isFailure(reason) && entry !== undefined && assignment?.isShared !== true)
-      this.#deps.stats.discards.record({ queue: this.queue, cause: 'rejected' });
+    if (isFailure(reason) && entry !== undefined && assignment?.isShared !== true) {
+      const isExact =
+        entry.source === 'own' && entry.at ? this.#discard(entry.at) : !assignment?.owner.mayRepeat?.(entry.at);
+      this.#deps.stats.discards.record({ queue: this.queue, cause: 'rejected', isExact });
+    }
     if (assignment) assignment.owner.settled(assignment.at, rejectionOf(reason, text));
     else if (entry?.at !== undefined) this.#deps.onProgress(entry.at.shard);
     else if (entry !== undefined) this.#deps.onRetainedTaken();
@@ -726,6 +732,7 @@ export class PersistentSessionDelivery
       this.onPubrec(entry.packetId, entry.earlyRejection?.code ?? ReasonCode.success, entry.earlyRejection?.text);
     } else {
       this.#window.ids.release(entry.packetId);
+      if (entry.source === 'own' && entry.at !== undefined) this.#discard(entry.at);
       this.#settled(entry.packetId);
     }
   }
@@ -738,16 +745,24 @@ export class PersistentSessionDelivery
     const terms = this.#queuedGrant(message, at);
     if (terms === undefined) return 'taken';
     const link = this.#link;
-    if (!checkExpiry(message, nowMs, this.#deps.stats, this.queue)) {
-      this.#deps.onProgress(at.shard); // no ack may follow, and a restart would record the message again
+    if (message.isExpiredAt(nowMs)) {
+      recordExpiry(message, this.#deps.stats, { client: this.queue, isExact: this.#discard(at) });
       return 'taken';
     }
+    message.ageTo(nowMs);
     if (link === undefined || this.capacity === 0 || !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
     if (this.#isImported(at) && !this.#mayRead(link, message)) return 'taken';
     const outcome = this.#send(link, { message, terms, at, assignment: undefined });
+    if (outcome !== 'sent') this.#discard(at);
     if (outcome === 'withheld' && link.port.mayRead?.(message.topicName) === false)
       this.#deps.stats.onUnreadable(link.port, message.topicName, at);
     return 'taken';
+  }
+
+  /** Keeps a restart from reading and recording a discarded message again. Returns whether that is possible. */
+  #discard(at: StoredAt): boolean {
+    this.#deps.onProgress(at.shard); // no ack may follow
+    return this.#flight?.inflight.discard(at, WINDOWS_DISCARDED_MAX * this.#deps.options.inflightMax) ?? true;
   }
 
   /** Returns the delivery options of an unread message, or undefined if it is not queued for this session. */

@@ -139,6 +139,13 @@ export class OffsetRanges {
   }
 }
 
+/** Returns disjoint ranges in ascending order. */
+export function unionOf(ranges: readonly OffsetRange[]): OffsetRange[] {
+  const union = new OffsetRanges(0);
+  union.merge(ranges);
+  return [...union.values()];
+}
+
 /** `ranges` are in ascending order. */
 export function containsOffset(ranges: readonly OffsetRange[], offset: number): boolean {
   for (let low = 0, high = ranges.length; low < high; ) {

@@ -5,7 +5,7 @@
 import { at } from '@robustmq/stdx/at';
 import { type Offset, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { spansGap } from './offset-gaps.js';
-import type { OffsetRange } from './offset-ranges.js';
+import { type OffsetRange, unionOf } from './offset-ranges.js';
 
 /** Shorter ranges are not searched. A restore skips this many offsets in four seconds. */
 const SEARCH_OFFSETS_MIN = 2 ** 22;
@@ -62,6 +62,13 @@ export class RecordCounter {
     return (this.#results.get(shard) ?? UNSEARCHED).gaps;
   }
 
+  addGap(shard: number, gap: OffsetRange): void {
+    this.#results.set(shard, {
+      ...(this.#results.get(shard) ?? UNSEARCHED),
+      gaps: unionOf([...this.gapsOf(shard), gap]),
+    });
+  }
+
   /** Resolves when the gaps of a range are located, or the search has failed. */
   async locateGaps(shard: number, { from, to }: OffsetRange): Promise<void> {
     this.count(shard, from, to);
@@ -78,9 +85,9 @@ export class RecordCounter {
     const known = this.#results.get(shard) ?? UNSEARCHED;
     const { logStart, end } = await this.#deps.storage.describeShard(id);
     const found = await this.#gapsIn(id, Math.max(logStart, known.end), end);
-    const deleted = known.gaps.filter(({ to }) => to <= logStart).length;
-    const kept = known.gaps.slice(Math.max(0, deleted - DELETED_GAPS_MAX));
-    this.#results.set(shard, { logStart, end, gaps: [...kept, ...found] });
+    const deleted = this.gapsOf(shard).filter(({ to }) => to <= logStart).length;
+    const kept = this.gapsOf(shard).slice(Math.max(0, deleted - DELETED_GAPS_MAX));
+    this.#results.set(shard, { logStart, end, gaps: unionOf([...kept, ...found]) });
   }
 
   /** Gaps are far longer than the records between them, so the middle of a range with gaps is in a gap. */

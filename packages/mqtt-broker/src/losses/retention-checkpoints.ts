@@ -2,10 +2,16 @@
 // learns from this whose they were. Cursors cannot tell, because those of idle sessions also lie below the log start.
 //
 //   mqtt/<tenant>/retention/<broker epoch>    [{"shard":"<id>","queue":"billing","cause":"retention","from":12,"to":90}, …]
+//   mqtt/<tenant>/restore-gaps                {"<shard id>":{"from":90,"to":1798761600000000}, …}    written by a restore
 //
 // An entry without `to` stands for all other queues of its shard, and for messages after the checkpoint.
 
 import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+
+interface Gap {
+  readonly from: number;
+  readonly to: number;
+}
 
 export interface QueuedSpan {
   readonly shard: string;
@@ -15,16 +21,17 @@ export interface QueuedSpan {
   readonly to?: number;
   /** Whether the messages after `to` count for this queue too. A stream usually has no entry that stands for them. */
   readonly isGrowing?: boolean;
-  /** Whether it stands for deleted messages that only the broker's memory holds. A restore keeps only these spans. */
+  /** Whether it stands for deleted messages that only the broker's memory holds. */
   readonly isHeld?: boolean;
   /** The offsets after `from` that a restore has skipped. They cannot be located once retention has passed them. */
-  readonly gaps?: readonly { readonly from: number; readonly to: number }[];
+  readonly gaps?: readonly Gap[];
 }
 
 /** All methods reject with MetaError. */
 export class RetentionCheckpoints {
   readonly #meta: MetaClient;
   readonly #prefix: string;
+  readonly #gapsKey: string;
   readonly #epoch: number;
   #written: string | undefined = '[]';
 
@@ -32,6 +39,12 @@ export class RetentionCheckpoints {
     this.#epoch = epoch;
     this.#meta = meta;
     this.#prefix = `mqtt/${tenant}/retention/`;
+    this.#gapsKey = `mqtt/${tenant}/restore-gaps`;
+  }
+
+  /** Returns the offsets that the last restore has skipped, by shard id. */
+  async restoreGaps(): Promise<Record<string, Gap>> {
+    return JSON.parse((await this.#meta.get(this.#gapsKey))?.value.toString() ?? '{}');
   }
 
   /** Writes only a change. */

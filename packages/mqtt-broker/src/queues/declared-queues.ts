@@ -93,7 +93,8 @@ export class DeclaredQueues {
   async declare(queue: QueueDeclaration, replacesFilter: string | undefined): Promise<void> {
     this.checkDeclaration(queue);
     const entry = this.#deps.sharePolicies.configured.get(queue.group);
-    await this.#request(queue.group, (stored) => declaring(stored, withEntry(queue, entry), replacesFilter));
+    const change = { replacesFilter, nowMs: this.#deps.clock.wallTime() };
+    await this.#request(queue.group, (stored) => declaring(stored, withEntry(queue, entry), change));
   }
 
   /** Resolves with false if there is no such queue. */

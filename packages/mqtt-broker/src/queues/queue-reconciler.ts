@@ -12,12 +12,13 @@ import { QUEUE_MEMBER } from '../delivery/share-group-member.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
-import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
+import { settledInBoth } from '../shared-subscriptions/acked-offset-tracker.js';
+import type { FilterChange, GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 import type { MessagePredicate, ShareBacklog } from '../shared-subscriptions/share-backlog.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 import type { GroupName } from '../shared-subscriptions/share-groups.js';
 import { deletedBy, withNarrowing } from './filter-narrowing.js';
-import { type QueueRecord, subscriptionsOf } from './queue-record.js';
+import { changeIdOf, type QueueRecord, subscriptionsOf } from './queue-record.js';
 import type { QueueStore } from './queue-store.js';
 
 interface QueueReconcilerDeps {
@@ -80,10 +81,14 @@ export class QueueReconciler {
     for (const record of this.#deps.store.records.values()) this.#coordinate(record, 'known');
   }
 
-  /** Returns whether these cursors have yet to pass a change of the filter. */
-  isRewound({ group }: GroupName, cursors: readonly number[]): boolean {
-    const { state, rewoundAt = [] } = this.#deps.store.records.get(group) ?? {};
-    return state === 'changingFilter' || rewoundAt.some((end, shard) => (cursors[shard] ?? 0) < end);
+  /** Describes the last change of the filter to a queue that resumes at these cursors. */
+  lastChangeOf({ group, filter }: GroupName, cursors: readonly number[]): FilterChange {
+    const record = this.#deps.store.records.get(group);
+    if (record === undefined || !subscriptionsOf(record).some((one) => one.filter === filter))
+      return { id: undefined, stage: 'passed' };
+    const id = changeIdOf(record, filter);
+    if (record.state === 'changingFilter') return { id, stage: filter === record.queue.filter ? 'pending' : 'rewound' };
+    return { id, stage: record.rewoundAt?.some((end, shard) => (cursors[shard] ?? 0) < end) ? 'rewound' : 'passed' };
   }
 
   deletedFrom({ group, filter }: GroupName): MessagePredicate | undefined {
@@ -133,6 +138,8 @@ export class QueueReconciler {
       return {
         cursors: backlog.cursors().map((offset, shard) => Math.min(offset, from[shard] ?? offset)),
         unlogged: [...kept, ...backlog.unloggedMessages()],
+        settled: carried && settledInBoth(backlog.settledOffsets(), carried.settledOffsets()),
+        changeId: record.changeId,
       };
     });
     // A crash may return the queue to its committed cursor.
@@ -140,7 +147,7 @@ export class QueueReconciler {
     const ends = await this.#purge(previous, queue.filter);
     const change = { from: previous.filter, to: queue.filter, ends, atMs: Math.ceil(clock.wallTime()) };
     const narrowings = withNarrowing(record.narrowings ?? [], change, committed);
-    return { queue, state: 'active', rewoundAt: knownEnds(), narrowings };
+    return { queue, state: 'active', rewoundAt: knownEnds(), changeId: record.changeId, narrowings };
   }
 
   /** Deletes the backlog, also if the group still has members. Returns the offsets at which it ended. */

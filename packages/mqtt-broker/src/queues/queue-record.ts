@@ -23,10 +23,16 @@ export type QueueRecord = {
   readonly queue: QueueDeclaration;
   /** The log ends at the last change of the filter, which may have moved the cursor back. */
   readonly rewoundAt?: readonly number[] | undefined;
+  /** Identifies that change. Undefined if there was none, or if release 0.5 took part in it. */
+  readonly changeId?: number | undefined;
   readonly narrowings?: readonly FilterNarrowing[] | undefined;
 } & (
   | { readonly state: 'creating' | 'active' | 'deleting' }
-  | { readonly state: 'changingFilter'; readonly previousFilter: string }
+  | {
+      readonly state: 'changingFilter';
+      readonly previousFilter: string;
+      readonly previousChangeId?: number | undefined;
+    }
 );
 
 /** Errors: TypeError, SyntaxError. */
@@ -43,6 +49,12 @@ export function subscriptionsOf(record: QueueRecord | undefined): GroupName[] {
   const { group, filter } = record.queue;
   const previous = record.state === 'changingFilter' ? [{ group, filter: record.previousFilter }] : [];
   return [{ group, filter }, ...previous];
+}
+
+/** Returns the id of the change that gave the queue this filter, 0 if there was none, or undefined if it is unknown. */
+export function changeIdOf(record: QueueRecord, filter: string): number | undefined {
+  if (record.state !== 'changingFilter') return record.rewoundAt === undefined ? 0 : record.changeId;
+  return filter === record.previousFilter ? record.previousChangeId : record.changeId;
 }
 
 /** Returns the options that differ, by their names in an entry. */
@@ -71,13 +83,20 @@ export function checkAgainstEntry(queue: QueueDeclaration, entry: QueueEntry | u
 export function declaring(
   stored: QueueRecord | undefined,
   queue: QueueDeclaration,
-  replacesFilter?: string,
+  change?: { readonly replacesFilter: string | undefined; readonly nowMs: number },
 ): QueueRecord {
   if (stored === undefined) return { queue, state: 'creating' };
   const { filter } = stored.queue;
   if (filter === queue.filter) return differences(stored.queue, queue).length === 0 ? stored : { ...stored, queue };
-  if (filter === replacesFilter)
-    return { queue, state: 'changingFilter', previousFilter: filter, narrowings: stored.narrowings };
+  if (filter === change?.replacesFilter)
+    return {
+      queue,
+      state: 'changingFilter',
+      previousFilter: filter,
+      previousChangeId: changeIdOf(stored, filter),
+      changeId: Math.max(Math.ceil(change.nowMs), (stored.changeId ?? 0) + 1),
+      narrowings: stored.narrowings,
+    };
   throw new MqttError(
     'QUEUE_CONFLICT',
     `the queue ${queue.group} has the filter ${filter}, not ${queue.filter}: use another name, or change the filter explicitly, which deletes the queued messages that the new filter does not match`,

@@ -72,4 +72,12 @@ export class AckedOffsetTracker {
   }
 }
 
+export function settledInBoth(one: DeliveredOffsetsByShard, other: DeliveredOffsetsByShard): AckedOffsetTracker {
+  const to = one.to.map((offset, shard) => Math.min(offset, other.to[shard] ?? offset));
+  const left = to.map((end, shard) =>
+    [...(one.left[shard] ?? []), ...(other.left[shard] ?? [])].filter((offset) => offset < end),
+  );
+  return new AckedOffsetTracker({ to, left });
+}
+
 export const NONE_DELIVERED = new AckedOffsetTracker({ to: [], left: [] });

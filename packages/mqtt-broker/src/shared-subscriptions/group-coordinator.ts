@@ -43,6 +43,7 @@ import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SharedSubscription } from '../routing/shared-group.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
+import type { AckedOffsetTracker } from './acked-offset-tracker.js';
 import type { ForwardedMessageDelivery } from './forwarded-message-delivery.js';
 import type { HandoverRecord } from './handover-record.js';
 import type { JobRecovery } from './job-recovery.js';
@@ -82,8 +83,7 @@ export interface GroupCoordinatorDeps {
     load(): Promise<void>;
     /** Ensures their cursors. */
     resume(): void;
-    /** Returns whether the cursor may have moved back since the group's progress was last recorded. */
-    isRewound(name: GroupName, cursors: readonly number[]): boolean;
+    lastChangeOf(name: GroupName, cursors: readonly number[]): FilterChange;
     /** Selects the messages that earlier changes of the filter have deleted. */
     deletedFrom(name: GroupName): MessagePredicate | undefined;
   };
@@ -114,10 +114,21 @@ export interface AbandonedBacklog {
   readonly cause: string | undefined;
 }
 
+/** A change of a queue's filter moves the cursor of the new filter back, which invalidates its earlier progress. */
+export interface FilterChange {
+  /** 0 if the filter has never changed. Undefined if that is unknown. */
+  readonly id: number | undefined;
+  /** `pending`: the cursor may have yet to move. `passed`: it is beyond the log ends of the change. */
+  readonly stage: 'pending' | 'rewound' | 'passed';
+}
+
 /** Where a group restarts, and the messages outside the log that it delivers first. */
 interface GroupRestart {
   readonly cursors: readonly number[];
   readonly unlogged: readonly OutgoingMessage[];
+  /** The messages above the cursors that it skips. */
+  readonly settled?: AckedOffsetTracker | undefined;
+  readonly changeId?: number | undefined;
 }
 
 /** A member on this broker. */
@@ -248,7 +259,8 @@ export class GroupCoordinator {
     cursors.release(old);
     const backlog = shares.backlogOf(old.group);
     checkpoints.scanFrom(places);
-    backlog.becomeDurable(places);
+    backlog.becomeDurable(places, restart.settled);
+    backlog.changeId = restart.changeId;
     backlog.isDeleted = queues.deletedFrom(name);
     backlog.queue.restore(restart.unlogged);
     await Promise.all([revoked, this.ensureCursor(name, 'known')]);
@@ -293,13 +305,12 @@ export class GroupCoordinator {
     this.#undecided.delete(backlog.consumer);
     backlog.isDeleted = queues.deletedFrom(backlog.name);
     backlog.queue.restore(memoryBacklogs.messagesOf(backlog.name));
-    if (queues.isRewound(backlog.name, places)) {
-      checkpoints.scanFrom(places);
-      backlog.becomeDurable(places);
-    } else {
-      checkpoints.restoreGroup(backlog, places);
-      backlog.becomeDurable(places, handoverRecord.of(backlog.name));
-    }
+    const { id, stage } = queues.lastChangeOf(backlog.name, places);
+    if (stage === 'passed') checkpoints.restoreGroup(backlog, places);
+    else checkpoints.scanFrom(places);
+    const isCurrent = stage === 'passed' || handoverRecord.changeIdOf(backlog.name) === id;
+    backlog.becomeDurable(places, isCurrent ? handoverRecord.of(backlog.name) : undefined);
+    if (isCurrent || stage !== 'pending') backlog.changeId = id;
     this.#deps.jobs.resume(backlog);
   }
 

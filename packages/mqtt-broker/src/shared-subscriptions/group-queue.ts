@@ -612,12 +612,15 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   }
 
   #discard(item: GroupMessage, cause: DiscardCause): void {
+    // The backlog was counted with this message, or its successor has it.
+    if (this.#isClosed && !item.isTransferred) {
+      this.#release(item);
+      return;
+    }
     const { stats } = this.#deps;
     const queue = shareName(this.#source.name);
     if (cause === 'tooLarge') stats.drop(cause, { client: queue, topic: item.message.topicName }); // [MQTT-3.1.2-25]
-    // It was sent at QoS 2 before the declaration, and a change of the filter would queue it again.
-    const mayReturn = cause === 'sessionEnded' && this.#isDeclared;
-    if (item.message.qos > 0) stats.discards.record({ queue, cause, isExact: !mayReturn });
+    if (item.message.qos > 0) stats.discards.record({ queue, cause });
     this.#finish(item);
   }
 

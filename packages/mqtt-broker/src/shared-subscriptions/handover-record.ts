@@ -6,6 +6,7 @@
 // The entry with the empty name also has `shards`, the ids of the message shards, because a restart may renumber them.
 // An entry with many open messages is {"to": [], "left": [], "packed": …}, which earlier releases read as no progress.
 // `packed` is the entry with the differences between its sorted `left` offsets, deflated and in base 64.
+// `changeId` names the last change of a queue's filter that the entry reflects.
 //
 // The record is written at shutdown, and periodically while a cursor lags. Settling is final, so an old record stays
 // true, unless the log loses its end and reuses the offsets. A successor therefore first cuts it to the log ends.
@@ -38,8 +39,12 @@ interface Groups {
   readonly hasAllCursors: boolean;
 }
 
+interface Entry extends DeliveredOffsetsByShard {
+  readonly changeId: number | undefined;
+}
+
 /** By group and filter. */
-type Entries = Map<string, DeliveredOffsetsByShard>;
+type Entries = Map<string, Entry>;
 
 /** A metadata request is limited to 1.5 MiB. Groups that do not fit in the record get duplicates. */
 const BYTES_MAX = MiB;
@@ -81,6 +86,10 @@ export class HandoverRecord {
   of(name: GroupName): AckedOffsetTracker {
     const found = this.#entries?.get(keyOf(name));
     return found === undefined ? NONE_DELIVERED : new AckedOffsetTracker(found);
+  }
+
+  changeIdOf(name: GroupName): number {
+    return this.#entries?.get(keyOf(name))?.changeId ?? 0;
   }
 
   /** Writes the record if a cursor has not passed the messages that were settled at the previous check. */
@@ -135,7 +144,8 @@ function collect(groups: Groups, earlier: Entries): Entries {
   const entries: Entries = new Map(groups.hasAllCursors ? [] : earlier);
   for (const backlog of groups.owners()) {
     const delivered = backlog.deliveredAhead();
-    if (delivered !== undefined) entries.set(keyOf(backlog.name), delivered);
+    if (delivered !== undefined)
+      entries.set(keyOf(backlog.name), { ...delivered, changeId: backlog.changeId || undefined });
     else if (entries.size > 0) entries.delete(keyOf(backlog.name));
   }
   return entries;
@@ -144,9 +154,9 @@ function collect(groups: Groups, earlier: Entries): Entries {
 const countOpen = (entries: readonly DeliveredOffsetsByShard[]): number =>
   entries.flatMap(({ left }) => left).reduce((sum, { length }) => sum + length, 0);
 
-function pack({ to, left }: DeliveredOffsetsByShard): object {
+function pack({ to, left, changeId }: Entry): object {
   const steps = left.map((offsets) => offsets.toSorted((a, b) => a - b).map((one, i, all) => one - (all[i - 1] ?? 0)));
-  return { to: [], left: [], packed: deflateRawSync(JSON.stringify({ to, left: steps })).toString('base64') };
+  return { to: [], left: [], changeId, packed: deflateRawSync(JSON.stringify({ to, left: steps })).toString('base64') };
 }
 
 function unpack(packed: string): Record<string, unknown> {
@@ -184,7 +194,7 @@ function decode(text: string, ids: readonly ShardId[], ends: readonly number[]):
         const stored = { to: offsets(fields['to']), left: list(fields['left'], 'left').map(offsets) };
         const to = numbers.map((number, shard) => Math.min(stored.to[number] ?? 0, ends[shard] ?? 0));
         const left = numbers.map((number, shard) => stored.left[number]?.filter((one) => one < (to[shard] ?? 0)) ?? []);
-        return [name, { to, left }];
+        return [name, { to, left, changeId: wholeNumber(entry['changeId'] ?? 0, 'changeId') || undefined }];
       }),
     );
   } catch {

@@ -14,7 +14,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { ShardProgress } from '../cluster/delegation-frames.js';
 import { FilterOffsets } from '../delivery/filter-offsets.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
-import type { GroupMember } from '../delivery/share-group-member.js';
+import { type GroupMember, QUEUE_MEMBER } from '../delivery/share-group-member.js';
 import { SubscriberQueue, type SubscriberQueueDeps, shareName } from '../delivery/subscriber-queue.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { CursorOwner } from '../log/cursor-owner-interface.js';
@@ -46,6 +46,8 @@ export interface ShareBacklogDeps extends SubscriberQueueDeps, GroupQueueDeps {
   readonly log: Omit<LogPositionsDeps, 'places'>;
   readonly reader: CachedPageReader;
   readonly offlineIndex: OfflineIndex;
+  /** Whether another broker may have to take over a group. If so, every group reads QoS 1 and 2 messages from the log. */
+  readonly storesAll: boolean;
 }
 
 interface Node extends NodeQueueState {
@@ -102,6 +104,8 @@ export class ShareBacklog implements CursorOwner {
   #deliveredAhead = NONE_DELIVERED;
   /** Selects the messages that an earlier change of the queue's filter has deleted. */
   isDeleted: MessagePredicate | undefined;
+  /** The last change of the queue's filter that this progress reflects. */
+  changeId: number | undefined;
   readonly #deps: ShareBacklogDeps;
   /** Created when the group first needs to redispatch a message or read the log. */
   reader: ShardReader | undefined;
@@ -302,10 +306,14 @@ export class ShareBacklog implements CursorOwner {
     return messages;
   }
 
+  settledOffsets(): DeliveredOffsetsByShard {
+    return this.#deliveredAhead.offsetsWith(this.#lowestUnassigned(), this.#assigned.values());
+  }
+
   /** Returns the messages above the cursor that members have received, or undefined if there are none. */
   deliveredAhead(): DeliveredOffsetsByShard | undefined {
     if (!this.isDurable || (!this.hasAssigned && this.#deliveredAhead === NONE_DELIVERED)) return undefined;
-    const deliveredAhead = this.#deliveredAhead.offsetsWith(this.#lowestUnassigned(), this.#assigned.values());
+    const deliveredAhead = this.settledOffsets();
     const cursors = this.cursors();
     const { to, left } = deliveredAhead;
     const hasSettled = to.some((end, shard) => end - (cursors[shard] ?? end) > (left[shard]?.length ?? 0));
@@ -396,13 +404,19 @@ export class ShareBacklog implements CursorOwner {
     return this.#role.kind === 'coordinator';
   }
 
+  /** Other groups read their assigned messages again when a shard or their last member moves to another broker. */
+  get keepsAssigned(): boolean {
+    return !this.#deps.storesAll || this.group.members.some(({ session }) => session === QUEUE_MEMBER);
+  }
+
   async reread(at: StoredAt): Promise<Reread> {
     const { reader } = this.#deps;
     try {
       const page = await reader.read(at.shard, { from: at.offset, maxRecords: 1, consumer: this.consumer });
       const [first] = page.messages;
       if (page.next <= at.offset) return 'failed';
-      if (page.isDeleted) return 'deleted';
+      if (page.isDeleted && this.keepsAssigned) return 'deleted';
+      if (page.isDeleted) reader.onSkipped(this.shareName, { ...at, to: at.offset + 1 }); // it may be recorded already
       return first?.offset === at.offset && this.#matches(first.message, at) ? first.message : 'absent';
     } catch (error) {
       reader.onFailed(this.consumer, error);

@@ -24,10 +24,6 @@ export interface ShareDispatcherDeps extends ShareBacklogDeps {
   readonly strategyFor: (group: string, filter: string) => ShareStrategy;
   /** Returns the groups to which the member belongs. */
   readonly groupsOf: (member: GroupMember) => ReadonlySet<SharedGroup<GroupMember>> | undefined;
-  /**
-   * Whether another broker may have to take over a group. If so, every group reads QoS 1 and 2 messages from the log.
-   */
-  readonly storesAll: boolean;
 }
 
 export class ShareDispatcher {
@@ -283,8 +279,10 @@ export class ShareDispatcher {
       endOfRange: (range) => (this.find(backlog.name) === backlog ? backlog.endOfRange(range) : undefined),
       offer: (message, at, nowMs) => {
         if (!backlog.isQueued(message, at)) return 'taken';
-        if (!checkExpiry(message, nowMs, this.#deps.stats, backlog.shareName)) return 'taken';
-        return backlog.queue.offer(message, at);
+        if (this.#node.isPaused) return 'refused'; // the final cursor may not include an expiry
+        if (checkExpiry(message, nowMs, this.#deps.stats, backlog.shareName)) return backlog.queue.offer(message, at);
+        backlog.moved(at.shard); // no acknowledgement may follow
+        return 'taken';
       },
       moveTo: (at) => backlog.moveTo(at),
     });

@@ -130,6 +130,11 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
     if (at !== undefined && this.#unacknowledged.delete(at.offset)) this.#onProgress(this);
   }
 
+  mayRepeat(at: StoredAt | undefined): boolean {
+    const [oldest = Number.POSITIVE_INFINITY] = this.#unacknowledged;
+    return at !== undefined && oldest < at.offset;
+  }
+
   returned(): void {
     // Nothing to do: the replay has ended.
   }

@@ -23,7 +23,7 @@ import { type ShardId, type ShardStorage, StorageError } from '@robustmq/storage
 import { isBridge } from '../access/bridge-client-id.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
-import { checkExpiry } from '../delivery/message-expiry.js';
+import { recordExpiry } from '../delivery/message-expiry.js';
 import { earliest, oldestPublishTime } from '../delivery/oldest-queued-message.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
 import { withStreamOffset } from '../delivery/stream-offset-property.js';
@@ -296,7 +296,11 @@ export class ReplaySubscriptions {
         continue;
       }
       if (isOver && message.qos > 0 && replay.wants(message, offset))
-        this.#deps.stats.discards.record({ queue: replay.session.clientId, cause: 'expired' });
+        this.#deps.stats.discards.record({
+          queue: replay.session.clientId,
+          cause: 'expired',
+          isExact: !replay.mayRepeat({ shard, offset }),
+        });
       if (isOver || !replay.wants(message, offset) || this.#offer(replay, message, offset) === 'taken')
         replay.moveTo(offset + 1);
     }
@@ -467,9 +471,14 @@ export class ReplaySubscriptions {
       next: () => this.#next(replay),
       endOfRange: ({ shard, offset }) =>
         replay.shard === shard && replay.position === offset ? this.#next(replay)?.to : undefined,
-      offer: (message, { offset }, nowMs) => {
-        if (!replay.wants(message, offset) || !checkExpiry(message, nowMs, this.#deps.stats, replay.session.clientId))
+      offer: (message, at, nowMs) => {
+        const { offset } = at;
+        if (!replay.wants(message, offset)) return 'taken';
+        if (message.isExpiredAt(nowMs)) {
+          recordExpiry(message, this.#deps.stats, { client: replay.session.clientId, isExact: !replay.mayRepeat(at) });
           return 'taken';
+        }
+        message.ageTo(nowMs);
         const outcome = this.#offer(replay, message, offset);
         if (outcome === 'taken') this.#recordIfDenied(replay, message, offset);
         return outcome;

@@ -8,6 +8,7 @@ import {
   createBackup,
   openBackup,
   readShard,
+  restoreRetentionState,
   separateCluster,
 } from '@robustmq/backup/testing';
 import { JOURNAL_KEYS, restoreJournal } from '@robustmq/journal-engine/client';
@@ -117,11 +118,12 @@ export class SimBackup {
     };
     const { directory, clusterName, nodeId, segmentBytes } = options;
     const backup = { pause, segmentBytes, shard };
-    await restoreJournal(
+    const { extents } = await restoreJournal(
       meta,
       { directory, clusterName, nodeId, replicationFactor: 1, from: [], backup },
       { disk, clock },
     );
+    await restoreRetentionState(meta, extents);
     await pauseSessions({ meta, sessions: meta }, pause);
   }
 

@@ -43,7 +43,7 @@ export class Account {
   readonly causes = new Set<DiscardCause>();
   /** What was done to the queue, for the report of a violation. */
   readonly steps: string[] = [];
-  /** Whether a rewind or a new filter has moved its cursor back, so that settled messages may be queued again. */
+  /** Whether a rewind has moved its cursor back, so that settled messages may be queued again. */
   isRewound = false;
   hasWorkers = false;
 

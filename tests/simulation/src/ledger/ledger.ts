@@ -105,10 +105,10 @@ export class Ledger {
     return violations;
   }
 
-  #isJustified({ causes, events, isRewound }: Account, { code, isExact }: QueueRecord): boolean {
+  #isJustified({ causes, events }: Account, { code, isExact }: QueueRecord): boolean {
     if (code !== undefined && causes.has(code)) return true;
     // A group has ended, and its coordinator cannot know why, or whether it had members elsewhere.
-    const endings = events.filter((event) => isRewound || event.causes.length > 0);
+    const endings = events.filter((event) => event.causes.length > 0);
     return (
       code === 'sessionEnded' &&
       !isExact &&
@@ -147,20 +147,11 @@ export class Ledger {
   #overcounted(account: Account, records: readonly QueueRecord[]): number {
     const discardable = (atMs: number) =>
       [...account.entries.values()].reduce((sum, entry) => sum + this.#discardableCopies(account, entry, atMs), 0);
-    // A message that is queued again can expire again.
-    const isUnique = (cause: QueueRecord['code']) => !(account.isRewound && cause === 'expired');
-    const stored =
-      total(records.filter(({ isExact, code }) => isExact && isUnique(code))) - total(this.#inGaps(account));
+    const stored = total(records.filter(({ isExact }) => isExact)) - total(this.#inGaps(account));
     let excess = stored - discardable(NEVER);
     let announced = 0;
     for (const one of this.#announced) {
-      if (
-        !one.discard.isExact ||
-        !isUnique(one.discard.cause) ||
-        !account.isNamed(one.discard.queue) ||
-        this.#isInGap(one)
-      )
-        continue;
+      if (!one.discard.isExact || !account.isNamed(one.discard.queue) || this.#isInGap(one)) continue;
       announced += one.discard.messages;
       excess = Math.max(excess, announced - discardable(one.atMs));
     }

@@ -100,7 +100,11 @@ export class QueueClients {
         id: `${account.name}:${account.entries.size}`,
         sentMs: world.nowMs,
         isDelayed,
-        isTransferred: qos === 2 && this.#qos === 2 && this.isPersistent && this.prefix.startsWith('$share/'),
+        isTransferred:
+          qos === 2 &&
+          this.#qos === 2 &&
+          (this.isPersistent || !this.isEstablished) &&
+          this.prefix.startsWith('$share/'),
         isOwed: false,
       };
       account.entries.set(entry.id, entry);

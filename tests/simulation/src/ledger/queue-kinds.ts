@@ -174,7 +174,6 @@ function declare({ account: { name }, filter, deps }: QueueClients): Promise<voi
 /** Messages that match both filters are published during the change. */
 function changeFilter(queue: QueueClients): Promise<void> {
   queue.scope = queue.scope === '#' ? 'a' : '#';
-  queue.account.isRewound = true; // the queue restarts at its oldest unacknowledged message
   return queue.event(queue.scope === 'a' ? ['operator'] : [], () => Promise.all([declare(queue), queue.publish('a')]));
 }
 
