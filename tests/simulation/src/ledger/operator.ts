@@ -18,6 +18,8 @@ interface OperatorDeps extends QueueDeps {
 }
 
 const SHARDS_MAX = 4;
+/** A backup that takes longer than the time between two faults would never finish. */
+const FAULTY_BACKUPS_MAX = 2;
 const DEAD_LETTER_KEEP_MS = 30 * DAY_MS;
 
 export class Operator {
@@ -166,7 +168,9 @@ export class Operator {
     const { memory } = deployment.machines.meta;
     await memory.put(BACKUP_KEYS.running, Buffer.from('{}'));
     let [fromMs, recordedUntilMs] = [0, 0];
+    let attempts = 0;
     do {
+      if (++attempts > FAULTY_BACKUPS_MAX) deployment.stopFaults();
       await pause(RESTART_MS);
       [fromMs, recordedUntilMs] = [world.nowMs, deployment.recordedUntilMs];
     } while ((await backup.create()) === 'failed');
