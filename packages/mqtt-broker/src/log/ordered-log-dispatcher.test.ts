@@ -104,6 +104,19 @@ describe('Pages that storage sends unasked', () => {
     expect({ got, reads }).toEqual({ got: range(0, 6), reads: ['0-3', '5-6'] });
   });
 
+  it.each([
+    { bytes: 1, expected: ['0-2'] },
+    { bytes: 1024 * 1024, expected: ['0-2', '2-4'] },
+  ])('include a local append behind a gap, unless it is large ($bytes bytes)', async ({ bytes, expected }) => {
+    const { follower, reads, got, send } = setUp();
+    follower.onGrown({ shard: 0, offset: 2 });
+    send(4, 6);
+    for (const offset of [2, 3]) expect(follower.onStored({ shard: 0, offset })).toBe('later');
+    follower.onAppended(0, parseOffset(2), [{ payload: Buffer.alloc(bytes) }, { payload: Buffer.alloc(1) }]);
+    await settle();
+    expect({ got, reads }).toEqual({ got: range(0, 6), reads: expected });
+  });
+
   it('are dropped and declined beyond the memory limit, and read later', async () => {
     const { follower, reads, got, send } = setUp();
     for (const offset of range(1, 10)) send(offset, offset + 1, Buffer.alloc(1024 * 1024));

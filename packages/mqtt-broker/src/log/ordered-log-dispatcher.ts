@@ -9,8 +9,15 @@
 // session receives.
 
 import { assert } from '@robustmq/stdx/assert';
-import { MiB } from '@robustmq/stdx/byte-size';
-import type { AppendedPage, FeedFilter, PageDemand } from '@robustmq/storage-adapter';
+import { KiB, MiB } from '@robustmq/stdx/byte-size';
+import {
+  type AppendedPage,
+  type AppendRecord,
+  type FeedFilter,
+  type Offset,
+  type PageDemand,
+  parseOffset,
+} from '@robustmq/storage-adapter';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { CachedPageReader } from './cached-page-reader.js';
 import type { DispatchedOffsets } from './dispatched-offsets.js';
@@ -20,6 +27,8 @@ import type { UnreadRange } from './unread-offset-tracker.js';
 
 /** Maximum size of the pages that wait for earlier records, for all shards together. */
 const WAITING_BYTES_MAX = 4 * MiB;
+/** A larger local append is read back, because it would displace the pages of peers. */
+const LOCAL_PAGE_BYTES_MAX = 512 * KiB;
 /** The approximate memory of a record's objects. */
 const RECORD_BYTES = 200;
 /** After this many pages without a message that anyone awaits, storage may batch the pages of the shard. */
@@ -63,6 +72,24 @@ export class OrderedLogDispatcher {
     }
     this.onGrown(next);
     return 'later';
+  }
+
+  /**
+   * Called after onStored() for all records of a local append. Those that must wait become a page. Reading them back
+   * would make the next local append wait in turn, so a busy broker would never stop reading.
+   */
+  onAppended(shard: number, from: Offset, appended: readonly AppendRecord[]): void {
+    const { dispatched, reader } = this.#deps;
+    const next = from + appended.length;
+    if (next <= dispatched.endOf(shard) || memoryOf(appended) > LOCAL_PAGE_BYTES_MAX) return;
+    const timestampMs = reader.clock.wallTime();
+    const records = appended.map(({ payload }, i) => ({
+      offset: parseOffset(from + i),
+      payload,
+      tags: [],
+      timestampMs,
+    }));
+    this.#consumerOf(shard).add({ from, records, next: parseOffset(next) });
   }
 
   /** Skips a record that no client receives. If all earlier records have been dispatched, this saves a read. */
@@ -115,7 +142,7 @@ class ShardConsumer implements LogConsumer {
   readonly #reader: ShardReader;
   /** The size of the waiting pages of all shards. */
   readonly #waiting: { bytes: number };
-  /** The pages that wait for earlier records, in order of arrival. */
+  /** The pages that wait for earlier records, in offset order. */
   readonly #pages: { readonly page: AppendedPage; readonly bytes: number }[] = [];
   #to = 0;
   /** The number of pages since the last awaited message. */
@@ -140,8 +167,9 @@ class ShardConsumer implements LogConsumer {
     const isNext = page.from <= this.#deps.dispatched.endOf(this.#shard);
     if (isNext) this.#dispatch(page);
     else if (this.#waiting.bytes < WAITING_BYTES_MAX) {
-      const bytes = page.records.reduce((sum, { payload }) => sum + RECORD_BYTES + payload.length, RECORD_BYTES);
-      this.#pages.push({ page, bytes });
+      const bytes = memoryOf(page.records);
+      const position = this.#pages.findLastIndex((earlier) => earlier.page.from <= page.from) + 1;
+      this.#pages.splice(position, 0, { page, bytes });
       this.#waiting.bytes += bytes;
     }
     this.dispatchPages();
@@ -217,4 +245,8 @@ class ShardConsumer implements LogConsumer {
     // Local messages may have advanced the offset beyond this page.
     if (at.offset > dispatched.endOf(at.shard)) dispatched.moveTo(at);
   }
+}
+
+function memoryOf(records: readonly Pick<AppendRecord, 'payload'>[]): number {
+  return records.reduce((sum, { payload }) => sum + RECORD_BYTES + payload.length, RECORD_BYTES);
 }

@@ -98,7 +98,7 @@ export interface ShardAppenderDeps<P> {
   readonly fence?: AppendRecord;
   readonly successorOf?: SearchedStorage['successorOf'];
   /** Decides which records are dispatched immediately when peers also append. Default: all records. */
-  readonly follower?: Pick<OrderedLogDispatcher, 'onStored' | 'pass'>;
+  readonly follower?: Pick<OrderedLogDispatcher, 'onStored' | 'onAppended' | 'pass'>;
   /**
    * If set, a rejected record also fails the records after it. Default: each record succeeds or fails independently.
    */
@@ -444,6 +444,7 @@ export class ShardAppender<P> {
       this.#handler.onStored(at(batch.publications, i), shard, offset, dispatch);
       if (batch.orderedAfter.size > 0) this.#release(target, batch, i);
     }
+    this.#follower?.onAppended(shard, firstOffset, batch.records);
     this.#sendWaiting(target);
     if (target.inFlight.length > 0) this.#searchNow(target);
     else if (this.#onIdle.length > 0) this.#checkIdle();
