@@ -273,7 +273,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     seconds: 1,
     from: 17,
     file: `${BROKER}/retained/retained-store.ts`,
-    changes: [['await this.#awaitPeerWrites();', '']],
+    changes: [['await this.#awaitPeerWrites();', "'all';"]],
   },
   {
     name: 'older-retained-last',

@@ -28,7 +28,7 @@ import { type BrokerDialer, type PeerConnection, REACHABLE_MS } from './peer-con
 import { PeerConnectionPool } from './peer-connection-pool.js';
 import { type FilterKind, PeerRoutingTable, type SubscribedPeers } from './peer-routing-table.js';
 import { PeerSysStats } from './peer-sys-stats.js';
-import { RetainedWriteBarrier } from './retained-write-barrier.js';
+import { type BarrierOutcome, RetainedWriteBarrier } from './retained-write-barrier.js';
 import { type HandOverSession, SessionTakeover, type SessionTakeoverDeps } from './session-takeover.js';
 
 /** The identity and cluster settings of this broker. */
@@ -459,8 +459,8 @@ export class ClusterFacade {
    * Resolves when all reachable peers have stored their pending retained messages. A peer may have dispatched such a
    * message before it received this broker's filter.
    */
-  async awaitRetainedWrites(): Promise<void> {
-    await this.#retainedBarrier.request([...(this.#peers?.values() ?? [])].filter(({ isHeard }) => isHeard));
+  awaitRetainedWrites(): Promise<BarrierOutcome> {
+    return this.#retainedBarrier.request([...(this.#peers?.values() ?? [])]);
   }
 
   /** Removes the filters of a stopped broker instance after all its sessions were adopted. */

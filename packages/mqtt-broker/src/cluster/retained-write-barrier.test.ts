@@ -13,8 +13,8 @@ test('The barrier waits for all queried peers, except those that stop responding
   const [one, other] = [peerThat(true), peerThat(true)];
   const peers = [one, other] as unknown as readonly [PeerConnection, PeerConnection];
   let state = 'waits';
-  void questions.request(peers).then(() => {
-    state = 'knows';
+  void questions.request(peers).then((outcome) => {
+    state = outcome;
   });
   questions.onResponse(Buffer.from(one.heard[0] ?? []), peers[0]);
   questions.endWaits();
@@ -23,5 +23,5 @@ test('The barrier waits for all queried peers, except those that stop responding
   other.isHeard = false;
   questions.endWaits();
   await turn();
-  expect([before, state]).toEqual(['waits', 'knows']);
+  expect([before, state]).toEqual(['waits', 'some']);
 });

@@ -5,20 +5,24 @@
 import { FrameType } from './inter-broker-wire-format.js';
 import type { PeerConnection } from './peer-connection.js';
 
+/** Whether all peers have responded, or some were unreachable. */
+export type BarrierOutcome = 'all' | 'some';
+
 export class RetainedWriteBarrier {
   /** Pending requests, by peer and request number. */
-  readonly #pending = new Map<PeerConnection, Map<number, () => void>>();
+  readonly #pending = new Map<PeerConnection, Map<number, (outcome: BarrierOutcome) => void>>();
   #number = 0;
 
   /** Resolves when each peer has stored its pending retained messages or has become unreachable. */
-  async request(peers: readonly PeerConnection[]): Promise<void> {
-    await Promise.all(peers.map((peer) => this.#requestOne(peer)));
+  async request(peers: readonly PeerConnection[]): Promise<BarrierOutcome> {
+    const outcomes = await Promise.all(peers.map((peer) => (peer.isHeard ? this.#requestOne(peer) : 'some')));
+    return outcomes.includes('some') ? 'some' : 'all';
   }
 
-  #requestOne(peer: PeerConnection): Promise<void> {
+  #requestOne(peer: PeerConnection): Promise<BarrierOutcome> {
     const number = (this.#number + 1) % 2 ** 32;
     this.#number = number;
-    const waiting = this.#pending.get(peer) ?? new Map<number, () => void>();
+    const waiting = this.#pending.get(peer) ?? new Map<number, (outcome: BarrierOutcome) => void>();
     this.#pending.set(peer, waiting);
     return new Promise((resolve) => {
       waiting.set(number, resolve);
@@ -38,7 +42,7 @@ export class RetainedWriteBarrier {
   onResponse(content: Buffer, from: PeerConnection): void {
     const waiting = this.#pending.get(from);
     const number = content.readUInt32BE(0);
-    waiting?.get(number)?.();
+    waiting?.get(number)?.('all');
     waiting?.delete(number);
   }
 
@@ -48,7 +52,7 @@ export class RetainedWriteBarrier {
   }
 
   onPeerLeft(peer: PeerConnection): void {
-    for (const resolve of this.#pending.get(peer)?.values() ?? []) resolve();
+    for (const resolve of this.#pending.get(peer)?.values() ?? []) resolve('some');
     this.#pending.delete(peer);
   }
 }

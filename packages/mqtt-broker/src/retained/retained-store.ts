@@ -25,6 +25,7 @@ import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardDescription } from '@robustmq/storage-adapter';
 import { originOf } from '../access/bridge-client-id.js';
 import { isAlarm, PRESENCE } from '../access/reserved-topics.js';
+import type { BarrierOutcome } from '../cluster/retained-write-barrier.js';
 import type { Backlog } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { MemoryRequest } from '../limits/memory-admission.js';
@@ -128,8 +129,8 @@ export class RetainedStore {
   readonly #deferred: DeferredChanges<Change>;
   readonly #expired: PendingTombstones;
   /** Resolves when the peers have stored their pending retained messages. */
-  #awaitPeerWrites = () => Promise.resolve();
-  #peerBarrier: Promise<void> | undefined;
+  #awaitPeerWrites = (): Promise<BarrierOutcome> => Promise.resolve('all');
+  #peerBarrier: Promise<BarrierOutcome> | undefined;
   #bytes = 0;
   #state: 'open' | 'closed' = 'open';
   #nextCheck: Promise<'known' | 'closed'> | undefined;
@@ -187,7 +188,7 @@ export class RetainedStore {
    * Starts following the changes made by peers. `isStored` resolves when the peers have stored their pending retained
    * messages.
    */
-  follow(isStored = () => Promise.resolve()): void {
+  follow(isStored: () => Promise<BarrierOutcome> = this.#awaitPeerWrites): void {
     this.#awaitPeerWrites = isStored;
     this.#shard.share();
   }
@@ -201,8 +202,8 @@ export class RetainedStore {
    * Resolves when the trie contains all messages that any broker has retained so far. Calls in the same event-loop
    * iteration share one request. Errors: StorageError.
    */
-  #mirrored(): Promise<void> {
-    if (!this.#shard.isShared) return Promise.resolve();
+  #mirrored(): Promise<BarrierOutcome> {
+    if (!this.#shard.isShared) return Promise.resolve('all');
     this.#peerBarrier ??= new Promise<void>((ask) => this.#deps.clock.setImmediate(ask)).then(() => {
       this.#peerBarrier = undefined;
       return this.#mirrorAll();
@@ -210,11 +211,12 @@ export class RetainedStore {
     return this.#peerBarrier;
   }
 
-  async #mirrorAll(): Promise<void> {
+  async #mirrorAll(): Promise<BarrierOutcome> {
     const requestedMs = this.#deps.clock.now();
-    await this.#awaitPeerWrites();
+    const outcome = await this.#awaitPeerWrites();
     await this.#shard.caughtUp();
     this.#inTransit.forgetBefore(requestedMs);
+    return outcome;
   }
 
   get size(): number {
@@ -454,13 +456,23 @@ export class RetainedStore {
     return this.#shard.isBusy ? this.settled() : undefined;
   }
 
+  /** Starts the round trips of a later settledSoon(). Returns undefined if it needs none. Never rejects. */
+  beginCatchUp(): Promise<BarrierOutcome> | undefined {
+    return this.#shard.isShared ? this.#catchUp().catch(() => 'some') : undefined;
+  }
+
+  async #catchUp(): Promise<BarrierOutcome> {
+    const [outcome] = await Promise.all([this.#mirrored(), this.#changes.size > 0 && this.settled()]);
+    return outcome;
+  }
+
   /**
    * Like `settled()`, but waits at most one second, so that subscribers still get the known messages when the disk is
-   * full. Resolves with `some` if messages may be missing.
+   * full. Resolves with `some` if messages may be missing. If `begun` has reached all peers, later writes are not awaited.
    */
-  async settledSoon(): Promise<'all' | 'some'> {
+  async settledSoon(begun?: Promise<BarrierOutcome>): Promise<'all' | 'some'> {
     if (!this.#shard.isShared && this.#changes.size === 0) return 'all';
-    const isKnown = (this.#changes.size > 0 ? this.settled() : Promise.resolve()).then(() => this.#mirrored());
+    const isKnown = begun?.then((peers) => (peers === 'all' ? peers : this.#catchUp())) ?? this.#catchUp();
     const outcome = await waitAtMost(this.#deps.clock, SUBSCRIBERS_WAIT_MS, isKnown).catch(() => 'late');
     return outcome === 'done' ? 'all' : 'some';
   }

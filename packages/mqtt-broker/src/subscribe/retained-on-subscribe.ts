@@ -11,6 +11,7 @@
 //     have missed the live message.
 
 import type { Logger } from '@robustmq/stdx/logger';
+import type { BarrierOutcome } from '../cluster/retained-write-barrier.js';
 import type { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
@@ -35,10 +36,14 @@ export class RetainedOnSubscribe {
   }
 
   /** Sends retained messages after SUBACK, or to a reconnected client for which they are pending. Never rejects. */
-  async send(session: Session, subscriptions: readonly ActiveSubscription[]): Promise<void> {
+  async send(
+    session: Session,
+    subscriptions: readonly ActiveSubscription[],
+    catchUp?: Promise<BarrierOutcome>,
+  ): Promise<void> {
     if (subscriptions.length === 0) return;
     for (const { record } of subscriptions) this.#resolving.add(record);
-    const known = await this.#deps.retained.settledSoon();
+    const known = await this.#deps.retained.settledSoon(catchUp);
     for (const subscription of subscriptions) this.#begin(session, subscription);
     if (known === 'all') return;
     for (const { record } of subscriptions) void this.#sendLater(session, record);

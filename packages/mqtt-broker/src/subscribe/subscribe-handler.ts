@@ -140,6 +140,9 @@ export class SubscribeHandler {
     }
     this.#deps.onGranting(link.port);
     const { codes, granted, reasonString } = this.#grantAll(session, packet, refusals);
+    const withRetained = granted.filter(({ retained }) => retained === 'begin');
+    // The barrier follows the new filters on each peer connection, so it need not wait for their confirmation.
+    const catchUp = withRetained.length > 0 ? this.#deps.retained.beginCatchUp() : undefined;
     const kept = granted.length === 0 || (await this.#persist(session, 'a subscription', granted)) === 'kept';
     if (!kept) for (const one of granted.reverse()) await this.#rollBack(session, one);
     const reasonCodes = kept ? codes : codes.map((code) => (code < 0x80 ? ReasonCode.unspecifiedError : code));
@@ -154,7 +157,9 @@ export class SubscribeHandler {
       if (suback) link.port.writeBuffer.write(suback);
     }
     link.port.observer?.onSubscribed(packet.subscriptions, reasonCodes);
-    if (kept) await this.#begin(link, granted);
+    if (!kept) return;
+    this.#begin(session, granted);
+    await this.#deps.retainedOnSubscribe.send(session, withRetained, catchUp);
   }
 
   /** Activates all subscriptions that are not rejected. Returns one code per filter, in order. [MQTT-3.8.4-6] */
@@ -190,16 +195,13 @@ export class SubscribeHandler {
     return why ? { reasonCode, why } : refused(reasonCode);
   }
 
-  /** Starts replays, shared deliveries and retained messages once SUBACK is queued. */
-  async #begin(link: LinkToClient, granted: readonly Granted[]): Promise<void> {
-    const { session } = link;
+  /** Starts replays and shared deliveries once SUBACK is queued. */
+  #begin(session: Session, granted: readonly Granted[]): void {
     for (const { record } of granted) {
       const target = session.subscriptions.get(record.topicFilter)?.target;
       if (target?.kind === 'replay') this.#deps.replays.granted(session, record);
       if (target?.kind === 'shared') this.#deps.groups.joined(target);
     }
-    const wanted = granted.filter(({ retained }) => retained === 'begin');
-    await this.#deps.retainedOnSubscribe.send(session, wanted);
   }
 
   async unsubscribe(link: LinkToClient, packet: UnsubscribePacket): Promise<void> {
