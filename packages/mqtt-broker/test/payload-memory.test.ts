@@ -4,6 +4,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
+import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { encodePublish } from '../src/client/index.js';
 import { PacketType } from '../src/protocol/packets.js';
 import { TestBroker, type TestBrokerOptions, type TestClient } from '../src/testing/index.js';
@@ -120,6 +121,29 @@ describe('Uploads', () => {
     release();
     await broker.idle();
     expect(gauges.get('mqtt_waiting_bytes')?.()).toContainEqual(nothing);
+  });
+
+  it('let small messages pass until storage grants their turn, and keep it until they are stored', async () => {
+    await using broker = await start();
+    await slowDevices(broker, 1, PERSISTENT);
+    let grant = (): void => {};
+    const granted = new Promise<void>((resolve) => {
+      grant = resolve;
+    });
+    const release = jest.fn();
+    jest.spyOn(MemoryShardStorage.prototype, 'reserveAppend').mockReturnValueOnce({ granted, release });
+    const [camera, sensor] = [await broker.connect(), await broker.connect()];
+    upload(camera, packetOf('all', IMAGE));
+    await broker.idle();
+    sensor.publish({ topicName: 'all', payload: 'small', qos: 1 });
+    await sensor.receive('puback');
+    const resumeAppends = broker.holdAppends();
+    grant();
+    await broker.idle();
+    expect([countOf(camera, 'puback'), release.mock.calls.length]).toEqual([0, 0]);
+    resumeAppends();
+    await broker.idle();
+    expect([countOf(camera, 'puback'), release.mock.calls.length]).toEqual([1, 1]);
   });
 
   it('of up to 1 MiB are not subject to a limit that is set for larger ones', async () => {

@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { connect } from 'node:http2';
 import { createServer } from 'node:net';
 import {
   type CallOptions,
@@ -327,4 +329,11 @@ it('listens on an address given as text, and rejects one without a port', async 
   expect(rpc.address.host).toBe('127.0.0.1');
   expect(rpc.address.port).toBeGreaterThan(0);
   await expect(startRpcServer({ bind: '127.0.0.1', services: [] })).rejects.toMatchObject({ code: 'ADDRESS_UNUSABLE' });
+});
+
+it('announces a receive window of 1 MiB', async () => {
+  const { rpc } = await start();
+  const session = connect(`http://127.0.0.1:${rpc.address.port}`);
+  open.push(session);
+  expect(await once(session, 'remoteSettings')).toMatchObject([{ initialWindowSize: 2 ** 20 }]);
 });

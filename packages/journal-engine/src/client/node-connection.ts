@@ -6,11 +6,11 @@ import { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
 import { StorageError } from '@robustmq/storage-adapter';
-import { JournalServiceClient } from '../gen/robustmq/journal/v1/journal.js';
+import { JournalServiceClient, type ReserveRequest, type ReserveResponse } from '../gen/robustmq/journal/v1/journal.js';
 import { type CallIdentity, callMetadata } from '../transport/call-metadata.js';
 import { CHANNEL_OPTIONS } from '../transport/channel-options.js';
 import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
-import { grpcChannel, type JournalChannel, type LocalJournal } from '../transport/journal-channel.js';
+import { type DuplexCall, grpcChannel, type JournalChannel, type LocalJournal } from '../transport/journal-channel.js';
 import { type FailedCall, fromRpcFailure } from '../transport/rpc-error-mapping.js';
 import { UNSLICED_BYTES_MAX } from '../transport/sliced-frames.js';
 import { AppendConnection } from './append-connection.js';
@@ -28,7 +28,7 @@ export interface JournalNode {
   readonly address: string;
 }
 
-type Methods = Omit<typeof JOURNAL_SERVICE, 'append' | 'tail' | 'readSliced'>;
+type Methods = Omit<typeof JOURNAL_SERVICE, 'append' | 'tail' | 'readSliced' | 'reserve'>;
 
 export type UnaryMethod = keyof Methods;
 export type RequestOf<Method extends UnaryMethod> = Parameters<Methods[Method]['requestSerialize']>[0];
@@ -86,6 +86,10 @@ export class NodeConnection {
     timeoutMs: number,
   ): Promise<ResponseOf<Method>> {
     return this.#call(this.#channel, name, request, timeoutMs);
+  }
+
+  openReservation(): DuplexCall<ReserveRequest, ReserveResponse> {
+    return this.#channel.stream(JOURNAL_SERVICE.reserve, callMetadata(this.#options, this.node));
   }
 
   /** Like call('read'), but a large record arrives in slices. */

@@ -68,6 +68,7 @@ import {
   type ResolvedRemoteStorageOptions,
   resolveRemoteStorageOptions,
 } from './remote-options.js';
+import { reserveAppend } from './reserve-append.js';
 import { TailFollower } from './tail-follower.js';
 import { UnreachableNodeReporter } from './unreachable-node-reporter.js';
 import { WriterLookup } from './writer-lookup.js';
@@ -382,6 +383,11 @@ export class RemoteShardStorage extends ShardStorage {
     options: AppendOptions,
   ): Promise<AppendResult> {
     return this.#queues.append(shard, records, options);
+  }
+
+  /** @internal */
+  override reserveAppend(shard: ShardId, bytes: number) {
+    return reserveAppend(this.#findWriter(shard), bytes, this.#clock);
   }
 
   protected override async _read(shard: ShardId, { from, maxRecords, maxBytes }: ReadOptions): Promise<ReadResult> {

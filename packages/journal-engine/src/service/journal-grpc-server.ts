@@ -30,6 +30,7 @@ import type {
   ReadRequest,
   ReadSlicedRequest,
   ReclaimRequest,
+  ReserveRequest,
 } from '../gen/robustmq/journal/v1/journal.js';
 import { check } from '../model/errors.js';
 import { checkOptions } from '../model/option-checks.js';
@@ -44,6 +45,7 @@ import { RPC_LIMITS } from '../transport/rpc-limits.js';
 import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
 import { UNSLICED_BYTES_MAX, type WriteMessage, writeSliced } from '../transport/sliced-frames.js';
 import { AppendCombiner } from './append-combiner.js';
+import { AppendReservations } from './append-reservations.js';
 import { type AppendCall, AppendStream } from './append-stream.js';
 import { ReadResponseCache } from './read-response-cache.js';
 import { boundedRead, pageOf, withinPage } from './read-size-limits.js';
@@ -128,6 +130,7 @@ class ServedJournal implements JournalService {
   readonly #claims: ServedClaims | undefined;
   readonly #appends = new Set<AppendStream>();
   readonly #tails = new Set<TailStream>();
+  readonly #reservations: AppendReservations;
   #isClosed = false;
 
   constructor(options: JournalServiceOptions, deps: JournalServiceDeps) {
@@ -138,6 +141,7 @@ class ServedJournal implements JournalService {
     this.#options = options;
     this.#storage = storage;
     this.#claims = claims;
+    this.#reservations = new AppendReservations(clock);
     const { windowBytes = RPC_LIMITS.windowBytes } = options;
     const pages = new ReadResponseCache({ storage, clock });
     const combiner = new AppendCombiner(clock);
@@ -172,6 +176,7 @@ class ServedJournal implements JournalService {
 
   close(): void {
     this.#isClosed = true;
+    this.#reservations.close();
     for (const stream of this.#appends) stream.stop();
     for (const stream of this.#tails) stream.stop({ code: status.UNAVAILABLE, details: 'the node is stopping' });
   }
@@ -228,6 +233,14 @@ class ServedJournal implements JournalService {
 
   #spaceCalls() {
     return {
+      reserve: (call) => {
+        call.once('data', ({ bytes }: ReserveRequest) => {
+          if (call.cancelled || this.#refuses(call, this.#reservations.size)) return;
+          const request = { bytes, onGranted: () => call.write({}), onExpired: () => call.end() };
+          call.on('cancelled', () => this.#reservations.release(request));
+          this.#reservations.request(request);
+        });
+      },
       describeSpace: this.#unary(async ({ shard }: { shard: string }, storage) => {
         const space = await storage.describeSpace(shard);
         return { isReclaimable: space !== undefined, bytes: 0, ...space };

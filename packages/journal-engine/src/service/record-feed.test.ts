@@ -99,6 +99,15 @@ describe('a subscription to log ends', () => {
     expect(await take(5)).toEqual(['23-26: 25', 'end 26']);
   });
 
+  it('gets the small records behind a large one that it does not need', async () => {
+    const { storage, shard, stream, append, take } = await subscribe('immediate');
+    await storage.append(shard, [{ payload: Buffer.alloc(MiB) }]);
+    const hints = [{ listener: 1, version: 1, from: 0, to: 1, needed: [] }];
+    stream.onStored({ shard, producer: 'peer', from: 1, to: 2, hints, bytes: MiB });
+    await append('peer');
+    expect(await take()).toEqual(['1-2: ', '2-3: 2', 'end 3']);
+  });
+
   it('stops batching when the demand rises, or when its own append follows', async () => {
     const { append, take, setDemand } = await subscribe('batched');
     await append('peer');

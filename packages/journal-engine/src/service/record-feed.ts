@@ -171,7 +171,7 @@ export class RecordFeed {
     this.#state = 'reading';
     const pages: FeedPage[] = [];
     let maxBytes = output.hasCapacity() ? PAGE_BYTES_MAX : 0;
-    for (const range of ranges) {
+    for (const range of ranges.flatMap((whole) => splitAtLargeOmissions(whole, hints))) {
       const within = hints.filter(({ from, to }) => range.from <= from && to <= range.to);
       // The subscriber's own read will report the error.
       const page = maxBytes > 0 ? await this.#read(range, within, maxBytes).catch(() => undefined) : undefined;
@@ -243,6 +243,15 @@ function rangesBetween(omitted: readonly OffsetRange[], whole: OffsetRange): Off
   }
   if (from < whole.to) ranges.push({ from, to: whole.to });
   return ranges;
+}
+
+/** Gives each large append that the subscriber does not need its own range, which is then not read. */
+function splitAtLargeOmissions(whole: OffsetRange, hints: readonly StoredHint[]): OffsetRange[] {
+  const large = hints.filter(
+    ({ from, to, needed, omittedBytes }) =>
+      omittedBytes > PAGE_BYTES_MAX && needed.length === 0 && whole.from <= from && to <= whole.to,
+  );
+  return large.length === 0 ? [whole] : [...large, ...rangesBetween(large, whole)].sort((a, b) => a.from - b.from);
 }
 
 function oldestOf(hints: readonly StoredHint[]): FeedFilter | undefined {

@@ -15,7 +15,7 @@ export const UNSLICED_BYTES_MAX = 2 * MiB;
 const SLICE_BYTES = 120 * KiB;
 const ANNOUNCEMENT_BYTES = 4;
 /** The dead copies of slices are reported at this interval. */
-const REPORT_BYTES = 4 * MiB;
+const REPORT_BYTES = MiB;
 
 /** Calls `onWritten` when the message may be overwritten. A stream that has ended need not call it. */
 export type WriteMessage = (message: Buffer, onWritten: () => void) => void;

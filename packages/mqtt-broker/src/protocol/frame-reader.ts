@@ -70,6 +70,7 @@ const UNBOUNDED = 2 ** 30;
 // Shared by all connections. This is safe even if a handler feeds another decoder, because decoding is synchronous and
 // a packet is fully read before its handler runs.
 const cursor = new PacketReader();
+const NO_BYTES = Buffer.alloc(0);
 
 export abstract class FrameReader {
   protected limits: FrameLimits;
@@ -314,6 +315,7 @@ export abstract class FrameReader {
     assert(cursor.at <= length, 'the fixed header must be complete');
     this.allowance--;
     this.decodePacket(buffer[0] as number, cursor); // a packet has a first byte
+    cursor.buffer = NO_BYTES; // a large packet would stay in memory until the next one
   }
 
   #arrive(chunk: Buffer): void {

@@ -176,6 +176,17 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     return sendPayloadAhead(payload, qos === 0 || kind === 'transient' ? peers.any : peers.live);
   }
 
+  /** Asks storage for the turn of a large message. Waiting in the shard's order would delay the small ones behind it. */
+  reserveStorage(
+    { topicName, qos, payload }: PublishPacket,
+    publisherId: string,
+  ): ReturnType<ShardStorage['reserveAppend']> {
+    const { dispatcher, storage } = this.#deps;
+    const audience = dispatcher.audience(dispatcher.match(topicName));
+    if (!this.#needsStorage(qos, audience)) return undefined;
+    return storage.reserveAppend(this.log.idOf(this.#shardOf(audience, publisherId)), payload.length);
+  }
+
   /** Returns the storage backlogs to which receive() would add this message. */
   backlogsOf({ topicName, qos, retain }: PublishPacket): Backlog[] {
     const { dispatcher, retained } = this.#deps;

@@ -80,12 +80,12 @@ const PACKET_IDS = 65_535;
 
 const PUBCOMP_FIRST_BYTE = ackFirstByte(PacketType.pubcomp);
 
-/** A large message that waits for the peers to get its payload, and then for storage. Reading is paused meanwhile. */
+/** A large message that waits for its turn and for the peers to get its payload, and then for storage. Reading is paused meanwhile. */
 interface PendingLarge {
   readonly packet: PublishPacket;
   readonly terms?: PublishDecisions | undefined;
-  readonly transfer?: PayloadTransfer;
-  readonly reason: HoldReason;
+  readonly transfer?: PayloadTransfer | undefined;
+  readonly reservation?: ReturnType<PublishPath['reserveStorage']>;
 }
 
 /** Handles the packets of one connection that involve its session. */
@@ -106,7 +106,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   #holds: Set<HoldReason> | undefined;
   /** The reasons why the next large packet must wait. Defined while the last PUBLISH was large, or a reason remains. */
   #uploadHolds: Set<Backlog> | undefined;
-  #pendingLarge: PendingLarge | undefined;
+  #pendingLarge: (PendingLarge & { readonly reason: HoldReason }) | undefined;
   #isEnding = false;
 
   constructor(
@@ -150,12 +150,15 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     const { length } = packet.payload;
     if (length > SMALL_BYTES_MAX) this.#uploadHolds ??= new Set();
     else this.#endUploads();
-    const transfer = length > LARGE_BYTES && terms === undefined ? this.#sendAhead(packet) : undefined;
-    if (transfer === undefined) this.#publishOrWait(packet, terms);
+    const { publishPath } = this.#deps;
+    const mayWait = length > LARGE_BYTES && this.#mayWait(packet, terms);
+    const transfer = mayWait && terms === undefined ? publishPath.sendAhead(packet) : undefined;
+    const reservation = mayWait ? publishPath.reserveStorage(packet, this.session.clientId) : undefined;
+    if (transfer === undefined && reservation === undefined) this.#publishOrWait({ packet, terms });
     else {
       this.holdReading('peers');
-      this.#pendingLarge = { packet, transfer, reason: 'peers' };
-      void transfer.there.then(() => this.releaseReading('peers'));
+      this.#pendingLarge = { packet, terms, transfer, reservation, reason: 'peers' };
+      void Promise.all([transfer?.there, reservation?.granted]).then(() => this.releaseReading('peers'));
     }
   }
 
@@ -166,11 +169,11 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     if (this.#uploadHolds?.size === 0) this.#uploadHolds = undefined;
   }
 
-  #publishOrWait(packet: PublishPacket, terms: PublishDecisions | undefined): void {
-    const mayWait = packet.payload.length > UNGATED_BYTES_MAX && terms?.refusal === undefined && this.#mayWait(packet);
+  #publishOrWait({ packet, terms, reservation }: PendingLarge): void {
+    const mayWait = packet.payload.length > UNGATED_BYTES_MAX && this.#mayWait(packet, terms);
     const reason = mayWait ? this.#deps.publishPath.backlogsOf(packet).find((one) => !one.admits(this)) : undefined;
-    if (reason === undefined) this.#publish(packet, terms);
-    else this.#pendingLarge = { packet, terms, reason };
+    if (reason === undefined) this.#publishLarge({ packet, terms, reservation });
+    else this.#pendingLarge = { packet, terms, reservation, reason };
   }
 
   get isPublishing(): boolean {
@@ -186,19 +189,21 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     this.releaseReading(pending.reason);
   }
 
-  #mayWait({ topicName }: PublishPacket): boolean {
+  #mayWait({ topicName }: PublishPacket, terms: PublishDecisions | undefined): boolean {
+    if (terms?.refusal !== undefined) return false;
     return !this.#isEnding && this.#state !== 'retired' && this.#whyInvalid(topicName) === undefined;
   }
 
-  #sendAhead(packet: PublishPacket): PayloadTransfer | undefined {
-    return this.#mayWait(packet) ? this.#deps.publishPath.sendAhead(packet) : undefined;
-  }
-
-  #continueLarge({ packet, terms, transfer }: PendingLarge): void {
+  #continueLarge(pending: PendingLarge, after: HoldReason): void {
     this.#pendingLarge = undefined;
     this.#deps.ownership.refresh();
-    if (transfer === undefined) this.#publish(packet, terms);
-    else this.#publishOrWait(packet, terms);
+    if (after === 'peers') this.#publishOrWait(pending);
+    else this.#publishLarge(pending);
+  }
+
+  #publishLarge({ packet, terms, reservation }: PendingLarge): void {
+    this.#publish(packet, terms);
+    if (reservation !== undefined) void this.#deps.publishPath.settled().then(() => reservation.release());
   }
 
   #publish(packet: PublishPacket, terms: PublishDecisions | undefined): void {
@@ -335,7 +340,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     if (typeof reason !== 'string' && this.#uploadHolds?.delete(reason) && this.#uploadHolds.size === 0)
       this.port.resumeUploads?.();
     if (!this.#holds?.delete(reason)) return;
-    if (this.#pendingLarge?.reason === reason) this.#continueLarge(this.#pendingLarge);
+    if (this.#pendingLarge?.reason === reason) this.#continueLarge(this.#pendingLarge, reason);
     if (this.#holds.size === 0) this.port.resumeReading();
   }
 

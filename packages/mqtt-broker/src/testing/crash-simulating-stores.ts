@@ -134,6 +134,11 @@ export class KillableStorage extends ShardStorage {
   }
 
   /** @internal */
+  override reserveAppend(shard: ShardId, bytes: number) {
+    return this.#inner.reserveAppend(shard, bytes);
+  }
+
+  /** @internal */
   protected override async _reclaimRecords(shard: ShardId, request: ReclaimRequest): Promise<void> {
     await this.#pass(() => this.#inner.reclaimRecords(shard, request));
   }

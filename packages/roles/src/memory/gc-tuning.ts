@@ -74,11 +74,14 @@ export function collectDuringTransfers(clock: Clock, signal: AbortSignal, onTran
   const collect = collector();
   let uncollectedBytes = 0;
   const count = (bytes: unknown): void => {
+    if (uncollectedBytes >= TRANSFER_BYTES_PER_GC) return; // a collection is scheduled
     uncollectedBytes += Number(bytes);
     if (uncollectedBytes < TRANSFER_BYTES_PER_GC) return;
-    uncollectedBytes = 0;
     onTransfer();
-    clock.setImmediate(() => collect({ type: 'minor' }));
+    clock.setImmediate(() => {
+      uncollectedBytes = 0;
+      collect({ type: 'minor' });
+    });
   };
   bulkTransfers.subscribe(count);
   onAbort(signal, () => bulkTransfers.unsubscribe(count));

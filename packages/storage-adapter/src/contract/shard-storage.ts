@@ -310,6 +310,16 @@ export abstract class ShardStorage implements AsyncDisposable {
     return parsed;
   }
 
+  /**
+   * Asks for the turn of a large append, if the storage has several writers that must share its memory. `granted` never
+   * rejects. The caller releases the reservation when the append has settled.
+   *
+   * @internal
+   */
+  reserveAppend(_shard: ShardId, _bytes: number): { readonly granted: Promise<void>; release(): void } | undefined {
+    return undefined;
+  }
+
   /** Passes each valid append to the observer, for monitoring. Replaces the previous observer. */
   observeAppends(observer: (shard: ShardId, appended: Promise<unknown>) => void): void {
     this.#appendObserver = guarded('observeAppends', check.function('observer', observer), this.#logger);

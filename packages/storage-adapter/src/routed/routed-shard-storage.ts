@@ -168,6 +168,11 @@ export class RoutedShardStorage extends ShardStorage {
   }
 
   /** @internal */
+  override reserveAppend(shard: ShardId, bytes: number) {
+    return this.#of(shard).reserveAppend(shard, bytes);
+  }
+
+  /** @internal */
   protected override async _reclaimRecords(shard: ShardId, request: ReclaimRequest): Promise<void> {
     await this.#of(shard).reclaimRecords(shard, request);
   }

@@ -139,6 +139,13 @@ export interface AppendResponse {
   frame: Buffer;
 }
 
+export interface ReserveRequest {
+  bytes: number;
+}
+
+export interface ReserveResponse {
+}
+
 export interface ReadRequest {
   shard: string;
   from: number;
@@ -1279,6 +1286,87 @@ export const AppendResponse: MessageFns<AppendResponse> = {
             message.frame = Buffer.from(reader.bytes());
             continue;
           }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReserveRequest(): ReserveRequest {
+  return { bytes: 0 };
+}
+
+export const ReserveRequest: MessageFns<ReserveRequest> = {
+  encode(message: ReserveRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.bytes !== 0) {
+      writer.uint32(8).uint32(message.bytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReserveRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReserveRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.bytes = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReserveResponse(): ReserveResponse {
+  return {};
+}
+
+export const ReserveResponse: MessageFns<ReserveResponse> = {
+  encode(_: ReserveResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReserveResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReserveResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3090,6 +3178,16 @@ export const JournalServiceService = {
     responseSerialize: (value: AppendResponse): Buffer => Buffer.from(AppendResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): AppendResponse => AppendResponse.decode(value),
   },
+  /** Waits for the turn of a large append. Takes one request, and the reservation lasts until the stream ends. */
+  reserve: {
+    path: "/robustmq.journal.v1.JournalService/Reserve" as const,
+    requestStream: true as const,
+    responseStream: true as const,
+    requestSerialize: (value: ReserveRequest): Buffer => Buffer.from(ReserveRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ReserveRequest => ReserveRequest.decode(value),
+    responseSerialize: (value: ReserveResponse): Buffer => Buffer.from(ReserveResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ReserveResponse => ReserveResponse.decode(value),
+  },
   read: {
     path: "/robustmq.journal.v1.JournalService/Read" as const,
     requestStream: false as const,
@@ -3197,6 +3295,8 @@ export interface JournalServiceServer extends UntypedServiceImplementation {
    * order of its appends.
    */
   append: handleBidiStreamingCall<AppendRequest, AppendResponse>;
+  /** Waits for the turn of a large append. Takes one request, and the reservation lasts until the stream ends. */
+  reserve: handleBidiStreamingCall<ReserveRequest, ReserveResponse>;
   read: handleUnaryCall<ReadRequest, ReadResponse>;
   /** Like Read, for pages with large records. Takes one request. */
   readSliced: handleBidiStreamingCall<ReadSlicedRequest, ReadSlicedResponse>;
@@ -3331,6 +3431,10 @@ export interface JournalServiceClient extends Client {
   append(): ClientDuplexStream<AppendRequest, AppendResponse>;
   append(options: Partial<CallOptions>): ClientDuplexStream<AppendRequest, AppendResponse>;
   append(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<AppendRequest, AppendResponse>;
+  /** Waits for the turn of a large append. Takes one request, and the reservation lasts until the stream ends. */
+  reserve(): ClientDuplexStream<ReserveRequest, ReserveResponse>;
+  reserve(options: Partial<CallOptions>): ClientDuplexStream<ReserveRequest, ReserveResponse>;
+  reserve(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<ReserveRequest, ReserveResponse>;
   read(request: ReadRequest, callback: (error: ServiceError | null, response: ReadResponse) => void): ClientUnaryCall;
   read(
     request: ReadRequest,
