@@ -34,8 +34,8 @@ it('at a low allocation rate, the young generation is collected until it is smal
   };
   expect(allocate(5 * MiB)).toEqual([0, 'large steps']);
   expect(allocate(-4 * MiB)).toEqual([0, 'large steps']); // V8 has collected by itself
-  expect(allocate(MiB)).toEqual([1, 'small steps']);
-  expect(allocate(MiB)).toEqual([2, 'small steps']);
+  expect(allocate(MiB)).toEqual([1, 'large steps']); // perhaps only a pause
+  expect(allocate(MiB)).toEqual([2, 'large steps']);
   resident = 2 * MiB;
   expect(allocate(MiB)).toEqual([2, 'small steps']);
   heapUsed = 1000 * MiB; // a burst would wait for the whole marking phase

@@ -11,6 +11,11 @@ const POLL_INTERVAL_MS = 2000;
  * allocation rate is below 1 MB/s.
  */
 const IDLE_BYTES = 2 * MiB;
+/**
+ * The old generation shrinks only after this many idle intervals in a row. That takes major collections, which also
+ * discard optimized code, so a short pause in the traffic must not start them.
+ */
+const IDLE_POLLS_MIN = 3;
 /** A smaller young generation is not worth shrinking, because an idle server allocates this much in a minute. */
 const RELEASE_BYTES_MIN = 8 * MiB;
 
@@ -45,6 +50,7 @@ export interface Heap {
 export function releaseIdleMemory(clock: Clock, signal: AbortSignal, heap = processHeap()): void {
   let before = heap.young().usedBytes;
   let steps: Steps = 'large steps';
+  let idlePolls = 0;
   heap.growIn(steps);
   const growIn = (next: Steps): void => {
     if (next !== steps) heap.growIn(next);
@@ -57,7 +63,8 @@ export function releaseIdleMemory(clock: Clock, signal: AbortSignal, heap = proc
   const poll = (): void => {
     if (signal.aborted) return;
     const steady = isQuiet();
-    growIn(steady && heap.usedBytes() < SMALL_HEAP_BYTES ? 'small steps' : 'large steps');
+    idlePolls = steady ? idlePolls + 1 : 0;
+    growIn(idlePolls >= IDLE_POLLS_MIN && heap.usedBytes() < SMALL_HEAP_BYTES ? 'small steps' : 'large steps');
     if (steady && heap.young().residentBytes > RELEASE_BYTES_MIN) heap.collectYoung();
     before = heap.young().usedBytes;
     clock.setTimer(POLL_INTERVAL_MS, poll, 'aligned');
