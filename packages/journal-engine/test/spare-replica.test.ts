@@ -22,5 +22,5 @@ it('sends few messages to the replica that the quorum does not need', async () =
 it.each([2, 3])('commits long before the delay of the spare ends if node %i falls silent', async (silent) => {
   const { cluster, append } = await underLoad();
   cluster.network.cut((from) => from === silent);
-  for (let i = 0; i < 3; i++) expect(await cluster.pass(25, append)).toBeDefined();
+  for (let i = 0; i < 3; i++) expect(await cluster.pass(35, append)).toBeDefined();
 });

@@ -137,7 +137,7 @@ export interface JournalOptions {
   readonly followerBytesMax?: number;
   /**
    * How long a writer may gather batches for a replica that its quorum does not need, in milliseconds. A batch that is
-   * not committed within 10 ms goes to all replicas. Default: 100. With 0, all replicas get every batch at once.
+   * not committed within 20 ms goes to all replicas. Default: 100. With 0, all replicas get every batch at once.
    */
   readonly spareReplicaDelayMs?: number;
   /**

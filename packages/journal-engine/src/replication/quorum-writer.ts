@@ -32,7 +32,7 @@ import type { PeerPushStream } from './peer-push-stream.js';
 import { isFailing, isOverdue, type Moment, type RollLimits, shouldRoll } from './slow-replica-roll-policy.js';
 
 /** A commit that takes longer counts as stalled, and ends the delay of the spare replicas. */
-const STALL_MS = 10;
+const STALL_MS = 20;
 
 export interface QuorumWriterDeps {
   readonly clock: Clock;
@@ -381,7 +381,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
 
   #sparesAfter({ sentMs }: Uncommitted): readonly FollowerSender[] {
     const { bytes } = this.#end;
-    const isQuick = this.clock.now() - sentMs < Math.min(STALL_MS, this.#deps.limits.spareReplicaDelayMs);
+    const isQuick = this.clock.now() - sentMs < Math.min(STALL_MS, this.#deps.limits.spareReplicaDelayMs / 2);
     return isQuick && this.#segment.bytes >= bytes
       ? this.#followers.filter(({ ackedBytes }) => ackedBytes < bytes)
       : [];

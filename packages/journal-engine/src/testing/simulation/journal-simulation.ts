@@ -151,9 +151,9 @@ class JournalSimulation {
     this.#objects = tier.chance(0.5) ? new SimObjectStore(world, tier.fork('store')) : undefined;
     this.#tierOracle = this.#objects && new TierOracle(this.#objects);
     const diskHangMs = this.#prng.fork('hang').pick([300, 5_000]);
-    // Every fourth seed has watchers and delays the spare replicas. The delay is long, so that it applies often.
+    // Every fourth seed has watchers, combines appends and delays the spare replicas.
     const isLive = seed % 4 === 1;
-    const spareReplicaDelayMs = isLive ? 30 : 0;
+    const spareReplicaDelayMs = isLive ? 100 : 0;
     const options = {
       ...randomOptions(setup, this.#operator?.startsUnreplicated ? 1 : this.#replication),
       ...randomTierOptions(tier),

@@ -16,6 +16,7 @@ import {
   StorageError,
   type StoredRecord,
 } from '@robustmq/storage-adapter';
+import { AppendCombiner } from '../../service/append-combiner.js';
 import { findAnomalies, type HistoryRecorder, type SendEvent } from '../history-anomaly-checker.js';
 import { CompactedShardChecker } from './compacted-shard-checker.js';
 import { type SeenRecord, ShardHistoryChecker, type WholeShard } from './shard-history-checker.js';
@@ -36,7 +37,7 @@ export interface SimClientsDeps {
   readonly shards: readonly SimShard[];
   readonly clients: number;
   readonly pauseMs: number;
-  /** Whether each client also watches its shard, unless the shard is compacted. */
+  /** Whether each client also watches its shard, unless the shard is compacted, and lets most appends wait for others. */
   readonly watches: boolean;
   readonly recordBytesMax: number;
   readonly acknowledged: (shard: string, lastOffset: number) => void;
@@ -46,6 +47,8 @@ export interface SimClientsDeps {
 }
 
 const KEYS = 6;
+/** Long enough that the appends of a few clients count as frequent. */
+const APPEND_DELAY_MS = 40;
 /** Errors that occur even without faults, because writers are rebalanced. */
 const MOVING: ReadonlySet<string> = new Set(['NOT_LEADER', 'UNAVAILABLE']);
 const READ_ATTEMPTS = 10;
@@ -64,6 +67,7 @@ export class SimClients {
   readonly #seen: HistoryRecorder;
   readonly calls = { acknowledged: 0, refused: 0, unknown: 0, reads: 0, scans: 0, trims: 0, pages: 0 };
   readonly #watchers = new Map<string, SimWatcher>();
+  readonly #combiners = new WeakMap<JournalInstance, AppendCombiner>();
   readonly #living: Promise<void>[] = [];
   #stopped = false;
   #values = 0;
@@ -199,6 +203,14 @@ export class SimClients {
     return sequence;
   }
 
+  /** Holds an append as the node's Append streams do. */
+  #combine({ host }: SimJournalNode, instance: JournalInstance): Promise<void> {
+    const { world, prng } = this.#deps;
+    const combiner = this.#combiners.get(instance) ?? new AppendCombiner(world.clock(host));
+    this.#combiners.set(instance, combiner);
+    return new Promise((resolve) => combiner.add(prng.chance(0.9) ? APPEND_DELAY_MS : 0, resolve));
+  }
+
   async #attempt(shard: ShardId, { records, producer, node }: Append): Promise<SendEvent['outcome']> {
     if (!node) return { kind: 'refused' };
     const options = producer ? { producer } : {};
@@ -212,7 +224,8 @@ export class SimClients {
         );
       return appended;
     };
-    const answer = await callNode(node, append, this.#deps);
+    const combined = (instance: JournalInstance) => this.#combine(node, instance).then(() => append(instance));
+    const answer = await callNode(node, this.#deps.watches ? combined : append, this.#deps);
     if (answer.kind === 'answer') {
       const { firstOffset, lastOffset } = answer.value;
       assert(lastOffset - firstOffset + 1 === records.length, 'offsets of an append follow each other');
