@@ -30,6 +30,7 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   pictures: PICTURES,
   'pictures-cluster': { ...PICTURES, nodes: 3 },
   'pictures-x10': { ...PICTURES, bytes: 10_000_000 },
+  'pictures-cluster-x10': { ...PICTURES, nodes: 3, devices: 40, bytes: 10_000_000 },
 };
 const ROWS = {
   limit: { title: 'Limit, MiB' },
@@ -40,24 +41,27 @@ const ROWS = {
 };
 const QUICK_DEVICES = 12;
 const ROUNDS_MAX = 3;
+const SMALL_MS_MAX = 1000;
 const SAMPLE_MS = 10;
 const PROBE_MS = 100;
-const TIMEOUT_MS = 400_000;
+const TIMEOUT_MS = 240_000;
 
 type Recorder = (row: keyof typeof ROWS, value: number) => void;
 
 export async function run({ quick, scratch, scenarios, ...context }: BenchContext): Promise<Report> {
   const rounds = Math.min(context.rounds, ROUNDS_MAX);
-  const samples = new Samples(ROWS, rounds);
+  const samples = new Samples(ROWS, 1); // a missing round is reported as a failure
   const selected = Object.entries(SCENARIOS).filter(([name]) => scenarios?.includes(name) ?? true);
   for (const [[name, full], round] of interleave(selected, rounds)) {
+    if (round > 0 && name.endsWith('-x10')) continue; // one round takes as long as all rounds of the others
     const scenario = quick ? { ...full, devices: QUICK_DEVICES } : full;
-    await attempt(name, () => measure(scenario, scratch, samples.recorder(`\`${name}\``, round)), TIMEOUT_MS);
+    const record = samples.recorder(`\`${name}\``, round);
+    await attempt(name, () => measure(scenario, scratch, record, quick ? TIMEOUT_MS : SMALL_MS_MAX), TIMEOUT_MS);
   }
   return { markdown: samples.byContender('Scenario') };
 }
 
-async function measure(scenario: Scenario, scratch: string, record: Recorder): Promise<void> {
+async function measure(scenario: Scenario, scratch: string, record: Recorder, smallMsMax: number): Promise<void> {
   const { kind, bytes, limitMib, growthMibMax = limitMib } = scenario;
   const { cert, key, secureContext } = createCertificate(scratch);
   const ports = await Promise.all(Array.from({ length: scenario.nodes }, freePort));
@@ -103,6 +107,7 @@ async function measure(scenario: Scenario, scratch: string, record: Recorder): P
   record('small', slowestMs);
   if (peak > limitMib) throw new Error(`a node exceeded its limit of ${limitMib} MiB`);
   if (growth > growthMibMax) throw new Error(`a node grew by more than ${growthMibMax} MiB`);
+  if (slowestMs > smallMsMax) throw new Error(`a small message took more than ${smallMsMax} ms`);
 }
 
 /** Returns a function that sends a stored message from the first node to a client of the last one. */

@@ -33,14 +33,14 @@ async function start() {
   return { clock, server, served, granted, reserve };
 }
 
-it('grants 16 MiB in order of arrival, and one append of any size', async () => {
+it('grants 4 MiB in order of arrival, and one append of any size', async () => {
   const { granted, reserve } = await start();
-  const [first, second, huge, last] = [await reserve(10), await reserve(5), await reserve(40), await reserve(1)];
+  const [first, second, huge, last] = [await reserve(2), await reserve(1), await reserve(40), await reserve(1)];
   await second?.granted;
-  expect(granted).toEqual([10, 5]);
+  expect(granted).toEqual([2, 1]);
   for (const reservation of [first, second]) reservation?.release();
   await huge?.granted;
-  expect(granted).toEqual([10, 5, 40]);
+  expect(granted).toEqual([2, 1, 40]);
   huge?.release();
   await last?.granted;
 });

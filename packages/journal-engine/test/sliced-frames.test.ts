@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { Server, ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js';
 import { afterEach, expect, it } from '@jest/globals';
-import { KiB, MiB } from '@robustmq/stdx/byte-size';
+import { MiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
@@ -16,7 +16,7 @@ const RECORDS = [
   { payload: randomBytes(3 * MiB), key: 'image', tags: ['firmware'] },
   { payload: Buffer.from('after') },
 ];
-const SMALL_MESSAGES = { 'grpc.max_receive_message_length': 512 * KiB, 'grpc.max_send_message_length': 512 * KiB };
+const SMALL_MESSAGES = { 'grpc.max_receive_message_length': MiB, 'grpc.max_send_message_length': MiB };
 
 const opened: { close(): unknown }[] = [];
 afterEach(async () => {
@@ -50,7 +50,7 @@ it('a transfer starts again if its stream breaks between two slices', async () =
   const breakOnce: ServerInterceptor = ({ path }, call) => {
     let messages = 0;
     const pass = (message: unknown, next: (message: unknown) => void) => {
-      if (++messages < 8 || broken.includes(path)) return next(message);
+      if (++messages < 12 || broken.includes(path)) return next(message);
       broken.push(path);
       call.sendStatus({ code: status.UNAVAILABLE, details: 'broken' });
     };

@@ -4,8 +4,8 @@
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 
-/** One append of any size is always admitted. */
-const RESERVED_BYTES_MAX = 16 * MiB;
+/** What a small append may have to wait for. One append of any size is always admitted. */
+const RESERVED_BYTES_MAX = 4 * MiB;
 /** A client that is cut off or paused delays the others no longer than this. */
 const HOLD_MS_MAX = 5000;
 

@@ -39,7 +39,7 @@ import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
 import { inProcessChannel } from '../transport/in-process-channel.js';
 import type { LocalJournal } from '../transport/journal-channel.js';
 import { registerServiceMetrics } from '../transport/metrics.js';
-import { encodePage, slicedResponseParts } from '../transport/read-response-codec.js';
+import { encodePage, largePayloadBytes, slicedResponseParts } from '../transport/read-response-codec.js';
 import { toRpcFailure } from '../transport/rpc-error-mapping.js';
 import { RPC_LIMITS } from '../transport/rpc-limits.js';
 import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
@@ -257,7 +257,7 @@ class ServedJournal implements JournalService {
     return {
       read: this.#unary(async (wanted: ReadRequest, storage) => {
         const result = await storage.read(parseShardId(wanted.shard), boundedRead(wanted));
-        const isLarge = (result.records.at(-1)?.payload.length ?? 0) > UNSLICED_BYTES_MAX;
+        const isLarge = largePayloadBytes(result.records) > UNSLICED_BYTES_MAX;
         return isLarge && wanted.takesSlices ? NEEDS_SLICES : pageOf(result);
       }),
       readSliced: (call) => this.#readSliced(call as unknown as SlicedReadCall), // raw frames

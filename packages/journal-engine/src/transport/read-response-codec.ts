@@ -20,6 +20,7 @@ import { RecordReader } from '../batch/record-reader.js';
 
 const RUN_BYTES = 28;
 const SLICED_HEADER_BYTES = 16;
+const COPIED_PAYLOAD_BYTES_MAX = 64 * 1024;
 const DELTA_MAX = 0xffff_ffff;
 
 export function encodePage(records: readonly StoredRecord[]): Buffer {
@@ -31,19 +32,33 @@ export function encodePage(records: readonly StoredRecord[]): Buffer {
   return page;
 }
 
-/** Returns the frame of a ReadSliced response in parts. The last payload, which has filled the page, is not copied. */
+/** Returns the frame of a ReadSliced response in parts. Large payloads are not copied. */
 export function slicedResponseParts({ records, next, end }: ReadResult): Buffer[] {
   const header = Buffer.allocUnsafe(SLICED_HEADER_BYTES);
   writeU64(header, next, 0);
   writeU64(header, end, 8);
-  const last = records.at(-1);
-  if (last === undefined) return [header];
-  const { payload } = last;
-  const run = encodePage([{ ...last, payload: payload.subarray(0, 0) }]);
+  const parts: Buffer[] = [header];
+  const small: StoredRecord[] = [];
+  for (const record of records)
+    if (record.payload.length <= COPIED_PAYLOAD_BYTES_MAX) small.push(record);
+    else parts.push(encodePage(small.splice(0)), runBeforePayload(record), record.payload);
+  return [...parts, encodePage(small)];
+}
+
+/** Returns the size of the payloads that slicedResponseParts() would not copy. */
+export function largePayloadBytes(records: readonly StoredRecord[]): number {
+  let bytes = 0;
+  for (const { payload } of records) if (payload.length > COPIED_PAYLOAD_BYTES_MAX) bytes += payload.length;
+  return bytes;
+}
+
+/** Encodes a run of one record, up to its payload. */
+function runBeforePayload({ payload, ...record }: StoredRecord): Buffer {
+  const run = encodePage([{ ...record, payload: payload.subarray(0, 0) }]);
   run.writeUInt32BE(run.length - 4 + payload.length, 0);
   run.writeUInt32BE(payload.length, RUN_BYTES); // a record begins with the size of its payload, and ends with the payload
   run.writeUInt32BE(crc32(payload, crc32(run.subarray(8))), 4);
-  return [header, encodePage(records.slice(0, -1)), run, payload];
+  return run;
 }
 
 /** Throws RangeError on malformed input. */

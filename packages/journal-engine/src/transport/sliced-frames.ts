@@ -11,7 +11,7 @@ import { MESSAGE_HEADER_BYTES, sealMessage } from './zero-copy-protobuf-codec.js
 
 /** Frames up to this size are one message. */
 export const UNSLICED_BYTES_MAX = 2 * MiB;
-/** Below the size from which each buffer is a new memory mapping. */
+/** Larger slices would each be a new memory mapping, and would often survive a minor garbage collection. */
 const SLICE_BYTES = 120 * KiB;
 const ANNOUNCEMENT_BYTES = 4;
 /** The dead copies of slices are reported at this interval. */
@@ -36,12 +36,17 @@ function* messagesOf(parts: readonly Uint8Array[]): Generator<Buffer, undefined>
   const message = Buffer.allocUnsafe(MESSAGE_HEADER_BYTES + SLICE_BYTES);
   const frameBytes = parts.reduce((sum, part) => sum + part.length, 0);
   yield sealMessage(message.subarray(0, message.writeUInt32BE(frameBytes, MESSAGE_HEADER_BYTES)));
+  let [filled, sentBytes] = [0, 0];
   for (const part of parts)
-    for (let at = 0; at < part.length; at += SLICE_BYTES) {
-      const slice = part.subarray(at, at + SLICE_BYTES);
-      message.set(slice, MESSAGE_HEADER_BYTES);
-      yield sealMessage(message.subarray(0, MESSAGE_HEADER_BYTES + slice.length));
-      reportProgress(at, slice.length);
+    for (let at = 0; at < part.length; ) {
+      const piece = part.subarray(at, at + SLICE_BYTES - filled);
+      message.set(piece, MESSAGE_HEADER_BYTES + filled);
+      at += piece.length;
+      filled += piece.length;
+      if (filled < SLICE_BYTES && sentBytes + filled < frameBytes) continue;
+      yield sealMessage(message.subarray(0, MESSAGE_HEADER_BYTES + filled));
+      reportProgress(sentBytes, filled);
+      [filled, sentBytes] = [0, sentBytes + filled];
     }
 }
 

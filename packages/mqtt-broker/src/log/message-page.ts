@@ -16,7 +16,7 @@ export interface MessagePage {
 export interface MessageRange {
   readonly from: number;
   readonly maxRecords: number;
-  readonly maxBytes?: number;
+  readonly maxBytes?: number | undefined;
   /** The consumer to report if retention has deleted unread messages. */
   readonly consumer: string;
 }

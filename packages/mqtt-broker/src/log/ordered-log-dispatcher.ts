@@ -137,6 +137,8 @@ export class OrderedLogDispatcher {
 
 class ShardConsumer implements LogConsumer {
   readonly consumer = 'broker';
+  /** As much as all brokers append in one round trip. Otherwise small messages would fall behind a burst of pictures. */
+  readonly pageBytes = 4 * MiB;
   readonly #shard: number;
   readonly #deps: OrderedLogDispatcherDeps;
   readonly #reader: ShardReader;

@@ -15,6 +15,8 @@ export interface LogConsumer {
   readonly queue?: string | undefined;
   /** Whether it may take only a few messages at a time, so that the rest of a page is worth keeping. */
   readonly keepsPage?: boolean;
+  /** Replaces the default size limit of a page. */
+  readonly pageBytes?: number;
   /** Performs one step of the work that must precede reading. Returns undefined when none is left. */
   readonly beforeReading?: () => Promise<void> | undefined;
   /** Returns the next range to read, or undefined if the consumer is caught up or has no capacity. */
@@ -97,7 +99,8 @@ export class ShardReader {
     const { shard, offset: from, to } = range;
     assert(from < to, 'a range must not be empty');
     const maxRecords = Math.min(PAGE_RECORDS, to - from);
-    const page = await this.#reader.read(shard, { from, maxRecords, consumer: this.#consumer.consumer });
+    const { consumer, pageBytes: maxBytes } = this.#consumer;
+    const page = await this.#reader.read(shard, { from, maxRecords, maxBytes, consumer });
     const end = this.#consumer.endOfRange(range);
     if (end === undefined) return 'taken';
     if (page.isDeleted) this.#reader.onSkipped(this.#consumer.queue, { ...range, to: Math.min(page.next, end) });

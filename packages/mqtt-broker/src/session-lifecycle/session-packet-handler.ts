@@ -75,6 +75,8 @@ assert(REQUESTS_MAX % 2 === 0, 'the request limit must be even');
 
 /** A larger message waits while storage is behind. A smaller one is added first, and then its publisher waits. */
 const UNGATED_BYTES_MAX = 16 * 1024;
+/** A larger message also takes turns with those of other brokers, which costs a round trip. */
+const UNRESERVED_BYTES_MAX = 256 * 1024;
 
 const PACKET_IDS = 65_535;
 
@@ -151,8 +153,8 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     if (length > SMALL_BYTES_MAX) this.#uploadHolds ??= new Set();
     else this.#endUploads();
     const { publishPath } = this.#deps;
-    const mayWait = length > LARGE_BYTES && this.#mayWait(packet, terms);
-    const transfer = mayWait && terms === undefined ? publishPath.sendAhead(packet) : undefined;
+    const mayWait = length > UNRESERVED_BYTES_MAX && this.#mayWait(packet, terms);
+    const transfer = mayWait && length > LARGE_BYTES && terms === undefined ? publishPath.sendAhead(packet) : undefined;
     const reservation = mayWait ? publishPath.reserveStorage(packet, this.session.clientId) : undefined;
     if (transfer === undefined && reservation === undefined) this.#publishOrWait({ packet, terms });
     else {
