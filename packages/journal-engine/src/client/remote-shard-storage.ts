@@ -387,7 +387,8 @@ export class RemoteShardStorage extends ShardStorage {
 
   /** @internal */
   override reserveAppend(shard: ShardId, bytes: number) {
-    return reserveAppend(this.#findWriter(shard), bytes, this.#clock);
+    const hasMoved = (node: number) => this.#writers.hasMoved(shard, node);
+    return reserveAppend(this.#findWriter(shard), bytes, { clock: this.#clock, hasMoved });
   }
 
   protected override async _read(shard: ShardId, { from, maxRecords, maxBytes }: ReadOptions): Promise<ReadResult> {

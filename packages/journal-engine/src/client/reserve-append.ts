@@ -1,6 +1,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { NodeConnection } from './node-connection.js';
+import { rejectIfMoved } from './reject-if-shard-moved.js';
 
 /** After this time, the append proceeds without a reservation. */
 const WAIT_MS_MAX = 30_000;
@@ -12,7 +13,7 @@ const WAIT_MS_MAX = 30_000;
 export function reserveAppend(
   writer: Promise<NodeConnection>,
   bytes: number,
-  clock: Clock,
+  { clock, hasMoved }: { readonly clock: Clock; readonly hasMoved: (node: number) => Promise<boolean> },
 ): ReturnType<ShardStorage['reserveAppend']> {
   let grant = (): void => {};
   const granted = new Promise<void>((resolve) => {
@@ -28,7 +29,7 @@ export function reserveAppend(
     grant();
   };
   const timer = clock.setTimer(WAIT_MS_MAX, release);
-  const request = (connection: NodeConnection): void => {
+  const request = async (connection: NodeConnection): Promise<void> => {
     if (isReleased) return;
     const call = connection.openReservation();
     cancelCall = () => call.cancel();
@@ -36,6 +37,7 @@ export function reserveAppend(
     call.on('error', release);
     call.on('end', release);
     call.write({ bytes }, () => {});
+    await rejectIfMoved(granted, { clock, hasMoved: () => hasMoved(connection.node) });
   };
   writer.then(request).catch(release);
   return { granted, release };

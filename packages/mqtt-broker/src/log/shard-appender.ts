@@ -255,9 +255,10 @@ export class ShardAppender<P> {
     this.#orderAfter(batch, { publication, bytes });
   }
 
-  /** Resolves when all currently pending batches are stored or have failed. A shard's newest batch settles last. */
-  async settled(): Promise<void> {
-    const newest = this.#shards.flatMap(({ accumulating, inFlight }) => accumulating ?? inFlight.at(-1) ?? []);
+  /** Resolves when the pending batches of one shard or of all are stored or have failed. The newest settles last. */
+  async settled(shard?: number): Promise<void> {
+    const targets = shard === undefined ? this.#shards : [this.#at(shard)];
+    const newest = targets.flatMap(({ accumulating, inFlight }) => accumulating ?? inFlight.at(-1) ?? []);
     await Promise.all(newest.map((batch) => endOf(batch).promise));
   }
 

@@ -180,11 +180,15 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   reserveStorage(
     { topicName, qos, payload }: PublishPacket,
     publisherId: string,
-  ): ReturnType<ShardStorage['reserveAppend']> {
+  ): { readonly granted: Promise<void>; releaseWhenStored(): void } | undefined {
     const { dispatcher, storage } = this.#deps;
     const audience = dispatcher.audience(dispatcher.match(topicName));
     if (!this.#needsStorage(qos, audience)) return undefined;
-    return storage.reserveAppend(this.log.idOf(this.#shardOf(audience, publisherId)), payload.length);
+    const shard = this.#shardOf(audience, publisherId);
+    const reservation = storage.reserveAppend(this.log.idOf(shard), payload.length);
+    if (reservation === undefined) return undefined;
+    const releaseWhenStored = () => void this.log.settled(shard).then(() => reservation.release());
+    return { granted: reservation.granted, releaseWhenStored };
   }
 
   /** Returns the storage backlogs to which receive() would add this message. */

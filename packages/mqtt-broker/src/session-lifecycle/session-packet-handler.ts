@@ -205,7 +205,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
 
   #publishLarge({ packet, terms, reservation }: PendingLarge): void {
     this.#publish(packet, terms);
-    if (reservation !== undefined) void this.#deps.publishPath.settled().then(() => reservation.release());
+    reservation?.releaseWhenStored();
   }
 
   #publish(packet: PublishPacket, terms: PublishDecisions | undefined): void {
