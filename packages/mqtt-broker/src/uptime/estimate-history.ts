@@ -26,10 +26,12 @@ export async function estimateHistory(newestMs: number, deps: EstimateDeps): Pro
     // Restored messages have spent an unknown time in a backup.
     if (config.cleanup !== 'delete' || logStart === end || spansGap(logStart, end)) return;
     const samples: Sample[] = [];
+    // A trim of the compacted offsets before the first record would be recorded as a loss.
+    const first = await storage.offsetAtTime(shard, 0);
     for (let step = STEPS; step >= 0; step--) {
       const ageMs = Math.floor((messageRetentionMs / STEPS) * step);
       const offset = await storage.offsetAtTime(shard, Math.max(0, Math.floor(timeAgo(clock, downtimeMs + ageMs))));
-      addEnd(samples, [uptimeMs - ageMs, offset], SAMPLES_MAX);
+      if (offset > first) addEnd(samples, [uptimeMs - ageMs, offset], SAMPLES_MAX);
     }
     ends[shard] = samples;
   });
