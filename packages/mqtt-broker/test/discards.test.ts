@@ -1,6 +1,7 @@
 // Every acknowledged message that leaves a queue undelivered is recorded, with its cause.
 
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { MetaError } from '@robustmq/meta-raft/client';
 import { at } from '@robustmq/stdx/at';
 import type { Discard } from '../src/index.js';
 import { DeletionStore } from '../src/losses/deletion-store.js';
@@ -406,6 +407,33 @@ it('a backlog is recorded if the rules at startup deny it, and are reloaded befo
   await test.broker.reconfigure({ rules: ['deny subscribe b', ...rules], limits: {} });
   await resume('c');
   expect(await recorded()).toEqual(['c 3 revoked!']);
+});
+
+it.each([
+  ['cleanStart', () => test.connect({ clientId: 'c' })],
+  ['retention', emptyLog],
+])('an offline replay whose stream was renamed records %s [alone: changes a stream]', async (cause, discard) => {
+  await start({ engine: { streams: ['old jobs/#'] } });
+  await offline('c', '$replay/latest/jobs/#');
+  await publish(3, ['jobs/1']);
+  await test.close();
+  const { meta, storage, clock } = test;
+  await start({ meta, storage, clock, engine: { streams: ['new jobs/#'] } });
+  await publish(2, ['jobs/1']);
+  await discard();
+  await pass(7);
+  expect(test.broker.stats.messagesDiscarded).toMatchObject({ [cause]: 5 });
+});
+
+it('a session that expires during a metadata outage keeps its cause', async () => {
+  await start({ engine: { sessionExpirySecondsMax: 2 } });
+  await offline('c', 'a');
+  await publish(3, ['a']);
+  const outage = jest.spyOn(test.meta, 'transact').mockRejectedValue(new MetaError('UNAVAILABLE', 'no leader'));
+  await pass(4);
+  expect(heard).toEqual([]);
+  outage.mockRestore();
+  expect(await recorded()).toEqual(['c 3 sessionExpiryLimit!']);
 });
 
 it('UNSUBSCRIBE records the unsent messages that no other filter keeps', async () => {

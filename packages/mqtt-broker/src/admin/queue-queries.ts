@@ -114,8 +114,8 @@ export function replaySections(
   index: number,
   { shards, endOf }: QueueQueriesDeps,
 ): Extract<Section, { ranges: unknown }>[] {
-  const { filter, position, until, session, terms } = replay;
-  const cursors = replay.cursors().with(replay.shard, position ?? endOf(replay.shard));
+  const { filter, unreadFrom, until, session, terms } = replay;
+  const cursors = replay.cursors().with(replay.shard, unreadFrom ?? endOf(replay.shard));
   const isFixed = isBridge(session.clientId);
   const last = (isFixed ? undefined : shards.streams.covering(filter)) ?? replay;
   const periods = [...(isFixed ? [] : shards.streams.formerOf(filter)), { shard: last.shard, end: until }];

@@ -32,6 +32,7 @@ import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
 import type { BacklogCounterDeps, StoredBacklog } from './backlog-counter.js';
 import { type BacklogSnapshotDeps, groupBacklog, sessionBacklog, unreadGroupBacklog } from './backlog-snapshots.js';
 import type { DeadLetterIndex } from './dead-letter-index.js';
+import { replaySections } from './queue-queries.js';
 
 interface RetentionMonitorDeps {
   readonly log: BacklogSnapshotDeps & BacklogCounterDeps;
@@ -360,8 +361,12 @@ export class RetentionMonitor {
       if (session.durable === undefined && replays.length === 0) continue;
       const lowest = session.durable?.lowestFrom(this.recordedTo) ?? [];
       for (const replay of replays) {
-        const cursor = at(replay.cursors(), replay.shard);
-        if (replay.position !== undefined) lowest[replay.shard] = Math.min(lowest[replay.shard] ?? cursor, cursor);
+        if (replay.unreadFrom === undefined) continue;
+        const cursors = replay.cursors();
+        // After a stream change, it also has unread messages in the later streams.
+        const unread = replaySections(replay, 0, log).filter(({ ranges }) => !ranges.isEmpty);
+        for (const { shard } of [replay, ...unread])
+          lowest[shard] = Math.min(lowest[shard] ?? Number.POSITIVE_INFINITY, at(cursors, shard));
       }
       yield {
         queue: session.clientId,

@@ -132,6 +132,8 @@ export class SessionLifecycle {
   readonly #refusals: RateLimitedLog;
   readonly #failures: RateLimitedLog;
   readonly #offlineWrites: DeferredOfflineWrites<Session>;
+  /** The expiry intervals of the sessions that have expired, but cannot be deleted yet. */
+  readonly #elapsedSeconds = new WeakMap<Session, number>();
   readonly #expiries: ExpiryTimers<Session>;
   readonly #closed = new AbortController();
   online = 0;
@@ -577,6 +579,7 @@ export class SessionLifecycle {
     }
     if (session.lifetime === 'transient') session.delivery.end();
     if (link !== undefined) await this.#deps.routing.onDetached(session, link);
+    if (!isOver(session)) this.#elapsedSeconds.set(session, session.expirySeconds);
     session.expirySeconds = 0; // so that it is also expired after a restart
     this.#markOffline(session, 0);
     if (awaits === 'will') await this.#writeRecord(session);
@@ -615,7 +618,12 @@ export class SessionLifecycle {
 
   /** Removes a session and deletes its remaining stored state. */
   async #erase(session: Session, link: LinkToClient | undefined, cause: DiscardCause): Promise<void> {
-    this.#deps.onDeleting(session, isOver(session) ? 'sessionEnded' : cause);
+    const elapsedSeconds = this.#elapsedSeconds.get(session);
+    if (elapsedSeconds === undefined) this.#deps.onDeleting(session, isOver(session) ? 'sessionEnded' : cause);
+    else {
+      session.expirySeconds = elapsedSeconds; // tells whether the server's limit has ended it
+      this.#deps.onDeleting(session, 'sessionExpired');
+    }
     this.#move(session, 'delete');
     session.delivery.end();
     try {

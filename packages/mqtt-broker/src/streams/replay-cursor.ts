@@ -79,6 +79,11 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
     this.#resentOffsets = resentOffsets;
   }
 
+  /** Like `position`, but also known after a move to another stream, which only a connected client completes. */
+  get unreadFrom(): number | undefined {
+    return this.position ?? this.resumesAt[this.shard];
+  }
+
   /** Whether this is a bounded replay with unsent messages. */
   get isUnreadRange(): boolean {
     return this.until !== undefined && (this.position ?? -1) < this.until;

@@ -235,9 +235,9 @@ export class ReplaySubscriptions {
     const { endOf, reader } = this.#deps;
     const replays = this.allOf(session);
     const found = replays.map((replay) => {
-      const { shard, consumer, position } = replay;
+      const { shard, consumer, unreadFrom } = replay;
       const offset = at(replay.cursors(), shard);
-      if (position === undefined || offset >= endOf(shard)) return undefined;
+      if (unreadFrom === undefined || offset >= endOf(shard)) return undefined;
       const grantFor = (message: OutgoingMessage, { offset }: StoredAt) =>
         replay.wants(message, offset) ? replay.terms : undefined;
       return oldestPublishTime([{ shard, offset }], { reader, grantFor }, consumer);
