@@ -3,7 +3,7 @@
 // Invariants:
 //   - In-flight bytes stay within the window from the node's welcome message. An append larger than the window is sent
 //     alone.
-//   - A message is normally sent at the end of the event-loop iteration. If it is smaller than frameBytes and other
+//   - A message is normally sent once all queues have been flushed. If it is smaller than frameBytes and other
 //     appends are in flight, it waits for up to lingerMs. It does not wait behind an append that the node may hold.
 //   - When the stream breaks, each queue with pending appends is notified once.
 //   - An append that cannot be encoded is rejected. The rest of the message is still sent.
@@ -154,7 +154,7 @@ export class AppendConnection {
   #scheduleFlush(): void {
     if (this.#flush === 'scheduled') return;
     this.#flush = 'scheduled';
-    this.#init.clock.setImmediate(() => {
+    queueMicrotask(() => {
       this.#flush = 'idle';
       this.#write('gathered');
     });

@@ -1,5 +1,5 @@
 // Holds a client's append queues, one per shard. The queues share a byte limit and a timeout timer. They are flushed
-// together, once per event-loop iteration.
+// together, once per event-loop iteration, or sooner if the client was idle.
 
 import { randomUUID } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
@@ -97,7 +97,7 @@ export class AppendQueueManager {
       this.#pendingBytes += bytes;
       const queue = this.#queue(shard);
       const settled = queue.append(records, options, bytes);
-      this.#markDirty(queue);
+      this.#markDirty(queue, bytes);
       return settled;
     } catch (error) {
       return Promise.reject(error);
@@ -158,16 +158,19 @@ export class AppendQueueManager {
     return queue;
   }
 
-  /** Schedules the queue to be flushed at the end of this event-loop iteration. */
-  #markDirty(queue: AppendQueue): void {
-    this.#dirty.push(queue);
-    if (this.#dirty.length === 1)
-      this.#deps.clock.setImmediate(() => {
-        const queues = new Set(this.#dirty);
-        this.#dirty = [];
-        for (const each of queues) each.pump();
-      });
+  /** Schedules the queue to be flushed after an append of `bytes`. */
+  #markDirty(queue: AppendQueue, bytes: number): void {
+    if (this.#dirty.push(queue) === 1) {
+      if (this.#pendingBytes === bytes) queueMicrotask(() => this.#flush());
+      else this.#deps.clock.setImmediate(() => this.#flush());
+    }
     this.#expiry ??= this.#setExpiry();
+  }
+
+  #flush(): void {
+    const queues = new Set(this.#dirty);
+    this.#dirty = [];
+    for (const queue of queues) queue.pump();
   }
 
   #setExpiry(): Timer {

@@ -1,7 +1,7 @@
 // The push stream to one disk of a peer, shared by all segments with a replica on that disk.
 //
 // Invariants:
-//   - Frames from one event-loop iteration are sent together, so a busy stream uses large messages. The frames of a
+//   - A busy stream sends the frames of one event-loop iteration together, in large messages. The frames of a
 //     segment stay in order.
 //   - A broken stream is reopened, and every segment then resends its unacknowledged batches.
 
@@ -91,8 +91,10 @@ export class PeerPushStream {
 
   send(frame: PushFrame): void {
     if (!this.#stream) return; // resent after the reconnect
-    if (this.#gathered.length === 0) this.#deps.clock.setImmediate(() => this.#flush());
-    this.#gathered.push(frame);
+    if (this.#gathered.push(frame) > 1) return;
+    // A peer that is caught up gets the frame before the local write starts, because its round trip takes longer.
+    if (this.#unackedBytes === frame.batches[0]?.length) queueMicrotask(() => this.#flush());
+    else this.#deps.clock.setImmediate(() => this.#flush());
   }
 
   close(): void {

@@ -194,7 +194,7 @@ export class GrpcReplicaTransport implements ReplicaTransport {
     const sender = senderOf(call.metadata);
     if (sender !== undefined) void this.#exits.markListening(sender);
     const to = { node: this.#options.nodeId, incarnation: diskOf(call.metadata) };
-    servePush(call, { to, replicas: this.#replicas, clock: this.#deps.clock, gone: () => this.#served.delete(call) });
+    servePush(call, { to, replicas: this.#replicas, gone: () => this.#served.delete(call) });
   }
 }
 

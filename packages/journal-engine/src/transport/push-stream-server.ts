@@ -1,9 +1,8 @@
 // The server side of a Push stream. Passes frames to the local replicas, and sends their responses as one message per
-// event-loop iteration.
+// sync.
 
 import { type ServerDuplexStream, status } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
-import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Replica } from '../model/meta-records.js';
 import type { PushReply, ReplicaService } from '../model/replica-transport.js';
@@ -14,12 +13,11 @@ import { FrameAssembler } from './sliced-frames.js';
 export interface ServePushDeps {
   readonly to: Replica;
   readonly replicas: ReplicaService;
-  readonly clock: Clock;
   readonly gone: () => void;
 }
 
 export function servePush(call: ServerDuplexStream<Buffer, Buffer>, deps: ServePushDeps): void {
-  const { to, replicas, clock, gone } = deps;
+  const { to, replicas, gone } = deps;
   let state: 'open' | 'over' = 'open';
   let gathered: PushReply[] = [];
   const flush = () => {
@@ -30,7 +28,7 @@ export function servePush(call: ServerDuplexStream<Buffer, Buffer>, deps: ServeP
   };
   const sink = replicas.accept(to, (answers) => {
     if (state === 'over' || answers.length === 0) return;
-    if (gathered.length === 0) clock.setImmediate(flush);
+    if (gathered.length === 0) queueMicrotask(flush);
     gathered.push(...answers);
   });
   const over = () => {

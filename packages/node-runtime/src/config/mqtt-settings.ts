@@ -36,8 +36,8 @@ const processes = setting(
 );
 
 const commitDelay = setting(
-  z.int().min(0).max(100).prefault(4),
-  'While many clients each publish occasionally, their messages wait this long to share a disk sync, in milliseconds. A lone or frequent publisher never waits. 0 turns the delay off.',
+  z.int().min(0).max(100).prefault(5),
+  'While many clients each publish occasionally, their messages wait up to this long to share a disk sync, in milliseconds. In a cluster, they may wait as long again for the messages of other nodes. A lone or frequent publisher never waits. 0 turns the delay off.',
 );
 
 const PLUGINS_MAX = 64;
