@@ -1,7 +1,7 @@
 // Runs work() for one queue in every broker process. Some jobs fail each time, and one may kill its process.
 //
 // Invariants:
-//   - The attempt of a job never decreases, unless a process was killed.
+//   - The attempt of a job never decreases, unless a process was killed or fenced.
 //   - A healthy job never becomes a dead letter, even if it runs beside the one that crashes (ledger.ts).
 
 import type { RunningBroker, WorkContext } from '@robustmq/mqtt-broker';
@@ -67,12 +67,14 @@ export class EmbeddedWorkers {
   }
 
   async #handle(entry: Entry, { attempt, signal }: WorkContext, process: Process): Promise<void> {
-    const { world, prng, ledger, say, count, violate } = this.#queue.deps;
+    const { world, prng, deployment, ledger, say, count, violate } = this.#queue.deps;
     const [last, startedMs] = [this.#jobs.get(entry), world.nowMs];
     const outcome = last?.outcome ?? this.#drawOutcome();
     say(process.name, `runs ${entry.id}, attempt ${attempt}: ${outcome}`);
     if (last !== undefined && outcome !== 'succeeds' && !ledger.hasKillSince(last.startedMs)) {
-      if (attempt < last.attempt) violate(`the attempt of ${entry.id} fell from ${last.attempt} to ${attempt}`);
+      const what = `the attempt of ${entry.id} fell from ${last.attempt} to ${attempt}`;
+      if (attempt < last.attempt && (last.process === process || !deployment.isImpaired)) violate(what);
+      else if (attempt < last.attempt) ledger.violateUnlessFenced(what, [last.process.name, process.name], startedMs);
       if (last.process.hasEnded) count('retries after a restart');
     }
     this.#jobs.set(entry, { outcome, attempt, startedMs, process });

@@ -44,6 +44,7 @@ export class Ledger {
   readonly counts = { recorded: 0, exempt: 0 };
   readonly #announced: Announcement[] = [];
   readonly #gaps: Gap[] = [];
+  readonly #deferredChecks: (() => string | undefined)[] = [];
   readonly #hasPeers: boolean;
 
   constructor({ hasPeers }: { readonly hasPeers: boolean }) {
@@ -69,6 +70,11 @@ export class Ledger {
     return this.#gaps.some(({ toMs }) => toMs >= sinceMs);
   }
 
+  /** A broker that is cut off learns only later that it has been replaced. */
+  violateUnlessFenced(what: string, processes: readonly string[], atMs: number): void {
+    this.#deferredChecks.push(() => (processes.some((process) => this.#isInGap({ process, atMs })) ? undefined : what));
+  }
+
   /** Returns the violations. */
   check(deletions: readonly Deletion[]): string[] {
     const records = deletions.flatMap(({ queues, ...deletion }) =>
@@ -77,7 +83,7 @@ export class Ledger {
     // A record names a limited number of queues, and only the shard if the broker could not tell whose messages it had.
     const ofShards = records.filter(({ name }) => name.startsWith('mqtt/'));
     let unnamed = total(deletions) - total(records) + total(ofShards);
-    const violations: string[] = [];
+    const violations = this.#deferredChecks.flatMap((check) => check() ?? []);
     if (ofShards.length > 0 && !this.accounts.some(({ causes }) => causes.has('retention')))
       violations.push(`no limit was reached, but a shard has records: ${describe(ofShards)}`);
     for (const account of this.accounts) {
@@ -139,7 +145,7 @@ export class Ledger {
       .map(({ discard }) => discard);
   }
 
-  #isInGap({ process, atMs }: Announcement): boolean {
+  #isInGap({ process, atMs }: Omit<Announcement, 'discard'>): boolean {
     return this.#gaps.some((gap) => (gap.process ?? process) === process && contains(gap, atMs));
   }
 
