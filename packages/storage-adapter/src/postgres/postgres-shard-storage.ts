@@ -383,7 +383,7 @@ class PostgresEngine implements ExternalEngine {
 
   /** The table has only hashes of the ids, so a single-use producer is recognized by its only batch. */
   async expireProducers(shard: ShardId, below: number): Promise<void> {
-    for (let after: unknown = Buffer.alloc(0); after !== undefined; ) {
+    for (let after: Buffer = Buffer.alloc(0); ; ) {
       const [last] = await this.#connections.transact((query) =>
         query(
           `WITH page AS (
@@ -398,7 +398,8 @@ class PostgresEngine implements ExternalEngine {
           [shard, after, STEP_RECORDS, below],
         ),
       );
-      after = last?.['id'];
+      if (last === undefined) return;
+      after = last['id'] as Buffer; // a bytea
     }
   }
 
