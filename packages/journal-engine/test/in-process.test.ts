@@ -65,7 +65,7 @@ it('is unavailable once the service has closed', async () => {
   });
 });
 
-describe.each(['orders', 'orders/0-of-2'])('appends to %s that may wait', (shard) => {
+describe.each(['orders', 'orders/1-of-2'])('appends to %s that may wait', (shard) => {
   /** Makes such appends frequent. append() returns the log end that follows while time stands still. */
   async function startBusy() {
     const { clock, journal, first, second } = await start(shard);

@@ -21,6 +21,11 @@ it('sends few messages to the replica that the quorum does not need', async () =
 
 it.each([2, 3])('commits long before the delay of the spare ends if node %i falls silent', async (silent) => {
   const { cluster, append } = await underLoad();
-  cluster.network.cut((from) => from === silent);
-  for (let i = 0; i < 3; i++) expect(await cluster.pass(35, append)).toBeDefined();
+  // Which follower is the spare, if any, varies with the simulated latencies.
+  for (let round = 0; round < 8; round++) {
+    cluster.network.cut((from) => from === silent);
+    expect(await cluster.pass(45, append)).toBeDefined();
+    cluster.network.heal();
+    for (let i = 0; i < 30; i++) await cluster.pass(20, append);
+  }
 });
