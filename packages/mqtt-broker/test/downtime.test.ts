@@ -220,7 +220,7 @@ it("keeps a queue's dead letters for their retention in uptime [alone: days pass
   expect(await count()).toBe(0);
 });
 
-it('does not revive the deleted jobs that a wrong clock dated in the future [alone: the clock changes]', async () => {
+it.each([0, 2])('revives no deleted job of a future date after %i days [alone: the clock changes]', async (days) => {
   const setFilter = async (filter: string, replacesFilter?: string) => {
     const declared = test.broker.admin.shareGroups.declare(`q filter=${filter}`, { replacesFilter });
     await Promise.all([declared, test.advance('2s')]);
@@ -228,8 +228,9 @@ it('does not revive the deleted jobs that a wrong clock dated in the future [alo
   await boot(START_MS + DAY);
   await setFilter('t/#');
   for (const topicName of ['t/kept', 't/deleted']) await test.broker.publish({ topicName, payload: 'x', qos: 1 });
-  await restartAfter(-DAY);
+  clock.setWallTime(START_MS);
   await setFilter('t/kept', 't/#');
+  await restartAfter(days * DAY);
   await setFilter('t/#', 't/kept');
   await test.broker.publish({ topicName: 't/new', payload: 'x', qos: 1 });
   const worker = await test.connect();

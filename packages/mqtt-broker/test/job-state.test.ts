@@ -5,6 +5,7 @@ import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { PermanentJobError, type WorkHandler, type WorkOptions } from '../src/index.js';
 import { CachedPageReader } from '../src/log/cached-page-reader.js';
 import { PacketType } from '../src/protocol/packets.js';
+import { JobIds } from '../src/shared-subscriptions/job-id.js';
 import { TestBroker } from '../src/testing/index.js';
 
 const warn = jest.fn();
@@ -65,6 +66,23 @@ describe.each(['restart', 'kill'] as const)('after %s()', (stop) => {
       [id, 3, 3],
       [id, 1, 4],
     ]);
+  });
+
+  it('a job keeps its attempts if it was first dispatched with another publish time than the stored one', async () => {
+    const attempts: number[] = [];
+    const handler: WorkHandler = (_, { attempt }) => attempts.push(attempt) && fail();
+    await work(handler, { retryDelayMs: 2_000, deliveriesMax: 3 });
+    const { of } = JobIds.prototype;
+    const skewed = jest.spyOn(JobIds.prototype, 'of').mockImplementation(function (this: JobIds, _, position) {
+      return of.call(this, { publishedAtMs: 1 }, position);
+    });
+    await publish('a');
+    skewed.mockRestore();
+    await passSeconds(4);
+    await test[stop]();
+    await work(handler);
+    await passSeconds(10);
+    expect(attempts).toEqual([1, 2, 3]);
   });
 
   it('the rejections of an MQTT worker still count, and it can get the id and the attempt', async () => {

@@ -189,6 +189,7 @@ export function createQueueComponents(
   const queueReconciler: QueueReconciler = new QueueReconciler({
     clock,
     logger,
+    uptime: deps.uptime,
     store: queueStore,
     index,
     announcer: cluster.announcer,

@@ -13,6 +13,8 @@ export interface FilterNarrowing {
   readonly ends: readonly number[];
   /** Protects later messages if a restart renumbers the shards or reuses offsets. */
   readonly atMs: number;
+  /** The later times that a wrong clock had already shown. They count as earlier than `atMs`. */
+  readonly aheadMs?: readonly [fromMs: number, toMs: number] | undefined;
 }
 
 /** Beyond this, the oldest is forgotten. */
@@ -37,9 +39,11 @@ export const deletedBy =
   (narrowings: readonly FilterNarrowing[], clock: Pick<Clock, 'wallTime'>): MessagePredicate =>
   ({ topicName, publishedAtMs }, { shard, offset }) =>
     narrowings.some(
-      ({ from, to, ends, atMs }) =>
+      ({ from, to, ends, atMs, aheadMs: [fromMs, toMs] = [0, 0] }) =>
         offset < (ends[shard] ?? 0) &&
-        (publishedAtMs <= atMs + CLOCK_SKEW_MS || publishedAtMs > clock.wallTime() + WRONG_CLOCK_MS) &&
+        (publishedAtMs <= atMs + CLOCK_SKEW_MS ||
+          (publishedAtMs >= fromMs - CLOCK_SKEW_MS && publishedAtMs <= toMs + CLOCK_SKEW_MS) ||
+          publishedAtMs > clock.wallTime() + WRONG_CLOCK_MS) &&
         topicMatches(from, topicName) &&
         !topicMatches(to, topicName),
     );

@@ -17,6 +17,8 @@ import type { FilterChange, GroupCoordinator } from '../shared-subscriptions/gro
 import type { MessagePredicate, ShareBacklog } from '../shared-subscriptions/share-backlog.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 import type { GroupName } from '../shared-subscriptions/share-groups.js';
+import type { Uptime } from '../uptime/uptime.js';
+import { periodAhead } from '../uptime/uptime-history.js';
 import { deletedBy, withNarrowing } from './filter-narrowing.js';
 import { changeIdOf, type QueueRecord, subscriptionsOf } from './queue-record.js';
 import type { QueueStore } from './queue-store.js';
@@ -24,6 +26,7 @@ import type { QueueStore } from './queue-store.js';
 interface QueueReconcilerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly uptime: Pick<Uptime, 'current'>;
   readonly store: QueueStore;
   readonly index: SessionIndex;
   readonly announcer: FilterAnnouncer;
@@ -145,7 +148,8 @@ export class QueueReconciler {
     // A crash may return the queue to its committed cursor.
     const committed = shares.find(queue)?.committedAt ?? [];
     const ends = await this.#purge(previous, queue.filter);
-    const change = { from: previous.filter, to: queue.filter, ends, atMs: Math.ceil(clock.wallTime()) };
+    const aheadMs = periodAhead(this.#deps.uptime.current());
+    const change = { from: previous.filter, to: queue.filter, ends, atMs: Math.ceil(clock.wallTime()), aheadMs };
     const narrowings = withNarrowing(record.narrowings ?? [], change, committed);
     return { queue, state: 'active', rewoundAt: knownEnds(), changeId: record.changeId, narrowings };
   }

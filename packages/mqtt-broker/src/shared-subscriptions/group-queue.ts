@@ -595,7 +595,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     if (found === 'failed' || this.#isClosed) return 'failed';
     if (typeof found !== 'string') {
       item.load(found);
-      item.id &&= this.#deps.jobIds.of(found, item.at); // a log that has lost its end reuses offsets
+      this.history.onReloaded(item);
       return 'loaded';
     }
     if (found === 'deleted')

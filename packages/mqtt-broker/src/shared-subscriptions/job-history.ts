@@ -59,6 +59,21 @@ export class JobHistory {
       this.#deps.jobStore.delete(this.#queue, this.idOf(item));
   }
 
+  /**
+   * The id changes if the log has lost its end and reused the offset, or if two brokers have published one will or
+   * delayed message, each with its own time. A record under the old id would reset the attempts at every restart.
+   */
+  onReloaded(item: GroupMessage): void {
+    const { jobIds, jobStore } = this.#deps;
+    const previous = item.id;
+    if (previous === undefined) return;
+    const record = this.find(item);
+    item.id = jobIds.of(item.message, item.at);
+    if (record === undefined || item.id === previous) return;
+    jobStore.set(this.#queue, item.id, record);
+    jobStore.delete(this.#queue, previous);
+  }
+
   isStarted(item: GroupMessage): boolean {
     return this.find(item)?.status.state === 'started';
   }

@@ -39,6 +39,16 @@ export function uptimeSince({ runs, uptimeMs }: UptimeHistory, stampMs: number):
   return sinceRunMs ?? uptimeMs - at(runs, 0)[0];
 }
 
+/** Returns a period that contains the earlier readings of the wall clock that are still in its future, if there are any. */
+export function periodAhead(history: UptimeHistory): readonly [fromMs: number, toMs: number] | undefined {
+  const { runs, uptimeMs } = history;
+  const bounds = runs.flatMap(([fromMs, wallMs], i) => {
+    const endMs = wallMs + (runs[i + 1]?.[0] ?? uptimeMs) - fromMs;
+    return endMs > lastWallTime(history) ? [wallMs, endMs] : [];
+  });
+  return bounds.length === 0 ? undefined : [Math.min(...bounds), Math.max(...bounds)];
+}
+
 /** Starts a run. Above the limit, runs are merged so that the error stays proportional to their age. */
 export function addRun({ runs, uptimeMs }: UptimeHistory, wallMs: number): void {
   if (runs.push([uptimeMs, wallMs]) > SAMPLES_MAX)
