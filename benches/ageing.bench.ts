@@ -1,4 +1,4 @@
-// Runs a server through a year of churn, and fails if it ends larger than after its second month. libfaketime advances
+// Runs a server through a year of churn, and fails if it ends larger than in its first two months. libfaketime advances
 // both of its clocks in jumps. The server restarts monthly for half the year, and then runs on, so that a leak adds up.
 
 import { execFileSync } from 'node:child_process';
@@ -70,14 +70,21 @@ export async function run({ quick, scratch }: BenchContext): Promise<Report> {
     // The metadata files are only reported, because this load does not fill the first file of the Raft log.
     const grown = (['heap', 'files', 'segments', 'keys'] as const).filter(
       (row) =>
-        !(Number(months.at(-1)?.[row]) <= GROWTH_MAX * Number(months[1]?.[row]) + (row === 'keys' ? records : 0)),
+        !(
+          meanOf(months.slice(-2), row) <=
+          GROWTH_MAX * meanOf(months.slice(0, 2), row) + (row === 'keys' ? records : 0)
+        ),
     );
-    if (grown.length > 0) throw new Error(`grown since the second month: ${grown.join(', ')}`);
+    if (grown.length > 0) throw new Error(`grown since the first two months: ${grown.join(', ')}`);
   };
   await attempt('a year', year, 900_000);
   await broker.remove();
   return { markdown: samples.byContender('Month') };
 }
+
+/** A single month is too noisy: the number of files depends on which segments have just been closed or deleted. */
+const meanOf = (months: readonly Sizes[], row: keyof Sizes): number =>
+  months.reduce((sum, sizes) => sum + sizes[row], 0) / months.length;
 
 /** A device that leaves a session, a share group, a will and messages of each kind behind, and never returns. */
 async function churn(port: number, id: string): Promise<void> {

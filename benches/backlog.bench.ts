@@ -1,10 +1,13 @@
 // Measures the disk space of a fleet in which a few devices stay offline. One step stands for ten minutes.
+//
+// A round of compaction takes seconds, which is nothing to the real fleet but hours to this one. The fleet therefore
+// waits while a round runs. It never waits for one to start.
 
 import assert from 'node:assert';
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Broker, robustmq, robustmqNode } from './brokers.js';
+import { Broker, type BrokerKind, robustmq, robustmqNode } from './brokers.js';
 import { freePort, poll } from './processes.js';
 import { concurrently, createSession, type Device, openDevice } from './raw-clients.js';
 import { EARLIER, OURS, Samples } from './samples.js';
@@ -16,11 +19,9 @@ const PAYLOAD_BYTES = 1000;
 const CONNECTIONS = 12;
 const STEP_MS = 200;
 const STEPS_PER_HOUR = 6;
-const SETTLE_MS = 60_000;
 const TIMEOUT_MS = 1_200_000;
 const ROWS = {
   end: { title: 'Segments per node at the end, MiB' },
-  settled: { title: 'A minute later, MiB' },
   peak: { title: 'Peak, MiB' },
 } as const;
 
@@ -33,8 +34,7 @@ export async function run({ quick, earlier }: BenchContext): Promise<Report> {
         const brokers = await start(nodes, launcher);
         const sizes = await runFleet(brokers, quick ? 1 : 6 * 24, launcher ? 0 : STEP_MS);
         const record = samples.recorder(name, 0);
-        record('end', sizes.at(-2) ?? 0);
-        record('settled', sizes.at(-1) ?? 0);
+        record('end', sizes.at(-1) ?? 0);
         record('peak', Math.max(...sizes));
         await Promise.all(brokers.map((broker) => broker.remove()));
       };
@@ -44,14 +44,34 @@ export async function run({ quick, earlier }: BenchContext): Promise<Report> {
 }
 
 async function start(nodes: number, earlier: string | undefined): Promise<Broker[]> {
-  const settings = earlier ? [] : [`journal.compaction_interval=${STEP_MS}ms`];
-  if (nodes === 1) return [await Broker.start(robustmq(settings, earlier))];
+  const settings = earlier ? [] : [`journal.compaction_interval=${STEP_MS}ms`, 'log.level=debug'];
+  if (nodes === 1) return [await Broker.start(withLogFile(robustmq(settings, earlier)))];
   const ports: number[] = [];
   while (ports.length < nodes) ports.push(await freePort());
-  return Promise.all(ports.map(async (_, i) => Broker.start(await robustmqNode(ports, i, settings, earlier))));
+  return Promise.all(
+    ports.map(async (_, i) => Broker.start(withLogFile(await robustmqNode(ports, i, settings, earlier)))),
+  );
 }
 
-/** Returns the fullest node's size after each step, and after a pause. Fails unless all commands arrive in order. */
+function withLogFile(kind: BrokerKind): BrokerKind {
+  return {
+    ...kind,
+    command: async (port, directory) => [
+      'sh',
+      '-c',
+      'exec "$@" > "$0"',
+      `${directory}.log`,
+      ...(await kind.command(port, directory)),
+    ],
+  };
+}
+
+function isCompacting({ directory }: Broker): boolean {
+  const log = readFileSync(`${directory}.log`);
+  return log.lastIndexOf('compacting a message shard') > log.lastIndexOf('compacted a message shard');
+}
+
+/** Returns the fullest node's size after each step. Fails unless all commands arrive in order. */
 async function runFleet(brokers: readonly Broker[], hours: number, stepMs: number): Promise<number[]> {
   const portOf = (i: number) => brokers[i % brokers.length]?.port ?? 0;
   await concurrently(DEVICES.offline, 1, (i) => createSession(portOf(i), `offline-${i}`, `commands/${i}`));
@@ -70,10 +90,8 @@ async function runFleet(brokers: readonly Broker[], hours: number, stepMs: numbe
     await Promise.all([...readings, ...commands, sleep(stepMs)]);
     await poll('the readings', async () => recorded >= (step + 1) * DEVICES.online);
     sizes.push(Math.max(...brokers.map(segmentMiB)));
+    await poll('the end of a round', async () => !brokers.some(isCompacting), STEP_MS);
   }
-  // Rounds and the deletion of replicas take real time, in which the fleet gains many hours.
-  await sleep(Math.min(SETTLE_MS, sizes.length * stepMs));
-  sizes.push(Math.max(...brokers.map(segmentMiB)));
   await concurrently(DEVICES.offline, 1, async (i) => {
     const received: number[] = [];
     devices.push(await openDevice(portOf(i + 1), `offline-${i}`, [], (hour) => received.push(hour)));
