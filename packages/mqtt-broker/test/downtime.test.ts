@@ -26,6 +26,9 @@ beforeEach(() => {
   const ofProcess: Clock = {
     now: () => clock.now(),
     wallTime: () => clock.wallTime(),
+    get steps() {
+      return clock.steps;
+    },
     setTimer: (...args) => clock.setTimer(...args),
     setImmediate: (fire) => clock.setImmediate(fire),
   };
@@ -237,4 +240,14 @@ it.each([0, 2])('revives no deleted job of a future date after %i days [alone: t
   await worker.subscribe('$share/q/t/#', { qos: 1 });
   await test.advance('2s');
   expect(worker.take()).toMatchObject([{ topicName: 't/kept' }, { topicName: 't/new' }]);
+});
+
+it('keeps the first messages of a stream that a clock in 1970 has dated [alone: the clock changes]', async () => {
+  const engine = { streams: ['jobs keep=1000d jobs'] };
+  await boot(5_000, engine);
+  await fillQueues();
+  await restartAfter(START_MS, engine);
+  await run('20m');
+  await test.broker.publish({ topicName: 'jobs', payload: 'x', qos: 1 });
+  expect(await test.storage.describeShard('mqtt/default/streams/0-jobs')).toMatchObject({ logStart: 0, end: 4 });
 });

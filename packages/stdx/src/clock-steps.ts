@@ -43,6 +43,7 @@ const STEPS_MAX = 64;
 export class ClockSteps {
   readonly #sources: StepSources;
   readonly #listeners = new Set<(step: ClockStep) => void>();
+  readonly #changeListeners = new Set<() => void>();
   #wallTime: () => number;
   #last: { readonly nowMs: number; readonly wallMs: number };
   #suspendedMs: number;
@@ -74,6 +75,12 @@ export class ClockSteps {
     return () => this.#listeners.delete(listener);
   }
 
+  /** @internal Like onStep(), but also for the step of follow(), which changes no reading of this clock. */
+  onChange(listener: () => void): () => void {
+    this.#changeListeners.add(listener);
+    return () => this.#changeListeners.delete(listener);
+  }
+
   /** Compares the clocks, and records a step if there was one. */
   check(): void {
     const sources = this.#sources;
@@ -98,9 +105,9 @@ export class ClockSteps {
     this.check();
     const [nowMs, wallMs] = [this.#sources.now(), substitute.wallTime()];
     const byMs = wallMs - this.#last.wallMs;
-    if (byMs >= STEP_MS_MIN) this.#add({ atMs: wallMs, byMs });
     this.#wallTime = () => substitute.wallTime();
     this.#last = { nowMs, wallMs };
+    if (byMs >= STEP_MS_MIN) this.#add({ atMs: wallMs, byMs });
   }
 
   /**
@@ -123,6 +130,7 @@ export class ClockSteps {
     this.#lowestMs = Math.min(this.#lowestMs, step.atMs);
     this.#own = [...this.#own, step].slice(-STEPS_MAX);
     this.#all = [...this.#all, step].slice(-STEPS_MAX);
+    for (const listener of this.#changeListeners) listener();
   }
 }
 

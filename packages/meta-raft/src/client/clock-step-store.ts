@@ -47,12 +47,14 @@ export async function persistClockSteps(deps: ClockStepDeps, logger: Logger): Pr
   const closed = new AbortController();
   const write = () => meta.put(PREFIX + node, Buffer.from(JSON.stringify(steps?.own)));
   const writes = new SerialQueue();
-  const onStep = ({ atMs, byMs }: ClockStep) => {
+  const log = ({ atMs, byMs }: ClockStep) => {
     const [from, to] = [atMs - byMs, atMs].map((ms) => new Date(ms).toISOString());
     logger.warn(
       { from, to, seconds: Math.round(byMs / 1000) },
       `the system clock was set ${byMs > 0 ? 'forward' : 'back'}: the step does not count toward retention, expiry or delays`,
     );
+  };
+  const store = () => {
     const options = { clock, delays: RETRY_MS, isRetryable: () => true, signal: closed.signal };
     writes
       .run(() => retry(write, options))
@@ -60,12 +62,14 @@ export async function persistClockSteps(deps: ClockStepDeps, logger: Logger): Pr
         logger.warn({ error: errorMessage(error) }, 'a clock step was not stored, and counts as age after a restart'),
       );
   };
-  for (const step of steps?.own ?? []) if (!stored.some((other) => isSameStep(step, other))) onStep(step);
-  const stopListening = steps?.onStep(onStep);
+  const missed = steps?.own.filter((step) => !stored.some((other) => isSameStep(step, other))) ?? [];
+  for (const step of missed) log(step);
+  if (missed.length > 0) store();
+  const subscriptions = [steps?.onStep(log), steps?.onChange(store)];
   return {
     close: async () => {
       steps?.check();
-      stopListening?.();
+      for (const unsubscribe of subscriptions) unsubscribe?.();
       await waitAtMost(clock, CLOSE_MS_MAX, writes.settled());
       closed.abort();
     },
