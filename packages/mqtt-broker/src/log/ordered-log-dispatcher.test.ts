@@ -117,6 +117,15 @@ describe('Pages that storage sends unasked', () => {
     expect({ got, reads }).toEqual({ got: range(0, 6), reads: expected });
   });
 
+  it('need no read if they arrive just after the outcome of a later local append', async () => {
+    const { follower, reads, got, send } = setUp();
+    expect(follower.onStored({ shard: 0, offset: 2 })).toBe('later');
+    follower.onAppended(0, parseOffset(2), [{ payload: Buffer.alloc(1) }]);
+    send(0, 2);
+    await settle();
+    expect({ got, reads }).toEqual({ got: [0, 1, 2], reads: [] });
+  });
+
   it('are dropped and declined beyond the memory limit, and read later', async () => {
     const { follower, reads, got, send } = setUp();
     for (const offset of range(1, 10)) send(offset, offset + 1, Buffer.alloc(1024 * 1024));

@@ -70,7 +70,8 @@ export class OrderedLogDispatcher {
       reading?.dispatchPagesSoon();
       return 'now';
     }
-    this.onGrown(next);
+    dispatched.recordEnd(next);
+    this.#consumerOf(at.shard).readSoonTo(next.offset);
     return 'later';
   }
 
@@ -147,6 +148,7 @@ class ShardConsumer implements LogConsumer {
   /** The pages that wait for earlier records, in offset order. */
   readonly #pages: { readonly page: AppendedPage; readonly bytes: number }[] = [];
   #to = 0;
+  #isReadScheduled = false;
   /** The number of pages since the last awaited message. */
   unawaitedPages = 0;
   /** The number of pages until filtering resumes. */
@@ -162,6 +164,17 @@ class ShardConsumer implements LogConsumer {
   readTo(offset: number): void {
     this.#to = Math.max(this.#to, offset);
     this.#reader.start();
+  }
+
+  /** Like readTo(), but after the pending input: an append's outcome can overtake the page that was sent just before it. */
+  readSoonTo(offset: number): void {
+    this.#to = Math.max(this.#to, offset);
+    if (this.#isReadScheduled) return;
+    this.#isReadScheduled = true;
+    this.#deps.reader.clock.setImmediate(() => {
+      this.#isReadScheduled = false;
+      this.#reader.start();
+    });
   }
 
   /** Dispatches a page or lets it wait. A page beyond the limit is dropped, and its records are read later. */
