@@ -436,6 +436,16 @@ it('a session that expires during a metadata outage keeps its cause', async () =
   expect(await recorded()).toEqual(['c 3 sessionExpiryLimit!']);
 });
 
+it('a restored message in flight that was compacted during the backup is no loss to retention [alone: reads no cache]', async () => {
+  await start();
+  await online('c', 'a');
+  await publish(1, ['a']);
+  const { shard, end } = await test.storage.describeShard('mqtt/default/messages/0');
+  await test.storage.reclaimRecords(shard, { bounds: [0, end], examinedTo: end, urgency: 'urgent' });
+  expect(await respond(await resume('c'))).toBe(0);
+  expect(await recorded()).toEqual([]);
+});
+
 it('UNSUBSCRIBE records the unsent messages that no other filter keeps', async () => {
   await start();
   const client = await online('c', ['a/#', 'a/kept'], { properties: { receiveMaximum: 1 } });

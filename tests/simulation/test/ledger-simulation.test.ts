@@ -38,6 +38,7 @@ describe('brokers with random features and an operator', () => {
     ['expired messages in a stream whose retention is lowered', 1_000_005],
     ['expired messages that a session skipped before a restart', 1_000_046],
     ['QoS 2 messages of a group that retention deletes from a member', 1_000_074],
+    ['messages that a delegate sends while their group ends', 1_000_771],
   ])('account for %s', async (_, from) => {
     expect(violationsOf(await simulate({ from }))).toEqual([]);
   });

@@ -131,7 +131,7 @@ export class DeletionRecorder {
     const { filter } = backlog.name;
     const undispatched = this.#undispatched(matching(filter));
     // A member that has only unsubscribed, or is on a peer, may still receive the messages that are on their way to it.
-    const isExact = !backlog.hasAssigned || (reason !== 'unsubscribed' && undispatched === undefined);
+    const isExact = !backlog.mayHaveAssigned || (reason !== 'unsubscribed' && undispatched === undefined);
     this.#add(
       reason,
       backlog.shareName,

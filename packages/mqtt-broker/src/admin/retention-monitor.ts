@@ -354,7 +354,7 @@ export class RetentionMonitor {
             backlog.keepsAssigned ? unreadGroupBacklog(backlog) : groupBacklog(backlog).stored,
           ),
         held: () => this.heldBy(backlog),
-        hasInflight: () => backlog.hasAssigned && !backlog.keepsAssigned,
+        hasInflight: () => backlog.mayHaveAssigned && !backlog.keepsAssigned,
       };
     for (const session of sessions.values()) {
       const replays = log.replays.allOf(session);

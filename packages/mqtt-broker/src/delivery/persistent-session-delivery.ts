@@ -656,12 +656,13 @@ export class PersistentSessionDelivery
 
   async #resendOne(link: DeliveryLink, entry: Inflight): Promise<void> {
     const { at, packetId, qos } = entry;
-    const found = entry.message ?? (at && (await this.#deps.reader.readAt(at, this.consumer)));
+    const read = entry.message ?? (at && (await this.#deps.reader.readAt(at, this.consumer)));
+    const found = read === 'deleted' ? undefined : read;
     if (this.#link !== link || this.#resend[0] !== entry) return; // disconnected meanwhile
     if (found !== undefined && !link.port.writeBuffer.admitsStored(found, at)) return;
     this.#resend.shift();
     if (this.#inflight.get(packetId) !== entry || entry.stage !== 'sent') return; // acknowledged meanwhile
-    if (found === undefined && at !== undefined) this.#deps.reader.onSkipped(this.queue, { ...at, to: at.offset + 1 });
+    if (read === 'deleted' && at !== undefined) this.#deps.reader.onSkipped(this.queue, { ...at, to: at.offset + 1 });
     if (found === undefined || !this.#mayRead(link, found)) {
       this.#abandon(entry); // deleted by retention, or the permission was revoked
       return;

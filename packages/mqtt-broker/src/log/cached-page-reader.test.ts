@@ -18,6 +18,7 @@ it.each([10, 5000])('a cached message of %i bytes does not retain the page that 
   const deps = { storage, clock, logger: nullLogger, limitReporter, onLost: () => {} };
   const reader = new CachedPageReader(deps, ['messages' as ShardId]);
   const message = await reader.readAt({ shard: 0, offset: 0 }, 'a consumer');
+  if (message === 'deleted') throw new Error('the record must exist');
   const shape = { version: 5, qos: 1, retain: false, identifiers: undefined } as const;
   message?.frame(shape); // another receiver in the same iteration
   message?.own();

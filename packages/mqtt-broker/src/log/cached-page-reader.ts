@@ -121,15 +121,17 @@ export class CachedPageReader {
   }
 
   /**
-   * Reads one message, or returns undefined if retention has deleted it. Reads ahead, because resends are sequential.
+   * Reads one message. Returns `deleted` below the log start, and undefined if it is compacted or reported as lost. Reads
+   * ahead, because resends are sequential.
    */
   async readAt(
     { shard, offset }: { readonly shard: number; readonly offset: number },
     consumer: string,
-  ): Promise<OutgoingMessage | undefined> {
+  ): Promise<OutgoingMessage | 'deleted' | undefined> {
     const cached = this.#cache[shard]?.page.messages.find((message) => message.offset === offset);
     if (cached && offset >= this.#logStartOf(shard)) return cached.message;
     const page = await this.read(shard, { from: offset, maxRecords: RESEND_PAGE_RECORDS, consumer });
+    if (page.isDeleted) return 'deleted';
     const [first] = page.messages;
     return first?.offset === offset ? first.message : undefined;
   }

@@ -438,6 +438,11 @@ export class ShareBacklog implements CursorOwner {
     return !this.#assigned.isEmpty;
   }
 
+  /** Like `hasAssigned`, but also true if a delegate may have assigned messages since its last report. */
+  get mayHaveAssigned(): boolean {
+    return this.hasAssigned || [...this.#suspended.values()].some(({ state }) => state.kind === 'delegated');
+  }
+
   hasAssignedIn(shard: number): boolean {
     return this.#assigned.countOf(shard) > 0;
   }

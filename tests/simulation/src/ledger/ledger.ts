@@ -15,7 +15,7 @@ import { MEMORY_ROOT } from './settings.js';
 
 /** A discard that a process reported through its hook, before it wrote the record. */
 interface Announcement {
-  readonly discard: Discard;
+  readonly discard: Pick<Discard, 'queue' | 'messages' | 'isExact'>;
   readonly process: string;
   readonly atMs: number;
 }
@@ -139,7 +139,7 @@ export class Ledger {
   }
 
   /** Returns the discards of which a kill may have lost either the record or the deletion. */
-  #inGaps(account: Account): Discard[] {
+  #inGaps(account: Account): Counted[] {
     return this.#announced
       .filter((one) => account.isNamed(one.discard.queue) && this.#isInGap(one))
       .map(({ discard }) => discard);

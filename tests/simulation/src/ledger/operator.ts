@@ -1,5 +1,6 @@
 // What happens to the deployment as a whole: restarts, reloads, backups, and the passage of time.
 
+import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { DiscardCause } from '@robustmq/mqtt-broker';
 import { BACKUP_KEYS } from '@robustmq/roles';
 import { assert } from '@robustmq/stdx/assert';
@@ -179,15 +180,31 @@ export class Operator {
     await this.#whileOff(async () => {
       this.#skipDowntime(prng.pick([0, 0, 10]));
       host.wallOffsetMs = deployment.calendarOffsetMs;
+      const held = await heldAfterRetention(memory);
       deployment.replaceMachines();
       const { meta, journal } = deployment.machines;
       assert(journal !== undefined, 'a backup needs the journal');
       await backup.restoreJournal(meta.memory, journal);
+      // These entries stand for records, and are newer than the backup.
+      const restored = await heldAfterRetention(meta.memory);
+      for (const [queue, count] of held) {
+        const discard = { queue, messages: Math.max(0, count - (restored.get(queue) ?? 0)), isExact: false };
+        ledger.onDiscard({ discard, process: 'original', atMs: world.nowMs });
+      }
       ledger.onRestore({ fromMs, toMs: world.nowMs }, recordedUntilMs);
       // Until a queue is declared again, its worker forms an ordinary group.
       for (const { causes } of workload.distrust(fromMs)) causes.add('sessionEnded').add('rejected');
     });
   }
+}
+
+/** Counts by queue the deleted messages that only a broker's memory held, and that the next broker would record. */
+async function heldAfterRetention(meta: MetaClient): Promise<Map<string, number>> {
+  const held = new Map<string, number>();
+  for (const { value } of (await meta.range({ prefix: 'mqtt/default/retention/' })).kvs)
+    for (const { queue, from, to, isHeld } of JSON.parse(value.toString()))
+      if (isHeld) held.set(queue, (held.get(queue) ?? 0) + to - from);
+  return held;
 }
 
 async function applyMemoryPressure({ deployment, prng, pause }: OperatorDeps): Promise<void> {
