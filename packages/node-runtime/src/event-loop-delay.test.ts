@@ -36,7 +36,7 @@ it('records a pause that began while the process was idle', () => {
   monitor.start();
   const { nodeTiming } = performance;
   jest.spyOn(systemClock, 'now').mockReturnValue(systemClock.now() + 3000);
-  jest.replaceProperty(performance, 'nodeTiming', { ...nodeTiming, idleTime: nodeTiming.idleTime + 3000 });
+  jest.replaceProperty(performance, 'nodeTiming', { ...nodeTiming.toJSON(), idleTime: nodeTiming.idleTime + 3000 });
   monitor.update();
   expect(monitor.histogram.max).toBeGreaterThan(2490e6);
 });

@@ -87,6 +87,7 @@ export class OrderedLogDispatcher {
     const records = appended.map(({ payload }, i) => ({
       offset: parseOffset(from + i),
       payload,
+      key: undefined,
       tags: [],
       timestampMs,
     }));
