@@ -446,6 +446,17 @@ it('a restored message in flight that was compacted during the backup is no loss
   expect(await recorded()).toEqual([]);
 });
 
+it('an operator deletes a session at once, even if its disconnect time is in the future [alone: sets the clock]', async () => {
+  await start();
+  await offline('c', 'a');
+  await publish(3, ['a']);
+  test.clock.setWallTime(test.clock.wallTime() - 1_500);
+  await test.broker.admin.disconnectClient('c', 'session');
+  await test.restart();
+  expect((await resume('c')).connack.sessionPresent).toBe(false);
+  expect(await recorded()).toEqual(['c 3 operator!']);
+});
+
 it('UNSUBSCRIBE records the unsent messages that no other filter keeps', async () => {
   await start();
   const client = await online('c', ['a/#', 'a/kept'], { properties: { receiveMaximum: 1 } });

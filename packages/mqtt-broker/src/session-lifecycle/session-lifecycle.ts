@@ -545,6 +545,7 @@ export class SessionLifecycle {
       if (session.phase === 'connected' || session.phase === 'ended') return;
       beforeEnd?.();
       session.expirySeconds = 0;
+      session.offlineSinceMs = this.#deps.clock.wallTime(); // an adoption may have put it in the future
       await this.#resumeTimers(session);
     });
   }
