@@ -112,9 +112,9 @@ it('a replica whose shard was deleted during the copy is removed when the copy c
     if (shard) await registry.deleteShard(shard);
     await removal.removeTombstoned();
     await move(from, to);
+    expect(await files.list()).toHaveLength(1);
   });
   expect(await fetch()).toEqual({ kind: 'done' });
-  expect(await files.list()).toHaveLength(1);
   await cluster.pass(5_000, () => removal.removeTombstoned());
   expect(await files.list()).toEqual([]);
   expect(await registry.tombstones()).toEqual([]);

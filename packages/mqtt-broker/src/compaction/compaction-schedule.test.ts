@@ -60,3 +60,9 @@ it.each([
   expect(dueAt(8_000 + pauseMs)).toBeUndefined();
   expect(dueAt(10_000 + pauseMs)).toMatchObject({ priority: 'critical' });
 });
+
+it('keeps sampling an idle shard on a small disk, which other files may fill', () => {
+  const schedule = new CompactionSchedule(10 * MINUTE_MS);
+  expect(schedule.observe({ nowMs: 0, end: 20, bytes: 20 * MiB, headroomBytes: 200 * MiB })).toBeUndefined();
+  expect([1_000, 2_000].map((nowMs) => schedule.needsSample(20, nowMs))).toEqual([false, true]);
+});

@@ -23,7 +23,7 @@ export interface DueRound {
 const GROWTH_BYTES_MIN = 16 * MiB;
 /** A backlog can be delivered without any growth, so a shard of this size is also compacted by time. */
 const DAILY = { bytesMin: MiB, intervalMs: 86_400_000 } as const;
-/** How often a shard that does not grow is sampled. Space is short once the shard is larger than its headroom. */
+/** How often a shard that does not grow is sampled. Other files can use up a short headroom at any time. */
 const IDLE_SAMPLE_MS = { ample: 60_000, short: 2_000 } as const;
 /**
  * The pause between the rounds of a shard without headroom that hardly grows, as a multiple of the last round's duration.
@@ -48,7 +48,7 @@ export class CompactionSchedule {
   needsSample(end: number, nowMs: number): boolean {
     const last = this.#last;
     if (last?.end !== end || this.#isUrgent(last)) return true;
-    const idleMs = IDLE_SAMPLE_MS[last.headroomBytes < last.bytes ? 'short' : 'ample'];
+    const idleMs = IDLE_SAMPLE_MS[last.headroomBytes < 16 * last.bytes ? 'short' : 'ample'];
     return nowMs - last.nowMs >= Math.min(this.#intervalMs, idleMs);
   }
 
