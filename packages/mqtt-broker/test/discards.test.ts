@@ -457,6 +457,22 @@ it('an operator deletes a session at once, even if its disconnect time is in the
   expect(await recorded()).toEqual(['c 3 operator!']);
 });
 
+it('a job is queued once if it arrives while a filter waits for the deletion of its earlier cursor [alone: queues in memory]', async () => {
+  await start();
+  const { shareGroups } = test.broker.admin;
+  await shareGroups.declare('g filter=jobs/#');
+  let finishDeletion = () => {};
+  jest.spyOn(test.storage, 'deleteGroup').mockReturnValueOnce(new Promise((resolve) => (finishDeletion = resolve)));
+  await shareGroups.declare('g filter=jobs/1', { replacesFilter: 'jobs/#' });
+  await pass(1);
+  const changed = shareGroups.declare('g filter=jobs/#', { replacesFilter: 'jobs/1' });
+  await test.idle();
+  await publish(1, ['jobs/1']);
+  finishDeletion();
+  await changed;
+  expect(await respond(await online('c', GROUP))).toBe(1);
+});
+
 it('UNSUBSCRIBE records the unsent messages that no other filter keeps', async () => {
   await start();
   const client = await online('c', ['a/#', 'a/kept'], { properties: { receiveMaximum: 1 } });

@@ -9,6 +9,7 @@ import { retryUntilAborted } from '@robustmq/stdx/retry';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { FilterAnnouncer } from '../cluster/filter-announcer.js';
 import { QUEUE_MEMBER } from '../delivery/share-group-member.js';
+import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
@@ -138,9 +139,14 @@ export class QueueReconciler {
       const carried = shares.find(previous);
       const from = carried?.cursors() ?? [];
       const kept = carried?.unloggedMessages().filter(({ topicName }) => topicMatches(queue.filter, topicName)) ?? [];
+      // Until it had a cursor, the new filter queued in memory, also the messages that the old one has in the log.
+      const isCopy = (message: OutgoingMessage) =>
+        !backlog.queue.unlogged.has(message) &&
+        message.publishedAtMs >= (record.changeId ?? Number.POSITIVE_INFINITY) &&
+        topicMatches(previous.filter, message.topicName);
       return {
         cursors: backlog.cursors().map((offset, shard) => Math.min(offset, from[shard] ?? offset)),
-        unlogged: [...kept, ...backlog.unloggedMessages()],
+        unlogged: [...kept, ...backlog.unloggedMessages().filter((message) => !isCopy(message))],
         settled: carried && settledInBoth(backlog.settledOffsets(), carried.settledOffsets()),
         changeId: record.changeId,
       };
