@@ -1,5 +1,8 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
+import { StorageError } from '@robustmq/storage-adapter';
 import { DeletionStore } from '../src/losses/deletion-store.js';
+import { CursorCommitter } from '../src/session/cursor-committer.js';
+import { GroupCoordinator } from '../src/shared-subscriptions/group-coordinator.js';
 import { Cluster, threeBrokers } from './cluster-fixture.js';
 import { ScriptedClient } from './scripted-client.js';
 
@@ -109,4 +112,25 @@ it.each(['one', 'all'])('a deletion of %s that races with a CONNECT is recorded 
   }
   expect(outcomes).toContain(true);
   await cluster.close();
+});
+
+it('an abandoned backlog is recorded although a new group starts while its cursor cannot be read', async () => {
+  const [cluster, a, b] = await threeBrokers({ trimIntervalMs: 500 });
+  await using _cluster = { [Symbol.asyncDispose]: () => cluster.close() };
+  const pass = async (ms: number) => {
+    for (let left = ms; left > 0; left -= 100) await cluster.pass(100);
+  };
+  (await cluster.connect(a, { clientId: 'old', acks: 'manual' })).subscribe(GROUP, { qos: 1 });
+  await pass(100);
+  await cluster.during(b.engine.publish({ topicName: 'jobs/1', payload: Buffer.from('x'), qos: 1, retain: false }));
+  cluster.kill(a);
+  const find = jest.spyOn(CursorCommitter.prototype, 'find').mockRejectedValue(new StorageError('UNAVAILABLE', 'down'));
+  const review = jest.spyOn(GroupCoordinator.prototype, 'review').mockImplementation(() => {});
+  await pass(15_000);
+  (await cluster.connect(b, { clientId: 'new' })).subscribe(GROUP, { qos: 1 });
+  await pass(1_500);
+  for (const spy of [find, review]) spy.mockRestore();
+  await pass(2_000);
+  const records = await new DeletionStore(cluster.meta).list();
+  expect(records.filter(({ code }) => code === 'sessionEnded')).toMatchObject([{ queues: [{ name: GROUP }] }]);
 });

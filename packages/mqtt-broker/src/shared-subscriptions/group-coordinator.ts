@@ -554,7 +554,11 @@ export class GroupCoordinator {
   async #commitCursor(backlog: ShareBacklog): Promise<void> {
     const { clock, logger, shares, cursors, groupNames } = this.#deps;
     const { signal } = this.#ended;
-    if (this.#undecided.has(backlog.consumer)) await this.#abandon(backlog.consumer, backlog.name);
+    if (this.#undecided.has(backlog.consumer)) {
+      backlog.cursorState = 'suspended'; // a periodic commit would overwrite the cursor from which the count starts
+      await this.#abandon(backlog.consumer, backlog.name);
+      if (backlog.cursorState === 'suspended') backlog.cursorState = 'kept';
+    }
     for (;;) {
       try {
         await groupNames.add(backlog.name);
