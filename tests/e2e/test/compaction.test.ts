@@ -110,7 +110,7 @@ async function expectCommands(url: string, commands: readonly string[]): Promise
     await until(() => segmentBytes(disk) < 48 * MiB);
 
     await leaveSession(url, 'old archive', 'video');
-    const publisher = await connect(url);
+    const publisher = await connect(url, {});
     for (let bytes = 0; bytes < 20 * MiB; bytes += IMAGE.length)
       await publisher.publishAsync('video', IMAGE, { qos: 1 });
     // A round first frees the remaining delivered messages.
