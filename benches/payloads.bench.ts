@@ -1,7 +1,9 @@
 // Measures the memory that firmware images and pictures take, and how long a small message takes meanwhile.
 
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { type MessagePort, parentPort, Worker, workerData } from 'node:worker_threads';
 import { at } from '@robustmq/stdx/at';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { deviceOf, type Fleet, startFleet, stopAll } from './fleet-setup.js';
@@ -33,7 +35,6 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'pictures-cluster-x10': { ...PICTURES, nodes: 3, devices: 40, bytes: 10_000_000 },
 };
 const ROWS = {
-  limit: { title: 'Limit, MiB' },
   peak: { title: 'Peak, MiB' },
   growth: { title: 'Above the idle fleet, MiB' },
   time: { title: 'Duration, s' },
@@ -55,10 +56,10 @@ export async function run({ quick, scratch, scenarios, ...context }: BenchContex
   for (const [[name, full], round] of interleave(selected, rounds)) {
     if (round > 0 && name.endsWith('-x10')) continue; // one round takes as long as all rounds of the others
     const scenario = quick ? { ...full, devices: QUICK_DEVICES } : full;
-    const record = samples.recorder(`\`${name}\``, round);
+    const record = samples.recorder(`\`${name}\`, ${full.limitMib} MiB`, round);
     await attempt(name, () => measure(scenario, scratch, record, quick ? TIMEOUT_MS : SMALL_MS_MAX), TIMEOUT_MS);
   }
-  return { markdown: samples.byContender('Scenario') };
+  return { markdown: samples.byContender('Scenario and limit') };
 }
 
 async function measure(scenario: Scenario, scratch: string, record: Recorder, smallMsMax: number): Promise<void> {
@@ -76,17 +77,14 @@ async function measure(scenario: Scenario, scratch: string, record: Recorder, sm
     devices.push(await openDevice(login, deviceOf(i), ['firmware'], () => received++));
   });
   const backend = await openDevice(nodes[0].ports.mqtt, 'backend', ['pictures'], () => received++);
-  const sendSmall = await openProbe(nodes);
+  const probe = new Worker(new URL(import.meta.url), { workerData: nodes.map((node) => node.ports.mqtt) });
+  await once(probe, 'message');
 
   const idle = anonymousMib(nodes);
   let peaks = idle;
-  let slowestMs = 0;
   let isRunning = true;
   const sample = async () => {
     for (; isRunning; await sleep(SAMPLE_MS)) peaks = anonymousMib(nodes).map((mib, i) => Math.max(mib, at(peaks, i)));
-  };
-  const probe = async () => {
-    for (; isRunning; await sleep(PROBE_MS)) slowestMs = Math.max(slowestMs, await elapsedMs(sendSmall));
   };
   const transfer = async () => {
     const payload = Buffer.alloc(bytes);
@@ -95,12 +93,12 @@ async function measure(scenario: Scenario, scratch: string, record: Recorder, sm
   };
   const transferred = elapsedMs(transfer).finally(() => {
     isRunning = false;
+    probe.postMessage('stop');
   });
-  const [durationMs] = await Promise.all([transferred, sample(), probe()]);
+  const [durationMs, [slowestMs]] = await Promise.all([transferred, once(probe, 'message'), sample()]);
   await stopAll(nodes);
 
   const [peak, growth] = [Math.max(...peaks), Math.max(...peaks.map((mib, i) => mib - at(idle, i)))];
-  record('limit', limitMib);
   record('peak', peak);
   record('growth', growth);
   record('time', durationMs / 1000);
@@ -110,19 +108,33 @@ async function measure(scenario: Scenario, scratch: string, record: Recorder, sm
   if (slowestMs > smallMsMax) throw new Error(`a small message took more than ${smallMsMax} ms`);
 }
 
-/** Returns a function that sends a stored message from the first node to a client of the last one. */
-async function openProbe(nodes: Fleet): Promise<() => Promise<unknown>> {
+/**
+ * Sends stored messages from the first node to a client of the last one, and reports the slowest. It has its own thread,
+ * because one event-loop iteration of the fleet can decrypt for seconds.
+ */
+async function runProbe(parent: MessagePort, ports: readonly number[]): Promise<never> {
   let onMessage = (): void => {};
-  await openDevice(at(nodes, nodes.length - 1).ports.mqtt, 'valve', ['commands'], () => onMessage());
-  const controller = await openDevice(nodes[0].ports.mqtt, 'controller', [], () => {});
+  await openDevice(at(ports, ports.length - 1), 'valve', ['commands'], () => onMessage());
+  const controller = await openDevice(at(ports, 0), 'controller', [], () => {});
   const arrival = () =>
     new Promise<void>((resolve) => {
       onMessage = resolve;
     });
-  return () => Promise.all([arrival(), controller.publish('commands', 0)]);
+  const send = () => Promise.all([arrival(), controller.publish('commands', 0)]);
+  let slowestMs = 0;
+  let isRunning = true;
+  parent.once('message', () => {
+    isRunning = false;
+  });
+  parent.postMessage('ready');
+  for (; isRunning; await sleep(PROBE_MS)) slowestMs = Math.max(slowestMs, await elapsedMs(send));
+  parent.postMessage(slowestMs);
+  process.exit(0); // ends only this thread, before it would run the section
 }
 
 const anonymousMib = (nodes: Fleet): number[] =>
   nodes.map(
     ({ process }) => Number(/RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${process.pid}/status`, 'utf8'))?.[1]) / 1024,
   );
+
+if (parentPort !== null) await runProbe(parentPort, workerData);
