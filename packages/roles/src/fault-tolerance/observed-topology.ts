@@ -55,7 +55,7 @@ export function repairAdvice({ nodes, journal, brokenLinks = [] }: ClusterTopolo
   );
   return [
     offline.length > 0 &&
-      `Start ${nodeList(offline)}, or decommission ${offline.length === 1 ? 'it' : 'them'} if permanently lost.`,
+      `Start ${nodeList(offline)}, or decommission ${offline.length === 1 ? 'it' : 'them'} with \`nodes delete\` if permanently lost.`,
     brokenLinks.length > 0 && `${LINK_ADVICE}: ${describeLinks(brokenLinks)}.`,
     unwritable.length > 0 && `Check the disks of ${nodeList(unwritable)}: free space, or replace a failed disk.`,
     lowOnMemory.length > 0 &&
