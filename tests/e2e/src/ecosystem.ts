@@ -53,10 +53,14 @@ export function testEcosystem(prefix: 'robustmq' | '@robustmq', installed: () =>
           () => createClusterBroker({ ...node, directory: 'cluster', logger: {} }),
         ]) {
           const first = await open();
-          await first.publish({ topicName: 't', payload: 'stored', qos: 1, retain: true });
+          await first.queues.add('jobs', { filter: 't' });
+          await first.publish({ topicName: 't', payload: 'stored', qos: 1 });
           await first.close();
           const second = await open();
-          console.log(String((await new Promise((resolve) => second.subscribe('t', resolve))).payload));
+          let handle;
+          const job = new Promise((resolve) => (handle = resolve));
+          await second.work('jobs', 't', handle);
+          console.log(String((await job).payload));
           await second.close();
         }`;
       // Outside the installation, so that the deployed directory can resolve only its own files.
