@@ -30,6 +30,7 @@ export const BACKUP_PLANTED_FAULTS = [
   {
     name: 'compacted-first',
     from: 14,
+    timing: 7,
     what: 'the retained messages are read first, up to the end that their shard has at the start',
     file,
     changes: [
@@ -76,6 +77,7 @@ export const BACKUP_PLANTED_FAULTS = [
   {
     name: 'session-logs-only-first',
     from: 620,
+    timing: 5,
     what: 'the session logs are not read again, so released packet ids stay reserved',
     file,
     changes: [[copy('session-log'), '']],

@@ -22,6 +22,7 @@ export const BROKER_PLANTED_FAULTS = [
     name: 'reads-before-claimed',
     what: 'a broker reads the stored state before its predecessor is fenced',
     from: 32,
+    timing: 2,
     file: `${ROLES}/start/fenced-broker-start.ts`,
     changes: [['await one.claim(epoch, onFenced);', 'void one.claim(epoch, onFenced).catch(() => {});']],
   },

@@ -99,6 +99,7 @@ export const JOURNAL_PLANTED_FAULTS = [
     name: 'commits-while-frozen',
     what: 'appends are acknowledged past the end offset that is being reported to the metadata service',
     from: 2,
+    timing: 3,
     file: `${JOURNAL}/replication/quorum-writer.ts`,
     changes: [
       [
