@@ -329,6 +329,7 @@ export class GroupCoordinator {
     this.#deps.jobs.review(this);
     void this.#deps.memoryBacklogs.saveAll([...this.owners()].filter(({ committedAt }) => committedAt !== undefined));
     for (const backlog of shares.backlogs()) this.#dropCursor(backlog);
+    if (this.#ended.signal.aborted) return; // an abandoned backlog would get no record
     if (clock.now() - this.#reviewedMs < REACHABLE_MS) return; // gives peers time to report members
     this.#reviewedMs = clock.now();
     const before = this.#emptiedBefore;
@@ -511,6 +512,8 @@ export class GroupCoordinator {
       return;
     }
     if (cursors.committedOf(backlog) !== undefined) return;
+    // A stopping broker cannot record the earlier backlog, so it leaves that cursor to the next coordinator.
+    if (this.#ended.signal.aborted && this.#undecided.has(consumer)) return;
     // A group that has only queued in memory so far needs no earlier messages from the log.
     const isNew = backlog.isDurable || !shares.storesAll || (age === 'new' && this.isSettled);
     if (isNew && !backlog.isDurable) backlog.becomeDurable(knownEnds());
