@@ -113,3 +113,26 @@ it('counts a suspend as age', async () => {
   await broker.idle();
   expect(payloads(client)).toEqual([]);
 });
+
+it.each(['before', 'after'])(
+  'a new session inherits no QoS 2 handshake if the clock is set back %s a restart',
+  async (when) => {
+    const nowMs = Date.UTC(2027, 0, 1);
+    broker = await TestBroker.start({ clock: new ManualClock({ wallTimeMs: nowMs + HOUR_MS }) });
+    const ended = await broker.connect(device('c'));
+    await ended.subscribe('a', { qos: 2 });
+    ended.publish({ topicName: 'a', payload: 'old', qos: 2 });
+    await broker.advance('1s');
+    expect(payloads(ended)).toEqual(['old']);
+    await broker.broker.admin.disconnectClient('c', 'session');
+    if (when === 'before') broker.clock.setWallTime(nowMs);
+    await broker.restart();
+    broker.clock.setWallTime(nowMs);
+    await (await broker.connect(device('c'))).subscribe('a', { qos: 2 });
+    await broker.restart();
+    const client = await broker.connect(device('c'));
+    client.publish({ topicName: 'a', payload: 'new', qos: 2 });
+    await broker.advance('1s');
+    expect(payloads(client)).toEqual(['new']);
+  },
+);

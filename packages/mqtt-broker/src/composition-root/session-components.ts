@@ -212,6 +212,8 @@ export function createSessionComponents(
   });
   // Restores the sessions at startup.
   const recovery = new SessionRecovery({
+    clock,
+    tickets: cluster.tickets,
     registry,
     lifecycle,
     factory,

@@ -32,7 +32,14 @@ export interface OpenedLog extends RecoveredLog {
   readonly end: Offset;
 }
 
-const NOTHING: RecoveredLog = { sessions: new Map(), snapshotAt: 0, messageEnds: 0, scannedBytes: 0, places: 'true' };
+const NOTHING: RecoveredLog = {
+  sessions: new Map(),
+  snapshotAt: 0,
+  messageEnds: 0,
+  scannedBytes: 0,
+  highestEpoch: 0,
+  places: 'true',
+};
 
 export class SessionLogManager {
   readonly #deps: SessionLogManagerDeps;

@@ -2,6 +2,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import type { UndeliveredRetainedTracker } from '../retained/undelivered-retained-tracker.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
@@ -29,6 +30,8 @@ assert(
   ENTRIES_WORTH_A_SNAPSHOT < SESSION_OPTIONS.sessionLogEntriesMax.standard,
   'the shutdown threshold must be below the regular one',
 );
+/** Each connection takes an epoch, so a burst runs ahead of the clock. */
+const EPOCH_LEAD_MS_MAX = 1_000;
 
 /** What a standalone broker has recovered at startup, apart from the session records. */
 interface RecoveredState {
@@ -37,6 +40,9 @@ interface RecoveredState {
 }
 
 interface SessionRecoveryDeps {
+  readonly clock: Clock;
+  /** New session epochs are above `highest`. */
+  readonly tickets: { highest: number };
   readonly registry: SessionRegistry;
   readonly lifecycle: SessionLifecycle;
   readonly factory: SessionFactory;
@@ -60,10 +66,14 @@ export class SessionRecovery {
   }
 
   /** Restores inherited sessions. Wills and timers start only after all sessions are restored. Errors: StorageError. */
-  async run({ inherited, sessions: recovered, places }: OpenedLog): Promise<void> {
-    const { lifecycle, checkpoints, snapshot, onProgress } = this.#deps;
+  async run({ inherited, sessions: recovered, places, highestEpoch }: OpenedLog): Promise<void> {
+    const { clock, tickets, lifecycle, checkpoints, snapshot, onProgress } = this.#deps;
     if (inherited !== undefined) await this.#restore(inherited, { recovered, checkpoint: await checkpoints.loadOwn() });
-    if (places === 'lowered') await snapshot();
+    // A new session with a lower epoch would inherit the logged handshakes of its client id. Epochs also serve as
+    // timestamps, so those of a clock that was ahead are removed from the log instead of being continued.
+    const isAhead = highestEpoch > clock.wallTime() + EPOCH_LEAD_MS_MAX;
+    if (!isAhead) tickets.highest = Math.max(tickets.highest, highestEpoch);
+    if (places === 'lowered' || isAhead) await snapshot();
     await this.#claimFromFormerCluster();
     await lifecycle.startTimers(onProgress);
   }

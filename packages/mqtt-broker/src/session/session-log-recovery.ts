@@ -56,6 +56,8 @@ export interface RecoveredLog {
   readonly messageEnds: number;
   /** The size of the messages after the snapshot. */
   readonly scannedBytes: number;
+  /** The highest session epoch that was read, including those of ended sessions. */
+  readonly highestEpoch: number;
   /**
    * `lowered` means that the log refers to lost messages (load-sessions.ts). A snapshot must then be taken before any
    * message is written.
@@ -85,6 +87,7 @@ class Recovery {
   #delayedEnd = 0;
   #snapshotAt = 0;
   #scannedBytes = 0;
+  #highestEpoch = 0;
   #places: RecoveredLog['places'] = 'true';
 
   constructor(deps: RecoveryDeps) {
@@ -131,6 +134,7 @@ class Recovery {
       snapshotAt: this.#snapshotAt,
       messageEnds,
       scannedBytes: this.#scannedBytes,
+      highestEpoch: this.#highestEpoch,
       places: this.#places,
     };
   }
@@ -244,6 +248,7 @@ class Recovery {
 
   /** Returns whether an entry belongs to the client's current session. A lower epoch belongs to an ended session. */
   #isCurrent(clientId: string, epoch: number): boolean {
+    this.#highestEpoch = Math.max(this.#highestEpoch, epoch);
     return epoch >= (this.#deps.firstEpochOf(clientId) ?? Number.POSITIVE_INFINITY);
   }
 
