@@ -27,3 +27,19 @@ it('holds the messages of a fleet until the delay ends or a frequent publisher s
   await settle();
   expect(backend.payloads.slice(19)).toEqual(['held', 'urgent']);
 });
+
+it('does not hold a frequent publisher after a message that needs no storage', async () => {
+  await run.killAndRestart({ commitDelayMs: 4 });
+  const backend = await run.connect(durable('backend'));
+  backend.subscribe('t');
+  await settle();
+  for (let i = 0; i < 18; i++) (await run.connect(durable(`device-${i}`))).publish('t', 'fleet');
+  const frequent = await run.connect(durable('frequent'));
+  frequent.publish('t', 'first');
+  frequent.publish('unsubscribed', 'second');
+  await settle();
+  expect(backend.payloads.at(-1)).toBe('first');
+  frequent.publish('t', 'third');
+  await settle();
+  expect(backend.payloads.at(-1)).toBe('third');
+});

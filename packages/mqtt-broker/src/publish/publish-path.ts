@@ -475,7 +475,9 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   #delayOf({ acks, message }: PendingPublish): number {
-    return acks === undefined ? 0 : commitDelayOf(acks, message.publishedAtMs, this.#deps.commitDelayMs);
+    if (acks === undefined) return 0;
+    const nowMs = message.publishedAtMs || this.#deps.clock.wallTime(); // an unstored message may have no timestamp
+    return commitDelayOf(acks, nowMs, this.#deps.commitDelayMs);
   }
 
   feedHintsOf(publications: readonly PendingPublish[]): FeedHint[] | undefined {
