@@ -94,6 +94,7 @@ it.each([
   ['queues.a.retry_delay = "1ms"', 'must be at least 10ms, or "off"'],
   ['queues.a.max_deliveries = 0', 'or "off"'],
   ['queues.a.retry_delay_ms = 100', 'a [queues.NAME] table takes filter, '],
+  ['queues.a.retention = "30d"', 'unknown setting queues.a.retention; set journal.retention,'],
   ['[[streams]]', 'a [streams.NAME] table takes filter, retention, max_size, store'],
   ['queues.a.retry_delay = 0', 'or "off", not 0: write it like'],
   ['mqtt.topics.streams = ["__proto__ a"]', 'cannot be the name of a table'],

@@ -14,6 +14,8 @@ export function unknownKeys(assignments: readonly Omit<Assignment, 'value'>[]): 
     if (isSetting(path)) return [];
     const key = path.join('.');
     const table = SMALL_TABLES.find((one) => path.slice(0, 2).includes(one));
+    if (table === 'queues' && publicName(path.at(-1) ?? '') === 'retention')
+      return [`${origin}: unknown setting ${key}; set journal.retention, which applies to all queues and sessions`];
     if (table !== undefined) {
       const names = allSettings().flatMap(({ path: [own, , name = ''] }) => (own === table ? publicName(name) : []));
       return [`${origin}: unknown setting ${key}; a [${table}.NAME] table takes ${names.join(', ')}`];
