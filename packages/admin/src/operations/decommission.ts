@@ -214,6 +214,6 @@ function redundancyWarnings({ metadata, journal }: ClusterTopology, node: number
     isStoring &&
       nodes > 0 &&
       nodes < factor &&
-      `The replication factor of ${factor} exceeds the ${plural(nodes, 'remaining journal node')}. Add a node, or run \`journal set-replication-factor ${nodes}\`.`,
+      `Add a node to replace node ${node}: the replication factor of ${factor} exceeds the ${plural(nodes, 'remaining journal node')}. Only if the cluster is to stay smaller, run \`journal set-replication-factor ${nodes}\`.`,
   ].filter((warning) => warning !== false);
 }
