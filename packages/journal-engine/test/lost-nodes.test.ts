@@ -27,6 +27,7 @@ it('one disk of three serves all its data; new nodes get replicas, and then any 
   const shard = await nodes.journalOf(2).storage.createShard('s', { cleanup: 'keep' });
   const records = new Records(shard);
   await records.append(nodes, 60);
+  await records.untilStoredOn(nodes, 1); // the quorum may not include it
   await nodes.wipe(2);
   await nodes.wipe(3);
 

@@ -94,8 +94,9 @@ const sessionExpiry: Scenario = {
     await short.vanish();
     await client.publish(broker, { topic: `${name}/messages`, payloads: ['missed'] });
     await watcher.inbox.count(1);
-    const back = await client.listen(broker, { ...session, sessionSeconds: 3600 });
-    await client.publish(broker, { topic: `${name}/messages`, payloads: ['the end'] });
+    // Another filter, because in a cluster a new subscription may receive a message that was published just before it.
+    const back = await client.listen(broker, { clientId: name, sessionSeconds: 3600, filters: [`${name}/end`] });
+    await client.publish(broker, { topic: `${name}/end`, payloads: ['the end'] });
     expect(await back.inbox.before('the end')).toEqual([]);
     await Promise.all([watcher.leave(), back.leave()]);
   },
@@ -148,13 +149,10 @@ const sharedGroup: Scenario = {
     await first?.leave();
     const more = numbered('later job', 10);
     await client.publish(broker, { topic: `${name}/jobs`, payloads: more });
-    const wanted = all.length - (first?.inbox.messages.length ?? 0) + more.length;
-    await Promise.any(others.map(({ inbox }) => inbox.until(() => payloadsOf(others).length >= wanted)));
-    expect(
-      payloadsOf(others)
-        .filter((payload) => payload.startsWith('later'))
-        .sort(),
-    ).toEqual(more);
+    // They also receive any earlier job that the first member left unacknowledged.
+    const later = () => payloadsOf(others).filter((payload) => payload.startsWith('later'));
+    await Promise.any(others.map(({ inbox }) => inbox.until(() => later().length >= more.length)));
+    expect(later().sort()).toEqual(more);
     await Promise.all(others.map((member) => member.leave()));
   },
 };

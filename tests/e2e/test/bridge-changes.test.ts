@@ -2,6 +2,7 @@
 
 import { afterEach, expect, it } from '@jest/globals';
 import { cleanUp, cleanups, connect } from '../src/clients.js';
+import { eventually } from '../src/eventually.js';
 import { freePort, runCommand, ServerProcess } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
@@ -31,8 +32,10 @@ it('a rolling change of the filter and the name loses no queued message', async 
     await publishAt(node);
   }
   const bridges = (...args: string[]) => runCommand(['bridges', ...args, '--data-path', cluster.pathOf(2)]);
-  const listed = JSON.parse((await bridges('list', '--json')).stdout);
-  expect(listed[0]).toMatchObject({ name: 'cloud', state: 'orphaned', filters: ['plant/a/#'], isGrowing: false });
+  await eventually(async () => {
+    const listed = JSON.parse((await bridges('list', '--json')).stdout);
+    expect(listed[0]).toMatchObject({ name: 'cloud', state: 'orphaned', filters: ['plant/a/#'], isGrowing: false });
+  });
   expect((await bridges('discard', 'office')).stderr).toContain('not the queue of a renamed or removed bridge');
 
   // A stream is needed, because the bridge may connect before the reader.

@@ -5,12 +5,14 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
 import { untilReplicated } from '../src/earlier-server.js';
+import { eventually } from '../src/eventually.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 afterEach(cleanUp);
 
 const MESSAGES = Array.from({ length: 60 }, (_, i) => `message ${i}`);
+const JOURNAL_WAL = 'journal/wal/0000000001.wal';
 
 let cluster: ServingTogether;
 
@@ -20,8 +22,14 @@ beforeAll(async () => {
   await dashboard.subscribeAsync('plant/#', { qos: 1 });
   await dashboard.endAsync();
   const client = await connect(cluster.urlOf(2), {});
-  // Many separate appends, so that intact writes follow the damage.
-  for (const message of MESSAGES) await client.publishAsync('plant/press', message, { qos: 1 });
+  // Intact writes must follow the damage, but a replica outside the quorum gets many appends late and in one write.
+  for (const [i, message] of MESSAGES.entries()) {
+    // Publishes again while it waits, because node 3 may become a replica only of a later segment.
+    await eventually(async () => {
+      await client.publishAsync('plant/press', message, { qos: 1 });
+      if (i % 10 === 9) expect((await readFile(join(cluster.pathOf(3), JOURNAL_WAL))).includes(message)).toBe(true);
+    });
+  }
   await client.endAsync();
 });
 
@@ -54,7 +62,7 @@ async function repair() {
 
 it('restores the journal of a member from its peers', async () => {
   await cluster.end(3, 'SIGKILL');
-  await damage(join(cluster.pathOf(3), 'journal/wal/0000000001.wal'));
+  await damage(join(cluster.pathOf(3), JOURNAL_WAL));
   await expect(cluster.run(3)).rejects.toThrow(`robust-server repair --data-path ${cluster.pathOf(3)}`);
   const journal = join(cluster.pathOf(3), 'journal');
   const { code, report } = await repair();

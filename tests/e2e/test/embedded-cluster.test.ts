@@ -6,9 +6,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { systemClock as clock } from '@robustmq/stdx/clock';
-import { retry } from '@robustmq/stdx/retry';
 import mqtt from 'mqtt';
+import { eventually } from '../src/eventually.js';
 import { freePort, repositoryRoot } from '../src/server-process.js';
 
 interface State {
@@ -30,9 +29,6 @@ let one: Instance;
 let two: Instance;
 let three: Instance;
 let sequence = 0;
-
-const eventually = <Result>(attempt: () => Promise<Result>) =>
-  retry(attempt, { clock, delays: 100, isRetryable: () => true, deadlineMs: clock.now() + 90_000 });
 
 async function start(nodeId: number, changes: object = {}) {
   const options = {

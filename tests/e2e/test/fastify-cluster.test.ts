@@ -7,9 +7,8 @@ import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { systemClock as clock } from '@robustmq/stdx/clock';
-import { retry } from '@robustmq/stdx/retry';
 import mqtt from 'mqtt';
+import { eventually } from '../src/eventually.js';
 import { freePort, repositoryRoot } from '../src/server-process.js';
 
 const PORT = /\b(300\d|700\d|18[89]3|1903)\b/g;
@@ -18,9 +17,6 @@ const instances = new Map<number, ChildProcess>();
 const acknowledged: number[] = [];
 let folder: string;
 let sequence = 0;
-
-const eventually = <Result>(attempt: () => Promise<Result>) =>
-  retry(attempt, { clock, delays: 100, isRetryable: () => true, deadlineMs: clock.now() + 90_000 });
 
 const get = async (node: number, path: string) =>
   Object(await (await fetch(`http://127.0.0.1:${ports.get(`300${node}`)}${path}`)).json());

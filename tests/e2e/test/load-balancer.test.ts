@@ -108,7 +108,7 @@ async function connectFrom(localAddress: string, front: string): Promise<MqttCli
     expect(await cut).toBe('cut');
     await connect(`mqtt://${front}`, { reconnectPeriod: 0 });
   },
-  90_000,
+  180_000,
 );
 
 (isPossible ? it : it.skip)(

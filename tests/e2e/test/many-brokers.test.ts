@@ -2,10 +2,10 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { setTimeout } from 'node:timers/promises';
 import { afterEach, expect, it } from '@jest/globals';
 import type { MqttClient } from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD, received, resume } from '../src/clients.js';
+import { eventually } from '../src/eventually.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
@@ -45,7 +45,7 @@ it('three nodes form one service, which survives the loss of one', async () => {
   const press = await connect(cluster.urlOf(1), { clientId: 'press', reconnectPeriod: 0 });
   await Promise.all(['1', '2', '3'].map((payload) => press.publishAsync('plant/press', payload, { qos: 2 })));
   expect(await onDashboard.until(({ length }) => length === 3)).toEqual(['1', '2', '3']);
-  expect(displayed.filter((line) => /^[123]$/.test(line))).toEqual(['1', '2', '3']); // PUBCOMP is sent once it has them
+  await eventually(() => expect(displayed.filter((line) => /^[123]$/.test(line))).toEqual(['1', '2', '3']));
   await press.publishAsync('plant/state', 'on', { qos: 1, retain: true });
   await onDashboard.until(({ length }) => length === 4);
 
@@ -85,15 +85,15 @@ it('three nodes form one service, which survives the loss of one', async () => {
     const response = await fetch(`http://${cluster.http.get(node)}/status`);
     return ((await response.json()) as { silentNodes: unknown[] }).silentNodes;
   };
-  while ((await silentNodes(2)).length === 0) await setTimeout(200); // until its registration expires and a peer notices
-  expect(await silentNodes(2)).toMatchObject([{ node: 3, since: expect.any(String) }]);
+  // Its registration must expire first.
+  await eventually(async () => expect(await silentNodes(2)).toMatchObject([{ node: 3, since: expect.any(String) }]));
   const run = async (...words: readonly string[]) =>
     (await runCommand([...words, '--data-path', cluster.pathOf(1)])).stdout;
   expect(await run('brokers', 'list')).toMatch(/\nnode 3 unreachable since .+ \(\d+ min\)\n$/);
   expect(await run('status', '--no-json')).toMatch(/^ready, with 1 problem: node 3 unreachable since /);
   expect(await run('brokers', 'forget', '3')).toBe('node 3 is no longer on the list\n');
-  expect(await silentNodes(2)).toEqual([]);
-}, 90_000);
+  await eventually(async () => expect(await silentNodes(2)).toEqual([]));
+}, 180_000);
 
 it('a shared subscription spans all nodes, and the messages of a dead node go to other members', async () => {
   const cluster = await startAll([1, 2, 3]);

@@ -9,6 +9,7 @@ import { pause } from '@robustmq/stdx/pause';
 import type { MqttClient } from 'mqtt';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, cleanups, connect, connectToAny, DASHBOARD } from '../src/clients.js';
+import { eventually } from '../src/eventually.js';
 import { environmentOf, type Link, Links, outsideHostOf, type Ports } from '../src/links.js';
 import { freePort, type LogLine } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
@@ -62,16 +63,18 @@ async function said(nodes: readonly number[], what: RegExp): Promise<void> {
   await Promise.any(nodes.map((node) => cluster.serverOf(node).waitFor(isNews)));
 }
 
-/** Returns the brokers by age, according to the metadata. All of them are serving. */
+/** Returns the brokers by age, according to the metadata, once all serve and reach each other. */
 async function brokers(): Promise<readonly { readonly node: number; readonly epoch: number }[]> {
   const meta = connectMeta({ endpoints: [cluster.grpcOf(1)] });
   cleanups.push(() => meta.close());
-  const { kvs } = await meta.range({ prefix: 'mqtt/brokers/' });
-  const listed = kvs.map(({ key, value }) => ({ node: Number(key.split('/').at(-1)), ...JSON.parse(`${value}`) }));
-  expect(listed.map(({ state, unheard }) => ({ state, unheard }))).toEqual(
-    NODES.map(() => ({ state: 'serving', unheard: {} })),
-  );
-  return listed.map(({ node, epoch }) => ({ node, epoch })).sort((one, other) => one.epoch - other.epoch);
+  return await eventually(async () => {
+    const { kvs } = await meta.range({ prefix: 'mqtt/brokers/' });
+    const listed = kvs.map(({ key, value }) => ({ node: Number(key.split('/').at(-1)), ...JSON.parse(`${value}`) }));
+    expect(listed.map(({ state, unheard }) => ({ state, unheard }))).toEqual(
+      NODES.map(() => ({ state: 'serving', unheard: {} })),
+    );
+    return listed.map(({ node, epoch }) => ({ node, epoch })).sort((one, other) => one.epoch - other.epoch);
+  });
 }
 
 /** All others connect to the first one. */

@@ -3,9 +3,9 @@
 import { appendFile, writeFile } from 'node:fs/promises';
 import { afterEach, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
-import { pause } from '@robustmq/stdx/pause';
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { cleanUp, cleanups, connect } from '../src/clients.js';
+import { eventually } from '../src/eventually.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
@@ -16,16 +16,6 @@ const DEAD_LETTERS = '$replay/earliest/$refused/$share/workers/#';
 let startedClients = 0;
 
 afterEach(cleanUp);
-
-/** Repeats the assertions until they hold. */
-async function eventually(assertions: () => unknown): Promise<void> {
-  for (const deadlineMs = systemClock.now() + 90_000; ; await pause(systemClock, 100))
-    try {
-      return void (await assertions());
-    } catch (error) {
-      if (systemClock.now() > deadlineMs) throw error;
-    }
-}
 
 async function command(cluster: ServingTogether, node: number, line: string): Promise<string> {
   const { code, stdout, stderr } = await runCommand([...line.split(' '), '--data-path', cluster.pathOf(node)]);
