@@ -1,7 +1,9 @@
 import { expect, it, jest } from '@jest/globals';
+import { MetaError } from '@robustmq/meta-raft/client';
 import { StorageError } from '@robustmq/storage-adapter';
 import { DeletionStore } from '../src/losses/deletion-store.js';
 import { CursorCommitter } from '../src/session/cursor-committer.js';
+import { SessionStore } from '../src/session/session-store.js';
 import { GroupCoordinator } from '../src/shared-subscriptions/group-coordinator.js';
 import { Cluster, threeBrokers } from './cluster-fixture.js';
 import { ScriptedClient } from './scripted-client.js';
@@ -133,4 +135,25 @@ it('an abandoned backlog is recorded although a new group starts while its curso
   await pass(2_000);
   const records = await new DeletionStore(cluster.meta).list();
   expect(records.filter(({ code }) => code === 'sessionEnded')).toMatchObject([{ queues: [{ name: GROUP }] }]);
+});
+
+it('a Clean Start is recorded although the response to the deletion of the session is lost', async () => {
+  const [cluster, a] = await threeBrokers({});
+  await using _cluster = { [Symbol.asyncDispose]: () => cluster.close() };
+  const client = await cluster.connect(a, session('pump'));
+  client.subscribe('jobs/#', { qos: 1 });
+  await cluster.pass(100);
+  await cluster.during(client.disconnect());
+  await cluster.during(a.engine.publish({ topicName: 'jobs/1', payload: Buffer.from('x'), qos: 1, retain: false }));
+  const remove = jest.spyOn(SessionStore.prototype, 'remove');
+  remove.mockImplementation(async function (this: SessionStore, ...given) {
+    remove.mockRestore();
+    await this.remove(...given);
+    throw new MetaError('UNAVAILABLE', 'no response');
+  });
+  await cluster.during(Promise.allSettled([new ScriptedClient(cluster.clock, { clientId: 'pump' }).connect(a.engine)]));
+  for (let step = 0; step < 20; step++) await cluster.pass(100);
+  expect(await new DeletionStore(cluster.meta).list('all')).toMatchObject([
+    { code: 'cleanStart', queues: [{ name: 'pump', messages: 1 }] },
+  ]);
 });

@@ -134,6 +134,8 @@ export class SessionLifecycle {
   readonly #offlineWrites: DeferredOfflineWrites<Session>;
   /** The expiry intervals of the sessions that have expired, but cannot be deleted yet. */
   readonly #elapsedSeconds = new WeakMap<Session, number>();
+  /** Why each session was ending when the deletion of its record got no response. */
+  readonly #uncertainEnds = new WeakMap<Session, DiscardCause>();
   readonly #expiries: ExpiryTimers<Session>;
   readonly #closed = new AbortController();
   online = 0;
@@ -523,9 +525,11 @@ export class SessionLifecycle {
     });
   }
 
-  /** Removes a session that a peer owns. Its stored state remains. */
+  /** Removes a session that a peer owns, or whose record is gone. Its stored state remains. */
   release(session: Session, peers: MigrationKnowledge = 'may not know'): void {
-    this.#deps.onReleasing(session, peers);
+    const cause = this.#uncertainEnds.get(session);
+    if (cause !== undefined && session.writer.isFoundRemoved) this.#recordDiscards(session, cause);
+    else this.#deps.onReleasing(session, peers);
     this.#move(session, 'release');
     this.#wills.onMoved(session.clientId, session);
     this.#offlineWrites.withdraw(session);
@@ -595,6 +599,7 @@ export class SessionLifecycle {
     } catch (error) {
       const fields = { clientId: session.clientId, error: errorMessage(error) };
       this.#refusals.log(fields, 'the end of a session could not be recorded; retrying');
+      if (isTransient(error)) this.#uncertainEnds.set(session, 'sessionExpired');
       // If fenced, a peer owns the session and fenced() releases it.
       if (isTransient(error) || isFenced(error)) return 'metadata';
     }
@@ -611,20 +616,25 @@ export class SessionLifecycle {
       await session.writer.remove().catch((error: unknown) => {
         if (isFenced(error)) this.release(session); // its cursors belong to a peer
         if (!isTransient(error)) return; // a peer owns the record, or it is unreadable
+        this.#uncertainEnds.set(session, cause);
         void this.#writeRecord(session); // its will, and perhaps its connection, is gone
         throw error;
       });
     if (session.phase !== 'ended') await this.#erase(session, undefined, cause);
   }
 
-  /** Removes a session and deletes its remaining stored state. */
-  async #erase(session: Session, link: LinkToClient | undefined, cause: DiscardCause): Promise<void> {
+  #recordDiscards(session: Session, cause: DiscardCause): void {
     const elapsedSeconds = this.#elapsedSeconds.get(session);
     if (elapsedSeconds === undefined) this.#deps.onDeleting(session, isOver(session) ? 'sessionEnded' : cause);
     else {
       session.expirySeconds = elapsedSeconds; // tells whether the server's limit has ended it
       this.#deps.onDeleting(session, 'sessionExpired');
     }
+  }
+
+  /** Removes a session and deletes its remaining stored state. */
+  async #erase(session: Session, link: LinkToClient | undefined, cause: DiscardCause): Promise<void> {
+    this.#recordDiscards(session, cause);
     this.#move(session, 'delete');
     session.delivery.end();
     try {

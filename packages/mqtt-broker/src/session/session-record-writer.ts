@@ -88,6 +88,8 @@ export class SessionRecordWriter {
   #releasedBy: ReleasingPeer | undefined;
   /** `tried` means that this writer may have deleted the record. */
   #removal: 'none' | 'tried' = 'none';
+  /** Whether a write has found the record gone after a deletion with an unknown outcome. */
+  isFoundRemoved = false;
   /** The last pending operation, or undefined if the writer is idle. */
   #tail: Promise<unknown> | undefined;
   #next: Promise<void> | undefined;
@@ -170,7 +172,8 @@ export class SessionRecordWriter {
       await this.#change(async (revision) => {
         const current = session.record();
         const isNew = revision === NO_REVISION;
-        if (isNew && this.#removal === 'tried' && isClustered(current))
+        this.isFoundRemoved = isNew && this.#removal === 'tried' && isClustered(current);
+        if (this.isFoundRemoved)
           throw new MqttError(
             'SESSION_FENCED',
             `the session of client "${session.clientId}" has ended, here or at another node`,
