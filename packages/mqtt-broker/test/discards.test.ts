@@ -436,6 +436,25 @@ it('a session that expires during a metadata outage keeps its cause', async () =
   expect(await recorded()).toEqual(['c 3 sessionExpiryLimit!']);
 });
 
+it.each([
+  ['waits', 2 ** 40, 0],
+  ['frees a full disk', 0, 3],
+])('without its retention checkpoint, a trim %s [alone: mocks the stores]', async (_, freeBytes, expected) => {
+  await start({ engine: { trimIntervalMs: 1_000 } });
+  const logStart = async () => (await test.storage.describeShard('mqtt/default/messages/0')).logStart;
+  await offline('c', 'a');
+  await publish(3, ['a']);
+  await pass(2);
+  jest.spyOn(test.storage, 'describeSpace').mockResolvedValue({ bytes: 0, freeBytes });
+  const outage = jest.spyOn(test.meta, 'put').mockRejectedValue(new MetaError('UNAVAILABLE', 'no leader'));
+  expect(await respond(await resume('c'))).toBe(3);
+  await pass(3);
+  expect(await logStart()).toBe(expected);
+  outage.mockRestore();
+  await pass(3);
+  expect(await logStart()).toBe(3);
+});
+
 it('a restored message in flight that was compacted during the backup is no loss to retention [alone: reads no cache]', async () => {
   await start();
   await online('c', 'a');

@@ -9,6 +9,7 @@
 //   - This broker's checkpoint (losses/retention-checkpoints.ts) is updated before the log is trimmed, and that of a
 //     stopped broker is evaluated. Otherwise a trim would pass for retention.
 
+import { MetaError } from '@robustmq/meta-raft/client';
 import { at } from '@robustmq/stdx/at';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -74,6 +75,8 @@ const POLL_MS = 5_000;
 const PAUSE = { factor: 50, msMax: 60_000 } as const;
 /** The longest delay of a trim, and of the shutdown. */
 const WAIT_MS_MAX = { trim: 10_000, close: 1_000 } as const;
+/** With this much free space, a trim can wait for the metadata. */
+const AMPLE_FREE_BYTES = 2 ** 30;
 /** The queues that a checkpoint names, in all shards together. */
 const NAMED_MAX = 256;
 /** Bounds the size of a checkpoint. The longest gaps are kept. */
@@ -212,14 +215,24 @@ export class RetentionMonitor {
     void this.#run(() => this.#check('poll'));
   }
 
-  /** Never rejects, because a full disk needs the trim. */
+  /** Errors: MetaError if the checkpoint is not written, unless a disk may be full and need the trim. */
   async beforeTrim(): Promise<void> {
-    if (this.#pending < 2)
-      await waitAtMost(
-        this.#deps.log.clock,
-        WAIT_MS_MAX.trim,
-        this.#run(() => this.#check('checkpoint')),
-      );
+    let isChecked = false;
+    const check = async (): Promise<void> => {
+      await this.#check('checkpoint');
+      isChecked = true;
+    };
+    if (this.#pending < 2) await waitAtMost(this.#deps.log.clock, WAIT_MS_MAX.trim, this.#run(check));
+    if (!isChecked && this.#isOutdated && (await this.#hasAmpleSpace()))
+      throw new MetaError('UNAVAILABLE', 'the retention checkpoint could not be written');
+  }
+
+  async #hasAmpleSpace(): Promise<boolean> {
+    const { log, shards } = this.#deps;
+    const spaces = await Promise.all(
+      Array.from(shards.trimmed, (shard) => log.storage.describeSpace(at(log.ids, shard)).catch(() => undefined)),
+    );
+    return spaces.every((space) => (space?.freeBytes ?? 0) >= AMPLE_FREE_BYTES);
   }
 
   async close(): Promise<void> {
