@@ -40,6 +40,7 @@ describe('brokers with random features and an operator', () => {
     ['QoS 2 messages of a group that retention deletes from a member', 1_000_074],
     ['messages that a delegate sends while their group ends', 1_000_771],
     ['the backlog of an ended group that a member joins while the coordinator stops', 2_000_349],
+    ['jobs whose queue completes a change of its filter during a shutdown', 2_200_138],
   ])('account for %s', async (_, from) => {
     expect(violationsOf(await simulate({ from }))).toEqual([]);
   });

@@ -154,13 +154,17 @@ export class DeletionRecorder {
   }
 
   /** Members may have received some messages after the cursor, and the log may have been trimmed past it. */
-  onGroupAbandoned(name: ShareBacklog['name'], { from, to, inMemory, cause = ABANDONED }: AbandonedBacklog): void {
-    this.#add(
-      cause,
-      shareName(name),
-      { ...between(name.filter, from, to), inMemory },
-      { isExact: false, recordedTo: [] },
+  onGroupAbandoned(
+    name: ShareBacklog['name'],
+    { from, to, inMemory, cause = ABANDONED }: AbandonedBacklog,
+    keptFilter: string | undefined,
+  ): void {
+    const backlog = between(name.filter, from, to);
+    const stored = narrowed(
+      backlog.stored,
+      ({ topicName }) => keptFilter === undefined || !topicMatches(keptFilter, topicName),
     );
+    this.#add(cause, shareName(name), { ...backlog, stored, inMemory }, { isExact: false, recordedTo: [] });
   }
 
   onInvalidSubscription({ clientId, durable }: Session, { topicFilter, qos }: SubscriptionRecord): void {

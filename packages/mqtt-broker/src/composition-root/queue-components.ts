@@ -129,7 +129,7 @@ export function createQueueComponents(
       deletedFrom: (name) => queueReconciler.deletedFrom(name),
     },
     onDeleting: (backlog, cause) => deletions.beforeGroupEnds(backlog, cause),
-    onAbandoned: (name, backlog) => deletions.onGroupAbandoned(name, backlog),
+    onAbandoned: (name, backlog) => deletions.onGroupAbandoned(name, backlog, queueReconciler.successorOf(name)),
   });
   // The workers of work().
   const workerRegistry: WorkerRegistry = new WorkerRegistry(

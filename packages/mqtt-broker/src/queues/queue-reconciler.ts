@@ -95,6 +95,12 @@ export class QueueReconciler {
     return { id, stage: record.rewoundAt?.some((end, shard) => (cursors[shard] ?? 0) < end) ? 'rewound' : 'passed' };
   }
 
+  /** Returns the queue's current filter, if this group may be left over from an earlier one. */
+  successorOf({ group, filter }: GroupName): string | undefined {
+    const record = this.#deps.store.records.get(group);
+    return record?.rewoundAt !== undefined && record.queue.filter !== filter ? record.queue.filter : undefined;
+  }
+
   deletedFrom({ group, filter }: GroupName): MessagePredicate | undefined {
     const record = this.#deps.store.records.get(group);
     const isOfQueue = subscriptionsOf(record).some((one) => one.filter === filter);
