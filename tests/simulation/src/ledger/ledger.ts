@@ -32,6 +32,8 @@ type QueueRecord = Pick<Deletion, 'cause' | 'code' | 'messages' | 'isExact'> & {
 export const RECORDED_MS = 3_000;
 
 const NEVER = Number.POSITIVE_INFINITY;
+/** This record shares its code with retention. */
+const NOT_STORED = 'they were queued in memory, and could not be stored before the shutdown';
 const ENDS_SUBSCRIPTION = new Set(['unsubscribed', 'revoked']);
 
 const total = (items: readonly Counted[]): number => items.reduce((sum, { messages }) => sum + messages, 0);
@@ -111,8 +113,13 @@ export class Ledger {
     return violations;
   }
 
-  #isJustified({ causes, events }: Account, { code, isExact }: QueueRecord): boolean {
+  #isJustified({ causes, events }: Account, { cause, code, isExact }: QueueRecord): boolean {
     if (code !== undefined && causes.has(code)) return true;
+    // A broker stopped during a fault, before the declaration of a memory group was complete.
+    if (cause === NOT_STORED)
+      return events.some(
+        (event) => event.causes.includes('sessionEnded') && this.#gaps.some((gap) => overlaps(event, gap)),
+      );
     // A group has ended, and its coordinator cannot know why, or whether it had members elsewhere.
     const endings = events.filter((event) => event.causes.length > 0);
     return (
