@@ -301,7 +301,8 @@ export class Deployment {
       });
     const storage = memory ? new RoutedShardStorage({ fallback: main, memory }) : main;
     const { clock, name } = process;
-    const { options } = this.settings;
+    const { settings } = this;
+    let { options } = settings;
     const onDiscard = (discard: Discard) => {
       say(
         name,
@@ -316,7 +317,11 @@ export class Deployment {
       checkpoints: features.has('checkpoints'),
       batchSessionWrites: features.has('batched session writes'),
       overrides: {
-        options,
+        // A standby takes over with the reloaded settings, as in a server.
+        get options() {
+          options = settings.options;
+          return options;
+        },
         deps: {
           hooks: { authenticators: authenticatorsOf(clock), onDiscard },
           memoryPressure: () => this.memoryPressure,
