@@ -12,7 +12,7 @@ export async function atRandomTimes(
   const startMs = performance.now();
   const sent: Promise<unknown>[] = [];
   for (const dueMs of Float64Array.from({ length: count }, () => startMs + prng.next() * durationMs).sort()) {
-    while (performance.now() < dueMs) await sleep(dueMs - performance.now());
+    for (let nowMs = performance.now(); nowMs < dueMs; nowMs = performance.now()) await sleep(dueMs - nowMs);
     sent.push(send());
   }
   await Promise.all(sent);
