@@ -129,7 +129,7 @@ it('config check reports the errors of settings and of rules together', async ()
 it('the manual, messages and the dashboard name no earlier command', () => {
   const pattern = `(\`|(robust-server|-only) )(${earlier.map(nameOf).join('|')})[^a-z-]`;
   const paths = ['README.md', 'docs', 'config', 'packaging', 'packages/*/src/*', 'apps/*/src/*'];
-  const exempt = ['*.test.ts', 'docs/upgrade.md', 'docs/reference/earlier-forms.md'].map((path) => `:!${path}`);
+  const exempt = ['*.test.ts', 'docs/reference/earlier-forms.md'].map((path) => `:!${path}`);
   const cwd = new URL('../../..', import.meta.url);
   const { stdout } = spawnSync('git', ['grep', '-nE', pattern, '--', ...paths, ...exempt], { cwd, encoding: 'utf8' });
   const isComment = (line: string) => /\.tsx?:\d+: *(\/\/|\/?\*)/.test(line);

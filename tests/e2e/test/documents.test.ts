@@ -103,10 +103,7 @@ it('the guides name only existing commands and flags', () => {
     }),
   );
   expect(lines.length).toBeGreaterThan(100);
-  // The upgrade notes address scripts that use the earlier commands.
-  const earlier = read('docs/reference/earlier-forms.md');
-  const current = lines.filter(({ page, line }) => page !== 'docs/upgrade.md' || !earlier.includes(`\`${line}`));
-  expect(current.filter(({ line }) => !isValid(line))).toEqual([]);
+  expect(lines.filter(({ line }) => !isValid(line))).toEqual([]);
 });
 
 it('the cluster guide shows config/cluster-node.toml', () => {

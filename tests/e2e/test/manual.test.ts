@@ -370,7 +370,7 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     const own = { '--config robust-server.toml': '--data-path node1' };
     const ofBrokers = commandsIn(root, PAGE).filter((line) => /^robust-server (nodes (?!delete)|clients )/.test(line));
     for (const command of ofBrokers) await reader.type(PAGE, command, { own });
-    await reader.type('docs/upgrade.md', 'robust-server stop --when-safe', { own });
+    await reader.type('docs/upgrade.md', 'robust-server stop --when-safe', { own: { stop: 'stop --data-path node1' } });
     expect(await first?.ended).toEqual({ code: 0 });
   }, 120_000);
 
