@@ -1,10 +1,10 @@
-// Checks that links in the documents resolve, and that the programs accept the example files. manual.test.ts runs the
+// Checks the index and the names of commands, and that the programs accept the example files. manual.test.ts runs the
 // commands; archive.test.ts and the broker tests run the example programs.
 
-import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join, normalize } from 'node:path';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { blocksIn, commandsIn, pagesIn } from '../src/manual.js';
 import { repositoryRoot, runCommand } from '../src/server-process.js';
@@ -18,51 +18,6 @@ beforeAll(() => {
   scratch = mkdtempSync(join(tmpdir(), 'robustmq-documents-'));
 });
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
-
-/** Returns the anchors that GitHub generates from the headings of a page. */
-function anchorsOf(page: string): string[] {
-  const headings = [
-    ...read(page)
-      .replace(/^ *```[\s\S]*?^ *```$/gm, '')
-      .matchAll(/^#+ (.*)$/gm),
-  ];
-  return headings.map(([, text = '']) =>
-    text
-      .replace(/\[([^\]]*)\]\([^)]*\)/g, '$1')
-      .toLowerCase()
-      .replace(/[^\p{L}\p{N}_ -]/gu, '')
-      .replaceAll(' ', '-'),
-  );
-}
-
-it('links point to existing pages and headings', () => {
-  const pages = execFileSync('git', ['ls-files', '*.md'], { cwd: repositoryRoot, encoding: 'utf8' }).trim().split('\n');
-  const broken = pages
-    .filter((page) => existsSync(join(repositoryRoot, page)))
-    .flatMap((page) =>
-      [...read(page).matchAll(/\]\(([^)\s]+)\)/g)]
-        .map(([, link = '']) => link)
-        .filter((link) => !/^[a-z]+:/.test(link))
-        .filter((link) => {
-          const [path = '', anchor] = link.split('#');
-          const target = path === '' ? page : normalize(join(dirname(page), path));
-          if (!existsSync(join(repositoryRoot, target))) return true;
-          return anchor !== undefined && !anchorsOf(target).includes(anchor);
-        })
-        .map((link) => `${page}: ${link}`),
-    );
-  expect(broken).toEqual([]);
-});
-
-it('messages, alerts and comments cite existing pages and headings', () => {
-  const search = ['grep', '-ohE', 'docs/[a-z/-]+\\.md(#[a-z0-9-]+)?', '--', 'packages/*/src/*', 'packaging', 'config'];
-  const cited = execFileSync('git', search, { cwd: repositoryRoot, encoding: 'utf8' }).trim().split('\n');
-  const broken = cited.filter((link) => {
-    const [page = '', anchor] = link.split('#');
-    return !existsSync(join(repositoryRoot, page)) || (anchor !== undefined && !anchorsOf(page).includes(anchor));
-  });
-  expect(broken).toEqual([]);
-});
 
 const guides = pagesIn(repositoryRoot).filter((page) => /^docs\/[^/]+$/.test(page));
 

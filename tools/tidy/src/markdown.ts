@@ -5,24 +5,19 @@ import type { Finding } from './finding.js';
 const MEMBER = /(?<![\w/&#])#[a-z]\w*/g;
 
 export interface Citable {
-  readonly leadsTo: (target: string) => boolean;
   readonly hasFile: HasFile;
   /** Whether any source file has a private member with this name, including the `#`. */
   readonly hasMember: (name: string) => boolean;
 }
 
-/** Checks that the links and citations of a document resolve. Code blocks count as examples. */
-export function checkMarkdown(path: string, text: string, { leadsTo, hasFile, hasMember }: Citable): Finding[] {
+/** Checks that the citations of a document resolve. Code blocks count as examples. */
+export function checkMarkdown(path: string, text: string, { hasFile, hasMember }: Citable): Finding[] {
   const findings: Finding[] = [];
   const prose = text.replace(/^```[\s\S]*?^```/gm, (block) => block.replace(/[^\n]/g, ''));
   const lines = prose.split('\n');
   const examples = (text.match(/^```[\s\S]*?^```/gm) ?? []).join('\n');
   const isKnown: HasFile = (name) => hasFile(name) || examples.includes(name); // a file that readers create
   lines.forEach((line, i) => {
-    for (const [, target = ''] of line.matchAll(/\]\(([^)#\s]+)(?:#[^)]*)?\)/g)) {
-      if (!/^[a-z]+:/.test(target) && !leadsTo(target))
-        findings.push({ rule: 'markdown-link', path, line: i + 1, what: `${target} does not exist` });
-    }
     findings.push(...checkPassage({ path, line: i + 1, text: withoutLinks(line) }, isKnown));
   });
   text.split('\n').forEach((line, i) => {

@@ -2,14 +2,18 @@
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { checkComments, type HasFile } from './comments.js';
 import { earlierSettingsCheck, messagesOf } from './earlier-settings.js';
 import { checkEnvironment } from './environment.js';
 import type { Finding } from './finding.js';
 import { checkMarkdown } from './markdown.js';
+import { type AnchorsAt, anchorsOf, checkPageReferences } from './page-references.js';
 import { SourceFile } from './source-file.js';
 import { checkStatements } from './statements.js';
+
+/** Pictures, recordings of earlier releases, and the broken references with which the rule is tested. */
+const WITHOUT_REFERENCES = /\.(png|jsonl)$|^tests\/acceptance\/past\/.*(?<!\.md)$|^tools\/tidy\/test\/rules\./;
 
 export function checkRepository(root: string): Finding[] {
   const paths = trackedFiles(root);
@@ -33,8 +37,13 @@ export function checkRepository(root: string): Finding[] {
     (path) => path.endsWith('.md') && !/CHANGELOG|^\.changeset\/|^docs\/reference\/api\/|api-report/.test(path),
   );
   const samples = paths.filter((path) => /^(config|docker|examples|packaging)\/(?!.*\.(md|schema\.json)$)/.test(path));
+  const anchors = new Map(paths.filter((path) => path.endsWith('.md')).map((path) => [path, anchorsOf(read(path))]));
+  const anchorsAt: AnchorsAt = (path) => anchors.get(path) ?? (existsSync(join(root, path)) ? [] : undefined);
   return [
     ...inSources,
+    ...paths
+      .filter((path) => !WITHOUT_REFERENCES.test(path))
+      .flatMap((path) => checkPageReferences(path, read(path), anchorsAt)),
     ...[...documents, ...samples].flatMap((path) =>
       read(path)
         .split('\n')
@@ -42,7 +51,6 @@ export function checkRepository(root: string): Finding[] {
     ),
     ...documents.flatMap((path) =>
       checkMarkdown(path, read(path), {
-        leadsTo: (target) => existsSync(join(root, dirname(path), target)),
         hasFile,
         hasMember: (name) => members.has(name),
       }),

@@ -3,6 +3,7 @@ import { checkComments } from '../src/comments.js';
 import { earlierSettingsCheck, messagesOf } from '../src/earlier-settings.js';
 import { checkEnvironment } from '../src/environment.js';
 import { checkMarkdown } from '../src/markdown.js';
+import { anchorsOf, checkPageReferences } from '../src/page-references.js';
 import { SourceFile } from '../src/source-file.js';
 import { checkStatements } from '../src/statements.js';
 
@@ -51,14 +52,22 @@ describe('statements', () => {
   });
 });
 
-describe('markdown', () => {
-  const missing = { leadsTo: () => false, hasFile: () => false, hasMember: () => false };
+it.each([
+  ['docs/a.md', '[x](a.md#the-join-flag) [y](#title) [z](https://example.com/docs/gone.md)', []],
+  ['docs/a.md', '[x](gone.md)', ['markdown-link']],
+  ['docs/a.md', '[x](#comment)', ['markdown-link']],
+  ['README.md', '[x](docs/a.md#gone)', ['markdown-link']],
+  ['alerts.yml', 'See docs/a.md#title.', []],
+  ['alerts.yml', 'Add space (docs/a.md#gone).', ['cited-page']],
+  ['a.service', 'Documentation=file:///usr/share/doc/docs/gone.md', ['cited-page']],
+])('page references in %s: %s', (path, text, expected) => {
+  const anchors = anchorsOf('# Title\n\n```sh\n# comment\n```\n\n## The [`join`](b.md) flag\n');
+  const anchorsAt = (page: string) => (page === 'docs/a.md' ? anchors : undefined);
+  expect(rules(checkPageReferences(path, text, anchorsAt))).toEqual(expected);
+});
 
-  it('checks links to files', () => {
-    expect(
-      rules(checkMarkdown('a.md', '# T\n[x](gone.md#part) [y](https://example.com) [z](#here)\n', missing)),
-    ).toEqual(['markdown-link']);
-  });
+describe('markdown', () => {
+  const missing = { hasFile: () => false, hasMember: () => false };
 
   it('requires cited files to exist, unless an example shows how to write them', () => {
     const text = (cited: string) => `# T\n\nSee \`${cited}\`.\n\n\`\`\`sh\nnode mine.mjs\n\`\`\`\n`;
