@@ -4,7 +4,7 @@ const HEAD = `# HTTP API
 
 <!-- Written from the OpenAPI document by scripts/reference.mjs. Do not edit. -->
 
-All paths are relative to \`/api/v2\`. See the [conventions](../http-api.md). \`GET /openapi.json\` describes the responses.
+All paths are relative to \`/api/v2\`. See the [conventions](operations.md#http-api). \`GET /openapi.json\` describes the responses.
 
 \`GET\` and \`DELETE\` take their fields in the query, and the other methods in a JSON body. \`dryRun\` is always in the query. Fields marked \`?\` are optional.`;
 

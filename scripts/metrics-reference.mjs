@@ -10,7 +10,7 @@ const SECTIONS = [
     head: 'Fault tolerance',
     about: 'The [whole cluster](../cluster.md#fault-tolerance), as this node sees it.',
   },
-  { prefix: 'memory_', head: 'Memory', about: 'The [heap limit](../sizing.md#heap-limit) of this node.' },
+  { prefix: 'memory_', head: 'Memory', about: 'The [heap limit](memory.md#heap-limit) of this node.' },
   { prefix: 'audit_', head: 'Audit log', about: 'The log of the node has each missing entry.' },
   { prefix: 'backup_', head: 'Backups', about: 'The whole cluster. Every node reports the same value.' },
   { prefix: 'mqtt_', head: 'MQTT broker', about: 'The broker on this node.' },

@@ -11,7 +11,6 @@ export const VERSION_MENTIONS = {
   'packages/mqtt-broker/api-report.md': /BROKER_VERSION = "/,
   'packaging/helm/robustmq/Chart.yaml': /[vV]ersion: /,
   'docs/install.md': /robustmq(?:-chart)?[-_]/,
-  'docs/windows.md': /robustmq-/,
   'docs/embed.md': /robustmq-/,
   'docs/run.md': /robust-server /,
 };

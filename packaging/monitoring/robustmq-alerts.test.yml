@@ -124,7 +124,7 @@ tests:
           - exp_labels: { job: robustmq, instance: a, cause: retention, severity: warning }
             exp_annotations:
               summary: "A limit of the server deleted messages before a subscriber read them"
-              description: "Run robust-server losses list, and raise the limit (docs/deleted-messages.md#causes)."
+              description: "Run robust-server losses list, and raise the limit (docs/reference/discard-records.md#causes)."
   - interval: 1m
     input_series:
       - {
@@ -140,7 +140,7 @@ tests:
           - exp_labels: { job: robustmq, instance: a, cause: sessionExpiryLimit, severity: warning }
             exp_annotations:
               summary: "A limit of the server deleted messages before a subscriber read them"
-              description: "Run robust-server losses list, and raise the limit (docs/deleted-messages.md#causes)."
+              description: "Run robust-server losses list, and raise the limit (docs/reference/discard-records.md#causes)."
   - interval: 1m
     input_series:
       - { series: 'mqtt_messages_dropped_total{job="robustmq",instance="a",reason="congested"}', values: 0+60x20 }
@@ -319,8 +319,8 @@ tests:
           - exp_labels: { job: robustmq, instance: a, severity: warning }
             exp_annotations:
               summary: "a is running out of memory"
-              description: "It turns connections away near its limit, and all nodes refuse new sessions from a live ratio of 0.6. Add memory or nodes (docs/sizing.md#resident-memory)."
+              description: "It turns connections away near its limit, and all nodes refuse new sessions from a live ratio of 0.6. Add memory or nodes (docs/reference/memory.md#resident-memory)."
           - exp_labels: { job: robustmq, instance: b, severity: warning }
             exp_annotations:
               summary: "b is running out of memory"
-              description: "It turns connections away near its limit, and all nodes refuse new sessions from a live ratio of 0.6. Add memory or nodes (docs/sizing.md#resident-memory)."
+              description: "It turns connections away near its limit, and all nodes refuse new sessions from a live ratio of 0.6. Add memory or nodes (docs/reference/memory.md#resident-memory)."

@@ -57,7 +57,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is running out of memory"
-          description: "It turns connections away near its limit, and all nodes refuse new sessions from a live ratio of 0.6. Add memory or nodes (docs/sizing.md#resident-memory)."
+          description: "It turns connections away near its limit, and all nodes refuse new sessions from a live ratio of 0.6. Add memory or nodes (docs/reference/memory.md#resident-memory)."
       - alert: RobustMQDiskUnusable
         expr: journal_disk_state{job="robustmq"} > 0 or meta_disk_short{job="robustmq"} > 0
         labels: { severity: critical }
@@ -93,7 +93,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A limit of the server deleted messages before a subscriber read them"
-          description: "Run robust-server losses list, and raise the limit (docs/deleted-messages.md#causes)."
+          description: "Run robust-server losses list, and raise the limit (docs/reference/discard-records.md#causes)."
       - alert: RobustMQSlowConsumers
         expr: sum(rate(mqtt_messages_dropped_total{job="robustmq",reason=~"congested|queueFull"}[5m])) > 0
         for: 10m

@@ -12,7 +12,7 @@ import { installWith } from '../src/installed-program.js';
 import { blocksIn, commandsIn, Reader, type Typed } from '../src/manual.js';
 import { freePort, repositoryRoot } from '../src/server-process.js';
 
-const PAGE = 'docs/etcd-postgres.md';
+const PAGE = 'docs/backends.md';
 const BACKUP_PAGE = 'docs/backup.md';
 const READY = /"msg":"ready"/;
 const isInstalled = hasPostgres && spawnSync('etcd', ['--version']).error === undefined;
@@ -46,7 +46,7 @@ afterEach(cleanUp);
     const etcd = background(reader.run(`exec etcd ${member} ${listen}`));
 
     const own: Record<string, string> = { 'db.example.net': '127.0.0.1', 'etcd1.example.net:2379': etcdAt };
-    const file = blocksIn(repositoryRoot, PAGE).find(({ language }) => language === 'toml')?.text ?? '';
+    const file = blocksIn(repositoryRoot, PAGE).find(({ text }) => text.includes('advertise_host'))?.text ?? '';
     const nodes = [1, 2, 3];
     for (const node of nodes) {
       const [grpc, mqtt] = [await freePort(), await freePort()];
@@ -62,7 +62,13 @@ afterEach(cleanUp);
       await mkdir(join(directory, `${node}`));
       await writeFile(join(directory, `${node}/robust-server.toml`), text + listeners);
     }
-    const at = (node: number) => ({ own: { '--config ': `--config ${node}/` }, input: 'PASSWORD\n' });
+    const at = (node: number) => ({
+      own: {
+        '--config ': `--config ${node}/`,
+        'broker-only ': `ROBUSTMQ_CONFIG=${node}/robust-server.toml broker-only `,
+      },
+      input: 'PASSWORD\n',
+    });
     const type = (beginning: string) => reader.type(PAGE, beginning, { own });
     const typeBackup = (beginning: string) => reader.type(BACKUP_PAGE, beginning, { own });
     const start = () =>
@@ -110,8 +116,8 @@ afterEach(cleanUp);
     await start();
     expect(await expectDelivery('after a restore of both')).toContain('queued before the backup');
 
-    const left = commandsIn(repositoryRoot, PAGE).filter((command) => !reader.typed.has(`${PAGE}: ${command}`));
-    expect(left).toEqual(['npm install -g pg@^8']); // installWith() replaces this step
+    const recipe = commandsIn(repositoryRoot, PAGE).filter((command) => /^(psql|broker-only|mosquitto_)/.test(command));
+    expect(recipe.filter((command) => !reader.typed.has(`${PAGE}: ${command}`))).toEqual([]);
     const others = commandsIn(repositoryRoot, BACKUP_PAGE).filter((command) => !/^(robust-server|cp) /.test(command));
     expect(others.filter((command) => !reader.typed.has(`${BACKUP_PAGE}: ${command}`))).toEqual([]);
   },

@@ -19,7 +19,9 @@ const TYPED_ELSEWHERE = {
   'docs/split-roles.md: ': ['split-roles'],
   'docs/replication.md: ': ['replication'],
   'docs/backup.md: ': ['backup', 'backup-s3', 'etcd-postgres', 'libraries'],
-  'docs/etcd-postgres.md: ': ['etcd-postgres'],
+  'docs/backends.md: psql': ['etcd-postgres'],
+  'docs/backends.md: broker-only': ['etcd-postgres'],
+  'docs/backends.md: mosquitto_': ['etcd-postgres'],
   'docs/recovery.md: robust-server': ['cluster-recovery'],
   'docs/install.md: tar': ['platforms'],
   'docs/install.md: cd robustmq-': ['platforms'],
@@ -202,8 +204,11 @@ it('Run: start, clients, status, stop', async () => {
 it('Configure: check and print', async () => {
   const directory = await arrive('configure');
   await cp(join(root, 'config/robust-server.toml'), join(directory, 'robust-server.toml'));
-  expect(await reader.type('docs/configure.md', 'robust-server config check')).toContain('is valid');
-  expect(await reader.type('docs/configure.md', 'robust-server config print')).toContain('\nnode_id = 1');
+  const [setVariable = ''] = commandsIn(root, 'docs/configure.md');
+  await reader.type('docs/configure.md', setVariable);
+  const own = { 'robust-server config': `${setVariable}; robust-server config` }; // each command has its own shell
+  expect(await reader.type('docs/configure.md', 'robust-server config check', { own })).toContain('is valid');
+  expect(await reader.type('docs/configure.md', 'robust-server config print', { own })).toContain('\nnode_id = 1');
   await reader.type('docs/configure.md', 'robust-server config print >');
   expect(await readFile(join(directory, 'new-server.toml'), 'utf8')).toContain('\n# node_id = 1');
 }, 30_000);
@@ -216,7 +221,7 @@ it('Secure: a user over TLS; users, rules and bans', async () => {
   const server = begin('docs/secure.md', 'robust-server start', { own: { 'robust-server start': tls } });
   await server.until(READY);
   const password = { input: 'PASSWORD\n' };
-  await reader.type('docs/secure.md', 'robust-server users add ann --config', password);
+  await reader.type('docs/secure.md', 'robust-server users add ann', password);
   const own = { '-h broker.example.net': '-h 127.0.0.1', '-p 8883': `-p ${ports.tls}` };
   for (const client of ['mosquitto_pub -h', 'npx mqtt pub']) await reader.type('docs/secure.md', client, { own });
   await server.until(/"username":"ann"/);
@@ -241,7 +246,7 @@ it('Topics: delayed, shared, replayed, Sparkplug', async () => {
 }, 60_000);
 
 it('Silent topics: list, subscribe and forget', async () => {
-  const page = 'docs/silent-topics.md';
+  const page = 'docs/presence.md';
   const directory = await arrive('silent');
   await writeSettings(directory, page, 'silent=10m');
   await run('sed -i.old s/silent=10m/silent=1s/ robust-server.toml').ended;
@@ -278,18 +283,18 @@ it('Work queues: a worker, its group and the dead letters', async () => {
 }, 60_000);
 
 it('Rewind: a preview, a rewind, and the HTTP API', async () => {
-  const page = 'docs/rewind.md';
+  const page = 'docs/streams.md';
   await writeSettings(await arrive('rewind'), page, 'streams');
   await run('exec robust-server start --config robust-server.toml').until(READY);
-  const billing = "mosquitto_sub -c -i billing -t 'orders/#' -q 1";
-  await run(`${billing} -E && mosquitto_pub -t orders/1 -q 1 -m 'an order' && ${billing} -C 1`).ended;
-  const [preview = '', rewind = ''] = commandsIn(root, page);
+  const billing = "mosquitto_sub -c -i billing -t 'sensors/#' -q 1";
+  await run(`${billing} -E && mosquitto_pub -t sensors/1 -q 1 -m 'a reading' && ${billing} -C 1`).ended;
+  const [preview = '', rewind = ''] = commandsIn(root, page).filter((line) => line.includes('clients rewind'));
   const own = { '14:00': '1h', '127.0.0.1:8080': `127.0.0.1:${ports.http}`, 'curl -u ann': 'curl -u ann:PASSWORD' };
-  expect(await reader.type(page, preview, { own })).toContain('"billing" would receive 1 message of orders/#.');
+  expect(await reader.type(page, preview, { own })).toContain('"billing" would receive 1 message of sensors/#.');
   await reader.type(page, rewind, { own });
-  await run(`${billing} -C 1`).until(/an order/);
+  await run(`${billing} -C 1`).until(/a reading/);
   await run('echo PASSWORD | robust-server users add ann --role operate').ended;
-  expect(await reader.type(page, 'curl', { own })).toContain('"messageCount":1');
+  expect(await reader.type('docs/reference/streams.md', 'curl', { own })).toContain('"messageCount":1');
 }, 60_000);
 
 it('Disks and benchmarks: losses, a load, and a repair', async () => {
@@ -309,13 +314,13 @@ it('Dashboard: a link, a query, and the HTTP API', async () => {
   await arrive('dashboard');
   await run('exec robust-server start').until(READY);
   expect(await reader.type(page, 'robust-server dashboard')).toMatch(/^http:.*#in=/);
-  expect(await reader.type(page, 'robust-server why')).toContain('What to do');
+  expect(await reader.type('docs/missing-messages.md', 'robust-server why')).toContain('What to do');
   const token = run('robust-server tokens add script --role operate 2>/dev/null');
   await token.ended;
   const own = { '127.0.0.1:8080': `127.0.0.1:${ports.http}`, $TOKEN: token.output.trim() };
-  const [list = '', publish = ''] = commandsIn(root, 'docs/http-api.md');
-  expect(await reader.type('docs/http-api.md', list, { own })).toContain('"items":');
-  expect(await reader.type('docs/http-api.md', publish, { own })).toContain('Not delivered');
+  const [list = '', publish = ''] = commandsIn(root, page).filter((line) => line.startsWith('curl'));
+  expect(await reader.type(page, list, { own })).toContain('"items":');
+  expect(await reader.type(page, publish, { own })).toContain('Not delivered');
 }, 60_000);
 
 /** Private loopback addresses. On Linux, all of 127.0.0.0/8 is local. */
@@ -415,11 +420,11 @@ it('Etcd: external metadata', async () => {
   await arrive('etcd');
   const at = `http://127.0.0.1:${ports.etcd}`;
   const listen = `--listen-client-urls=${at} --advertise-client-urls=${at} --listen-peer-urls=http://127.0.0.1:0`;
-  begin('docs/etcd.md', 'etcd --data-dir', { own: { ' &': ` ${listen}` } });
+  begin('docs/backends.md', 'etcd --data-dir', { own: { ' &': ` ${listen}` } });
   const own = { '127.0.0.1:2379': `127.0.0.1:${ports.etcd}`, 'etcdctl ': `etcdctl --endpoints=${at} ` };
-  await begin('docs/etcd.md', 'robust-server start', { own }).until(READY);
-  for (const command of commandsIn(root, 'docs/etcd.md').filter((line) => line.startsWith('etcdctl')))
-    await reader.type('docs/etcd.md', command, { own, input: 'PASSWORD\nPASSWORD\n' });
+  await begin('docs/backends.md', 'robust-server start', { own }).until(READY);
+  for (const command of commandsIn(root, 'docs/reference/backends.md').filter((line) => line.startsWith('etcdctl')))
+    await reader.type('docs/reference/backends.md', command, { own, input: 'PASSWORD\nPASSWORD\n' });
 }, 60_000);
 
 it('Bridges: importing, retrying and renaming a bridge', async () => {

@@ -48,7 +48,7 @@ itWithPromtool("the dashboard's queries are valid PromQL", () => {
 });
 
 itWithPromtool("the manual's configuration loads the alerts", () => {
-  const block = blocksIn(repositoryRoot, 'docs/operate.md').find(({ text }) => text.startsWith('# prometheus.yml'));
+  const block = blocksIn(repositoryRoot, 'docs/monitor.md').find(({ text }) => text.startsWith('# prometheus.yml'));
   writeFileSync(join(scratch, 'prometheus.yml'), block?.text ?? '');
   copyFileSync(join(directory, 'robustmq-alerts.yml'), join(scratch, 'robustmq-alerts.yml'));
   expect(promtool('check', 'config', 'prometheus.yml')).toContain(`${alerts.length} rules found`);

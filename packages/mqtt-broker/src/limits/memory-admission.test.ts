@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
 import { isAdmitted, type MemoryRequest } from './memory-admission.js';
 
-const MANUAL = readFileSync(new URL('../../../../docs/sizing.md', import.meta.url), 'utf8').split('\n');
+const MANUAL = readFileSync(new URL('../../../../docs/reference/memory.md', import.meta.url), 'utf8').split('\n');
 
 /** Words from the manual's row for each request. */
 const ROWS: Record<MemoryRequest, string> = {

@@ -1,4 +1,4 @@
-// Decides what a memory alarm refuses. docs/sizing.md has the same table.
+// Decides what a memory alarm refuses. docs/reference/memory.md has the same table.
 
 /** At `high`, the broker refuses new stored state. At `critical`, it also refuses clients that it has no session for. */
 export type MemoryPressure = 'normal' | 'high' | 'critical';

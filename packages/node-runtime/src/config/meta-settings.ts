@@ -45,7 +45,7 @@ export const meta = z
   .strictObject({
     backend: setting(
       z.enum(['embedded', 'etcd']).prefault('embedded'),
-      'The metadata backend. embedded: a Raft cluster formed by the nodes with the meta role. etcd: an external etcd 3.4 or later, in which case no node has the meta role (docs/etcd.md).',
+      'The metadata backend. embedded: a Raft cluster formed by the nodes with the meta role. etcd: an external etcd 3.4 or later, in which case no node has the meta role (docs/backends.md#etcd).',
     ),
     peers: setting(peers.prefault({}), {
       description:

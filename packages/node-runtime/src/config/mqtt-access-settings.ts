@@ -38,7 +38,7 @@ const jwt = z
     username_claim: setting(z.string().min(1).prefault('sub'), 'The claim that contains the username.'),
     acl_claim: setting(
       text,
-      'The claim that contains a list of access rules for the client (docs/login-permissions.md). If unset, tokens carry no rules.',
+      'The claim that contains a list of access rules for the client (docs/logins.md#permissions-from-the-login). If unset, tokens carry no rules.',
     ),
     claims: setting(claims, `The claims that access rules can use as \${claim.NAME}.`),
     list_claims: setting(
@@ -68,7 +68,7 @@ const http = z
     ),
     acl_field: setting(
       text,
-      'The field of the response that contains a list of access rules for the client (docs/login-permissions.md). If unset, responses carry no rules.',
+      'The field of the response that contains a list of access rules for the client (docs/logins.md#permissions-from-the-login). If unset, responses carry no rules.',
     ),
     claims: setting(claims, `The fields of the response that access rules can use as \${claim.NAME}.`),
   })
