@@ -97,6 +97,6 @@ export class MemoryAlarms {
     const nodes = this.#nodes.length === 0 ? [nodeId] : this.#nodes;
     const who = nodes.length === 1 ? `node ${nodes[0]} is` : `nodes ${nodes.join(', ')} are`;
     const sessions = localPressure() === 'critical' ? 'sessions' : 'persistent sessions';
-    return `${who} low on memory, so new ${sessions}, subscriptions, and retained and delayed messages are refused. Add memory or raise --max-old-space-size, or delete unused sessions and retained messages; see docs/sizing.md`;
+    return `${who} low on memory, so new ${sessions}, subscriptions, and retained and delayed messages are refused. Add memory or raise --max-old-space-size, or delete unused sessions and retained messages; see docs/reference/memory.md`;
   }
 }
