@@ -17,7 +17,7 @@ const SECTIONS = [
   {
     prefix: 'mqtt_cluster_',
     head: 'Broker cluster',
-    about: 'Only in clusters with [several active brokers](../cluster.md#delivery-guarantees).',
+    about: 'Only in clusters with [several active brokers](cluster.md#delivery-between-nodes).',
   },
   {
     prefix: 'mqtt_share_group_',

@@ -1,5 +1,6 @@
 # Lets the cluster assign the node ids. Its nodes then use TLS, a pod that loses its volume is refilled, and with
-# `split` the brokers are a Deployment. For an installed release, see docs/kubernetes.md#move-a-release-to-join.
+# `split` the brokers are a Deployment. For an installed release, see
+# docs/reference/explicit-ids.md#move-a-release-to-join.
 join:
   enabled: false
   replicas: 3 # the nodes that store the metadata

@@ -51,7 +51,11 @@ async function setUp() {
     return { server, url: `mqtt://${mqtt}`, metric };
   };
   const run = (...args: string[]) => runCommand(args, { launcher, cwd: directory, env });
-  const reader = new Reader({ root: repositoryRoot, directory, env });
+  const reader = new Reader({
+    root: repositoryRoot,
+    directory,
+    env: { ...env, ROBUSTMQ_CONFIG: 'robust-server.toml' },
+  });
   return { directory, env, objects, reader, run, start, secret: credentials.secretAccessKey };
 }
 

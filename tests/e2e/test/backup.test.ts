@@ -18,7 +18,7 @@ import { canMount, fill, mountSmall, unmount } from '../src/small-disk.js';
 const PAGE = 'docs/backup.md';
 const CREATE = 'robust-server backups add';
 const CHECK = 'robust-server backups check --from /backup';
-const RESTORE = 'robust-server restore --config';
+const RESTORE = 'robust-server restore --from /backup';
 const READY = /"msg":"ready"/;
 const DAY_SECONDS = 86_400;
 const TIMEOUT_MS = 300_000;
@@ -66,7 +66,11 @@ class Machine {
     this.#node = node;
     this.url = `mqtt://127.0.0.1:${ports[node]?.mqtt}`;
     this.path = join(directory, String(node));
-    this.reader = new Reader({ root: repositoryRoot, directory: this.path, env: { ...env, ...more } });
+    this.reader = new Reader({
+      root: repositoryRoot,
+      directory: this.path,
+      env: { ...env, ROBUSTMQ_CONFIG: 'robust-server.toml', ...more },
+    });
   }
 
   static async configure(node: number, peers: readonly number[], ...more: readonly string[]): Promise<Machine> {
@@ -96,7 +100,7 @@ class Machine {
   }
 
   run(line: string): Typed {
-    const typed = this.reader.run(`exec ${line} --config robust-server.toml`);
+    const typed = this.reader.run(`exec ${line}`);
     cleanups.push(() => typed.end('SIGKILL'));
     return typed;
   }

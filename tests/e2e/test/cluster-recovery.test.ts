@@ -58,7 +58,7 @@ async function lose(node: number): Promise<void> {
   await rm(pathOf(node), { recursive: true, force: true });
 }
 
-const GUIDE = ['docs/recovery.md', 'docs/cluster.md']
+const GUIDE = ['docs/recovery.md', 'docs/reference/recovery.md']
   .map((page) => readFileSync(join(repositoryRoot, page), 'utf8'))
   .join('\n');
 
@@ -73,11 +73,11 @@ async function type(line: string, node: number, peers: readonly number[]) {
   const settings = Object.entries({ ...texts, data_path: pathOf(node) }).map(([key, value]) => `${key} = "${value}"`);
   await writeFile(file, [`node_id = ${node_id}`, ...settings, ''].join('\n'));
   const typed = line
-    .replace('robust-server.toml', file)
+
     .replace('metadata.snapshot', join(directory, 'metadata.snapshot'))
     .replace('/mnt/node2', pathOf(2));
   const bin = join(repositoryRoot, 'apps/robust-server/dist/bin');
-  const env = { ...process.env, ...PRECOMPILED.command, PATH: `${bin}:${process.env['PATH']}` };
+  const env = { ...process.env, ...PRECOMPILED.command, ROBUSTMQ_CONFIG: file, PATH: `${bin}:${process.env['PATH']}` };
   return await new Promise<{ readonly code: unknown; readonly stdout: string; readonly stderr: string }>((resolve) => {
     execFile('sh', ['-c', typed], { env }, (error, stdout, stderr) =>
       resolve({ code: error?.code ?? 0, stdout, stderr }),
@@ -149,7 +149,7 @@ async function copied(node: number, copies: number): Promise<void> {
 
 const numbers = (from: number, count: number) => Array.from({ length: count }, (_, i) => from + i);
 
-const RECOVER = 'robust-server recover --config robust-server.toml';
+const RECOVER = 'robust-server recover';
 const THREE = [1, 2, 3];
 
 /** Starts three nodes with an offline session, and resolves with the active node. */
@@ -183,7 +183,7 @@ describe('when a majority of nodes is lost', () => {
     const joined = [4, 5].map((node) => start(node, [1, node], { 'meta.join': 'true' }));
     await Promise.all(joined.map((node) => node.waitFor(({ msg }) => msg === 'this node is a voting member now')));
     await copied(1, 3);
-    const nodes = await type('robust-server journal nodes --config robust-server.toml', 1, THREE);
+    const nodes = await type('robust-server journal nodes', 1, THREE);
     expect(nodes.stdout).toMatch(/node 1 is active[\s\S]*node 4 is active[\s\S]*node 5 is active/);
     await publish(1, numbers(MESSAGES, 500));
     await lose(1);
@@ -200,7 +200,7 @@ describe('when a majority of nodes is lost', () => {
     expect(alive).toMatchObject({ code: 64, stderr: expect.stringContaining('is reachable at') });
     await Promise.all(THREE.map((node) => running.get(node)?.end('SIGKILL')));
 
-    const repair = 'robust-server meta repair --config robust-server.toml';
+    const repair = 'robust-server meta repair';
     expect((await type(repair, 1, THREE)).stdout).toContain('nothing was changed');
     expect((await type(`${repair} --confirm`, 1, THREE)).stdout).toContain('done');
     expect((await type(`${RECOVER} --lost 2,3`, 1, THREE)).stdout).toContain('done; start this node');
@@ -235,17 +235,14 @@ describe('when all nodes are lost', () => {
   it('a new node has the contents of the snapshot, and every message that remains in a journal', async () => {
     const first = await startThree();
     await publish(first, numbers(0, 100));
-    expect(
-      await type('robust-server meta snapshot --to metadata.snapshot --config robust-server.toml', 1, THREE),
-    ).toMatchObject({
+    expect(await type('robust-server meta snapshot --to metadata.snapshot', 1, THREE)).toMatchObject({
       code: 0,
     });
     await publish(first, numbers(100, 100));
     await untilStoredOn(2, first);
     await Promise.all(THREE.map((node) => running.get(node)?.end('SIGKILL')));
 
-    const restore =
-      'robust-server restore --config robust-server.toml --from metadata.snapshot --journal /mnt/node2/journal';
+    const restore = 'robust-server restore --from metadata.snapshot --journal /mnt/node2/journal';
     expect(await type(restore, 4, [4])).toMatchObject({
       code: 0,
       stderr: '',

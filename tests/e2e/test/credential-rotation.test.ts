@@ -10,7 +10,7 @@ import { repositoryRoot, runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 import { SteadyFeed } from '../src/steady-feed.js';
 
-const PAGE = 'docs/rotate-credentials.md';
+const PAGE = 'docs/reference/rotate-credentials.md';
 const NODES = [1, 2, 3];
 
 afterEach(cleanUp);

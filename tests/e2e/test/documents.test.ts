@@ -61,8 +61,8 @@ it('the guides name only existing commands and flags', () => {
   expect(lines.filter(({ line }) => !isValid(line))).toEqual([]);
 });
 
-it('the cluster guide shows config/cluster-node.toml', () => {
-  const shown = inLanguage('toml').find(({ page }) => page === 'docs/cluster.md')?.text ?? '';
+it('the reference shows config/cluster-node.toml', () => {
+  const shown = inLanguage('toml').find(({ page }) => page === 'docs/reference/explicit-ids.md')?.text ?? '';
   const withoutTitle = (text: string) => text.replace(/^#.*\n/, '');
   expect(withoutTitle(shown)).toBe(withoutTitle(read('config/cluster-node.toml')));
 });

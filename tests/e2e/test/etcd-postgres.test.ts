@@ -13,7 +13,7 @@ import { blocksIn, commandsIn, Reader, type Typed } from '../src/manual.js';
 import { freePort, repositoryRoot } from '../src/server-process.js';
 
 const PAGE = 'docs/backends.md';
-const BACKUP_PAGE = 'docs/backup.md';
+const BACKUP_PAGE = 'docs/reference/backup.md';
 const READY = /"msg":"ready"/;
 const isInstalled = hasPostgres && spawnSync('etcd', ['--version']).error === undefined;
 if (!isInstalled) skipAloud('three brokers on etcd and PostgreSQL', 'one of the two is not installed');
@@ -64,7 +64,6 @@ afterEach(cleanUp);
     }
     const at = (node: number) => ({
       own: {
-        '--config ': `--config ${node}/`,
         'broker-only ': `ROBUSTMQ_CONFIG=${node}/robust-server.toml broker-only `,
       },
       input: 'PASSWORD\n',
@@ -118,8 +117,8 @@ afterEach(cleanUp);
 
     const recipe = commandsIn(repositoryRoot, PAGE).filter((command) => /^(psql|broker-only|mosquitto_)/.test(command));
     expect(recipe.filter((command) => !reader.typed.has(`${PAGE}: ${command}`))).toEqual([]);
-    const others = commandsIn(repositoryRoot, BACKUP_PAGE).filter((command) => !/^(robust-server|cp) /.test(command));
-    expect(others.filter((command) => !reader.typed.has(`${BACKUP_PAGE}: ${command}`))).toEqual([]);
+    const commands = commandsIn(repositoryRoot, BACKUP_PAGE);
+    expect(commands.filter((command) => !reader.typed.has(`${BACKUP_PAGE}: ${command}`))).toEqual([]);
   },
   300_000,
 );

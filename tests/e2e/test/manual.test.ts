@@ -16,13 +16,16 @@ import { freePort, repositoryRoot } from '../src/server-process.js';
 /** Commands that other test files read from the manual and run, by page and prefix. */
 const TYPED_ELSEWHERE = {
   'docs/cluster.md: robust-server start --join': ['join'],
-  'docs/split-roles.md: ': ['split-roles'],
-  'docs/replication.md: ': ['replication'],
-  'docs/backup.md: ': ['backup', 'backup-s3', 'etcd-postgres', 'libraries'],
+  'docs/cluster.md: robust-server journal': ['replication'],
+  'docs/reference/split-roles.md: ': ['split-roles'],
+  'docs/reference/replication.md: ': ['replication'],
+  'docs/backup.md: ': ['backup', 'backup-s3', 'libraries'],
+  'docs/reference/backup.md: ': ['etcd-postgres'],
   'docs/backends.md: psql': ['etcd-postgres'],
   'docs/backends.md: broker-only': ['etcd-postgres'],
   'docs/backends.md: mosquitto_': ['etcd-postgres'],
   'docs/recovery.md: robust-server': ['cluster-recovery'],
+  'docs/reference/recovery.md: robust-server': ['cluster-recovery'],
   'docs/install.md: tar': ['platforms'],
   'docs/install.md: cd robustmq-': ['platforms'],
   'docs/install.md: apt install': ['debian'],
@@ -32,15 +35,18 @@ const TYPED_ELSEWHERE = {
   'docs/install.md: openssl rand': ['debian'],
   'docs/install.md: sed': ['debian'],
   'docs/install.md: systemctl': ['debian'],
-  'docs/rotate-credentials.md: ': ['credential-rotation'],
+  'docs/reference/rotate-credentials.md: ': ['credential-rotation'],
   'docs/kubernetes.md: helm': ['kubernetes'],
-  'docs/kubernetes.md: kubectl exec robustmq-0': ['kubernetes'],
+  'docs/reference/explicit-ids.md: helm': ['kubernetes'],
+  'docs/reference/explicit-ids.md: kubectl exec robustmq-0': ['kubernetes'],
 } as const;
 
 /** Commands that no test runs from the manual's text, by prefix. */
 const NOT_TYPED = {
   'npm run package': 'archive.test.ts runs its script',
   'npm install PATH/TO': 'archive.test.ts installs the package',
+  'README.md: bin/robust-server start --join': 'it names other hosts; join.test.ts forms both kinds of cluster',
+  'docs/cluster.md: robust-server backups add': 'backup.test.ts runs the same command of docs/backup.md on clusters',
   'docs/cluster.md: export ROBUSTMQ_GRPC': 'it has a placeholder; join.test.ts sets the variable',
   'docs/embed-cluster.md: node app.mjs': 'archive.test.ts runs the program on free ports',
   'docs/embed-cluster.md: npx mqtt': 'its port is fixed',
@@ -328,6 +334,8 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
 
 (process.platform === 'linux' ? describe : describe.skip)('Cluster', () => {
   const PAGE = 'docs/cluster.md';
+  const REFERENCE = 'docs/reference/cluster.md';
+  const EXPLICIT_IDS = 'docs/reference/explicit-ids.md';
   /** The poll interval. Each poll takes CPU time from the nodes. */
   const LOOK_MS = 2_000;
   const addressOf = (node: number) => `${LOOPBACK}${node + 10}`;
@@ -371,10 +379,12 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
 
   it('three nodes on one machine, of which one is drained and stopped for an upgrade', async () => {
     await arrive('three');
-    const [first] = await startLocalNodes('README.md');
-    const own = { '--config robust-server.toml': '--data-path node1' };
-    const ofBrokers = commandsIn(root, PAGE).filter((line) => /^robust-server (nodes (?!delete)|clients )/.test(line));
-    for (const command of ofBrokers) await reader.type(PAGE, command, { own });
+    const [first] = await startLocalNodes('docs/tutorial.md');
+    for (const page of [REFERENCE, PAGE])
+      for (const line of commandsIn(root, page).filter((one) =>
+        /^robust-server (nodes (?!delete)|clients|status)/.test(one),
+      ))
+        await reader.type(page, line, { own: { [line]: `${line.replace(/ +#.*/, '')} --data-path node1` } });
     await reader.type('docs/upgrade.md', 'robust-server stop --when-safe', { own: { stop: 'stop --data-path node1' } });
     expect(await first?.ended).toEqual({ code: 0 });
   }, 120_000);
@@ -382,17 +392,18 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
   async function startNode(node: number, change = (settings: string) => settings): Promise<Typed> {
     const at = addressOf(node);
     const directory = await arrive(`node${node}`, {
+      ROBUSTMQ_CONFIG: 'robust-server.toml',
       ROBUSTMQ_MQTT__LISTENERS__TCP__BIND: `${at}:1883`,
       ROBUSTMQ_MQTT__LISTENERS__WS__BIND: 'off',
       ROBUSTMQ_HTTP__BIND: `${at}:8080`,
       ROBUSTMQ_GRPC__BIND: `${at}:1228`,
     });
-    const [block] = blocksIn(root, PAGE).filter(({ language }) => language === 'toml');
+    const [block] = blocksIn(root, EXPLICIT_IDS).filter(({ language }) => language === 'toml');
     const own = (block?.text ?? '')
       .replace(/node(\d)\.example\.net/g, (_, id) => addressOf(Number(id)))
       .replace('/var/lib/robustmq', './data');
     await writeFile(join(directory, 'robust-server.toml'), change(own.replace('node_id = 1', `node_id = ${node}`)));
-    return begin(PAGE, 'robust-server start --config');
+    return begin(EXPLICIT_IDS, 'robust-server start');
   }
 
   it('three machines; one node is removed, and one is replaced', async () => {
@@ -400,19 +411,19 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     await Promise.any(nodes.map((node) => node.until(READY)));
     await reader.type(PAGE, 'robust-server users add ann', { input: 'PASSWORD\n' });
     const join4 = `[meta]\njoin = true\n\n[meta.peers]\n4 = "${addressOf(4)}:1228"`;
-    await reader.type(PAGE, 'robust-server members add 4', { own: { 'node4.example.net': addressOf(4) } });
+    await reader.type(EXPLICIT_IDS, 'robust-server members add 4', { own: { 'node4.example.net': addressOf(4) } });
     const fourth = await startNode(4, (settings) => settings.replace('[meta.peers]', join4));
     await fourth.until(/this node is a voting member now/);
 
-    await reader.type(PAGE, 'robust-server members transfer-leadership 2');
+    await reader.type(REFERENCE, 'robust-server members transfer-leadership 2');
     await nodes[2]?.end('SIGKILL');
-    expect(await reader.type(PAGE, 'robust-server members list')).toMatch(/^3 .* unreachable.*\n4 .* healthy$/m);
-    await reader.type(PAGE, 'robust-server members update 3', { own: { 'node3.example.net': addressOf(5) } });
+    expect(await reader.type(REFERENCE, 'robust-server members list')).toMatch(/^3 .* unreachable.*\n4 .* healthy$/m);
+    await reader.type(REFERENCE, 'robust-server members update 3', { own: { 'node3.example.net': addressOf(5) } });
     expect(await reader.type(PAGE, 'robust-server nodes delete 3')).toContain('node 3 is decommissioned');
-    await reader.type('docs/recovery.md', 'robust-server meta snapshot');
+    await reader.type('docs/reference/recovery.md', 'robust-server meta snapshot');
     await reader.type(PAGE, 'robust-server nodes delete 3', { own: { 'delete 3': 'delete 2' } });
     await nodes[1]?.ended;
-    expect(await reader.type(PAGE, 'robust-server members list')).toContain('2 of 2 voters');
+    expect(await reader.type(REFERENCE, 'robust-server members list')).toContain('2 of 2 voters');
   }, 300_000);
 });
 

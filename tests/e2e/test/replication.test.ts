@@ -1,4 +1,4 @@
-// Clusters of built servers change their size and lose zones under load, with the commands of docs/replication.md.
+// Clusters of built servers change their size and lose zones under load, with the commands of the manual.
 
 import { afterEach, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -27,7 +27,11 @@ async function command(cluster: ServingTogether, node: number, line: string): Pr
 /** Runs the guide's commands that contain `word`, and returns the output of the last one. */
 async function followGuide(cluster: ServingTogether, word: string): Promise<string> {
   let output = '';
-  for (const line of commandsIn(repositoryRoot, 'docs/replication.md').filter((one) => one.includes(word)))
+  // The reference has the previews, which come first.
+  const lines = ['docs/reference/replication.md', 'docs/cluster.md'].flatMap((page) =>
+    commandsIn(repositoryRoot, page),
+  );
+  for (const line of lines.filter((one) => one.includes(word)))
     output = await command(cluster, 1, line.replace(/^robust-server | +#.*/g, ''));
   return output;
 }

@@ -87,18 +87,18 @@ async function untilCopied(http: string | undefined): Promise<void> {
   }
 }
 
-const PAGE = 'docs/split-roles.md';
+const PAGE = 'docs/reference/split-roles.md';
 /** Private loopback addresses. On Linux, all of 127.0.0.0/8 is local. */
 const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 100) % 250}.`;
 const addressOf = (node: number) => `${LOOPBACK}${node + 20}`;
 
-/** Returns a reader that runs the page's commands on a node, with the page's configuration file. */
+/** Returns a reader that runs the page's commands on a node, with the manual's configuration file. */
 async function sitAt(node: number): Promise<Reader> {
   const place = join(directory, String(node));
   await mkdir(place);
-  const [ofCluster = '', ofBrokers = ''] = ['docs/cluster.md', PAGE].map(
-    (page) => blocksIn(repositoryRoot, page).find(({ language }) => language === 'toml')?.text,
-  );
+  const [ofCluster = '', ofBrokers = ''] = blocksIn(repositoryRoot, 'docs/reference/explicit-ids.md')
+    .filter(({ language }) => language === 'toml')
+    .map(({ text }) => text);
   const text = BROKERS.includes(node) ? ofCluster.replace('node_id = 1\n', ofBrokers) : ofCluster;
   const own = text
     .replace(/node_id = \d/, `node_id = ${node}`)
@@ -113,6 +113,7 @@ async function sitAt(node: number): Promise<Reader> {
     PATH: [...programs, process.env['PATH']].join(':'),
     HOME: directory,
     ...PRECOMPILED.server,
+    ROBUSTMQ_CONFIG: 'robust-server.toml',
     ROBUSTMQ_GRPC__BIND: `${addressOf(node)}:1228`,
     ROBUSTMQ_HTTP__BIND: `${addressOf(node)}:8080`,
     ROBUSTMQ_MQTT__LISTENERS__TCP__BIND: `${addressOf(node)}:1883`,
@@ -129,7 +130,7 @@ async function sitAt(node: number): Promise<Reader> {
     const readers = new Map(await Promise.all(NODES.map(async (node) => [node, await sitAt(node)] as const)));
     const at = (node: number) => readers.get(node) as Reader; // each node has one
     const start = async (node: number, app: string) => {
-      const server: Typed = at(node).begin(PAGE, `${app} start --config`);
+      const server: Typed = at(node).begin(PAGE, `${app} start`);
       running.set(node, server);
       await server.until(/"msg":"ready"/);
     };
@@ -165,12 +166,8 @@ async function sitAt(node: number): Promise<Reader> {
     await feed.goesOn();
     await feed.endsWhole();
 
-    const withoutComment = (command: string) => command.replace(/ +#.*/, '');
-    const typed = [...readers.values()].flatMap((reader) => [...reader.typed].map(withoutComment));
-    // The commands with --join name other hosts. containers.test.ts forms that cluster from the Compose file.
-    const all = commandsIn(repositoryRoot, PAGE)
-      .filter((command) => !command.includes('--join'))
-      .map((command) => withoutComment(`${PAGE}: ${command}`));
+    const typed = [...readers.values()].flatMap((reader) => [...reader.typed]);
+    const all = commandsIn(repositoryRoot, PAGE).map((command) => `${PAGE}: ${command}`);
     expect(new Set(typed)).toEqual(new Set(all));
   },
   600_000,

@@ -190,7 +190,7 @@ const journal = z
     ),
     replication_factor: setting(z.int().min(1).max(7).optional(), {
       description:
-        'The number of replicas of each new shard. A write is acknowledged when a majority of the replicas has it on disk, so 3 tolerates one failed node and 5 tolerates two. Creating a shard requires that majority of journal nodes; the rest may join later. Existing shards keep their factor, except that the shards of a single node are raised to it when the node starts in a cluster. `journal set-replication-factor` changes the factor of all shards, and from then on overrides this setting (docs/replication.md).',
+        'The number of replicas of each new shard. A write is acknowledged when a majority of the replicas has it on disk, so 3 tolerates one failed node and 5 tolerates two. Creating a shard requires that majority of journal nodes; the rest may join later. Existing shards keep their factor, except that the shards of a single node are raised to it when the node starts in a cluster. `journal set-replication-factor` changes the factor of all shards, and from then on overrides this setting (docs/reference/replication.md).',
       defaultText:
         '3 if join or meta.peers lists three or more nodes, otherwise 1; or the factor of the existing shards if that is higher',
     }),
@@ -284,7 +284,7 @@ const settings = z.strictObject({
         message: 'must be up to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit',
       })
       .optional(),
-    'The availability zone or rack of this node. Replicas are spread across zones (docs/replication.md). A node with no zone, or an empty one, counts as a zone of its own.',
+    'The availability zone or rack of this node. Replicas are spread across zones (docs/cluster.md). A node with no zone, or an empty one, counts as a zone of its own.',
   ),
   roles: setting(roles.prefault([...ROLES]), {
     description:
