@@ -73,7 +73,6 @@ async function type(line: string, node: number, peers: readonly number[]) {
   const settings = Object.entries({ ...texts, data_path: pathOf(node) }).map(([key, value]) => `${key} = "${value}"`);
   await writeFile(file, [`node_id = ${node_id}`, ...settings, ''].join('\n'));
   const typed = line
-
     .replace('metadata.snapshot', join(directory, 'metadata.snapshot'))
     .replace('/mnt/node2', pathOf(2));
   const bin = join(repositoryRoot, 'apps/robust-server/dist/bin');

@@ -380,10 +380,9 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
   it('three nodes on one machine, of which one is drained and stopped for an upgrade', async () => {
     await arrive('three');
     const [first] = await startLocalNodes('docs/tutorial.md');
+    const isRoutine = (line: string) => /^robust-server (nodes (?!delete)|clients|status)/.test(line);
     for (const page of [REFERENCE, PAGE])
-      for (const line of commandsIn(root, page).filter((one) =>
-        /^robust-server (nodes (?!delete)|clients|status)/.test(one),
-      ))
+      for (const line of commandsIn(root, page).filter(isRoutine))
         await reader.type(page, line, { own: { [line]: `${line.replace(/ +#.*/, '')} --data-path node1` } });
     await reader.type('docs/upgrade.md', 'robust-server stop --when-safe', { own: { stop: 'stop --data-path node1' } });
     expect(await first?.ended).toEqual({ code: 0 });
