@@ -63,6 +63,8 @@ import { TieringScheduler } from './tier/tiering-scheduler.js';
 interface ShardRequest {
   readonly config: ShardConfig;
   readonly by: Claim | undefined;
+  /** Whether an existing shard keeps its configuration. */
+  readonly keepExisting: boolean;
 }
 
 /** Errors that a deposed writer may raise wrongly, because it has missed the new writer's appends. */
@@ -330,9 +332,9 @@ export class JournalEngine {
   }
 
   /** In this and the following methods, `by` is the caller's claim, if any (writer-fencing.ts). */
-  async createShard(id: ShardId, config: ShardConfig, by: Claim | undefined): Promise<void> {
+  async createShard(id: ShardId, request: ShardRequest): Promise<void> {
     const existing = this.shards.find(id);
-    if (existing) return await storageErrors(() => this.#adoptConfig(existing, { config, by }));
+    if (existing) return await storageErrors(() => this.#adoptConfig(existing, request));
     await storageErrors(async () => {
       const disk = this.disks.next;
       if (!disk) {
@@ -341,7 +343,7 @@ export class JournalEngine {
       }
       disk.coming++;
       try {
-        await this.#createOn(disk, id, { config, by });
+        await this.#createOn(disk, id, request);
       } finally {
         disk.coming--;
         assert(disk.coming >= 0, 'a shard is created once');
@@ -349,7 +351,8 @@ export class JournalEngine {
     });
   }
 
-  async #createOn(disk: JournalDisk, id: ShardId, { config, by }: ShardRequest): Promise<void> {
+  async #createOn(disk: JournalDisk, id: ShardId, request: ShardRequest): Promise<void> {
+    const { config, by } = request;
     const { registry, options } = this.#deps;
     const { firstOffset } = options;
     const replication = this.replicationFactor;
@@ -362,16 +365,16 @@ export class JournalEngine {
     const record = { name: id, config, epoch, logStart: firstOffset, ...shared };
     const created = await registry.createShard(withReservation(record), first, by);
     // If the response was delayed, this node may have taken the shard over in the meantime.
-    if (!created || this.shards.find(id)) return await this.#adopt(id, { config, by });
+    if (!created || this.shards.find(id)) return await this.#adopt(id, request);
     const handle = this.#addNew(created, disk);
     if (isReplicated) this.replication.replicator.lead(handle, replicas);
   }
 
   /** Changes a shard's retention. Updates the metadata first, so that the change survives a restart. */
-  async #adoptConfig(handle: ShardHandle, { config, by }: ShardRequest): Promise<void> {
+  async #adoptConfig(handle: ShardHandle, { config, by, keepExisting }: ShardRequest): Promise<void> {
     const { log, registration } = handle;
     if (by !== undefined) await this.claims.claimShard(handle, by, by);
-    if (configChange(log.id, log.config, config) === 'none') return;
+    if (keepExisting || configChange(log.id, log.config, config) === 'none') return;
     await registration.change((record) => {
       assertClaim(record, by);
       return { to: withReservation({ ...record, config }), put: [], drop: [], tombstones: [] };
@@ -384,7 +387,11 @@ export class JournalEngine {
     const found = await this.#deps.registry.findShard(id);
     if (!found) throw new StorageError('UNAVAILABLE', `shard ${id} is being deleted; retry`);
     const handle = this.shards.find(id);
-    if (!handle && found.record.replication && configChange(id, found.record.config, wanted.config) === 'none') {
+    if (
+      !handle &&
+      found.record.replication &&
+      (wanted.keepExisting || configChange(id, found.record.config, wanted.config) === 'none')
+    ) {
       // This node may have created the shard earlier and lost the metadata response. In that case no node writes the
       // shard yet.
       this.replication.takeBack(found.record);

@@ -72,7 +72,11 @@ export class JournalShardStorage extends ShardStorage {
   }
 
   protected override _createShard(shard: ShardId, config: ShardConfig): Promise<void> {
-    return this.#engine.createShard(shard, config, this.#own);
+    return this.#engine.createShard(shard, { config, by: this.#own, keepExisting: false });
+  }
+
+  protected override _ensureShard(shard: ShardId, config: ShardConfig): Promise<void> {
+    return this.#engine.createShard(shard, { config, by: this.#own, keepExisting: true });
   }
 
   protected override async _deleteShard(shard: ShardId, options: DeleteShardOptions = {}): Promise<void> {

@@ -61,7 +61,7 @@ it('accepts deleteShard as a callback of map()', async () => {
 
 it("runs the README's worker through trimming and close()", async () => {
   const readme = await readFile(new URL('../README.md', import.meta.url), 'utf8');
-  const source = /```ts\n(const committed.*?)```/s.exec(readme)?.[1]?.replaceAll(': number', '');
+  const source = /```ts\n(const onTrimmed.*?)```/s.exec(readme)?.[1]?.replaceAll(': number', '');
   const worker = new Function('storage, shard, handle, console, signal', `return (async () => { ${source} })()`);
   await append('a', 'b', 'c');
   await storage.commitOffsets('workers', [{ shard: 's', offset: 9 }]);
@@ -78,4 +78,54 @@ it("runs the README's worker through trimming and close()", async () => {
   await worker(storage, 's', handle, logger);
   expect(handled).toEqual(['c', 'f']);
   expect(logger.warn.mock.calls.flat()).toEqual(['1 records were deleted unread', '2 records were deleted unread']);
+});
+
+it.each(['level', 'memory'])('warns when createShard(name) removes a retention: %s', async (driver) => {
+  await using target = driver === 'level' ? storage : new MemoryShardStorage({ logger });
+  await target.createShard('s', { retentionMs: 1 });
+  await target.createShard('s', { cleanup: 'delete' });
+  await target.createShard('s');
+  await target.createShard('s', { retentionBytes: 5_000 });
+  expect(logger.warn).not.toHaveBeenCalled();
+  await target.createShard('s');
+  expect(logger.warn.mock.calls).toEqual([[expect.stringMatching(/"retentionBytes":5000.* shard s,.*ensureShard/)]]);
+  expect((await target.describeShard('s')).config).toEqual({ cleanup: 'delete' });
+});
+
+it('completes creations that were not awaited', async () => {
+  await Promise.all([storage.createShard('a'), storage.ensureShard('b'), storage.close()]);
+  storage = await LevelShardStorage.open({ directory });
+  expect(await storage.listShards()).toEqual(['a', 'b', 's']);
+  await using memory = new MemoryShardStorage();
+  void memory.createShard('a');
+  expect(await memory.append('a', [{ payload: 'a' }])).toMatchObject({ firstOffset: 0 });
+});
+
+it('fails an idle consumer whose commit is rejected', async () => {
+  await append('a');
+  await storage.commitOffsets('workers', [], { generation: 1 });
+  const consumer = storage.consume('s', { group: 'workers' });
+  await consumer.next();
+  await expect(consumer.next()).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
+});
+
+it('commits nothing for a shard that was deleted while a record was handled', async () => {
+  await append('a');
+  const consumer = storage.consume('s', { group: 'workers' });
+  await consumer.next();
+  await storage.deleteShard('s');
+  await expect(consumer.next()).rejects.toMatchObject({ code: 'SHARD_NOT_FOUND' });
+  expect(await storage.committedOffsets('workers')).toEqual([]);
+});
+
+it('moves a consumer past deleted records only with onTrimmed', async () => {
+  await append('a', 'b');
+  await storage.commitOffsets('workers', [{ shard: 's', offset: 1 }]);
+  await storage.trim('s', 2);
+  await expect(storage.consume('s', { group: 'workers' }).next()).rejects.toMatchObject({
+    code: 'OFFSET_OUT_OF_RANGE',
+  });
+  const stop = new AbortController();
+  await storage.consume('s', { group: 'workers', signal: stop.signal, onTrimmed: () => stop.abort() }).next();
+  expect(await storage.committedOffsets('workers')).toEqual([{ shard: 's', offset: 2 }]);
 });

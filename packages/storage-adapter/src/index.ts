@@ -31,6 +31,7 @@ export {
 export {
   type AppendOptions,
   type AppendResult,
+  type ConsumeOptions,
   type DeleteShardOptions,
   type EndListener,
   type FollowOptions,

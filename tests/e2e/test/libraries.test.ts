@@ -132,3 +132,13 @@ it('A pending call keeps the process alive while its service is down, and a sett
   ]);
   expect(printed).toEqual(['UNAVAILABLE\n', 'ended\n', 'TimeoutError\n', 'UNAVAILABLE\n'.repeat(3)]);
 }, 120_000);
+
+it('A commit that waits for its interval keeps the process alive', async () => {
+  const program = `
+    import { startJournal } from './lib/packages/journal-engine.js';
+    const { storage } = await startJournal({ directory: 'commits', offsetCommitIntervalMs: 500 });
+    for (const offset of [1, 2]) await storage.commitOffsets('billing', [{ shard: 'orders', offset }]);
+    console.log('committed');
+    await storage.close();`;
+  expect(await run(program)).toBe('committed\n');
+}, 120_000);

@@ -315,10 +315,18 @@ export class RemoteShardStorage extends ShardStorage {
       await Promise.all(shards.slice(at, at + CLAIM_CONCURRENCY).map(askOne));
   }
 
-  protected override async _createShard(shard: ShardId, config: ShardConfig): Promise<void> {
+  protected override _createShard(shard: ShardId, config: ShardConfig): Promise<void> {
+    return this.#create('createShard', shard, config);
+  }
+
+  protected override _ensureShard(shard: ShardId, config: ShardConfig): Promise<void> {
+    return this.#create('ensureShard', shard, config);
+  }
+
+  async #create(method: 'createShard' | 'ensureShard', shard: ShardId, config: ShardConfig): Promise<void> {
     await this.#calls.retry(
       (attempt) => this.#creator(shard, attempt),
-      (connection, timeoutMs) => connection.call('createShard', { shard, config: configToWire(config) }, timeoutMs),
+      (connection, timeoutMs) => connection.call(method, { shard, config: configToWire(config) }, timeoutMs),
       () => this.#writers.forget(shard),
     );
   }

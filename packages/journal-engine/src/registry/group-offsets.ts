@@ -31,7 +31,7 @@ import {
   unchanged,
 } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, keepProcessAlive } from '@robustmq/stdx/clock';
 import {
   type Claim,
   type GroupOffset,
@@ -129,6 +129,8 @@ export class GroupOffsets {
   /** The last known revision of the contention key. */
   #contention: number | undefined;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
+  /** A commit that waits for its round has only a timer, which would let the process exit. */
+  #releaseProcess = (): void => {};
 
   constructor(
     meta: MetaClient,
@@ -280,13 +282,16 @@ export class GroupOffsets {
     const write = () => {
       if (this.#state === 'waiting') void this.#write();
     };
-    if (pauseMs > 0) this.#clock.setTimer(pauseMs, write);
-    else this.#clock.setImmediate(write);
+    if (pauseMs > 0) {
+      this.#releaseProcess = keepProcessAlive(this.#clock);
+      this.#clock.setTimer(pauseMs, write);
+    } else this.#clock.setImmediate(write);
   }
 
   async #write(): Promise<void> {
     assert(this.#state === 'waiting', 'one round is written at a time');
     this.#state = 'writing';
+    this.#releaseProcess();
     this.#writtenAtMs = this.#clock.now();
     const stages = this.#pending;
     this.#pending = [];

@@ -26,6 +26,7 @@ import {
 } from '@robustmq/storage-adapter';
 import type {
   ClaimWriterRequest,
+  EnsureShardRequest,
   JournalServiceServer,
   ReadRequest,
   ReadSlicedRequest,
@@ -211,6 +212,10 @@ class ServedJournal implements JournalService {
           return {};
         },
       ),
+      ensureShard: this.#unary(async ({ shard, config }: EnsureShardRequest, storage) => {
+        await storage.ensureShard(shard, configFromWire(config));
+        return {};
+      }),
       deleteShard: this.#unary(async ({ shard }: { shard: string }, storage) => {
         const id = parseShardId(shard);
         await storage.deleteShard(id, { keepOffsets: true }); // the client deletes them, in order with its commits

@@ -22,7 +22,7 @@ import type { BytesLike } from '@robustmq/stdx/argument-checks';
 import { AssertionFailure } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { UnknownOptions } from '@robustmq/stdx/unknown-options';
+import { loggerForMistakes, UnknownOptions } from '@robustmq/stdx/unknown-options';
 import {
   check,
   parseExistingShard,
@@ -38,6 +38,8 @@ import type { Capabilities } from './capabilities.js';
 import { StorageError } from './errors.js';
 import { type FeedHint, parseFeedHints } from './feed-hint.js';
 import { guarded, guardedAppendListener } from './listener-guard.js';
+import { OffsetCommitter } from './offset-committer.js';
+import { PendingCreations } from './pending-creations.js';
 import type { AppendListener, EndListener, ReadOptions, ReadResult } from './read-types.js';
 import { parseReclaimRequest, type ReclaimRequest, type ShardSpace } from './reclaim.js';
 import type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './record.js';
@@ -117,6 +119,11 @@ export interface FollowOptions extends WatchOptions {
   readonly onTrimmed?: ((from: Offset, logStart: Offset) => void) | undefined;
 }
 
+export interface ConsumeOptions extends Omit<FollowOptions, 'from'> {
+  /** The consumer's name, under which its offset is committed. */
+  readonly group: string;
+}
+
 /** A consumer group's position in a shard. By convention, it is the next offset to process. */
 export interface GroupOffset {
   readonly shard: ShardId;
@@ -141,12 +148,14 @@ const GROUPS_READ_TOGETHER = 256;
 
 const OPTIONS = {
   'createShard()': ['cleanup', 'durability', ...SHARD_LIMIT_FIELDS],
+  'ensureShard()': ['cleanup', 'durability', ...SHARD_LIMIT_FIELDS],
   'deleteShard()': ['keepOffsets'],
   'append()': ['producer', 'ifEnd', 'priority', 'feedHints', 'delayMs'],
   'read()': ['from', 'maxRecords', 'maxBytes'],
   'readByTag()': ['tag', 'from', 'maxRecords', 'maxBytes'],
   'watch()': ['signal'],
   'follow()': ['from', 'signal', 'onTrimmed'],
+  'consume()': ['group', 'signal', 'onTrimmed'],
   'commitOffsets()': ['generation'],
 };
 
@@ -170,10 +179,13 @@ export abstract class ShardStorage implements AsyncDisposable {
   #claim: OwnClaim | undefined;
   #appendObserver: ((shard: ShardId, appended: Promise<unknown>) => void) | undefined;
   readonly #subscriptions = new Subscriptions((shard, listener) => this._onShardGone(shard, listener));
+  readonly #creations = new PendingCreations();
+  /** Accepted operations that may call the driver again, so it must not be closed yet. */
+  readonly #unfinished = new Set<Promise<void>>();
   readonly #logger: Logger | undefined;
   readonly #unknownOptions: UnknownOptions;
 
-  /** The logger receives unknown options and failures of listeners. Default: stderr. */
+  /** The logger receives unknown options, removed retentions and failures of listeners. Default: stderr. */
   constructor(logger?: Logger) {
     this.#logger = typeof logger?.warn === 'function' ? logger : undefined; // a subclass may pass on its own arguments
     this.#unknownOptions = new UnknownOptions(this.#logger);
@@ -220,14 +232,55 @@ export abstract class ShardStorage implements AsyncDisposable {
 
   /**
    * Creates a shard, which by default retains all records. An existing shard adopts the given configuration, which
-   * also applies to its existing records. Errors: SHARD_EXISTS if its cleanup policy differs, NOT_SUPPORTED.
+   * also applies to its existing records. If that removes a retention, and `config` has neither `cleanup` nor a
+   * retention, a warning is logged. Errors: SHARD_EXISTS if its cleanup policy differs, NOT_SUPPORTED.
    */
   async createShard(name: string, config: Partial<ShardConfig> = {}): Promise<ShardId> {
     this.#assertOpen();
     const shard = parseShardId(name);
     this.#checkOptions('createShard()', config);
-    await this.#write(() => this._createShard(shard, this.#supportedConfig(parseConfig(config))));
+    await this.#write(() => {
+      const wanted = this.#supportedConfig(parseConfig(config));
+      const isExplicit = (config.cleanup ?? config.retentionMs ?? config.retentionBytes) !== undefined;
+      return this.#creations.run(shard, { isExclusive: false }, () =>
+        isExplicit ? this._createShard(shard, wanted) : this.#finishBeforeClose(this.#createAndWarn(shard, wanted)),
+      );
+    });
     return shard;
+  }
+
+  async #createAndWarn(shard: ShardId, config: ShardConfig): Promise<void> {
+    const previous = this.#configOf(shard).catch(() => undefined); // only the creation decides the outcome
+    // A memory driver has already read it, and creates the shard synchronously.
+    if (this.capabilities.durability !== 'memory') await previous;
+    await this._createShard(shard, config);
+    const { retentionMs, retentionBytes } = (await previous) ?? {};
+    if (retentionMs === undefined && retentionBytes === undefined) return;
+    loggerForMistakes(this.#logger).warn(
+      `createShard() removed the retention ${JSON.stringify({ retentionMs, retentionBytes })} of shard ${shard}, which now keeps all records. ` +
+        "Use ensureShard() to leave an existing shard unchanged, or pass { cleanup: 'delete' } if this is intended.",
+    );
+  }
+
+  /**
+   * Creates a shard unless it exists. An existing shard keeps its whole configuration, even if it was created
+   * concurrently. Errors: NOT_SUPPORTED.
+   */
+  async ensureShard(name: string, config: Partial<ShardConfig> = {}): Promise<ShardId> {
+    this.#assertOpen();
+    const shard = parseShardId(name);
+    this.#checkOptions('ensureShard()', config);
+    await this.#write(() => this._ensureShard(shard, this.#supportedConfig(parseConfig(config))));
+    return shard;
+  }
+
+  async #configOf(shard: ShardId): Promise<ShardConfig | undefined> {
+    try {
+      return (await this._describeShard(shard)).config;
+    } catch (error) {
+      if (error instanceof StorageError && error.code === 'SHARD_NOT_FOUND') return undefined;
+      throw error;
+    }
   }
 
   /** Returns the configuration adjusted to this driver's capabilities; see ShardDurability. */
@@ -484,6 +537,47 @@ export abstract class ShardStorage implements AsyncDisposable {
   }
 
   /**
+   * Like follow(), but starts at the group's committed offset, or else at the log start. A record is committed in the
+   * background once the loop asks for the next one, so delivery is at least once: a record whose iteration throws or
+   * breaks is delivered again. To stop without a repeat, abort the signal and let the loop end before close(). Run one
+   * consumer for each group and shard. Errors: those of follow() and commitOffsets().
+   */
+  consume(shard: string, options: ConsumeOptions): AsyncIterableIterator<StoredRecord> {
+    const id = this.#target(shard);
+    const { group, signal, onTrimmed } = check.object('options', options);
+    this.#checkOptions('consume()', options);
+    if (onTrimmed !== undefined) check.function('onTrimmed', onTrimmed);
+    return this.#consume(id, { group: parseGroup(group), signal: check.signal('signal', signal), onTrimmed });
+  }
+
+  async *#consume(shard: ShardId, { group, signal, onTrimmed }: ConsumeOptions): AsyncGenerator<StoredRecord> {
+    const from = (await this.committedOffsets(group)).find((entry) => entry.shard === shard)?.offset;
+    if (this.#state !== 'open') return;
+    // An offset committed for a deleted shard would skip records of the next shard with its name.
+    let isGone = false;
+    const onGone = (): void => {
+      isGone = true;
+    };
+    const unsubscribe = this.#subscriptions.add(shard, () => () => {}, onGone);
+    const committer = new OffsetCommitter(async (offset) => {
+      if (!isGone && this.#state === 'open') await this.commitOffsets(group, [{ shard, offset }]);
+    });
+    const skipTrimmed = (next: Offset, logStart: Offset): void => {
+      onTrimmed?.(next, logStart);
+      committer.advance(logStart);
+    };
+    const stop = signal ? AbortSignal.any([signal, committer.failed]) : committer.failed;
+    try {
+      for await (const record of this.#records(shard, from, { signal: stop, onTrimmed: onTrimmed && skipTrimmed })) {
+        yield record;
+        committer.advance(record.offset + 1);
+      }
+    } finally {
+      await committer.flush().finally(unsubscribe);
+    }
+  }
+
+  /**
    * Deletes the records before an offset. The log start advances immediately. Errors: SHARD_NOT_FOUND,
    * OFFSET_OUT_OF_RANGE above the log end.
    */
@@ -559,6 +653,7 @@ export abstract class ShardStorage implements AsyncDisposable {
     this.#state = 'closing';
     this.#subscriptions.close();
     try {
+      while (this.#unfinished.size > 0) await Promise.allSettled(this.#unfinished);
       await this._close();
     } finally {
       this.#state = 'closed';
@@ -567,6 +662,11 @@ export abstract class ShardStorage implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  #finishBeforeClose(operation: Promise<void>): Promise<void> {
+    this.#unfinished.add(operation);
+    return operation.finally(() => this.#unfinished.delete(operation));
   }
 
   #checkOptions(call: keyof typeof OPTIONS, options: unknown): void {
@@ -619,6 +719,17 @@ export abstract class ShardStorage implements AsyncDisposable {
 
   /** @internal */
   protected async _reclaimRecords(_shard: ShardId, _request: ReclaimRequest): Promise<void> {}
+
+  /**
+   * Creates a shard unless it exists. The default is atomic among the calls of this instance, so override it if several
+   * instances share their shards.
+   */
+  protected _ensureShard(shard: ShardId, config: ShardConfig): Promise<void> {
+    const create = async (): Promise<void> => {
+      if ((await this.#configOf(shard)) === undefined) await this._createShard(shard, config);
+    };
+    return this.#finishBeforeClose(this.#creations.run(shard, { isExclusive: true }, create));
+  }
 
   /** Override it to pass new records to the listener. By default, it reports only log ends. */
   protected _watch(shard: ShardId, listener: AppendListener): () => void {

@@ -103,7 +103,8 @@ export interface ExternalEngine {
    * atomically with each change. Rejects with CLAIM_FENCED.
    */
   claim(epoch: number): Promise<void>;
-  createShard(shard: ShardId, config: ShardConfig): Promise<void>;
+  /** With `keepExisting`, an existing shard keeps its configuration. That check is atomic with the creation. */
+  createShard(shard: ShardId, config: ShardConfig, options?: { readonly keepExisting?: boolean }): Promise<void>;
   deleteShard(shard: ShardId, options: DeleteShardOptions): Promise<void>;
   /** Returns a value that differs between successive shards of one name, or undefined for a missing shard. */
   incarnationOf(shard: ShardId): Promise<string | undefined>;

@@ -43,7 +43,8 @@ export interface ExternalStorageDeps {
   /** Default: none. */
   readonly logger?: Logger;
   /**
-   * Called for Redis and PostgreSQL when `createShard()` opens a shard whose log end is `end`. If the callback returns
+   * Called for Redis and PostgreSQL when `createShard()` or `ensureShard()` opens
+   * a shard whose log end is `end`. If the callback returns
    * a higher offset, the shard continues at that offset. An application that stores `confirmedEnds` elsewhere can use
    * this callback to skip the offsets of lost records. Default: none.
    */
@@ -182,6 +183,16 @@ export class ExternalShardStorage extends ShardStorage {
 
   protected override async _createShard(shard: ShardId, config: ShardConfig): Promise<void> {
     await this.#engine.createShard(shard, config);
+    await this.#resume(shard);
+  }
+
+  protected override async _ensureShard(shard: ShardId, config: ShardConfig): Promise<void> {
+    await this.#engine.createShard(shard, config, { keepExisting: true });
+    await this.#resume(shard);
+  }
+
+  /** Advances the log end past the offsets that may have been assigned before. */
+  async #resume(shard: ShardId): Promise<void> {
     const { rollbacks } = this.#engine;
     if (rollbacks === undefined || (this.#resumeAt === undefined && this.#firstOffset === 0)) return;
     const { end } = await this.#engine.describeShard(shard);

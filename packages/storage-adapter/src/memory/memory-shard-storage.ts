@@ -129,6 +129,11 @@ export class MemoryShardStorage extends ShardStorage {
     });
   }
 
+  protected override async _ensureShard(shard: ShardId, config: ShardConfig): Promise<void> {
+    this.#assertMayWrite();
+    if (!this.#shards.has(shard)) await this._createShard(shard, config);
+  }
+
   /** Returns the offset at which a new shard starts. Default: the `firstOffset` option. */
   protected _firstOffset(_shard: ShardId): number {
     return this.#firstOffset;

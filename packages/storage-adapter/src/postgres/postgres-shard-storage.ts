@@ -153,12 +153,12 @@ class PostgresEngine implements ExternalEngine {
     this.#claim = { epoch };
   }
 
-  async createShard(shard: ShardId, config: ShardConfig): Promise<void> {
+  async createShard(shard: ShardId, config: ShardConfig, { keepExisting = false } = {}): Promise<void> {
     const written = JSON.stringify(config);
     await this.#change(async (query) => {
       const insert = `INSERT INTO shard (name, config, claimed) SELECT $1, $2, epoch FROM claim
         ON CONFLICT (name) DO NOTHING RETURNING id`;
-      if ((await query(insert, [shard, written])).length > 0) return;
+      if ((await query(insert, [shard, written])).length > 0 || keepExisting) return;
       const existing = await lockShard(query, shard);
       if (configChange(shard, existing.config, config) === 'retention')
         await query('UPDATE shard SET config = $2 WHERE id = $1', [existing.id, written]);

@@ -127,12 +127,12 @@ class RedisEngine implements ExternalEngine {
     this.#claim = claim;
   }
 
-  async createShard(shard: ShardId, config: ShardConfig): Promise<void> {
+  async createShard(shard: ShardId, config: ShardConfig, { keepExisting = false } = {}): Promise<void> {
     const wanted = JSON.stringify(config);
     for (;;) {
       const keys = [this.#base(shard), this.#shards];
       const [outcome, existing] = await this.#change(scripts.CREATE, keys, [shard, wanted, randomUUID()]);
-      if (String(outcome) === 'OK') return;
+      if (String(outcome) === 'OK' || keepExisting) return;
       const found = String(existing);
       if (configChange(shard, JSON.parse(found) as ShardConfig, config) === 'none') return; // written by this method
       const [change] = await this.#change(scripts.CONFIGURE, [this.#base(shard)], [found, wanted]);

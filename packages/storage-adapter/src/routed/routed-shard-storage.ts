@@ -110,6 +110,11 @@ export class RoutedShardStorage extends ShardStorage {
     this.#inMemory.add(shard);
   }
 
+  protected override async _ensureShard(shard: ShardId, config: ShardConfig): Promise<void> {
+    if (config.durability?.kind === 'memory' && this.#memory !== undefined) await super._ensureShard(shard, config);
+    else await this.#of(shard).ensureShard(shard, config);
+  }
+
   protected override async _deleteShard(shard: ShardId, options: DeleteShardOptions = {}): Promise<void> {
     await this.#of(shard).deleteShard(shard, options);
     this.#inMemory.delete(shard);

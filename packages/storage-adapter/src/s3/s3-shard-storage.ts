@@ -98,7 +98,7 @@ class S3Engine implements ExternalEngine {
     await log.takeOver();
   }
 
-  async createShard(shard: ShardId, config: ShardConfig): Promise<void> {
+  async createShard(shard: ShardId, config: ShardConfig, { keepExisting = false } = {}): Promise<void> {
     await this.#claim.check();
     await this.#open(shard).meta.update((newest, version) => {
       if (newest?.meta.state !== 'live') {
@@ -107,6 +107,7 @@ class S3Engine implements ExternalEngine {
           ? { ...created, logStart: this.#firstOffset, firstOffset: this.#firstOffset }
           : created;
       }
+      if (keepExisting) return undefined;
       return configChange(shard, newest.meta.config, config) === 'none' ? undefined : { ...newest.meta, config };
     });
     await this.#bucket.put(this.#keys.name(shard), Buffer.alloc(0));

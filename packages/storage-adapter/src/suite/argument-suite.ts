@@ -22,6 +22,7 @@ const valid = { payload: 'rejected' };
 const producer = { id: 'p', epoch: 0, sequence: 0 };
 const SHARD_METHODS = [
   'createShard',
+  'ensureShard',
   'deleteShard',
   'describeShard',
   'append',
@@ -32,12 +33,15 @@ const SHARD_METHODS = [
   'onEnd',
   'watch',
   'follow',
+  'consume',
   'trim',
 ] as const;
 
 const CASES: readonly Case[] = [
   ...SHARD_METHODS.map((method): Case => ['shard', ['string'], (s, name) => Reflect.apply(s[method], s, [name])]),
   ['config', ['missing', 'object'], (s, config) => s.createShard('new', config)],
+  ['config', ['missing', 'object'], (s, config) => s.ensureShard('new', config)],
+  ['group', ['string'], (s, group) => s.consume('shard', { group })],
   ['cleanup', ['missing'], (s, cleanup) => s.createShard('new', { cleanup })],
   ['retentionMs', ['missing', 'number'], (s, retentionMs) => s.createShard('shard', { retentionMs })],
   ['durability', ['missing'], (s, durability) => s.createShard('new', { durability })],

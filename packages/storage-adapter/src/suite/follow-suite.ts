@@ -30,6 +30,27 @@ export function followSuite(context: SuiteContext): void {
         return holds();
       });
 
+    it('resumes a named consumer at the first record that it has not finished', async () => {
+      const shard = await context.shard();
+      await context.append(shard, 'a', 'b', 'c', 'd');
+      const consumeUntil = async (group: string, last: string, ending: 'abort' | 'break'): Promise<string> => {
+        const stop = new AbortController();
+        let seen = '';
+        for await (const { payload } of context.storage.consume(shard, { group, signal: stop.signal })) {
+          seen += payload;
+          if (!seen.endsWith(last)) continue;
+          if (ending === 'break') break;
+          stop.abort();
+        }
+        return seen;
+      };
+      expect(await consumeUntil('billing', 'b', 'break')).toBe('ab');
+      expect(await consumeUntil('billing', 'c', 'abort')).toBe('bc');
+      expect(await consumeUntil('audit', 'd', 'abort')).toBe('abcd');
+      if (context.options.persistent) await context.reopen();
+      expect(await consumeUntil('billing', 'd', 'abort')).toBe('d');
+    });
+
     it('delivers existing and new records from all writers, once and in order, until stopped', async () => {
       const [one = context.storage, other = one] = await context.openMany(2);
       const shard = await context.shard();

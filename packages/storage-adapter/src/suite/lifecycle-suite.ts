@@ -39,6 +39,17 @@ export function lifecycleSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard))).toEqual(['a']);
     });
 
+    it('keep their configuration in ensureShard(), even if they are created concurrently', async () => {
+      const { storage } = context;
+      const config: ShardConfig = { cleanup: 'delete', retentionMs: 1_000_000 };
+      await storage.ensureShard('ensured', config);
+      expect(await storage.ensureShard('ensured', { cleanup: 'keep' })).toBe('ensured');
+      await Promise.all([storage.ensureShard('before'), storage.createShard('before', config)]);
+      await Promise.all([storage.createShard('after', config), storage.ensureShard('after')]);
+      for (const shard of ['ensured', 'before', 'after'])
+        expect(await storage.describeShard(shard)).toEqual({ shard, config, logStart: 0, end: 0 });
+    });
+
     it('may be relaxed if the driver supports it, and are strict otherwise', async () => {
       const relaxed: ShardConfig = { cleanup: 'keep', durability: { kind: 'relaxed', ms: 50, bytes: 1000 } };
       const { capabilities } = context.storage;

@@ -101,6 +101,14 @@ export interface CreateShardRequest {
 export interface CreateShardResponse {
 }
 
+export interface EnsureShardRequest {
+  shard: string;
+  config: ShardConfig | undefined;
+}
+
+export interface EnsureShardResponse {
+}
+
 export interface DeleteShardRequest {
   shard: string;
 }
@@ -904,6 +912,98 @@ export const CreateShardResponse: MessageFns<CreateShardResponse> = {
     try {
       const end = length === undefined ? reader.len : reader.pos + length;
       const message = createBaseCreateShardResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEnsureShardRequest(): EnsureShardRequest {
+  return { shard: "", config: undefined };
+}
+
+export const EnsureShardRequest: MessageFns<EnsureShardRequest> = {
+  encode(message: EnsureShardRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.shard !== "") {
+      writer.uint32(10).string(message.shard);
+    }
+    if (message.config !== undefined) {
+      ShardConfig.encode(message.config, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EnsureShardRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEnsureShardRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.shard = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.config = ShardConfig.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEnsureShardResponse(): EnsureShardResponse {
+  return {};
+}
+
+export const EnsureShardResponse: MessageFns<EnsureShardResponse> = {
+  encode(_: EnsureShardResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EnsureShardResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEnsureShardResponse();
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
@@ -3136,6 +3236,16 @@ export const JournalServiceService = {
     responseSerialize: (value: CreateShardResponse): Buffer => Buffer.from(CreateShardResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CreateShardResponse => CreateShardResponse.decode(value),
   },
+  /** Creates a shard unless it exists. Not a flag of CreateShard, which an older node would ignore. */
+  ensureShard: {
+    path: "/robustmq.journal.v1.JournalService/EnsureShard" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: EnsureShardRequest): Buffer => Buffer.from(EnsureShardRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): EnsureShardRequest => EnsureShardRequest.decode(value),
+    responseSerialize: (value: EnsureShardResponse): Buffer => Buffer.from(EnsureShardResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): EnsureShardResponse => EnsureShardResponse.decode(value),
+  },
   deleteShard: {
     path: "/robustmq.journal.v1.JournalService/DeleteShard" as const,
     requestStream: false as const,
@@ -3286,6 +3396,8 @@ export interface JournalServiceServer extends UntypedServiceImplementation {
   /** Fences the lower epochs of one of several concurrent writers: either the caller or a stopped writer. */
   claimWriter: handleUnaryCall<ClaimWriterRequest, ClaimWriterResponse>;
   createShard: handleUnaryCall<CreateShardRequest, CreateShardResponse>;
+  /** Creates a shard unless it exists. Not a flag of CreateShard, which an older node would ignore. */
+  ensureShard: handleUnaryCall<EnsureShardRequest, EnsureShardResponse>;
   deleteShard: handleUnaryCall<DeleteShardRequest, DeleteShardResponse>;
   /** Lists the shards that this node writes. */
   listShards: handleUnaryCall<ListShardsRequest, ListShardsResponse>;
@@ -3377,6 +3489,22 @@ export interface JournalServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CreateShardResponse) => void,
+  ): ClientUnaryCall;
+  /** Creates a shard unless it exists. Not a flag of CreateShard, which an older node would ignore. */
+  ensureShard(
+    request: EnsureShardRequest,
+    callback: (error: ServiceError | null, response: EnsureShardResponse) => void,
+  ): ClientUnaryCall;
+  ensureShard(
+    request: EnsureShardRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: EnsureShardResponse) => void,
+  ): ClientUnaryCall;
+  ensureShard(
+    request: EnsureShardRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: EnsureShardResponse) => void,
   ): ClientUnaryCall;
   deleteShard(
     request: DeleteShardRequest,
