@@ -11,7 +11,7 @@ import type { ResolvedJournalOptions } from './model/options.js';
 /** Its data is in `meta/` in the journal's first directory. */
 export async function startOwnMetadata(
   options: ResolvedJournalOptions,
-  member: Pick<StartMetaOptions, 'peers' | 'secret' | 'credentials' | 'bind'>,
+  member: Pick<StartMetaOptions, 'peers' | 'secret' | 'tls' | 'credentials' | 'bind'>,
   deps: MetaDeps & { readonly disk: Disk },
 ): Promise<MetaService> {
   const { directories, missingDirectories, nodeId, clusterName } = options;

@@ -1,5 +1,6 @@
 // Starts a member of a replicated journal whose nodes have fixed addresses.
 
+import { resolveTls, type TlsOption } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { check, JournalError } from './model/errors.js';
 import { resolveJournalOptions } from './model/options.js';
@@ -39,6 +40,8 @@ export interface JournalNodeOptions
   readonly bind?: string;
   /** The gRPC host:port of every journal node by its id, including this node. */
   readonly peers: Readonly<Record<number, string>>;
+  /** Mutual TLS with peers and clients, on all nodes or on none. Not with your own `rpc`. Default: plaintext. */
+  readonly tls?: TlsOption | undefined;
   /** The number of replicas of each new shard. Default: 3, or the number of peers if there are fewer. */
   readonly replicationFactor?: number;
 }
@@ -65,9 +68,9 @@ export async function startJournalNode(
   options: JournalNodeOptions,
   overrides: Omit<JournalOverrides, 'transport'> & Partial<Pick<JournalNodeDeps, 'rpc'>> = {},
 ): Promise<RunningJournal> {
-  const deps = resolveJournalDeps(options, overrides, ['peers', 'bind', 'secret', 'credentials']);
+  const deps = resolveJournalDeps(options, overrides, ['peers', 'bind', 'secret', 'tls', 'credentials']);
   const { disk, clock, logger, metrics } = deps;
-  const { nodeId, peers, secret, credentials, signal } = options;
+  const { nodeId, peers, secret, tls, signal } = options;
   const resolved = resolveJournalOptions(options);
   const { clusterName } = resolved;
   const address = peers?.[nodeId];
@@ -78,13 +81,16 @@ export async function startJournalNode(
     );
   const { replicationFactor = Math.min(DEFAULT_REPLICAS, Object.keys(peers).length), bind = address } = options;
   if (deps.meta) check.object('rpc', overrides.rpc);
+  const invalid = (problem: string) => new JournalError('INVALID_OPTION', problem);
+  if (tls && overrides.rpc) throw invalid('tls cannot secure your own rpc server: pass credentials instead');
+  const { credentials } = resolveTls(options, invalid);
 
   const server = overrides.rpc ? { rpc: overrides.rpc } : { services: JOURNAL_NODE_SERVICES };
   const own = deps.meta
     ? undefined
     : await startOwnMetadata(
         resolved,
-        { peers, secret, credentials, bind },
+        { peers, secret, tls, credentials: options.credentials, bind },
         { disk, clock, logger, ...server, ...(signal && { signal }) },
       );
   const [meta, rpc] = [deps.meta ?? own?.client, overrides.rpc ?? own?.rpc];

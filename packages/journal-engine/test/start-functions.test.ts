@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import fc from 'fast-check';
+import { freeAddress } from '../../meta-raft/test/free-address.js';
+import { newAuthority } from '../../node-runtime/test/test-ca.js';
 import { RemoteShardStorage } from '../src/client/index.js';
 import { startJournal, startJournalNode } from '../src/index.js';
 import { resolveJournalOptions } from '../src/model/options.js';
@@ -95,4 +97,16 @@ it('names a wrong argument, and is unchanged by it', async () => {
   await journal.storage.append(shard, [{ payload: 'a' }]);
   await using reopened = await world.killAndStart();
   expect(await readAll(reopened, shard)).toEqual(['0:a']);
+});
+
+it('serves only clients with TLS if it has certificate files, and a client warns about a removed retention', async () => {
+  const options = { peers: { 1: await freeAddress() }, tls: await (await newAuthority('own')).issue('node') };
+  await using _node = await startJournalNode({ ...options, nodeId: 1, directory });
+  const warn = jest.fn();
+  await using storage = await RemoteShardStorage.open({ ...options, logger: { warn } });
+  await storage.ensureShard('orders', { retentionMs: 86_400_000 });
+  await storage.createShard('orders');
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('removed the retention {"retentionMs":86400000}'));
+  const plaintext = RemoteShardStorage.open({ peers: options.peers, requestTimeoutMs: 500 });
+  await expect(plaintext).rejects.toMatchObject({ code: 'UNAVAILABLE' });
 });

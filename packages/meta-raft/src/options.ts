@@ -2,10 +2,12 @@
 
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
+import type { Pem } from '@robustmq/stdx/derived-certificates';
 import type { LoggerOption } from '@robustmq/stdx/logger';
 import type { RequestLimits } from './client/call-to-command-mapping.js';
 import { DEFAULT_REQUEST_LIMITS, milliseconds, REQUEST_TIMEOUT_MS } from './client/connect-options.js';
 import { checkOptions } from './client/option-types.js';
+import { resolveTls, type TlsOption } from './client/tls-option.js';
 import { idleHeartbeatTicksOf, type RaftConfig } from './core/config.js';
 import type { NodeId } from './core/types.js';
 import { GROUP_IDS, type GroupName, isGroupName } from './driver/group-id.js';
@@ -32,7 +34,7 @@ export interface StartMetaOptions {
   readonly peers?: Readonly<Record<string, string>>;
   /**
    * The host:port on which the node listens for peers and clients. Default: its address in `peers`. A node without
-   * other peers listens only if it has `bind` or `secret`.
+   * other peers listens only if it has `bind`, `secret` or `tls`.
    */
   readonly bind?: string | undefined;
   /**
@@ -51,8 +53,10 @@ export interface StartMetaOptions {
    * independent store. Default: only `metadata`, which is required. DESIGN.md describes when more groups help.
    */
   readonly groups?: readonly GroupName[];
-  /** The shared secret that peers and clients must send. Default: none, which requires a loopback address. */
+  /** The shared secret that peers and clients must send. Default: none, which requires a loopback address or `tls`. */
   readonly secret?: string | undefined;
+  /** Mutual TLS with peers and clients, on all nodes or on none. Not with your own `rpc`. Default: plaintext. */
+  readonly tls?: TlsOption | undefined;
   /** The grpc-js channel credentials for TLS between nodes, with your own server as `rpc`. Default: plaintext. */
   readonly credentials?: RpcCredentials | undefined;
   /** Default: 50 ms ticks, a heartbeat every 2 ticks, and an election after 12 to 24 ticks without a heartbeat. */
@@ -165,6 +169,8 @@ export interface ResolvedMetaOptions {
   readonly bootstrap: boolean;
   readonly secret: string | undefined;
   readonly credentials: RpcCredentials | undefined;
+  /** The certificates of the node's own server. */
+  readonly certificates: Promise<Pem> | undefined;
   readonly tickMs: number;
   readonly electionMs: number;
   readonly core: RaftConfig;
@@ -187,6 +193,7 @@ export const OPTION_NAMES = [
   'bootstrap',
   'groups',
   'secret',
+  'tls',
   'credentials',
   'timing',
   'requestTimeoutMs',
@@ -206,7 +213,7 @@ export function resolveMetaOptions(options: StartMetaOptions): ResolvedMetaOptio
     optional: OPTION_NAMES,
   });
   const node = nodeId('nodeId', given.nodeId ?? 1);
-  const { clusterName = DEFAULT_CLUSTER_NAME, secret, credentials } = given;
+  const { clusterName = DEFAULT_CLUSTER_NAME, secret } = given;
   const directory = check.string('directory', given.directory ?? given.dataDirectory);
   if (clusterName === '')
     throw new MetaError('INVALID', 'clusterName is empty. Name the cluster: its nodes must agree on it.');
@@ -246,7 +253,7 @@ export function resolveMetaOptions(options: StartMetaOptions): ResolvedMetaOptio
     groups: groupNames(given.groups ?? ['metadata']),
     bootstrap: given.bootstrap ?? false,
     secret,
-    credentials,
+    ...resolveTls(given),
     tickMs: milliseconds('tickMs', tickMs),
     electionMs: tickMs * electionTicks,
     core: {

@@ -3,6 +3,7 @@
 import { Server, ServerCredentials, type ServiceDefinition } from '@grpc/grpc-js';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
+import type { Pem } from '@robustmq/stdx/derived-certificates';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
@@ -44,8 +45,9 @@ export async function startMemberServer(
   options: ResolvedMetaOptions,
   deps: MemberServerDeps,
 ): Promise<MemberServer | undefined> {
-  const { node, addresses, secret } = options;
-  const address = bind ?? (addresses.size > 1 || secret !== undefined ? addresses.get(node) : undefined);
+  const { node, addresses, secret, certificates } = options;
+  const expectsCallers = addresses.size > 1 || secret !== undefined || certificates !== undefined;
+  const address = bind ?? (expectsCallers ? addresses.get(node) : undefined);
   if (address === undefined) return undefined;
   try {
     return await listen(address, options, deps);
@@ -59,14 +61,15 @@ export async function startMemberServer(
 
 async function listen(
   address: string,
-  { node, addresses, secret, credentials }: ResolvedMetaOptions,
+  { node, addresses, secret, credentials, certificates }: ResolvedMetaOptions,
   { services, clock, logger }: MemberServerDeps,
 ): Promise<MemberServer> {
   for (const [id, peer] of addresses) checkAddress(`peers[${id}]`, peer);
   checkAddress('bind', address);
-  if (credentials !== undefined)
+  const pem = await certificates;
+  if (credentials !== undefined && !pem)
     throw check.error('rpc', undefined, 'a gRPC server with TLS, because credentials is set');
-  if (secret === '' || (secret === undefined && !LOOPBACK.test(address)))
+  if (secret === '' || (secret === undefined && !pem && !LOOPBACK.test(address)))
     throw check.error('secret', secret, `a string that all nodes share, to protect ${address}`);
 
   const refusals = new RateLimitedLog(clock, logger, { level: 'warn', linesMax: 2, windowMs: 60_000 });
@@ -75,7 +78,7 @@ async function listen(
   const server = new Server({ ...SERVER_OPTIONS, interceptors });
   const router = new ServiceRouter(server, [...META_SERVICES, ...services]);
   const cause = await new Promise<Error | null>((resolve) =>
-    server.bindAsync(address, ServerCredentials.createInsecure(), resolve),
+    server.bindAsync(address, serverCredentials(pem), resolve),
   );
   if (cause) {
     server.forceShutdown();
@@ -92,6 +95,12 @@ async function listen(
       destroySockets();
     },
   };
+}
+
+function serverCredentials(pem: Pem | undefined): ServerCredentials {
+  if (pem === undefined) return ServerCredentials.createInsecure();
+  // The last argument requires a client certificate.
+  return ServerCredentials.createSsl(pem.ca, [{ cert_chain: pem.cert, private_key: pem.key }], true);
 }
 
 function checkAddress(name: string, address: string): void {

@@ -17,7 +17,7 @@ import { type Disk, nodeDisk } from '@robustmq/wal';
 import { checkOptions } from './client/option-types.js';
 import type { Introductions } from './driver/bootstrap-handshake.js';
 import type { PeerTransport } from './driver/peer-transport.js';
-import type { MetaError } from './errors.js';
+import { MetaError } from './errors.js';
 import { MetaNode } from './meta-node.js';
 import type { MetaService } from './meta-service-interface.js';
 import { OPTION_NAMES, resolveMetaOptions, type StartMetaOptions } from './options.js';
@@ -72,6 +72,8 @@ export async function startMeta(options: StartMetaOptions, deps: MetaDeps = {}):
   const { services = [], ...given } = checkOptions('deps', deps, {
     optional: ['disk', 'clock', 'prng', 'logger', 'metrics', 'rpc', 'services', 'signal', 'onProgress'],
   });
+  if (given.rpc && resolved.certificates)
+    throw new MetaError('INVALID_ARGUMENT', 'tls cannot secure your own rpc server: pass credentials instead');
   const clock = given.clock ?? options.clock ?? systemClock;
   const logger = toLogger(given.logger ?? options.logger ?? undefined);
   new UnknownOptions(logger).check('startMeta()', options, ['directory', ...OPTION_NAMES, 'dataDirectory']);

@@ -1,6 +1,6 @@
 import { expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { campaign, type Leadership, MetaError } from '../src/client/index.js';
+import { campaign, type Leadership, MetaError, observeLeader } from '../src/client/index.js';
 import { createMemoryMeta } from '../src/testing/index.js';
 
 const TTL_MS = 3_000;
@@ -79,4 +79,17 @@ it('rejects if the signal aborts or the client closes while it waits', async () 
   await expect(bob.elected).rejects.toThrow('shutting down');
   await eve.client.close();
   await expect(eve.elected).rejects.toMatchObject({ code: 'CLOSED' });
+});
+
+it('reports each leader and each vacancy to an observer, and the current leader to a late one', async () => {
+  const { meta, candidate } = election();
+  const observer = observeLeader(meta, { key: 'leader' });
+  expect(await observer.next()).toEqual({ done: false, value: undefined });
+  await meta.put('leaderboard', 'unrelated');
+  const ann = await candidate('ann').elected;
+  await ann.resign();
+  const bob = { value: Buffer.from('bob'), token: (await candidate('bob').elected).token };
+  for (const value of [{ value: Buffer.from('ann'), token: ann.token }, undefined, bob])
+    expect(await observer.next()).toEqual({ done: false, value });
+  expect((await observeLeader(meta, { key: 'leader' }).next()).value).toEqual(bob);
 });

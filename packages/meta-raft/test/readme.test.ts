@@ -24,11 +24,8 @@ const AsyncFunction = Object.getPrototypeOf(async () => {}).constructor as new (
 ) => (...values: unknown[]) => Promise<void>; // its name in JavaScript
 
 /** Runs an example with the given imports and globals, and returns its output. */
-async function run(
-  program: string,
-  globals: Readonly<Record<string, unknown>>,
-  printed: unknown[][] = [],
-): Promise<unknown[][]> {
+async function run(program: string, globals: Readonly<Record<string, unknown>>): Promise<unknown[][]> {
+  const printed: unknown[][] = [];
   const names = new Map<string, unknown>(Object.entries(globals));
   names.set('console', { log: (...line: unknown[]) => printed.push(line) });
   const body = program.replace(/^import \{([^}]*)\} from '([^']*)';$/gm, (_, list: string, from: string) => {
@@ -54,12 +51,7 @@ describe('README.md', () => {
     const directory = await mkdtemp(join(tmpdir(), 'meta-readme-'));
     const program = embedding.replace('./meta-data', directory);
     for (const succeeded of [true, false]) {
-      const printed: unknown[][] = [];
-      // The example watches for a second. Here the wait ends as soon as it has printed an event.
-      const onceSeen = (end: () => void) => void (printed.length > 2 ? end() : setImmediate(onceSeen, end));
-      await run(program, { Buffer, setTimeout: onceSeen, AbortController }, printed);
-      expect(printed.slice(0, 2)).toEqual([['hello'], [succeeded]]);
-      expect(printed[2]?.[1]).toMatchObject([{ type: 'delete', key: 'nodes/1' }]);
+      expect(await run(program, {})).toEqual([['hello'], [succeeded], [['nodes/1']], [[]]]);
     }
     await rm(directory, { recursive: true, force: true });
   });

@@ -1,10 +1,11 @@
 // Reads and validates the certificate, key and CA files of a TLS client or server.
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { errorMessage } from './coded-error.js';
 import { mistakeInCertificates, mistakeInPair, type NamedPem } from './pem-mistakes.js';
-import { readPemFile } from './text-file.js';
+import { decodePem, readPemFile } from './text-file.js';
 
 export interface TlsFiles {
   /** The CA certificates that verify the peer, instead of the system's. */
@@ -34,11 +35,31 @@ export async function readTlsFiles(files: TlsFiles, table?: string): Promise<Tls
     try {
       return file === undefined ? undefined : { file, pem: await readPemFile(file) };
     } catch (error) {
-      const setting = table === undefined ? name : `${table}.${name}`;
-      throw new TlsFileError('unreadable', `${setting}: ${errorMessage(error)}`, { cause: error });
+      throw unreadable(name, table, error);
     }
   };
-  const [cert, key, ca] = [await read('cert'), await read('key'), await read('ca')];
+  return validated([await read('cert'), await read('key'), await read('ca')], table);
+}
+
+/** Like readTlsFiles(), for a caller that cannot wait. */
+export function readTlsFilesSync(files: TlsFiles, table?: string): TlsPem {
+  const read = (name: keyof TlsFiles): NamedPem | undefined => {
+    const file = files[name];
+    try {
+      return file === undefined ? undefined : { file, pem: decodePem(readFileSync(file)) };
+    } catch (error) {
+      throw unreadable(name, table, error);
+    }
+  };
+  return validated([read('cert'), read('key'), read('ca')], table);
+}
+
+function unreadable(name: keyof TlsFiles, table: string | undefined, cause: unknown): TlsFileError {
+  const setting = table === undefined ? name : `${table}.${name}`;
+  return new TlsFileError('unreadable', `${setting}: ${errorMessage(cause)}`, { cause });
+}
+
+function validated([cert, key, ca]: readonly (NamedPem | undefined)[], table: string | undefined): TlsPem {
   const mistake = (cert && key && whyUnusablePair(cert, key)) ?? (ca && mistakeInCertificates(ca));
   if (mistake !== undefined) throw new TlsFileError('invalid', table === undefined ? mistake : `${table}: ${mistake}`);
   return { ...(ca && { ca: ca.pem }), ...(cert && { cert: cert.pem }), ...(key && { key: key.pem }) };

@@ -4,6 +4,7 @@ import { mkdtemp, readFile, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { connectMeta } from '@robustmq/meta-raft/client';
 import mqtt from 'mqtt';
 import { cleanUp, cleanups, connect, received } from '../src/clients.js';
 import { eventually } from '../src/eventually.js';
@@ -79,6 +80,11 @@ it.concurrent(
     const third = start(c, args);
     expect(await Promise.all([first, second, third].map(idOf))).toEqual([1, 2, 3]);
     const expectMessage = await queueMessage(second);
+
+    // The library derives the same certificates.
+    const library = connectMeta({ endpoints: list, secret: env.ROBUSTMQ_GRPC__SECRET, tls: 'from-secret' });
+    expect((await library.range({ prefix: '' }, { limit: 1 })).kvs).toHaveLength(1);
+    await library.close();
 
     // Two of three are empty: nothing changes, so that the old disks can return.
     await Promise.all([second.end('SIGKILL'), third.end('SIGKILL')]);

@@ -1,4 +1,5 @@
 import type { ChannelCredentials } from '@grpc/grpc-js';
+import { resolveTls, type TlsOption } from '@robustmq/meta-raft/client';
 import { ArgumentChecks } from '@robustmq/stdx/argument-checks';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -18,7 +19,9 @@ export interface RemoteStorageOptions {
   readonly clock?: Clock | undefined;
   /** The cluster's shared secret, if it has one. Default: none. */
   readonly secret?: string | undefined;
-  /** The grpc-js channel credentials for TLS between nodes. Defaults to plaintext. */
+  /** Mutual TLS, required if the nodes use it. Default: plaintext. */
+  readonly tls?: TlsOption | undefined;
+  /** Your own grpc-js channel credentials, instead of `tls`. Default: none. */
   readonly credentials?: ChannelCredentials | undefined;
   /** How long an append is retried while its journal node is unreachable, in milliseconds. Default: 30,000. */
   readonly appendTimeoutMs?: number;
@@ -86,6 +89,7 @@ export const REMOTE_OPTIONS: readonly string[] = [
   'logger',
   'clock',
   'secret',
+  'tls',
   'credentials',
   ...optionNames(RANGES),
 ];
@@ -93,7 +97,8 @@ export const REMOTE_OPTIONS: readonly string[] = [
 /** Applies the defaults. Throws INVALID_ARGUMENT for a value that is out of range. */
 export function resolveRemoteStorageOptions(given: RemoteStorageOptions): ResolvedRemoteStorageOptions {
   checkOptions(check, 'options', given);
-  const { clusterName = 'robustmq', secret, credentials } = given;
+  const { clusterName = 'robustmq', secret } = given;
   if (!/^[ -~]*$/.test(secret ?? '')) throw check.error('secret', secret, 'printable ASCII characters');
+  const { credentials } = resolveTls(given, refused);
   return { clusterName, secret, credentials, ...resolveRanges(RANGES, given, refused) };
 }

@@ -10,6 +10,7 @@ import { GROUP_KEY } from './grpc-metadata-keys.js';
 import { type KnownMembers, MemberDiscovery, type MemberIds } from './member-discovery.js';
 import type { DisposableMetaClient } from './meta-client-interface.js';
 import { checkAllOptions, checkOptions } from './option-types.js';
+import { resolveTls } from './tls-option.js';
 
 export interface ConnectMetaDeps {
   /** Default: the `clock` option. */
@@ -44,6 +45,8 @@ export function createGrpcClient(given: ConnectMetaOptions, deps: ConnectMetaDep
         'group',
         'members',
         'secret',
+        'tls',
+        'clusterName',
         'credentials',
         'requestTimeoutMs',
         'attemptTimeoutMs',
@@ -63,7 +66,7 @@ export function createGrpcClient(given: ConnectMetaOptions, deps: ConnectMetaDep
   const endpoints = new EndpointConnections({
     addresses: options.endpoints,
     secret: options.secret,
-    credentials: options.credentials,
+    credentials: resolveTls(options).credentials,
     ...(group === undefined ? {} : { headers: { [GROUP_KEY]: group } }),
   });
   const members = new MemberDiscovery({ endpoints, known: options.members, onMembers, onMembership, clock, logger });

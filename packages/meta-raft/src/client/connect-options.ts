@@ -4,10 +4,11 @@ import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { LoggerOption } from '@robustmq/stdx/logger';
 import type { GroupName } from '../driver/group-id.js';
-import { MetaError } from '../errors.js';
+import { check, MetaError } from '../errors.js';
 import type { RpcCredentials } from '../rpc-credentials.js';
 import type { RequestLimits } from './call-to-command-mapping.js';
 import type { KnownMembers } from './member-discovery.js';
+import type { TlsOption } from './tls-option.js';
 
 /** The options that all remote clients share. */
 export interface ClientOptions {
@@ -29,7 +30,11 @@ export interface ConnectMetaOptions extends ClientOptions {
   readonly members?: KnownMembers | undefined;
   /** The shared secret, sent as `authorization: Bearer <secret>`. Required if the cluster has one. Default: none. */
   readonly secret?: string | undefined;
-  /** The grpc-js channel credentials for TLS. Default: plaintext. */
+  /** Mutual TLS, required if the nodes use it. Default: plaintext. */
+  readonly tls?: TlsOption | undefined;
+  /** The cluster name, for `tls: 'from-secret'`. Default `robustmq`. */
+  readonly clusterName?: string;
+  /** Your own grpc-js channel credentials, instead of `tls`. Default: none. */
   readonly credentials?: RpcCredentials;
   /**
    * The timeout for a call including retries, in milliseconds. Default 10,000, longer than any election; range 1 to
@@ -94,7 +99,7 @@ export interface ResolvedConnectOptions {
 }
 
 /** Applies the defaults. Throws MetaError INVALID for an option out of range. */
-export function resolveConnectOptions(given: ConnectMetaOptions): ResolvedConnectOptions {
+export function resolveConnectOptions(given: Omit<ConnectMetaOptions, 'tls'>): ResolvedConnectOptions {
   const requestTimeoutMs = given.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
   return {
     requestTimeoutMs: milliseconds('requestTimeoutMs', requestTimeoutMs),
@@ -117,6 +122,10 @@ export interface ResolvedEtcdOptions extends Omit<ResolvedConnectOptions, 'write
 
 /** Applies the defaults. Throws MetaError INVALID for an option out of range. */
 export function resolveEtcdOptions(given: ConnectEtcdOptions): ResolvedEtcdOptions {
+  for (const name of ['ca', 'cert', 'key'] as const) {
+    const pem = check.object('tls', given.tls ?? {})[name];
+    if (pem !== undefined) check.bytes(`tls.${name}`, pem);
+  }
   const { writeRetries: _, ...connect } = resolveConnectOptions(given);
   const endpoints = given.endpoints.map((endpoint) => {
     const [, scheme = 'http', address = ''] = ETCD_ENDPOINT.exec(endpoint) ?? [];

@@ -27,7 +27,15 @@ export { CHANNEL_OPTIONS } from './endpoint-connections.js';
 export { type Fence, FencedMetaClient, raiseFence } from './fenced-meta-client.js';
 export { fetchSnapshot } from './fetch-snapshot.js';
 export { channelCredentials } from './first-byte-timeout.js';
-export { type CampaignOptions, campaign, type Leadership } from './leader-election.js';
+export { type FollowPrefixOptions, followPrefix, type PrefixUpdate } from './follow-keys.js';
+export {
+  type CampaignOptions,
+  campaign,
+  type Leader,
+  type Leadership,
+  type ObserveLeaderOptions,
+  observeLeader,
+} from './leader-election.js';
 export { LeaseRenewer, type LeaseRenewerDeps, type LeaseRenewerOptions } from './lease-renewer.js';
 export type { KnownMembers, MemberIds } from './member-discovery.js';
 export {
@@ -76,6 +84,7 @@ export {
   type WatchOptions,
 } from './meta-client-interface.js';
 export type { ClockDeps } from './option-types.js';
+export { readPages } from './read-pages.js';
 export { requireSecret } from './rpc-secret.js';
 export {
   rpcErrorMessage,
@@ -84,3 +93,4 @@ export {
 } from './rpc-status.js';
 export { ServiceRouter } from './service-router.js';
 export { renewableTlsCredentials, type TlsFiles, tlsCredentials } from './tls-credentials.js';
+export { resolveTls, type TlsOption } from './tls-option.js';

@@ -9,14 +9,15 @@ import type { BytesLike } from '@robustmq/stdx/argument-checks';
 import { type Clock, keepProcessAliveFor } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { retry } from '@robustmq/stdx/retry';
-import { check, MetaError } from '../errors.js';
+import { check } from '../errors.js';
 import { toTtlMs } from './call-to-command-mapping.js';
+import { type FollowPrefixOptions, followKeys, type PrefixUpdate } from './follow-keys.js';
 import { LeaseRenewer } from './lease-renewer.js';
 import { type CallOptions, type MetaClient, unchanged } from './meta-client-interface.js';
 import { type ClockDeps, checkAllOptions, clockOf } from './option-types.js';
+import { isTransient, OUTAGE_RETRY_MS } from './retry.js';
 
 const DEFAULT_TTL_MS = 10_000;
-const RETRY_MS = 250;
 
 export interface CampaignOptions extends CallOptions {
   /** The key that all candidates compete for. */
@@ -55,7 +56,7 @@ export async function campaign(meta: MetaClient, given: CampaignOptions, deps: C
     return undefined;
   };
   for (;;) {
-    const round = retry(attempt, { clock, delays: RETRY_MS, isRetryable: isTransient, signal });
+    const round = retry(attempt, { clock, delays: OUTAGE_RETRY_MS, isRetryable: isTransient, signal });
     const leadership = await keepProcessAliveFor(clock, round);
     if (leadership !== undefined) return leadership;
   }
@@ -100,7 +101,36 @@ async function changed(
     if (events.length > 0) return;
 }
 
-function isTransient(error: unknown): boolean {
-  if (!(error instanceof MetaError) || error.code === 'FAILED') return false;
-  return error.next !== 'never' || error.code === 'COMPACTED' || error.code === 'LEASE_NOT_FOUND';
+export interface ObserveLeaderOptions extends FollowPrefixOptions {
+  /** The key that the candidates pass to campaign(). */
+  readonly key: string;
+}
+
+export interface Leader {
+  /** The value that the leader passed to campaign(). */
+  readonly value: Buffer;
+  /** The leader's fencing token. */
+  readonly token: number;
+}
+
+/**
+ * Yields the current leader and then each change, without campaigning. Undefined means that there is no leader. An
+ * observer that lags beyond the retained history skips to the current leader. Errors: those of followPrefix().
+ */
+export function observeLeader(
+  meta: MetaClient,
+  options: ObserveLeaderOptions,
+  deps: ClockDeps = {},
+): AsyncIterableIterator<Leader | undefined> {
+  check.object('meta', meta, ['range', 'watch']);
+  const { key, signal } = checkAllOptions('observeLeader()', options, { required: ['key'], optional: ['signal'] });
+  return leadersOf(followKeys(meta, { key: check.string('key', key) }, { signal, clock: clockOf(deps) }));
+}
+
+async function* leadersOf(updates: AsyncIterable<PrefixUpdate>): AsyncGenerator<Leader | undefined> {
+  for await (const { events } of updates) {
+    if (events.length === 0) yield undefined; // the first read found no key
+    for (const event of events)
+      yield event.type === 'put' ? { value: event.kv.value, token: event.kv.createRevision } : undefined;
+  }
 }

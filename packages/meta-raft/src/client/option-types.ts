@@ -87,7 +87,8 @@ const TYPES = {
     heartbeatTicks: optional(checkNumber),
     electionTicks: optional(checkNumber),
   }),
-  tls: fields({ ca: optional(bytes), cert: optional(bytes), key: optional(bytes) }),
+  // resolveTls() and resolveEtcdOptions() each check their own form.
+  tls: () => {},
   to: string,
   ttlMs: checkNumber,
   user: fields({ name: string, password: string }),

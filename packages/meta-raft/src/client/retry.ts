@@ -6,6 +6,8 @@ import { MetaError } from '../errors.js';
 
 /** Retry delays: long enough to avoid overload, short enough to retry promptly after an election. */
 const RETRY_BACKOFF = { firstMs: 20, longestMs: 500 };
+/** The delay before a call that waits through outages starts again. */
+export const OUTAGE_RETRY_MS = 250;
 
 export interface RetryOptions {
   readonly clock: Clock;
@@ -53,4 +55,10 @@ function outcome(last: MetaError, ambiguousError: MetaError | undefined): MetaEr
   // If the request is invalid, the failure is definite. Earlier attempts do not matter.
   if (!ambiguousError || last.next === 'unknown' || last.next === 'never') return last;
   return new MetaError(last.code, last.message, { next: 'unknown', cause: last.cause ?? ambiguousError });
+}
+
+/** Whether starting again with a fresh read may succeed. */
+export function isTransient(error: unknown): boolean {
+  if (!(error instanceof MetaError) || error.code === 'FAILED') return false;
+  return error.next !== 'never' || error.code === 'COMPACTED' || error.code === 'LEASE_NOT_FOUND';
 }

@@ -35,11 +35,18 @@ export function renewableTlsCredentials(
   return new TlsCredentials(() => ({ secureContext: context(), ...anyName }), undefined);
 }
 
+/** Creates credentials whose connections wait for the derivation. Whoever has the secret could sign any host name. */
+export function derivedTlsCredentials(certificates: Promise<TlsFiles>): ChannelCredentials {
+  return new TlsCredentials(async () => ({ ...(await certificates), checkServerIdentity: () => undefined }), undefined);
+}
+
+type OptionsSource = () => ConnectionOptions | Promise<ConnectionOptions>;
+
 class TlsCredentials extends ChannelCredentials {
-  readonly #options: () => ConnectionOptions;
+  readonly #options: OptionsSource;
   readonly #toNames: ChannelCredentials | undefined;
 
-  constructor(options: () => ConnectionOptions, toNames: ChannelCredentials | undefined) {
+  constructor(options: OptionsSource, toNames: ChannelCredentials | undefined) {
     super();
     this.#options = options;
     this.#toNames = toNames;
@@ -60,8 +67,8 @@ class TlsCredentials extends ChannelCredentials {
     const servername = isIP(host) === 0 ? host.replace(/\.$/, '') : '';
     if (servername !== '' && this.#toNames) return this.#toNames._createSecureConnector(target, options, ofCalls);
     return {
-      connect: (socket) => connectSecurely({ ...this.#options(), socket, host, servername }),
-      waitForReady: () => Promise.resolve(),
+      connect: async (socket) => await connectSecurely({ ...(await this.#options()), socket, host, servername }),
+      waitForReady: async () => void (await this.#options()), // grpc-js opens the socket afterwards
       getCallCredentials: () => ofCalls ?? CallCredentials.createEmpty(),
       destroy: () => {},
     };

@@ -1,8 +1,4 @@
-import type { MetaClient } from '@robustmq/meta-raft/client';
-import { assert } from '@robustmq/stdx/assert';
-
-/** Keys per response, limited so that one request does not block the serving node. */
-const PAGE = 1000;
+import { type MetaClient, readPages } from '@robustmq/meta-raft/client';
 
 /**
  * Reads all entries under a prefix, in key order and with the prefix removed. `revision` is the revision of the first
@@ -18,21 +14,17 @@ export async function readPrefix(
   }: { readonly signal?: AbortSignal; readonly onProgress?: ((text: string) => void) | undefined } = {},
 ): Promise<{ readonly entries: ReadonlyMap<string, Buffer>; readonly revision: number }> {
   const entries = new Map<string, Buffer>();
-  let revision: number | undefined;
-  for (let after: string | undefined; ; ) {
-    const { kvs, revision: found } = await meta.range(
-      { prefix },
-      {
-        limit: PAGE,
-        ...(signal === undefined ? {} : { signal }),
-        ...(after === undefined ? {} : { after }),
+  const revision = await readPages(
+    meta,
+    { prefix },
+    {
+      isSnapshot: false,
+      signal,
+      onPage: ({ kvs, isLast }) => {
+        for (const { key, value } of kvs) entries.set(key.slice(prefix.length), value);
+        if (!isLast) onProgress?.(`reading ${prefix} from the metadata, ${entries.size} keys so far`);
       },
-    );
-    assert(kvs.length <= PAGE, 'a page must not exceed its limit');
-    revision ??= found;
-    for (const { key, value } of kvs) entries.set(key.slice(prefix.length), value);
-    after = kvs.at(-1)?.key;
-    if (after === undefined || kvs.length < PAGE) return { entries, revision };
-    onProgress?.(`reading ${prefix} from the metadata, ${entries.size} keys so far`);
-  }
+    },
+  );
+  return { entries, revision };
 }

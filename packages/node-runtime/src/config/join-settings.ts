@@ -1,6 +1,7 @@
 // Translates `join`, and what the node has learned with it, into the settings that name a node and its peers explicitly.
 
 import { join as joinPath } from 'node:path';
+import { SAMPLE_SECRET } from '@robustmq/stdx/derived-certificates';
 import { RuntimeError } from '../errors.js';
 import { type Address, parseAddress } from './address.js';
 import { JOIN_FILE, type JoinRecord, readJoinRecord } from './join-record.js';
@@ -9,8 +10,6 @@ import type { Assignment, Warn } from './setting-assignment.js';
 import type { ValidSettings } from './validate-settings.js';
 
 const ASSIGNED_SETTINGS = /^(node_id|meta\.join|meta\.peers)(\.|$)/;
-/** The sample of the manual. */
-const SAMPLE_SECRET = 'replace-this-with-a-long-random-text';
 const GRPC_PORT = 1228;
 
 interface RecalledSources {

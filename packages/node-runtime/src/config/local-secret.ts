@@ -7,9 +7,10 @@
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { SECRET_LENGTH_MIN } from '@robustmq/stdx/derived-certificates';
 import { readTextFileSync } from '@robustmq/stdx/text-file';
 import { RuntimeError } from '../errors.js';
-import { SECRET_LENGTH_MIN, type Settings } from './schema.js';
+import type { Settings } from './schema.js';
 
 interface LoadedSettings {
   readonly config: Pick<Settings, 'grpc'>;

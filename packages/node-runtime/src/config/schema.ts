@@ -7,6 +7,7 @@
 // `_seconds` or `_bytes`; units.ts derives the form that users write.
 
 import { GiB, MiB } from '@robustmq/stdx/byte-size';
+import { SECRET_LENGTH_MIN } from '@robustmq/stdx/derived-certificates';
 import * as z from 'zod';
 import { type Address, isWildcard, parseAddress } from './address.js';
 import { bridgeConflicts, bridges } from './bridge-settings.js';
@@ -33,9 +34,6 @@ import { tier } from './tier-settings.js';
 
 export const ROLES = ['meta', 'broker', 'journal'] as const;
 export type Role = (typeof ROLES)[number];
-
-/** Shorter secrets can be brute-forced. */
-export const SECRET_LENGTH_MIN = 16;
 
 const name = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/, {
   message: 'must be 1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit',

@@ -4,16 +4,13 @@
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { type ChannelCredentials, ServerCredentials } from '@grpc/grpc-js';
 import { renewableTlsCredentials } from '@robustmq/meta-raft/client';
+import { deriveCertificates, type Pem } from '@robustmq/stdx/derived-certificates';
 import { assertClusterSecret } from '../config/join-settings.js';
 import type { Config } from '../config/schema.js';
-import { deriveCertificates, type Pem } from './derived-certificates.js';
 import type { RpcTls } from './rpc-tls.js';
 import { loadTlsFiles } from './tls-files.js';
 
 type TlsSettings = Pick<Config, 'cluster_name' | 'grpc' | 'join'>;
-
-/** Operations create their clients for each request, and a derivation is slow by design. */
-let lastDerived: { readonly inputs: string; readonly pem: Promise<Pem> } | undefined;
 
 /** Returns undefined for plaintext. Errors: CONFIG_UNREADABLE, CONFIG_INVALID. @internal */
 export async function loadClusterTls(config: TlsSettings): Promise<ClusterTls | undefined> {
@@ -23,10 +20,8 @@ export async function loadClusterTls(config: TlsSettings): Promise<ClusterTls | 
   assertClusterSecret(config);
   if (!tls.from_secret || secret === undefined) return undefined;
   const secrets: [string, ...string[]] = additional === undefined ? [secret] : [secret, additional];
-  const inputs = JSON.stringify([config.cluster_name, secrets]);
-  if (lastDerived?.inputs !== inputs) lastDerived = { inputs, pem: deriveCertificates(config.cluster_name, secrets) };
   // Whoever has the secret could sign any name.
-  return new ClusterTls(await lastDerived.pem, { checksHostName: false });
+  return new ClusterTls(await deriveCertificates(config.cluster_name, secrets), { checksHostName: false });
 }
 
 /** @internal */

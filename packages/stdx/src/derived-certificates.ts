@@ -32,8 +32,22 @@ interface Subject {
 /** Anyone who can connect sees a certificate, and can test guesses offline. This costs 32 MiB for each. */
 const SCRYPT = { N: 2 ** 15, r: 8, p: 1, maxmem: 2 ** 26 } as const;
 
+/** Shorter secrets can be brute-forced. */
+export const SECRET_LENGTH_MIN = 16;
+/** The sample of the manual, from which anyone could derive the certificates. */
+export const SAMPLE_SECRET = 'replace-this-with-a-long-random-text';
+
+/** A process may create many clients, and a derivation is slow by design. */
+let lastDerived: { readonly inputs: string; readonly pem: Promise<Pem> } | undefined;
+
 /** The node presents a certificate of the first secret, and trusts those of all. */
-export async function deriveCertificates(clusterName: string, secrets: readonly [string, ...string[]]): Promise<Pem> {
+export function deriveCertificates(clusterName: string, secrets: readonly [string, ...string[]]): Promise<Pem> {
+  const inputs = JSON.stringify([clusterName, secrets]);
+  if (lastDerived?.inputs !== inputs) lastDerived = { inputs, pem: derive(clusterName, secrets) };
+  return lastDerived.pem;
+}
+
+async function derive(clusterName: string, secrets: readonly [string, ...string[]]): Promise<Pem> {
   const own = await authorityOf(secrets[0], clusterName);
   const others = await Promise.all(secrets.slice(1).map((secret) => authorityOf(secret, clusterName)));
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });

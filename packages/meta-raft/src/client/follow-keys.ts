@@ -1,0 +1,104 @@
+// Reads keys and then follows their changes.
+//
+// Invariants:
+//   - Each update has the keys exactly as they were at its revision, because a watch starts right after a snapshot.
+//   - Applying the events of all updates in order gives those keys, even after a compaction.
+
+import { type Clock, keepProcessAliveFor } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import { check, MetaError } from '../errors.js';
+import type { KeySelector, KeyValue, MetaClient, WatchEvent } from './meta-client-interface.js';
+import { type ClockDeps, checkAllOptions, clockOf } from './option-types.js';
+import { readPages } from './read-pages.js';
+import { isTransient, OUTAGE_RETRY_MS } from './retry.js';
+
+export interface FollowPrefixOptions {
+  /** Ends the iteration without an error. Default: none. */
+  readonly signal?: AbortSignal;
+}
+
+export interface PrefixUpdate {
+  readonly revision: number;
+  /** All entries at this revision, by their full key. The next update may modify this map, so copy it to keep it. */
+  readonly entries: ReadonlyMap<string, KeyValue>;
+  /** The changes since the previous update. The first update has a put for each existing key. */
+  readonly events: readonly WatchEvent[];
+}
+
+type Entries = Map<string, KeyValue>;
+
+/**
+ * Yields the keys with a prefix, and then an update whenever they change. After the first update, it waits through
+ * outages of the service. If changes were compacted before it saw them, it reads the keys again and yields the
+ * difference. Errors: those of range() before the first update; later only permanent ones, such as CLOSED.
+ */
+export function followPrefix(
+  meta: MetaClient,
+  prefix: string,
+  options: FollowPrefixOptions = {},
+  deps: ClockDeps = {},
+): AsyncIterableIterator<PrefixUpdate> {
+  check.object('meta', meta, ['range', 'watch']);
+  const { signal } = checkAllOptions('followPrefix()', options, { optional: ['signal'] });
+  return followKeys(meta, { prefix: check.string('prefix', prefix) }, { signal, clock: clockOf(deps) });
+}
+
+export async function* followKeys(
+  meta: MetaClient,
+  selector: KeySelector,
+  { clock, signal = new AbortController().signal }: { readonly clock: Clock; readonly signal: AbortSignal | undefined },
+): AsyncGenerator<PrefixUpdate> {
+  let known: Entries | undefined;
+  while (!signal.aborted) {
+    try {
+      const { entries, revision } = await readSnapshot(meta, selector, signal);
+      const events = difference(known ?? new Map(), entries, revision);
+      if (known === undefined || events.length > 0) yield { revision, entries, events };
+      known = entries;
+      for await (const batch of meta.watch(selector, { fromRevision: revision + 1, signal })) {
+        apply(batch.events, entries);
+        if (batch.events.length > 0) yield { ...batch, entries };
+      }
+      return;
+    } catch (error) {
+      if (signal.aborted) return;
+      if (error instanceof MetaError && error.code === 'COMPACTED') continue;
+      if (known === undefined || !isTransient(error)) throw error;
+      await keepProcessAliveFor(clock, pause(clock, OUTAGE_RETRY_MS, signal));
+    }
+  }
+}
+
+async function readSnapshot(
+  meta: MetaClient,
+  selector: KeySelector,
+  signal: AbortSignal,
+): Promise<{ readonly entries: Entries; readonly revision: number }> {
+  const entries: Entries = new Map();
+  const revision = await readPages(meta, selector, {
+    isSnapshot: true,
+    signal,
+    onPage: ({ kvs }) => {
+      for (const kv of kvs) entries.set(kv.key, kv);
+    },
+  });
+  return { entries, revision };
+}
+
+function apply(events: readonly WatchEvent[], entries: Entries): void {
+  for (const event of events) {
+    if (event.type === 'put') entries.set(event.kv.key, event.kv);
+    else entries.delete(event.key);
+  }
+}
+
+function difference(before: Entries, after: Entries, revision: number): WatchEvent[] {
+  const events: WatchEvent[] = [];
+  for (const kv of after.values()) {
+    const old = before.get(kv.key);
+    // A service that was restored from a snapshot may reuse a revision for another value.
+    if (old?.modRevision !== kv.modRevision || !old.value.equals(kv.value)) events.push({ type: 'put', kv });
+  }
+  for (const key of before.keys()) if (!after.has(key)) events.push({ type: 'delete', key, modRevision: revision });
+  return events;
+}
