@@ -8,7 +8,7 @@ const drivers = { memory: () => new MemoryShardStorage(), file: () => new FileSt
 for (const [name, open] of Object.entries(drivers)) {
   for (const item of ['tea', 'coffee']) {
     const storage = open();
-    const shard = await storage.createShard('sales');
+    const shard = await storage.ensureShard('sales');
     await storage.append(shard, [{ payload: item }]);
 
     const [committed] = await storage.committedOffsets('billing');

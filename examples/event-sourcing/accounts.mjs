@@ -11,7 +11,7 @@ export class Accounts {
 
   /** Returns the account's shard. */
   open(name) {
-    return this.#storage.createShard(`accounts/${name}`);
+    return this.#storage.ensureShard(`accounts/${name}`);
   }
 
   deposit(account, amount) {

@@ -1,16 +1,19 @@
 // Starts three processes of node.mjs, kills their leader, and waits for its successor.
 
 import { fork } from 'node:child_process';
-import { once } from 'node:events';
+import { connectMeta, observeLeader } from 'robustmq/meta-raft/client';
 
-const nodes = [1, 2, 3].map((id) => ({ id, child: fork(new URL('node.mjs', import.meta.url), [String(id)]) }));
-for (const { child } of nodes) child.on('exit', (code) => code && process.exit(code)); // a node failed to start
+const nodes = ['1', '2', '3'].map((id) => fork(new URL('node.mjs', import.meta.url), [id]));
+for (const node of nodes) node.on('exit', (code) => code && process.exit(code)); // it failed to start
 
-const nextLeader = () => Promise.race(nodes.map((node) => once(node.child, 'message').then(() => node)));
+const meta = connectMeta({ endpoints: ['127.0.0.1:7001', '127.0.0.1:7002'], requestTimeoutMs: 60_000 });
+for await (const leader of observeLeader(meta, { key: 'scheduler/leader' })) {
+  if (leader === undefined) continue;
+  console.log(`node ${leader.value} is the leader, with fencing token ${leader.token}`);
+  if (nodes.some((node) => node.killed)) break;
+  console.log(`killing node ${leader.value}`);
+  nodes[Number(leader.value) - 1].kill('SIGKILL');
+}
 
-const leader = await nextLeader();
-console.log(`killing node ${leader.id}`);
-leader.child.kill('SIGKILL');
-await nextLeader();
-
-for (const { child } of nodes) child.kill();
+await meta.close();
+for (const node of nodes) node.kill();

@@ -11,14 +11,6 @@ process.on('disconnect', () => process.exit()); // main.mjs has exited
 const meta = await startMeta({ clusterName: 'election', nodeId, peers, directory: `./data/${nodeId}` });
 
 for (;;) {
-  const { token, signal } = await campaign(meta.client, {
-    key: 'scheduler/leader',
-    value: `node ${nodeId}`,
-    ttlMs: 3_000,
-  });
-  console.log(`node ${nodeId} is the leader, with fencing token ${token}`);
-  process.send?.('elected');
-
+  const { signal } = await campaign(meta.client, { key: 'scheduler/leader', value: String(nodeId), ttlMs: 3_000 });
   await once(signal, 'abort'); // a real leader works here, until the signal aborts
-  console.log(`node ${nodeId} has lost its leadership`);
 }

@@ -5,32 +5,28 @@ import { once } from 'node:events';
 import { RemoteShardStorage } from 'robustmq/journal-engine/client';
 import { peers, secret } from './cluster.mjs';
 
-const nodes = Object.keys(peers).map(Number);
-const children = new Map(nodes.map((node) => [node, fork(new URL('node.mjs', import.meta.url), [String(node)])]));
-for (const child of children.values()) child.on('exit', (code) => code && process.exit(code)); // it failed to start
-await Promise.all([...children.values()].map((child) => once(child, 'message')));
+const nodes = Object.keys(peers).map((id) => fork(new URL('node.mjs', import.meta.url), [id]));
+for (const node of nodes) node.on('exit', (code) => code && process.exit(code)); // it failed to start
+await Promise.all(nodes.map((node) => once(node, 'message')));
 
 const storage = await RemoteShardStorage.open({ peers, secret });
-const shard = await storage.createShard('orders', { retentionMs: 86_400_000 });
+const shard = await storage.ensureShard('orders', { retentionMs: 86_400_000 });
 
-/** Resolves when two of the three nodes have synced the record. A retry after a failover is stored only once. */
-async function append(text) {
-  const { firstOffset } = await storage.append(shard, [{ payload: text }]);
-  console.log(`node ${await storage.writerOf(shard)} wrote "${text}" at offset ${firstOffset}`);
-  return firstOffset;
+for (const payload of ['ordered', 'paid', 'shipped']) {
+  // Resolves when two of the three nodes have synced the record. A retry after a failover is stored only once.
+  const { firstOffset } = await storage.append(shard, [{ payload }]);
+  const writer = await storage.writerOf(shard);
+  console.log(`node ${writer} wrote "${payload}" at offset ${firstOffset}`);
+  if (payload !== 'paid') continue;
+  console.log(`killing node ${writer}`);
+  nodes[writer - 1].kill('SIGKILL');
 }
 
-const from = await append('ordered');
-await append('paid');
-
-const writer = await storage.writerOf(shard);
-console.log(`killing node ${writer}`);
-children.get(writer).kill('SIGKILL');
-await once(children.get(writer), 'exit');
-
-await append('shipped');
-const { records } = await storage.read(shard, { from });
-console.log(`the log has: ${records.map(({ payload }) => payload).join(', ')}`);
+const stop = new AbortController();
+for await (const { payload } of storage.consume(shard, { group: 'billing', signal: stop.signal })) {
+  console.log(`billing read "${payload}"`);
+  if (String(payload) === 'shipped') stop.abort();
+}
 
 await storage.close();
-for (const child of children.values()) child.kill();
+for (const node of nodes) node.kill();

@@ -7,12 +7,16 @@ import fs from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { at } from '@robustmq/stdx/at';
 import { transform } from 'esbuild';
 import { connectAsync } from 'mqtt';
 import { freePort, repositoryRoot } from './server-process.js';
 
 /** The working directory of the current test. */
 let directory: string;
+let programs = 0;
+
+const WITH_SECRET = { CLUSTER_SECRET: 'the secret of the test cluster' };
 
 async function programsIn(page: string): Promise<string[]> {
   const text = await fs.readFile(path.join(repositoryRoot, page), 'utf8');
@@ -28,24 +32,48 @@ async function programOf(name: string, words = ''): Promise<string> {
 
 /** Writes the program to a file, without its types. */
 async function write(program: string): Promise<string> {
-  const file = path.join(directory, 'program.mjs');
+  const file = path.join(directory, `program-${programs++}.mjs`);
   await fs.writeFile(file, (await transform(program, { loader: 'ts', target: 'node20' })).code);
   return file;
 }
 
 /** Returns the output of the program. */
-async function run(program: string): Promise<string> {
-  return (await promisify(execFile)(process.execPath, [await write(program)], { cwd: directory })).stdout;
+async function run(program: string, env: NodeJS.ProcessEnv = {}): Promise<string> {
+  return (await promisify(execFile)(process.execPath, [await write(program)], optionsWith(env))).stdout;
+}
+
+const optionsWith = (env: NodeJS.ProcessEnv) => ({ cwd: directory, env: { ...process.env, ...env }, timeout: 120_000 });
+
+/** Interrupts the program at its first output, and returns all that it has printed. */
+async function runUntilOutput(program: string): Promise<string> {
+  const running = promisify(execFile)(process.execPath, [await write(program)], optionsWith(WITH_SECRET));
+  running.child.stdout?.once('data', () => running.child.kill('SIGINT'));
+  return (await running).stdout;
+}
+
+async function kill(node: ChildProcess | undefined): Promise<void> {
+  if (node?.kill('SIGKILL')) await once(node, 'exit');
+}
+
+/** The program of the cluster's README, with all nodes on this machine. */
+async function clusterProgram(ports: readonly number[]): Promise<string> {
+  const program = (await programOf('cluster')).replace(/app-(\d):7000/g, '127.0.0.1:700$1');
+  return onPorts(program, ports)
+    .replace('port: 1883', "port: 0, brokerBind: '127.0.0.1:0'")
+    .replace("'./data'", "'./data-' + process.env.NODE_ID");
 }
 
 const onPorts = (program: string, ports: readonly number[]) =>
   program.replace(/127\.0\.0\.1:700(\d)/g, (_, node) => `127.0.0.1:${ports[Number(node) - 1]}`);
 
 /** Runs the program as nodes 1 to 3, and resolves when each has reported that it is ready. */
-async function startNodes(program: string): Promise<ChildProcess[]> {
+async function startNodes(program: string, env: NodeJS.ProcessEnv = {}): Promise<ChildProcess[]> {
   const file = await write(program);
   const nodes = ['1', '2', '3'].map((id) =>
-    spawn(process.execPath, [file, id], { cwd: directory, stdio: ['ignore', 'pipe', 'inherit'], timeout: 120_000 }),
+    spawn(process.execPath, [file, id], {
+      ...optionsWith({ ...env, NODE_ID: id }),
+      stdio: ['ignore', 'pipe', 'inherit'],
+    }),
   );
   await Promise.all(nodes.map(({ stdout }) => once(stdout, 'data')));
   return nodes;
@@ -105,18 +133,23 @@ export function testQuickStarts(project: () => string): void {
 
   it('meta-raft', async () => {
     const program = await programOf('meta-raft');
-    expect(await run(program)).toMatch(/^hello\ntrue\n\d+ \[[^\]]*type: 'delete'/);
+    expect(await run(program)).toBe("hello\ntrue\n[ 'nodes/1' ]\n[]\n");
     expect(await run(program)).toMatch(/^hello\nfalse\n/);
     expect(await run(await programOf('meta-raft', 'createMemoryMeta'))).toBe('undefined\n');
   }, 60_000);
 
-  it('meta-raft on several nodes, and its clients', async () => {
+  it('meta-raft on several nodes, and its clients, also with one node down', async () => {
     const ports = [await freePort(), await freePort(), await freePort()];
     const nodes = await startNodes(onPorts(await programOf('meta-raft', 'process.argv'), ports));
     try {
       expect(await run(onPorts(await programOf('meta-raft', 'connectMeta'), ports))).toBe('');
       const etcd = (await programOf('meta-raft', 'connectEtcd')).replace('127.0.0.1:2379', `127.0.0.1:${ports[0]}`);
       expect(await run(etcd)).toContain("key: 'from'");
+      await kill(nodes[0]);
+      const client = onPorts(await programOf('meta-raft', 'connectMeta'), ports);
+      expect(await run(client.replace('await meta.close', "console.log((await meta.get('from')).version);\n$&"))).toBe(
+        '2\n',
+      );
     } finally {
       for (const each of nodes) each.kill('SIGKILL');
     }
@@ -128,15 +161,56 @@ export function testQuickStarts(project: () => string): void {
     expect(await run(program)).toBe("durable up to 2\n[ '0: paid', '1: paid' ]\n");
   }, 60_000);
 
-  it('journal-engine on three nodes, and its client', async () => {
+  it('journal-engine on three nodes, and its clients, also with one node down', async () => {
     const ports = [await freePort(), await freePort(), await freePort()];
-    const nodes = await startNodes(onPorts(await programOf('journal-engine', 'process.argv'), ports));
+    const nodes = await startNodes(onPorts(await programOf('journal-engine', 'process.argv'), ports), WITH_SECRET);
     try {
       const client = onPorts(await programOf('journal-engine', 'RemoteShardStorage'), ports);
-      expect(await run(client)).toBe('replicated at offset 0\n');
+      const consumer = onPorts(await programOf('journal-engine', 'consume('), ports);
+      expect(await run(client, WITH_SECRET)).toBe('replicated at offset 0\n');
+      expect(await runUntilOutput(consumer)).toBe('0: paid\n');
+      await kill(nodes[0]);
+      expect(await run(client, WITH_SECRET)).toBe('replicated at offset 1\n');
+      expect(await runUntilOutput(consumer)).toBe('1: paid\n');
     } finally {
       for (const node of nodes) node.kill('SIGKILL');
     }
+  }, 120_000);
+
+  it('cluster, with one node down', async () => {
+    const program = await clusterProgram([await freePort(), await freePort(), await freePort()]);
+    const onSignal = "process.once('SIGINT', async () => { $& console.log('done'); }); console.log('ready');";
+    const nodes = await startNodes(program.replace(/await broker\.publish.*/s, onSignal), WITH_SECRET);
+    try {
+      await kill(nodes[0]);
+      const survivor = at(nodes, 1);
+      let printed = '';
+      survivor.stdout?.on('data', (chunk) => {
+        printed += chunk;
+      });
+      survivor.kill('SIGINT');
+      expect([await once(survivor, 'close'), printed]).toEqual([[0, null], 'done\n']);
+    } finally {
+      await Promise.all(nodes.map(kill));
+    }
+  }, 120_000);
+
+  it('with all nodes down, each program fails with an error', async () => {
+    const ports = [await freePort(), await freePort(), await freePort()];
+    const lonely = await clusterProgram([await freePort(), await freePort(), await freePort()]);
+    const expectFailure = (program: string, error = /code: 'UNAVAILABLE'/) =>
+      expect(run(onPorts(program, ports), { ...WITH_SECRET, NODE_ID: '1' })).rejects.toMatchObject({
+        code: 1,
+        stdout: '',
+        stderr: expect.stringMatching(error),
+      });
+    await Promise.all([
+      expectFailure(await programOf('meta-raft', 'connectMeta')),
+      expectFailure((await programOf('meta-raft', 'connectEtcd')).replace(':2379', ':7001')),
+      expectFailure(await programOf('journal-engine', 'RemoteShardStorage')),
+      expectFailure(await programOf('journal-engine', 'consume(')),
+      expectFailure(lonely.replace('port: 0', 'port: 0, startTimeoutMs: 10_000'), /code: '(UNAVAILABLE|START_\w+)'/),
+    ]);
   }, 120_000);
 
   it('storage-adapter', async () => {
