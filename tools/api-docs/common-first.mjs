@@ -20,6 +20,7 @@ const COMMON = new Map(
     cluster: ['createClusterBroker', 'ClusterBrokerOptions', 'ClusterBroker'],
     'journal-engine': ['startJournal', 'StartJournalOptions', 'RunningJournal'],
     'meta-raft': ['startMeta', 'StartMetaOptions', 'MetaClient'],
+    'meta-raft/client': ['connectMeta', 'followPrefix', 'campaign', 'observeLeader'],
     'storage-adapter': ['ShardStorage', 'MemoryShardStorage', 'LevelShardStorage'],
     Broker: BROKER,
     CreateBrokerOptions: BROKER_OPTIONS,
