@@ -1,4 +1,5 @@
 import { CodedError, type CodedErrorOptions, type ErrorCatalogue, errorMessage } from '@robustmq/stdx/coded-error';
+import { DESCRIPTOR_ADVICE } from '@robustmq/stdx/file-descriptor-limit';
 import { SyncFailure } from './disk/sync-failure.js';
 
 export const WAL_ERRORS = {
@@ -53,7 +54,7 @@ export function isForNow(error: unknown): boolean {
 
 /** Describes a temporary shortage and its remedy. */
 export function shortageOf(error: unknown): string {
-  const help = isDiskFull(error) ? 'free some space' : 'raise the limit of open files (ulimit -n), or close some';
+  const help = isDiskFull(error) ? 'free some space' : DESCRIPTOR_ADVICE;
   return `${errorMessage(error)}: ${help}`;
 }
 

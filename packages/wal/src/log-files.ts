@@ -16,7 +16,7 @@ export interface LiveFile {
 interface TailFile extends LiveFile {
   readonly file: DiskFile;
   /** The position beyond which no frame may extend. */
-  readonly capacity: number;
+  capacity: number;
   /** The file size, including zero fill and stale frames. */
   allocated: number;
   /** The position of the next frame. */
@@ -115,16 +115,23 @@ export class LogFiles {
     const last = this.#live.at(-1);
     assert(!last || last.number === number - 1, 'the live files have consecutive numbers');
     assert(!last || last.firstSequence <= sequence, 'a later file starts with a later frame');
+    // If this attempt fails, the next file may exist, so even a frame that would fit here must go there.
+    if (this.#tail) this.#tail.capacity = this.#tail.position;
     const path = this.path(number);
     const recycled = firstBytes <= fileBytes ? this.#free.shift() : undefined;
     assert(recycled === undefined || recycled < number, 'a recycled file gets a higher number');
     if (recycled !== undefined) await this.#disk.rename(this.path(recycled), path);
     const file = await this.#disk.open(path, 'read-write');
-    // Sync the name before the first frame. Otherwise a crash could lose a file with acknowledged frames.
-    await syncDirectoryOnce(this.#disk, directory);
-    // Record the file in the checkpoint too, so that its loss would be detected. All frames before `sequence` are
-    // durable.
-    await this.#store({ newest: { number, growBytes: this.#options.growBytes, fileBytes }, durable: sequence });
+    try {
+      // Sync the name before the first frame. Otherwise a crash could lose a file with acknowledged frames.
+      await syncDirectoryOnce(this.#disk, directory);
+      // Record the file in the checkpoint too, so that its loss would be detected. All frames before `sequence` are
+      // durable.
+      await this.#store({ newest: { number, growBytes: this.#options.growBytes, fileBytes }, durable: sequence });
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
     const allocated = await file.size();
     const previous = this.#tail;
     this.#lastNumber = number;

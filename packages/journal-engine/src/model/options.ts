@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { assert } from '@robustmq/stdx/assert';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
+import { openFileLimit } from '@robustmq/stdx/file-descriptor-limit';
 import { type OptionRange, optionNames, resolveRanges } from '@robustmq/stdx/option-ranges';
 import { check, JournalError } from './errors.js';
 
@@ -107,7 +108,7 @@ export interface JournalOptions {
    */
   readonly diskHangMs?: number;
 
-  /** Maximum open segment files. Default: 512, half of the usual descriptor limit. */
+  /** Maximum open segment files. Default: 512, or a sixteenth of the open-file limit if that is less. */
   readonly openFilesMax?: number;
   /**
    * The number of replicas of each new shard, on distinct nodes. 3 tolerates one failed node, and 5 tolerates two. An
@@ -339,6 +340,7 @@ export function resolveJournalOptions(given: JournalOptions): ResolvedJournalOpt
     twoNodePolicy,
     isFactorDerived,
     ...resolved,
+    openFilesMax: given.openFilesMax ?? Math.min(resolved.openFilesMax, Math.ceil(openFileLimit() / 16)),
   };
 }
 

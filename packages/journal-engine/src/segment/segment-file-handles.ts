@@ -9,6 +9,7 @@
 
 import { join } from 'node:path';
 import { assert } from '@robustmq/stdx/assert';
+import { isOutOfDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import type { Disk, DiskFile } from '@robustmq/wal';
 import { stemOf } from './segment.js';
 
@@ -324,6 +325,10 @@ export class DirectoryFiles implements SegmentFiles {
     try {
       await sync;
     } catch (error) {
+      if (isOutOfDescriptors(error) && !this.#failure) {
+        this.#namesChanged = true; // the directory was not opened, so its sync is still due
+        throw error;
+      }
       this.#failure ??= { cause: error };
       if (!this.#isClosed) this.#options.syncFailed(error);
     }

@@ -13,6 +13,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { firstWhere } from '@robustmq/stdx/binary-search';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { isOutOfDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import type { Offset, ReadOptions, ReadResult } from '@robustmq/storage-adapter';
 import { olderBelow, StorageError } from '@robustmq/storage-adapter';
 import { BatchCursor } from '../batch/batch-decoder.js';
@@ -154,7 +155,7 @@ export class ShardReader {
       // Retention or compaction may have deleted the file meanwhile, or it may now be only in the object store.
       assertInRange(log, page.next, page.end);
       if (segmentOf(log, page.next) !== segment || isTiered !== isReadFromTier(segment)) return;
-      if (this.#remote && segment.holders.length > 0 && !isTiered) {
+      if (this.#remote && segment.holders.length > 0 && !isTiered && !isOutOfDescriptors(error)) {
         segment.noteElsewhere();
         return await this.#remote.refresh(segment);
       }
@@ -266,7 +267,8 @@ function firstOffset(batch: Buffer, baseOffset: number): number {
 }
 
 function unreadable(log: ShardLog, segment: Segment, cause: unknown): StorageError {
-  return new StorageError('FAILED', `shard ${log.id}: ${segment.fileName} cannot be read: ${errorMessage(cause)}`, {
+  const code = isOutOfDescriptors(cause) ? 'UNAVAILABLE' : 'FAILED';
+  return new StorageError(code, `shard ${log.id}: ${segment.fileName} cannot be read: ${errorMessage(cause)}`, {
     cause,
   });
 }

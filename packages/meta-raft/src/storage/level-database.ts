@@ -1,7 +1,8 @@
 import { MessageChannel } from 'node:worker_threads';
+import { requireSpareDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import type { Level } from 'level';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
-import { isNoSpace, noSpaceToOpen } from './disk-full-errors.js';
+import { isShortage, shortageError } from './disk-full-errors.js';
 
 /** The part of a Level database (string keys, Buffer values) that the state store uses. */
 export type LevelDatabase = Pick<Level<string, Buffer>, 'batch' | 'iterator' | 'get' | 'snapshot' | 'clear' | 'close'> &
@@ -19,18 +20,19 @@ interface LevelTables {
 
 /**
  * Opens or creates a LevelDB. Rejects with DIRECTORY_MISMATCH if another process has locked it, NO_SPACE if the disk is
- * full, and DAMAGED if it is unreadable.
+ * full or no file descriptors are left, and DAMAGED if it is unreadable.
  */
 export async function openLevelDatabase(directory: string): Promise<LevelDatabase> {
   // Loaded on first use, so that a bundle that never opens a database does not need the native addon.
   const { default: level } = await import('level');
-  const db = new level.Level<string, Buffer>(directory, { keyEncoding: 'utf8', valueEncoding: 'buffer' });
   try {
+    requireSpareDescriptors();
+    const db = new level.Level<string, Buffer>(directory, { keyEncoding: 'utf8', valueEncoding: 'buffer' });
     await db.open();
+    return Object.assign(db, { freeValues });
   } catch (error) {
     throw openingFailed(directory, error);
   }
-  return Object.assign(db, { freeValues });
 }
 
 /**
@@ -59,7 +61,7 @@ function openingFailed(directory: string, error: unknown): MetaError {
     );
   }
   const text = cause instanceof Error ? cause.message : String(cause);
-  if (isNoSpace(cause)) return noSpaceToOpen(cause, ` in ${directory}`);
+  if (isShortage(cause)) return shortageError(cause, ` in ${directory}`);
   return new MetaError(
     'DAMAGED',
     `The metadata state in ${directory} cannot be opened: ${text}. ${REPAIR_OR_REPLACE}`,

@@ -1,4 +1,4 @@
-// Wraps a Level database so that it recovers from a full disk.
+// Wraps a Level database so that it recovers from a full disk. A shortage of file descriptors is treated alike.
 //
 // After a write fails for lack of space, LevelDB either rejects all writes permanently, or appends after a torn log
 // record. In the second case, acknowledged writes are lost at the next open. So this wrapper closes the database after
@@ -7,10 +7,11 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { isOutOfDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { MetaError } from '../errors.js';
-import { isNoSpace } from './disk-full-errors.js';
+import { isShortage } from './disk-full-errors.js';
 import type { LevelDatabase } from './level-database.js';
 
 export interface ReopeningDeps {
@@ -74,7 +75,7 @@ export class ReopeningDatabase {
       try {
         return await write(this.#db);
       } catch (error) {
-        if (!this.#reopening || !isNoSpace(error) || this.#space.kind === 'given-up') throw error;
+        if (!this.#reopening || !isShortage(error) || this.#space.kind === 'given-up') throw error;
         // Verify before writing again, so that no acknowledged write follows a torn record.
         await this.#reopenWhenSpace(this.#reopening, error).catch((failure: unknown) => {
           this.#space = { kind: 'given-up' };
@@ -113,10 +114,10 @@ export class ReopeningDatabase {
 
   async #reopenWhenSpace(reopening: ReopeningDeps, cause: unknown): Promise<void> {
     const { logger } = reopening;
-    logger.error(
-      { error: errorMessage(cause) },
-      'the disk of the metadata state is full; buffering applied changes in memory',
-    );
+    const [began, ended] = isOutOfDescriptors(cause)
+      ? ['the metadata state cannot open its files', 'the metadata state can open its files again']
+      : ['the disk of the metadata state is full', 'the disk of the metadata state has space again'];
+    logger.error({ error: errorMessage(cause) }, `${began}; buffering applied changes in memory`);
     const stopped = new Promise<never>((_, reject) => {
       this.#space = { kind: 'waiting', stop: reject };
     });
@@ -131,7 +132,7 @@ export class ReopeningDatabase {
       if (!opened) continue;
       this.#db = opened;
       if (this.#space.kind === 'waiting') this.#space = { kind: 'enough' };
-      logger.info({}, 'the disk of the metadata state has space again; writes resumed and nothing was lost');
+      logger.info({}, `${ended}; writes resumed and nothing was lost`);
       return;
     }
   }
@@ -152,7 +153,7 @@ export class ReopeningDatabase {
     try {
       db = await open();
     } catch (error) {
-      if (isNoSpace(error)) return undefined;
+      if (isShortage(error)) return undefined;
       throw error;
     }
     try {
@@ -160,11 +161,15 @@ export class ReopeningDatabase {
       return db;
     } catch (error) {
       await db.close();
+      if (isShortage(error)) return undefined;
       throw error;
     }
   }
 }
 
 function noSpace(): MetaError {
-  return new MetaError('NO_SPACE', 'The disk of the metadata state is full. Writes resume when space is freed.');
+  return new MetaError(
+    'NO_SPACE',
+    'The disk of the metadata state is full, or too many files are open. Writes resume when that ends.',
+  );
 }

@@ -5,7 +5,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
 import { noSink, RecordWriter } from '../state/record-change-sink.js';
 import { recordChecksum } from '../state/record-codec.js';
-import { isNoSpace, noSpaceToOpen } from './disk-full-errors.js';
+import { isShortage, shortageError } from './disk-full-errors.js';
 import type { LevelDatabase } from './level-database.js';
 import { decodeHeader, encodeHeader, type StoredHeader } from './state-header.js';
 
@@ -81,7 +81,7 @@ export async function reading<T>(read: Promise<T>): Promise<T> {
   try {
     return await read;
   } catch (error) {
-    if (isNoSpace(error)) throw noSpaceToOpen(error); // startup also writes, to clean up after replace()
+    if (isShortage(error)) throw shortageError(error); // startup also writes, to clean up after replace()
     throw new MetaError('DAMAGED', `The metadata state cannot be read: ${errorMessage(error)}. ${REPAIR_OR_REPLACE}`, {
       cause: error,
     });

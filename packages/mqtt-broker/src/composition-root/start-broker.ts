@@ -17,6 +17,7 @@ import { type MetaClient, persistClockSteps } from '@robustmq/meta-raft/client';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { systemClock } from '@robustmq/stdx/clock';
+import { openFileLimit } from '@robustmq/stdx/file-descriptor-limit';
 import { type Logger, type LoggerOption, nullLogger, toLogger } from '@robustmq/stdx/logger';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -46,6 +47,7 @@ import { EventLog } from '../diagnostics/event-log.js';
 import { PacketTraces } from '../diagnostics/packet-traces.js';
 import type { Engine } from '../engine.js';
 import { InProcessPubSub } from '../in-process-pubsub.js';
+import { connectionsWithin } from '../limits/descriptor-reserve.js';
 import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { MemoryPressure } from '../limits/memory-admission.js';
 import { type PayloadLimits, payloadLimitsOf } from '../limits/payload-limits.js';
@@ -210,8 +212,18 @@ export async function startBroker(
   });
   const opened: BrokerComponents = { storageLock };
   try {
+    // With `openListener`, other processes may hold the sockets.
+    const needsReserve = deps.storage.capabilities.durability !== 'memory' && deps.openListener === undefined;
+    const connectionsMax = needsReserve
+      ? connectionsWithin(openFileLimit(), options.limits?.connectionsMax, deps.logger)
+      : resolved.connects.connectionsMax;
     const payloadLimits = payloadLimitsOf(options, deps.memoryLimitBytes ?? systemMemoryLimitBytes());
-    return await openBroker(resolved, payloadLimits, deps, opened);
+    return await openBroker(
+      { ...resolved, connects: { ...resolved.connects, connectionsMax } },
+      payloadLimits,
+      deps,
+      opened,
+    );
   } catch (error) {
     await closeBroker(opened);
     throw error;

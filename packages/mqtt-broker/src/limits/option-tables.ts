@@ -109,7 +109,7 @@ export const CONNECTION_OPTIONS = {
     low: KiB,
     high: 256 * MiB,
   },
-  /** Default 100,000. */
+  /** Default 100,000, or fewer if durable storage would otherwise run out of file descriptors. */
   connectionsMax: {
     description:
       'Maximum concurrent connections. Further clients are refused with 0x97 (3 in MQTT 3). The server lowers the ' +

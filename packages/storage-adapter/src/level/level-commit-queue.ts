@@ -1,4 +1,5 @@
 import type { Clock } from '@robustmq/stdx/clock';
+import { isOutOfDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import { StorageError } from '../contract/errors.js';
 import type { Offset } from '../contract/record.js';
 import type { AppendResult } from '../contract/shard-storage.js';
@@ -58,7 +59,8 @@ export class LevelCommitQueue {
   #pendingBytes = 0;
   #running: Promise<void> | undefined;
   #failure: StorageError | undefined;
-  #headsAreRead = true;
+  /** Why the heads have not been reloaded since a failed write. */
+  #outage: StorageError | undefined;
   #triedMs = 0;
 
   constructor(parts: {
@@ -164,7 +166,7 @@ export class LevelCommitQueue {
       if (operations.length > 0) await this.#database.write(operations, 'durable');
     } catch (error) {
       const reason = await this.#recover(error);
-      if (!plan || !this.#headsAreRead || !isOnDisk(plan)) {
+      if (!plan || this.#outage || !isOnDisk(plan)) {
         this.#refuse(group, reason);
         return;
       }
@@ -208,7 +210,7 @@ export class LevelCommitQueue {
     if (error instanceof StorageError && !DATABASE_ERRORS.has(error.code)) return error;
     const reason = storageErrorOf(error, 'a write failed');
     if (reason.code === 'FAILED') this.#failure = reason;
-    this.#headsAreRead = false;
+    this.#outage = reason;
     await this.#readHeads();
     return this.#failure ?? reason;
   }
@@ -220,23 +222,26 @@ export class LevelCommitQueue {
       const shards = [...this.#shards()];
       const heads = await this.#database.getMany(shards.map(({ number }) => headKey(number)));
       shards.forEach((shard, i) => {
-        const head = heads[i];
-        if (head) shard.head = decodeHead(head);
+        const stored = heads[i];
+        if (!stored) return;
+        const head = decodeHead(stored);
+        if (head.end < shard.head.end) throw new StorageError('FAILED', 'LevelDB lost records when it was reopened');
+        shard.head = head;
       });
-      this.#headsAreRead = true;
+      this.#outage = undefined;
     } catch (cause) {
       const reason = storageErrorOf(cause, 'the database cannot be opened again');
-      // A full disk is the only failure that can be resolved without a restart.
-      if (reason.code !== 'DISK_FULL') this.#failure = asFailure(reason);
+      // Only a shortage can pass without a restart.
+      if (reason.code === 'DISK_FULL' || isOutOfDescriptors(reason)) this.#outage = reason;
+      else this.#failure = asFailure(reason);
     }
   }
 
   /** Returns the error that blocks writes, if any. Writing without the reloaded heads could assign offsets twice. */
   async #blockingError(): Promise<StorageError | undefined> {
     if (this.#failure) return this.#failure;
-    if (!this.#headsAreRead && this.#clock.now() - this.#triedMs >= REOPEN_EVERY_MS) await this.#readHeads();
-    if (this.#headsAreRead) return undefined;
-    return this.#failure ?? new StorageError('DISK_FULL', 'no space left to open the database again. Free some');
+    if (this.#outage && this.#clock.now() - this.#triedMs >= REOPEN_EVERY_MS) await this.#readHeads();
+    return this.#failure ?? this.#outage;
   }
 }
 

@@ -11,6 +11,7 @@ import { readdir, readFile, realpath, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { DESCRIPTOR_ADVICE, isOutOfDescriptors, requireSpareDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import { makePrivateDirectory } from '@robustmq/stdx/private-files';
 import { type DiskLock, nodeDisk } from '@robustmq/wal';
 import type { Level } from 'level';
@@ -61,6 +62,7 @@ export class LevelDatabase {
       const directory = await realpath(options.directory);
       lock = await nodeDisk().lock(directory);
       await undoInterruptedCreation(directory);
+      requireSpareDescriptors();
       const database = new LevelDatabase({ ...options, directory }, clock, chosen, lock); // starts opening immediately
       await database.#open();
       return database;
@@ -165,13 +167,18 @@ export class LevelDatabase {
   }
 
   async #closeAndOpen(): Promise<void> {
+    this.#triedMs = this.#clock.now();
     await this.#level.close();
+    try {
+      requireSpareDescriptors();
+    } catch (error) {
+      throw storageErrorOf(error, `the database in ${this.#options.directory} cannot be opened`);
+    }
     this.#level = this.#create();
     await this.#open();
   }
 
   async #open(): Promise<void> {
-    this.#triedMs = this.#clock.now();
     try {
       await this.#level.open({
         cacheSize: this.#options.cacheBytes,
@@ -180,6 +187,7 @@ export class LevelDatabase {
       });
       await nodeDisk().syncDirectory(this.#options.directory); // LevelDB does not sync its rename of CURRENT
     } catch (error) {
+      await this.#level.close().catch(() => {}); // releases LevelDB's lock if only the sync failed
       throw storageErrorOf(error, `the database in ${this.#options.directory} cannot be opened`);
     }
   }
@@ -235,6 +243,8 @@ export function storageErrorOf(error: unknown, what: string): StorageError {
   const options = { cause: error };
   if (/no space left|quota exceeded/i.test(text))
     return new StorageError('DISK_FULL', `${what}: no space left. Free some`, options);
+  if (isOutOfDescriptors(error))
+    return new StorageError('UNAVAILABLE', `${what}: too many open files: ${DESCRIPTOR_ADVICE}`, options);
   if (codes.has('DIRECTORY_IN_USE')) return new StorageError('DIRECTORY_IN_USE', `${what}: ${text}`, options);
   if (codes.has('LEVEL_LOCKED'))
     return new StorageError('DIRECTORY_IN_USE', `${what}: another process holds it. Stop that process`, options);

@@ -28,6 +28,7 @@ import net from 'node:net';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
+import { isOutOfDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import { WINDOWS_EXCLUSIVE } from '@robustmq/stdx/private-files';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { WalError } from '../errors.js';
@@ -154,7 +155,8 @@ async function listenOn(directory: string, name: string): Promise<Close | undefi
       server.listen({ path: socketPath.path, exclusive: true, readableAll: true, writableAll: true }, resolve);
     });
     return () => new Promise((resolve) => server.close(() => resolve()));
-  } catch {
+  } catch (error) {
+    if (isOutOfDescriptors(error)) throw error;
     return undefined; // the plain file is tried next, and reports any problem with the directory
   } finally {
     await socketPath.close();
@@ -237,7 +239,8 @@ async function startOf(pid: number): Promise<string> {
   let stat: string;
   try {
     stat = await fs.promises.readFile(`/proc/${pid}/stat`, 'latin1');
-  } catch {
+  } catch (error) {
+    if (isOutOfDescriptors(error)) throw error;
     return fs.existsSync('/proc/self/stat') ? 'gone' : '0';
   }
   // The second field is the command name in parentheses and may contain anything, so parse after the last parenthesis.
@@ -250,7 +253,8 @@ async function startOf(pid: number): Promise<string> {
 async function bootId(): Promise<string> {
   try {
     return (await fs.promises.readFile('/proc/sys/kernel/random/boot_id', 'latin1')).slice(0, 8);
-  } catch {
+  } catch (error) {
+    if (isOutOfDescriptors(error)) throw error;
     return '0';
   }
 }

@@ -1,3 +1,4 @@
+import { isOutOfDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import type { Disk, DiskFile } from './disk.js';
 
 /** A failed sync. It is never retried, even if the disk was only full, because the state on disk is unknown. */
@@ -17,6 +18,7 @@ export async function syncDirectoryOnce(disk: Disk, directory: string): Promise<
   try {
     await disk.syncDirectory(directory);
   } catch (cause) {
+    if (isOutOfDescriptors(cause)) throw cause; // the directory was not opened, so no sync has failed
     throw new SyncFailure(`the sync of the directory ${directory} failed`, { cause });
   }
 }
