@@ -1,5 +1,6 @@
 import { ArgumentChecks } from '@robustmq/stdx/argument-checks';
 import { CodedError, type CodedErrorOptions, type ErrorCatalogue } from '@robustmq/stdx/coded-error';
+import { shareClassIdentity } from '@robustmq/stdx/module-copies';
 
 export const CLUSTER_ERRORS = {
   INVALID_ARGUMENT: { next: 'never', when: 'an argument is missing or invalid; the message names it' },
@@ -22,5 +23,6 @@ export class ClusterError extends CodedError<ClusterErrorCode> {
     super({ code, kind: CLUSTER_ERRORS[code] }, message, options);
   }
 }
+shareClassIdentity(ClusterError, 'ClusterError');
 
 export const check: ArgumentChecks = new ArgumentChecks((problem) => new ClusterError('INVALID_ARGUMENT', problem));

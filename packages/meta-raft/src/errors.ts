@@ -1,5 +1,6 @@
 import { ArgumentChecks } from '@robustmq/stdx/argument-checks';
 import { CodedError, type CodedErrorOptions, type ErrorCatalogue, type NextStep } from '@robustmq/stdx/coded-error';
+import { shareClassIdentity } from '@robustmq/stdx/module-copies';
 
 export const META_ERRORS = {
   NOT_LEADER: { next: 'elsewhere', when: 'this node is not the leader of the group; nothing was done' },
@@ -99,5 +100,6 @@ export class MetaError extends CodedError<MetaErrorCode> {
     super({ code, kind: next === undefined ? kind : { ...kind, next } }, message, rest);
   }
 }
+shareClassIdentity(MetaError, 'MetaError');
 
 export const check: ArgumentChecks = new ArgumentChecks((problem) => new MetaError('INVALID_ARGUMENT', problem));

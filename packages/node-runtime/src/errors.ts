@@ -1,4 +1,5 @@
 import { CodedError, type CodedErrorOptions, type ErrorKind } from '@robustmq/stdx/coded-error';
+import { shareClassIdentity } from '@robustmq/stdx/module-copies';
 import { EXIT_CODES, type ExitCode } from './exit-codes.js';
 
 /** An operational error of the process, with its exit code. */
@@ -167,3 +168,4 @@ export class RuntimeError extends CodedError<RuntimeErrorCode> {
     super({ code, kind: RUNTIME_ERRORS[code] }, message, options);
   }
 }
+shareClassIdentity(RuntimeError, 'RuntimeError');

@@ -3,6 +3,8 @@
 // Each package has one error class and one catalogue of codes. Each code specifies the caller's next step, so that
 // callers never match on message text.
 
+import { shareClassIdentity } from './module-copies.js';
+
 /**
  * The caller's next step.
  *   later      the call had no effect and may succeed after a delay
@@ -46,6 +48,7 @@ export abstract class CodedError<Code extends string = string> extends Error {
     this.name = new.target.name;
   }
 }
+shareClassIdentity(CodedError, 'CodedError');
 
 /**
  * Returns the message of any thrown value. Two Node.js errors have their reason elsewhere, and are unwrapped:

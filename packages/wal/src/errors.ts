@@ -1,5 +1,6 @@
 import { CodedError, type CodedErrorOptions, type ErrorCatalogue, errorMessage } from '@robustmq/stdx/coded-error';
 import { DESCRIPTOR_ADVICE } from '@robustmq/stdx/file-descriptor-limit';
+import { shareClassIdentity } from '@robustmq/stdx/module-copies';
 import { SyncFailure } from './disk/sync-failure.js';
 
 export const WAL_ERRORS = {
@@ -37,6 +38,7 @@ export class WalError extends CodedError<WalErrorCode> {
     super({ code, kind: WAL_ERRORS[code] }, message, options);
   }
 }
+shareClassIdentity(WalError, 'WalError');
 
 /** Returns whether a Disk error is due to a lack of space or quota. */
 export function isDiskFull(error: unknown): boolean {

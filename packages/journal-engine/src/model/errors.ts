@@ -1,5 +1,6 @@
 import { ArgumentChecks } from '@robustmq/stdx/argument-checks';
 import { CodedError, type CodedErrorOptions, type ErrorCatalogue } from '@robustmq/stdx/coded-error';
+import { shareClassIdentity } from '@robustmq/stdx/module-copies';
 
 export const JOURNAL_ERRORS = {
   INVALID_ARGUMENT: { next: 'never', when: 'an argument is missing or has the wrong type; the message names it' },
@@ -41,6 +42,7 @@ export class JournalError extends CodedError<JournalErrorCode> {
     super({ code, kind: JOURNAL_ERRORS[code] }, message, options);
   }
 }
+shareClassIdentity(JournalError, 'JournalError');
 
 export const check: ArgumentChecks = new ArgumentChecks((problem) => new JournalError('INVALID_ARGUMENT', problem));
 

@@ -1,11 +1,12 @@
 // Prevents two brokers in one process from using the same storage. Otherwise a message acknowledged by one broker would
 // never reach the other broker's sessions. Across processes, the storage itself or a claim prevents this.
 
+import { processWide } from '@robustmq/stdx/module-copies';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { MqttError } from '../protocol/errors.js';
 
 /** The tenants that are served from each storage. */
-const held = new WeakMap<ShardStorage, Set<string>>();
+const held = processWide('storageTenants', () => new WeakMap<ShardStorage, Set<string>>());
 
 /**
  * Locks the storages for a tenant. Does nothing if `succeeds` is set, because successive broker instances use claims

@@ -1,6 +1,7 @@
 import { ArgumentChecks } from '@robustmq/stdx/argument-checks';
 import { assert } from '@robustmq/stdx/assert';
 import { CodedError, type CodedErrorOptions, type ErrorKind } from '@robustmq/stdx/coded-error';
+import { shareClassIdentity } from '@robustmq/stdx/module-copies';
 import { isFailure, ReasonCode } from './reason-codes.js';
 
 interface MqttErrorKind extends ErrorKind {
@@ -195,6 +196,7 @@ export class MqttError extends CodedError<MqttErrorCode> {
     this.clause = clause;
   }
 }
+shareClassIdentity(MqttError, 'MqttError');
 
 /** Checks the arguments of public methods. */
 export const check = new ArgumentChecks((message) => new MqttError('INVALID_ARGUMENT', message));

@@ -8,6 +8,7 @@
 import { EventEmitter } from 'node:events';
 import type { IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
+import { processWide } from '@robustmq/stdx/module-copies';
 import { check, checkStrings, MqttError } from '../protocol/errors.js';
 import type { Accept, OpenListenerDeps } from './listener-interface.js';
 import { peerOfSocket } from './socket-acceptor.js';
@@ -36,7 +37,7 @@ export interface AttachOptions {
 
 type Deps = Pick<OpenListenerDeps, 'refusals' | 'packetBytes' | 'limitReporter' | 'clock'>;
 
-const taken = new WeakMap<WebServer, Set<string>>();
+const taken = processWide('attachedPaths', () => new WeakMap<WebServer, Set<string>>());
 
 /** Serves MQTT at a path of the server. Returns a function that detaches it. Errors: INVALID_OPTION. */
 export function attachTo(

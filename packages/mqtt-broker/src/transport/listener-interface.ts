@@ -2,6 +2,8 @@ import type { Server } from 'node:net';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { LOADED_TWICE_ADVICE } from '@robustmq/stdx/module-copies';
+import { isOwnPort } from '@robustmq/stdx/own-ports';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { LoginBackpressure } from '../limits/login-backpressure.js';
@@ -76,9 +78,12 @@ export interface ListenDeps extends Address {
 export function bindError({ host, port }: Address, error: unknown): MqttError {
   const code = typeof error === 'object' && error !== null && 'code' in error ? error.code : undefined;
   const address = addressOf({ address: host, port });
+  const inUse = isOwnPort(port)
+    ? `this process already listens there; choose another port. ${LOADED_TWICE_ADVICE}`
+    : 'another process listens there; stop it, or choose another port';
   const advice =
     code === 'EADDRINUSE'
-      ? 'another process listens there; stop it, or choose another port'
+      ? inUse
       : code === 'EACCES'
         ? 'ports below 1024 need a privilege; choose a higher one, or grant CAP_NET_BIND_SERVICE'
         : code === 'EADDRNOTAVAIL'

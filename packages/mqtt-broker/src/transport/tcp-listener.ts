@@ -2,6 +2,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
+import { trackOwnPort } from '@robustmq/stdx/own-ports';
 import { subjectAltNameOf } from './certificate-selection.js';
 import { type Accept, type Address, bindError, type ListenDeps, type Listener } from './listener-interface.js';
 import { pskIdentityOf } from './pre-shared-keys.js';
@@ -95,6 +96,7 @@ export async function listenAt(servers: Servers, place: Place): Promise<void> {
 function listening(server: Server, options: Place): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', (error) => reject(bindError(options, error)));
+    trackOwnPort(server);
     const { host, ...place } = options;
     // For `::`, the host is omitted. Node then listens on :: (dual-stack), or on 0.0.0.0 if IPv6 is unavailable.
     server.listen(host === '::' ? place : options, () => {

@@ -1,4 +1,5 @@
 import { CodedError, type CodedErrorOptions, type ErrorCatalogue } from '@robustmq/stdx/coded-error';
+import { shareClassIdentity } from '@robustmq/stdx/module-copies';
 
 export const STORAGE_ERRORS = {
   SHARD_NOT_FOUND: { next: 'never', when: 'no shard of that name exists; create it first' },
@@ -78,6 +79,7 @@ export class StorageError extends CodedError<StorageErrorCode> {
     this.goOnAt = this.resumeOffset;
   }
 }
+shareClassIdentity(StorageError, 'StorageError');
 
 /** Creates the error for an invalid option or argument. `problem` names it and its valid values. */
 export function invalidArgument(problem: string): StorageError {

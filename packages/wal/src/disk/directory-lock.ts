@@ -29,6 +29,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
 import { isOutOfDescriptors } from '@robustmq/stdx/file-descriptor-limit';
+import { LOADED_TWICE_ADVICE, processWide } from '@robustmq/stdx/module-copies';
 import { WINDOWS_EXCLUSIVE } from '@robustmq/stdx/private-files';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { WalError } from '../errors.js';
@@ -45,7 +46,7 @@ const NAME = /^LOCK-(\d+)-(\d+)-([0-9a-f]+)-\d+$/;
 const ATTEMPTS = 3;
 /** Starts at random, because threads and copies of this module share a pid. */
 let count = randomInt(2 ** 32);
-const queue = new SerialQueue();
+const queue = processWide('directoryLockQueue', () => new SerialQueue());
 
 /** Locks the directory for this process. Calls within a process are serialized, so that one of them wins. */
 export function takeDirectoryLock(directory: string): Promise<DiskLock> {
@@ -262,9 +263,10 @@ async function bootId(): Promise<string> {
 async function inUse(directory: string, holder: Holder): Promise<WalError> {
   const { pid } = holder;
   const isHere = await isAlive(holder); // in another container, the same pid is a different process
-  const who = isHere && pid === process.pid ? 'this process' : 'process';
+  if (isHere && pid === process.pid)
+    return new WalError('DIRECTORY_IN_USE', `${directory} is in use by this process ${pid}. ${LOADED_TWICE_ADVICE}`);
   return new WalError(
     'DIRECTORY_IN_USE',
-    `${directory} is in use by ${who} ${pid}${isHere ? '' : ' of another container'}. Stop that process or choose another directory`,
+    `${directory} is in use by process ${pid}${isHere ? '' : ' of another container'}. Stop that process or choose another directory`,
   );
 }
