@@ -5,10 +5,13 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Pem } from '@robustmq/stdx/derived-certificates';
 import type { Logger } from '@robustmq/stdx/logger';
+import { LOADED_TWICE_ADVICE } from '@robustmq/stdx/module-copies';
+import { isOwnPort } from '@robustmq/stdx/own-ports';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { loggerForMistakes } from '@robustmq/stdx/unknown-options';
 import { trackAcceptedSockets } from './client/accepted-sockets.js';
+import { useExclusivePorts } from './client/exclusive-ports.js';
 import { requireSecret } from './client/rpc-secret.js';
 import { ServiceRouter } from './client/service-router.js';
 import { check, MetaError } from './errors.js';
@@ -76,16 +79,20 @@ async function listen(
   const onRefused = (caller: string) => refusals.log({ caller }, 'rejected a gRPC call with a missing or wrong secret');
   const interceptors = secret === undefined ? [] : [requireSecret(secret, new Set(META_OPEN_METHODS), onRefused)];
   const server = new Server({ ...SERVER_OPTIONS, interceptors });
+  useExclusivePorts(server);
   const router = new ServiceRouter(server, [...META_SERVICES, ...services]);
   const cause = await new Promise<Error | null>((resolve) =>
     server.bindAsync(address, serverCredentials(pem), resolve),
   );
+  const [, host = '', port] = ADDRESS.exec(address) ?? [];
   if (cause) {
     server.forceShutdown();
-    const message = `Node ${node} cannot listen on ${address}: ${cause.message}. Free the port, or set bind to a local address.`;
+    const advice = isOwnPort(Number(port))
+      ? `This process already listens there. ${LOADED_TWICE_ADVICE}`
+      : 'Free the port, or set bind to a local address';
+    const message = `Node ${node} cannot listen on ${address}: ${cause.message}. ${advice}.`;
     throw new MetaError('ADDRESS_IN_USE', message, { cause });
   }
-  const [, host = '', port] = ADDRESS.exec(address) ?? [];
   const destroySockets = trackAcceptedSockets(host, Number(port));
   return {
     mount: (definition, implementation) => router.mount(definition, implementation),

@@ -66,6 +66,8 @@ import { type AttachOptions, attachTo, type WebServer } from './transport/attach
 import { transportOf } from './transport/duplex-stream-adapter.js';
 import type { Listener, OpenListener, OpenListenerDeps } from './transport/listener-interface.js';
 import type { ResolvedListener } from './transport/listener-options.js';
+import { SharedPortDetector } from './transport/shared-port-detector.js';
+import { StreamTransport } from './transport/stream-transport.js';
 import type { ClientTransport, PeerAddress } from './transport/transport.js';
 import { WorkerHost } from './workers/worker-host.js';
 import { WorkerSet } from './workers/worker-set.js';
@@ -141,6 +143,7 @@ export class Broker implements AsyncDisposable {
   /** Detach functions returned by attachWebSocket(). */
   readonly #attached = new Set<() => void>();
   readonly #sockets: OpenSocketLimiter;
+  readonly #sharedPorts: SharedPortDetector;
   readonly #openListener: OpenListener;
   /** `drained` means that the broker accepts no clients until serve() is called. */
   #state: 'open' | 'drained' | 'closing' | 'closed' = 'open';
@@ -173,6 +176,7 @@ export class Broker implements AsyncDisposable {
     this.#access = deps.access;
     this.#bans = deps.bans;
     this.#openListener = deps.openListener;
+    this.#sharedPorts = new SharedPortDetector(logger, { hasPeers: engine.cluster !== undefined });
     this.#connections = new ChurnSet();
     this.#connectLimiter = new ConnectLimiter(options.connects, clock);
     this.#sockets = new OpenSocketLimiter(
@@ -226,6 +230,7 @@ export class Broker implements AsyncDisposable {
       await broker.#closeAcceptors();
       throw error;
     }
+    for (const listener of broker.#listeners) broker.#sharedPorts.checkListener(listener);
     broker.#sys.start();
     return broker;
   }
@@ -368,6 +373,7 @@ export class Broker implements AsyncDisposable {
    */
   accept(transport: ClientTransport): void {
     checkTransport(transport);
+    if (transport instanceof StreamTransport) this.#sharedPorts.checkServer(transport.server);
     this.#accept(transport, undefined, { onClosed: this.#forget });
   }
 
@@ -414,7 +420,10 @@ export class Broker implements AsyncDisposable {
       throw new MqttError('ENGINE_CLOSED', 'attachWebSocket() after close(): this broker is closed');
     const { limitReporter, clock } = this.#connectionDeps;
     const refusals = refusalLog(this.#connectionDeps.refusals, limitReporter);
-    const accept = (transport: ClientTransport) => this.accept(transport);
+    const accept = (transport: ClientTransport): void => {
+      this.#sharedPorts.checkServer(server);
+      this.accept(transport);
+    };
     const detach = attachTo(server, options, {
       refusals,
       limitReporter,
@@ -757,6 +766,7 @@ export class Broker implements AsyncDisposable {
     for (const forget of this.#forgetSignals) forget();
     for (const detach of this.#attached) detach();
     this.#sys.close();
+    this.#sharedPorts.close();
     const workersClosed = this.#workers.close()?.then(() => this.workerHost.close()) ?? this.workerHost.close();
     for (const reader of this.#readers) reader.close();
     const listeners = this.#listeners.map((listener) => listener.close());

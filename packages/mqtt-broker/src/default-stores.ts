@@ -1,5 +1,6 @@
 // Opens the default storage and metadata, in a directory or in memory, if the application supplies none.
 
+import cluster from 'node:cluster';
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -27,6 +28,8 @@ export interface Stores {
 
 /** The node is standalone, so every directory can use the same identity. */
 const NODE = { nodeId: 1, clusterName: 'embedded' } as const;
+
+const WORKER_ADVICE = 'Several workers of node:cluster or pm2 need createClusterBroker(), with a directory for each';
 
 /** Errors: INVALID_OPTION, DIRECTORY_IN_USE, and StorageError or MetaError from opening the directory's contents. */
 export async function openStores(given: GivenStores, logger: Logger): Promise<Stores> {
@@ -75,7 +78,8 @@ async function openMeta(directory: string, logger: Logger) {
   return await startMeta({ ...NODE, directory }, { logger }).catch((error: unknown) => {
     const lock = error instanceof CodedError ? error.cause : undefined;
     const isInUse = lock instanceof CodedError && lock.code === 'DIRECTORY_IN_USE';
-    throw isInUse ? new MqttError('DIRECTORY_IN_USE', lock.message, { cause: error }) : error;
+    const advice = cluster.isWorker ? `. ${WORKER_ADVICE}` : '';
+    throw isInUse ? new MqttError('DIRECTORY_IN_USE', lock.message + advice, { cause: error }) : error;
   });
 }
 

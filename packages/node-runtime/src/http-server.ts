@@ -256,7 +256,7 @@ function listen(server: Server, bind: Address): Promise<void> {
       reject(listenError(error, { what: 'the HTTP server', address: bind, setting: 'http.bind' }));
     };
     server.once('error', failed);
-    server.listen({ host: bind.host, port: bind.port }, () => {
+    server.listen({ host: bind.host, port: bind.port, exclusive: true }, () => {
       server.off('error', failed);
       resolve();
     });

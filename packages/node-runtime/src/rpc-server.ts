@@ -14,7 +14,7 @@ import {
   setLogVerbosity,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import { requireSecret, ServiceRouter, trackAcceptedSockets } from '@robustmq/meta-raft/client';
+import { requireSecret, ServiceRouter, trackAcceptedSockets, useExclusivePorts } from '@robustmq/meta-raft/client';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
@@ -144,6 +144,7 @@ class MountableServer implements RpcServer {
           ? []
           : [requireSecret([options.secret].concat(options.additionalSecret ?? []), openPaths, onRefused)],
     });
+    useExclusivePorts(this.#server);
     this.#router = new ServiceRouter(this.#server, options.services, activity);
     const { processId, directoryId } = options;
     const copies = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 1, windowMs: REFUSALS_MS });

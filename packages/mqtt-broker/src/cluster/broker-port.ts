@@ -74,7 +74,8 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
     const opened = new BrokerPort(options);
     await new Promise<void>((resolve, reject) => {
       opened.#server.once('error', reject);
-      opened.#server.listen(options.port, options.host, resolve);
+      // The port identifies this broker, so the workers of node:cluster must not share it.
+      opened.#server.listen({ host, port, exclusive: true }, resolve);
     });
     opened.#server.unref();
     return opened;

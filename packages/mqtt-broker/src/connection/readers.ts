@@ -66,6 +66,7 @@ export const createReaders = (streams: StreamReader, deps: ClientReaderDeps): Re
       refusals: refusalLog(refusals, limitReporter),
       connectTimeoutMs: limits.connectTimeoutMs,
       sockets,
+      exclusive: true, // a Kafka client addresses a particular node
       limitReporter,
       packetBytes: { afterConnect: 0, beforeConnect: 0 }, // only for WebSocket
     };

@@ -145,7 +145,7 @@ export class ListenerProcesses {
  */
 async function freePort({ host, port }: ResolvedListener): Promise<number> {
   const servers = { server: createServer(), second: createServer() };
-  await listenAt(servers, { host, port, backlog: 1, reusePort: false });
+  await listenAt(servers, { host, port, backlog: 1, reusePort: false, exclusive: true });
   const bound = boundPort(servers.server, port);
   await closed(servers);
   return bound;

@@ -49,6 +49,8 @@ export interface OpenListenerDeps {
   readonly limitReporter: Pick<LimitViolationReporter, 'report'>;
   /** Whether other processes share the port, with the kernel distributing connections. Default false. */
   readonly reusePort?: boolean | undefined;
+  /** Whether the port identifies this node, so that workers of node:cluster must not share it. Default false. */
+  readonly exclusive?: boolean | undefined;
   /** TLS session ticket keys shared by those processes. */
   readonly ticketKeys?: Buffer | undefined;
   /** Maximum packet size in bytes for accepted clients and for unauthenticated clients. */
@@ -65,6 +67,7 @@ export interface ListenDeps extends Address {
   /** The length of the kernel's accept queue. */
   readonly backlog: number;
   readonly reusePort: boolean;
+  readonly exclusive: boolean;
   readonly connectTimeoutMs: number;
   readonly clock: Clock;
   /** Undefined without TLS. */

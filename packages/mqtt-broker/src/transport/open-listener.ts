@@ -27,6 +27,7 @@ export async function openListener(options: ResolvedListener, deps: OpenListener
     port,
     backlog: BACKLOG,
     reusePort: deps.reusePort ?? false,
+    exclusive: deps.exclusive === true || port === 0, // node:cluster would give all workers the same free port
     connectTimeoutMs,
     clock,
     credentials,

@@ -1,4 +1,4 @@
-import { Socket } from 'node:net';
+import { Server, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { assert } from '@robustmq/stdx/assert';
 import {
@@ -42,6 +42,12 @@ export class StreamTransport implements ClientTransport {
 
   get unsentBytes(): number {
     return unsentBytesOf(this.#socket);
+  }
+
+  /** @internal The server that accepted the stream, if it is a socket. */
+  get server(): Server | undefined {
+    const server: unknown = Reflect.get(this.#socket, 'server');
+    return server instanceof Server ? server : undefined;
   }
 
   open(receiver: TransportReceiver): void {

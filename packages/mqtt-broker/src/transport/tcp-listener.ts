@@ -14,11 +14,11 @@ import type { PeerAddress, PeerCertificate } from './transport.js';
 
 /** Binds and listens, with TLS if `credentials` is set. Errors: ADDRESS_IN_USE. */
 export async function listenTcp(deps: ListenDeps, accept: Accept): Promise<Listener> {
-  const { port, backlog, reusePort, credentials } = deps;
+  const { port, backlog, reusePort, exclusive, credentials } = deps;
   const peerOf = (socket: Socket): PeerAddress => acceptor.peerOf(socket);
   const server = credentials === undefined ? plainServer({ accept, peerOf }) : tlsServer(deps, { accept, peerOf });
   const acceptor = deps.acceptorFor(server, { allowHalfOpen: false });
-  await listenAt(acceptor, { host: deps.host, port, backlog, reusePort });
+  await listenAt(acceptor, { host: deps.host, port, backlog, reusePort, exclusive });
   if (credentials === undefined) acceptor.acceptDirectly(accept);
   const bound = boundPort(acceptor.server, port);
   const host = boundHost(acceptor.server, deps.host);
@@ -72,7 +72,7 @@ export function withCertificate(peer: PeerAddress, socket: TLSSocket, clock: Clo
   return certificate === 'untrusted' ? undefined : { ...peer, certificate };
 }
 
-type Place = Address & Pick<ListenDeps, 'backlog' | 'reusePort'>;
+type Place = Address & Pick<ListenDeps, 'backlog' | 'reusePort' | 'exclusive'>;
 type Servers = Pick<SocketAcceptor, 'server' | 'second'>;
 
 /**

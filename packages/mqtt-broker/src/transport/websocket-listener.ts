@@ -33,7 +33,7 @@ const STATUS_OF_ERROR: Readonly<Record<string, string>> = {
 
 /** Binds and listens, with TLS if `credentials` is set. Errors: ADDRESS_IN_USE. */
 export async function listenWebSocket(options: WebSocketListenerOptions, accept: Accept): Promise<Listener> {
-  const { port, backlog, reusePort, path, credentials, refusals } = options;
+  const { port, backlog, reusePort, exclusive, path, credentials, refusals } = options;
   const kind = credentials === undefined ? 'ws' : 'wss';
   const server = httpServer(options);
   // Allow half-open sockets as node:http does, but not with TLS, where a close would be detected only after the
@@ -55,7 +55,7 @@ export async function listenWebSocket(options: WebSocketListenerOptions, accept:
   );
   server.on('upgrade', (request, stream, head) => take({ request, stream, head }, peerOf(request.socket)));
   try {
-    await listenAt(acceptor, { host: options.host, port, backlog, reusePort });
+    await listenAt(acceptor, { host: options.host, port, backlog, reusePort, exclusive });
   } catch (error) {
     server.close(); // stops its timer
     throw error;
