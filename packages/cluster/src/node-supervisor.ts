@@ -1,6 +1,6 @@
 // Does for an embedded node what systemd does for a server: it restarts the node after a failure that may pass.
 
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, keepProcessAlive } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { retry } from '@robustmq/stdx/retry';
 import type { ClusterError } from './errors.js';
@@ -21,6 +21,7 @@ export async function supervise(
   runNode: () => Promise<void>,
   { clock, logger, signal, hasStarted }: SupervisorDeps,
 ): Promise<ClusterError | undefined> {
+  const release = keepProcessAlive(clock); // the node has no open port between two runs
   try {
     await retry(runNode, {
       clock,
@@ -32,5 +33,7 @@ export async function supervise(
     return undefined;
   } catch (error) {
     return signal.aborted ? undefined : toClusterError(error);
+  } finally {
+    release();
   }
 }

@@ -5,6 +5,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { ChurnSet } from '@robustmq/stdx/churn-map';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
+import type { PendingCalls } from '@robustmq/stdx/pending-calls';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import { claimsIn } from './access/acl-rule.js';
 import { storedRuleWarnings } from './access/acl-rule-warnings.js';
@@ -96,6 +97,7 @@ export interface ListenerAddress {
 interface BrokerDeps {
   readonly engine: Engine;
   readonly pubSub: InProcessPubSub;
+  readonly calls: PendingCalls;
   readonly access: Access;
   readonly bans: BanEnforcer;
   readonly connectionDeps: ConnectionDeps;
@@ -127,6 +129,7 @@ export class Broker implements AsyncDisposable {
   #aedes: BrokerAedes<Broker> | undefined;
   readonly #engine: Engine;
   readonly #pubSub: InProcessPubSub;
+  readonly #calls: PendingCalls;
   readonly #closeComponents: () => Promise<void>;
   readonly #options: ResolvedBrokerOptions;
   readonly #hookDeps: HookRunnerDeps;
@@ -170,6 +173,7 @@ export class Broker implements AsyncDisposable {
       connectionDeps;
     this.#engine = engine;
     this.#pubSub = deps.pubSub;
+    this.#calls = deps.calls;
     this.#closeComponents = deps.closeComponents;
     this.#options = options;
     this.#hookDeps = deps.hookDeps;
@@ -290,7 +294,7 @@ export class Broker implements AsyncDisposable {
     check.string('request.topic', request.topic);
     const identity = this.admin.identityOf(request.clientId);
     const known = identity?.username === request.username ? identity : undefined;
-    const result = await dryRunRequest(this.#connectionDeps, request, known?.loginPermissions);
+    const result = await this.#calls.track(dryRunRequest(this.#connectionDeps, request, known?.loginPermissions));
     return this.#access.hasLoginPermissions ? { ...result, login: known ? 'known' : 'unknown' } : result;
   }
 
@@ -519,7 +523,7 @@ export class Broker implements AsyncDisposable {
         for (const listener of this.#listeners) if (listener.kind !== 'quic') void listener.close();
       },
     };
-    await drainBroker(parts, options, leaving.signal);
+    await this.#calls.track(drainBroker(parts, options, leaving.signal));
   }
 
   /** Accepts clients again after drain(), on the same addresses. Errors: ADDRESS_IN_USE. */
@@ -557,7 +561,9 @@ export class Broker implements AsyncDisposable {
     checkDrainOptions(options);
     const peerAvailability = () => (this.#state === 'open' ? this.#peerAvailability() : 'none');
     const { clock } = this.#connectionDeps;
-    await rebalanceClients({ clock, connections: this.#connections, peerAvailability }, { ...options, count });
+    await this.#calls.track(
+      rebalanceClients({ clock, connections: this.#connections, peerAvailability }, { ...options, count }),
+    );
   }
 
   /** Whether at least one reachable peer accepts clients. */
@@ -589,7 +595,7 @@ export class Broker implements AsyncDisposable {
     const { permissions } = this.#connectionDeps;
     if (permissions === undefined) return;
     permissions.changed();
-    await this.#engine.recheckSubscriptions();
+    await this.#calls.track(this.#engine.recheckSubscriptions());
   }
 
   /**
@@ -697,7 +703,7 @@ export class Broker implements AsyncDisposable {
    * promise. Errors: StorageError or MetaError if a store cannot be closed.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#closeAcceptors().finally(this.#closeComponents);
+    this.#closing ??= this.#calls.closeAfter(this.#closeAcceptors().finally(this.#closeComponents));
     return this.#closing;
   }
 

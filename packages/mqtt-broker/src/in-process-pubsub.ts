@@ -5,6 +5,7 @@ import { inspect } from 'node:util';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import type { PendingCalls } from '@robustmq/stdx/pending-calls';
 import { type Durability, StorageError } from '@robustmq/storage-adapter';
 import { PRESENCE } from './access/reserved-topics.js';
 import { bytesOf, canBeSent } from './connection/hook-result-validation.js';
@@ -42,6 +43,7 @@ export interface InProcessPubSubDeps {
   readonly limits: TopicLimits;
   readonly presence: boolean;
   readonly clock: Clock;
+  readonly calls: PendingCalls;
   readonly logger: Logger;
   /** The durability of the storage, if known. */
   readonly durability: Durability | undefined;
@@ -51,6 +53,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
   readonly #engine: Pick<SessionEngine, 'publish' | 'subscribe'>;
   readonly #limits: TopicLimits;
   readonly #presence: boolean;
+  readonly #calls: PendingCalls;
   readonly #logger: Logger;
   readonly #durability: Durability | undefined;
   readonly #refusals: RateLimitedEventLog<'publish()' | 'subscribe()'>;
@@ -61,6 +64,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
     this.#engine = engine;
     this.#limits = deps.limits;
     this.#presence = deps.presence;
+    this.#calls = deps.calls;
     this.#logger = deps.logger;
     this.#durability = deps.durability;
     this.#refusals = new RateLimitedEventLog(deps.clock, (call, fields) =>
@@ -78,7 +82,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
       this.#refusals.count('publish()', { error: errorMessage(error) });
       return markHandled(Promise.reject(error));
     }
-    return isOpen ? this.#engine.publish(checked) : markHandled(this.#publishLate(checked));
+    return isOpen ? this.#calls.track(this.#engine.publish(checked)) : markHandled(this.#publishLate(checked));
   }
 
   /** Throws if publish() would refuse the message as invalid. */

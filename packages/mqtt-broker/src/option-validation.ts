@@ -123,6 +123,7 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   timestampSource: internal(oneOf('this machine', 'several machines')),
   datedBy: internal(oneOf('this machine', 'several machines')),
   callerTracksClockSteps: internal(BOOLEAN),
+  callerKeepsProcessAlive: internal(BOOLEAN),
   keepsClockSteps: internal(BOOLEAN),
   batchSessionWrites: internal(BOOLEAN),
   gathersWrites: internal(BOOLEAN),

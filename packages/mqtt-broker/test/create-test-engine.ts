@@ -1,6 +1,7 @@
 // Creates an engine without a broker, with defaults for what startBroker() would pass.
 
 import { nullLogger } from '@robustmq/stdx/logger';
+import { PendingCalls } from '@robustmq/stdx/pending-calls';
 import type { CurrentPermissions } from '../src/access/policy-permissions.js';
 import { singleNodeCluster } from '../src/cluster/single-node-cluster.js';
 import { createEngine } from '../src/composition-root/create-engine.js';
@@ -27,6 +28,7 @@ export function createTestEngine(options: ResolvedEngineOptions, deps: TestEngin
   const { limitReporter = new LimitViolationReporter(clock, logger, events) } = deps;
   const { cluster = singleNodeCluster({ clock, logger, limitReporter }), ownership = cluster.ownershipCheck() } = deps;
   return createEngine(options, {
+    calls: new PendingCalls(clock),
     ...deps,
     sessionMeta,
     logger,

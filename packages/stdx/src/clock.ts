@@ -43,6 +43,8 @@ export interface Clock {
   setTimer(delayMs: number, fire: () => void, timing?: 'aligned' | 'coarse' | 'deferrable'): Timer;
   /** Calls `fire` once in a later event-loop phase, after the callbacks that are already queued. */
   setImmediate(fire: () => void): void;
+  /** Keeps the process from exiting until the result is called, which timers do not. A test's clock omits it. */
+  readonly keepAlive?: (() => () => void) | undefined;
 }
 
 /** Returns what the clock, as it is set now, would have read at the moment when it read `stampMs`. */
@@ -157,12 +159,15 @@ export const systemClock: Clock = {
   setImmediate: (fire) => {
     inLaterTurn(fire);
   },
+  keepAlive: () => {
+    const timer = timers.setInterval(() => {}, LONGEST_NODE_DELAY_MS);
+    return () => timers.clearInterval(timer);
+  },
 };
 
 /** Keeps the process from exiting, as a socket does, until the result is called. Does nothing for a test's clock. */
 export function keepProcessAlive(clock: Clock): () => void {
-  const timer = clock === systemClock ? timers.setInterval(() => {}, LONGEST_NODE_DELAY_MS) : undefined;
-  return () => timers.clearInterval(timer);
+  return clock.keepAlive?.() ?? (() => {});
 }
 
 /** Keeps the process alive until `work` settles. Between two attempts, a remote call has only a timer. */

@@ -265,8 +265,8 @@ export const PLANTED_FAULTS = [
     file: `${STORAGE}/reopen-after-disk-full.ts`,
     changes: [
       [
-        'if (!this.#reopening || !isNoSpace(error)',
-        'if (isNoSpace(error)) continue;\n        if (!this.#reopening || !isNoSpace(error)',
+        'if (!this.#reopening || !isShortage(error)',
+        'if (isShortage(error)) continue;\n        if (!this.#reopening || !isShortage(error)',
       ],
     ],
   },

@@ -24,7 +24,6 @@ export {
   DEFAULT_REQUEST_LIMITS,
 } from './connect-options.js';
 export { CHANNEL_OPTIONS } from './endpoint-connections.js';
-/** @internal */
 export { useExclusivePorts } from './exclusive-ports.js';
 export { type Fence, FencedMetaClient, raiseFence } from './fenced-meta-client.js';
 export { fetchSnapshot } from './fetch-snapshot.js';

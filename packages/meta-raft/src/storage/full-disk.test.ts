@@ -12,7 +12,7 @@ import type { Entry, Membership } from '../core/types.js';
 import { encodeCommand } from '../state/command-codec.js';
 import { keyFromText } from '../state/key-range.js';
 import { openMemoryDatabase } from '../testing/level-memory-database.js';
-import { isNoSpace } from './disk-full-errors.js';
+import { isShortage } from './disk-full-errors.js';
 import { type LevelDatabase, openLevelDatabase } from './level-database.js';
 import { MetaStateMachine } from './persistent-state-machine.js';
 import { reading } from './state-row-reader.js';
@@ -201,7 +201,7 @@ function fill(file: string): void {
     try {
       for (;;) writeFileSync(file, Buffer.alloc(size), { flag: 'a' });
     } catch (error) {
-      if (!isNoSpace(error)) throw error;
+      if (!isShortage(error)) throw error;
     }
   }
 }

@@ -1,5 +1,6 @@
 // Implements `broker.queues`.
 
+import type { PendingCalls } from '@robustmq/stdx/pending-calls';
 import type {
   DeadLetter,
   DeadLetterPage,
@@ -37,9 +38,11 @@ const FILTER_LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 export class QueueAdmin {
   readonly #groups: ShareGroupAdmin;
   readonly #letters: QueueDeadLetters;
+  readonly #calls: PendingCalls;
 
   /** @internal */
-  constructor(groups: ShareGroupAdmin, letters: QueueDeadLetters) {
+  constructor(groups: ShareGroupAdmin, letters: QueueDeadLetters, calls: PendingCalls) {
+    this.#calls = calls;
     this.#groups = groups;
     this.#letters = letters;
   }
@@ -61,7 +64,7 @@ export class QueueAdmin {
    */
   async add(name: string, options: QueueOptions & { readonly replacesFilter?: string | undefined }): Promise<void> {
     const { replacesFilter, ...given } = check.object('options', options);
-    await this.#groups.declare(this.resolve(check.string('name', name), given), { replacesFilter });
+    await this.#calls.track(this.#groups.declare(this.resolve(check.string('name', name), given), { replacesFilter }));
   }
 
   /**
@@ -69,7 +72,7 @@ export class QueueAdmin {
    * QUEUE_CONFLICT.
    */
   delete(name: string): Promise<boolean> {
-    return this.#groups.delete(name);
+    return this.#calls.track(this.#groups.delete(name));
   }
 
   /** Lists one page of dead letters. Errors: QUEUE_NOT_FOUND. */
@@ -91,7 +94,7 @@ export class QueueAdmin {
    * becomes a dead letter with the same id. Errors: QUEUE_NOT_FOUND.
    */
   async retry(name: string, selection: DeadLetterSelection): Promise<DeadLetterResult> {
-    return await this.#letters.retry(name, await this.#checked(name, selection));
+    return await this.#calls.track(this.#letters.retry(name, await this.#checked(name, selection)));
   }
 
   /** Deletes dead letters, and records them as discarded. `dryRun` only counts them. Errors: QUEUE_NOT_FOUND. */
@@ -105,10 +108,10 @@ export class QueueAdmin {
     } = {},
   ): Promise<DeadLetterResult> {
     const dryRun = check.boolean('dryRun', check.object('options', options).dryRun ?? false);
-    return await this.#letters.dismiss(name, await this.#checked(name, selection), {
-      dryRun,
-      beforeOffset: options.beforeOffset,
-    });
+    const checked = await this.#checked(name, selection);
+    return await this.#calls.track(
+      this.#letters.dismiss(name, checked, { dryRun, beforeOffset: options.beforeOffset }),
+    );
   }
 
   /** @internal Returns an offset that separates the present dead letters from later ones. */

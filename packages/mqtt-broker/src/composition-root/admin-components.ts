@@ -121,7 +121,7 @@ export function createAdminComponents(
     log,
     deletions,
     shareGroups,
-    queues: new QueueAdmin(shareGroups, queueLetters),
+    queues: new QueueAdmin(shareGroups, queueLetters, deps.calls),
     deletionPreview: new DeletionPreview({ log, queues, delayedStore }),
     backlogRanking: new BacklogRanking(log),
     offlineSessions: new OfflineSessions({ clock: log.clock, registry, lifecycle, deletions }),

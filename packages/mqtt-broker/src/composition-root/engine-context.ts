@@ -3,6 +3,7 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
+import type { PendingCalls } from '@robustmq/stdx/pending-calls';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { AuthOptions } from '../access/auth-options.js';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
@@ -30,6 +31,7 @@ export interface CreateEngineDeps {
   /** The clock that dates the records of the storage, if `clock` may substitute another time. */
   readonly storageClock?: Clock;
   readonly logger: Logger;
+  readonly calls: PendingCalls;
   readonly permissions: CurrentPermissions;
   readonly traces: PacketTraces;
   readonly events: EventLog;

@@ -20,6 +20,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { openFileLimit } from '@robustmq/stdx/file-descriptor-limit';
 import { type Logger, type LoggerOption, nullLogger, toLogger } from '@robustmq/stdx/logger';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
+import { PendingCalls } from '@robustmq/stdx/pending-calls';
 import type { Prng } from '@robustmq/stdx/prng';
 import { systemMemoryLimitBytes } from '@robustmq/stdx/process-memory';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
@@ -124,6 +125,8 @@ export interface StartBrokerDeps {
   readonly socketCapacity?: (() => number) | undefined;
   /** Whether the caller logs and stores the steps of `clock`, with persistClockSteps(). Default: the broker does. */
   readonly callerTracksClockSteps?: boolean;
+  /** @internal Whether the caller keeps the process alive, and may abandon this broker with pending calls. */
+  readonly callerKeepsProcessAlive?: boolean;
   /** Called with a startup progress message after each page of stored data is read. Default: none. */
   readonly onProgress?: ((text: string) => void) | undefined;
   /**
@@ -211,6 +214,8 @@ export async function startBroker(
     succeeds: (deps.leaseExpiresAtMs ?? deps.soleUntilMs) !== undefined || deps.cluster !== undefined,
   });
   const opened: BrokerComponents = { storageLock };
+  const calls = new PendingCalls(clock);
+  if (deps.callerKeepsProcessAlive) calls.close();
   try {
     // With `openListener`, other processes may hold the sockets.
     const needsReserve = deps.storage.capabilities.durability !== 'memory' && deps.openListener === undefined;
@@ -218,14 +223,10 @@ export async function startBroker(
       ? connectionsWithin(openFileLimit(), options.limits?.connectionsMax, deps.logger)
       : resolved.connects.connectionsMax;
     const payloadLimits = payloadLimitsOf(options, deps.memoryLimitBytes ?? systemMemoryLimitBytes());
-    return await openBroker(
-      { ...resolved, connects: { ...resolved.connects, connectionsMax } },
-      payloadLimits,
-      deps,
-      opened,
-    );
+    const fitted = { ...resolved, connects: { ...resolved.connects, connectionsMax } };
+    return await calls.track(openBroker(fitted, payloadLimits, { ...deps, calls }, opened));
   } catch (error) {
-    await closeBroker(opened);
+    await calls.track(closeBroker(opened));
     throw error;
   }
 }
@@ -233,7 +234,7 @@ export async function startBroker(
 async function openBroker(
   options: ResolvedBrokerOptions,
   payloadLimits: PayloadLimits,
-  deps: StartBrokerDeps,
+  { calls, ...deps }: StartBrokerDeps & { readonly calls: PendingCalls },
   opened: BrokerComponents,
 ): Promise<Broker> {
   // The message storages. The engine's `storage` passes each call to the one that has the shard. The caller of
@@ -325,6 +326,7 @@ async function openBroker(
     sessionMeta,
     clock: clocks.stored,
     storageClock: clocks.access,
+    calls,
     logger,
     traces,
     events,
@@ -361,7 +363,7 @@ async function openBroker(
 
   const { durability } = storage.capabilities;
   // Validates the application's arguments for the engine.
-  const pubSub = new InProcessPubSub(engine, { limits: limits.topics, presence, clock, logger, durability });
+  const pubSub = new InProcessPubSub(engine, { limits: limits.topics, presence, clock, logger, durability, calls });
   opened.pubSub = pubSub;
 
   // What connections share.
@@ -444,6 +446,7 @@ async function openBroker(
   return await Broker.open(options, {
     engine,
     pubSub,
+    calls,
     access,
     bans,
     connectionDeps,

@@ -87,6 +87,7 @@ function fallbackClock(
       return isSet(ms, fallbackMs) ? ms : fallbackMs;
     },
     steps: clock.steps,
+    keepAlive: clock.keepAlive,
     setTimer: (delayMs, fire, timing) => clock.setTimer(delayMs, fire, timing),
     setImmediate: (fire) => clock.setImmediate(fire),
   };

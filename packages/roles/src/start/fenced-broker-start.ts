@@ -54,6 +54,7 @@ export async function startClaimedBroker(
   const broker = await startBroker(options, {
     ...deps,
     callerTracksClockSteps: true,
+    callerKeepsProcessAlive: true,
     servesDuringAdoption: true, // open-storages.ts ensures that offsets are not reused
     batchSessionWrites: join !== undefined,
     meta: claim.fenced(meta),

@@ -1,5 +1,5 @@
 import type { Backoff } from '@robustmq/stdx/backoff';
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, keepProcessAlive } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { retry } from '@robustmq/stdx/retry';
 import { StorageError } from '../contract/errors.js';
@@ -106,6 +106,7 @@ export class AppendBatcher {
       isUnknown ||= error instanceof StorageError && error.code === 'UNKNOWN_OUTCOME';
       return isNoResponse(error) && clock.now() < giveUpAtMs;
     };
+    const release = keepProcessAlive(clock); // between two attempts, there is only a timer
     try {
       return await retry(async () => engine.appendGroup(this.#shard, group, attempt, expected()), {
         clock,
@@ -115,6 +116,8 @@ export class AppendBatcher {
     } catch (error) {
       if (isNoResponse(error)) throw timedOut({ engine, error, appendTimeoutMs, isUnknown });
       throw isUnknown && error instanceof StorageError ? stillUnknown(error) : error;
+    } finally {
+      release();
     }
   }
 

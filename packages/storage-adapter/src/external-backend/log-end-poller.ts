@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { type Clock, keepProcessAlive, type Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { EndListeners } from '../contract/log-end-listeners.js';
@@ -25,6 +25,8 @@ export class LogEndPoller {
   /** The shards that were deleted since the last poll began. Its response may have their old log ends. */
   readonly #deleted = new Set<ShardId>();
   #timer: Timer | undefined;
+  /** Set while there are listeners, because the backend may have no open connection between two polls. */
+  #releaseProcess: (() => void) | undefined;
   #polling: Promise<void> = Promise.resolve();
   #state: 'running' | 'stopped' = 'running';
 
@@ -39,7 +41,13 @@ export class LogEndPoller {
   listen(shard: ShardId, listener: EndListener): () => void {
     const stop = this.#listeners.listen(shard, listener);
     this.#schedule();
-    return stop;
+    if (this.#state === 'running') this.#releaseProcess ??= keepProcessAlive(this.#clock);
+    return () => {
+      stop();
+      if (this.#listeners.shards.length > 0) return;
+      this.#releaseProcess?.();
+      this.#releaseProcess = undefined;
+    };
   }
 
   /** Reports a log end that is known from a local append. */
@@ -56,6 +64,7 @@ export class LogEndPoller {
   async stop(): Promise<void> {
     this.#state = 'stopped';
     this.#timer?.cancel();
+    this.#releaseProcess?.();
     await this.#polling;
   }
 
