@@ -9,13 +9,16 @@ it.each([
   ['restarts a node that could not rejoin, but not after a failed fsync', true, 2, 'FAILED'],
   ['does not retry the first start', false, 1, 'UNAVAILABLE'],
 ])('%s', async (_, hasStarted, runs, code) => {
-  const clock = new ManualClock();
+  const release = jest.fn();
+  const clock = Object.assign(new ManualClock(), { keepAlive: () => release });
   const run = jest
     .fn<() => Promise<void>>()
     .mockRejectedValueOnce(new RuntimeError('START_DEADLINE', 'no quorum'))
     .mockRejectedValue(new MetaError('FAILED', 'fsync'));
   const stopped = supervise(run, { clock, logger, signal: new AbortController().signal, hasStarted: () => hasStarted });
+  expect(release).not.toHaveBeenCalled();
   for (let i = 0; i < 3; i++) await clock.advanceAndSettle(2000);
   expect(await stopped).toMatchObject({ code });
   expect(run).toHaveBeenCalledTimes(runs);
+  expect(release).toHaveBeenCalledTimes(1);
 });

@@ -95,12 +95,12 @@ describe('a full disk', () => {
     await storage.close();
   });
 
-  it('is distinguished from exhausted file descriptors, after which the journal resumes', async () => {
+  it.each(['open', 'syncDirectory'] as const)('is distinguished from exhausted file descriptors in %s, after which the journal resumes', async (call) => {
     const world = new SimulatedJournal({ flushBytes: 1 << 20 });
     const journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
     await journal.storage.append(shard, texts('a'));
-    world.disk.failNext('open', { code: 'EMFILE' });
+    world.disk.failNext(call, { code: 'EMFILE' });
     await journal.checkpoint();
     expect(journal.status).toMatchObject({ kind: 'read-only', reason: expect.stringContaining('EMFILE') });
     await world.clock.advanceAndSettle(2000);
@@ -108,6 +108,20 @@ describe('a full disk', () => {
     await journal.storage.append(shard, texts('b'));
     await journal.checkpoint();
     expect(await readAll(journal, shard)).toEqual(['0:a', '1:b']);
+    await journal.close();
+  });
+
+  it('lets a reader retry if no descriptor is left for a segment file', async () => {
+    const world = new SimulatedJournal({ openFilesMax: 4, tailCacheBytes: 0 });
+    const journal = await world.start();
+    const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
+    for (const name of 'stuvwx') {
+      await journal.storage.append(await journal.storage.createShard(name, { cleanup: 'keep' }), texts('a'));
+      await journal.checkpoint();
+    }
+    world.disk.failNext('open', { code: 'ENFILE' });
+    await expect(journal.storage.read(shard)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+    expect(await readAll(journal, shard)).toEqual(['0:a']);
     await journal.close();
   });
 

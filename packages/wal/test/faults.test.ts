@@ -319,6 +319,19 @@ describe('a failing disk', () => {
     });
   });
 
+  it.each(['EMFILE', 'ENFILE'])('continues after %s kept it from syncing the name of a new file', async (code) => {
+    const { wal } = await open();
+    await appendGroups(wal, 7);
+    disk.failNext('syncDirectory', { code });
+    expect(await codeOf(wal.appendDurably(1, [Buffer.alloc(1000)]))).toBe('DISK_FULL');
+    await clock.advanceAndSettle(10_000);
+    expect(await codeOf(appendGroups(wal, 1))).toBe('DISK_FULL'); // starts the check for space
+    await clock.advanceAndSettle(0);
+    await appendGroups(wal, 2);
+    await wal.close();
+    expect((await open()).frames.map(({ sequence }) => sequence)).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8]);
+  });
+
   it('continues if there is no space for a checkpoint', async () => {
     const { wal } = await open();
     await appendGroups(wal, 6);

@@ -142,3 +142,37 @@ it('A commit that waits for its interval keeps the process alive', async () => {
     await storage.close();`;
   expect(await run(program)).toBe('committed\n');
 }, 120_000);
+
+it('A second copy of the package works with the first, or names it as the cause of a conflict', async () => {
+  await fs.cp(path.join(directory, 'lib'), path.join(directory, 'copy'), { recursive: true });
+  const program = `
+    import { createServer } from 'node:http';
+    const load = async (root) => Object.assign({}, ...(await Promise.all(
+      ['mqtt-broker', 'storage-adapter', 'meta-raft'].map((name) => import('./' + root + '/packages/' + name + '.js')))));
+    const [one, two] = [await load('lib'), await load('copy')];
+    const server = createServer();
+    const storage = new one.MemoryShardStorage();
+    for (const start of [
+      (copy) => copy.createBroker({ directory: 'twice' }),
+      (copy) => copy.createBroker({ port: ${await freePort()} }),
+      (copy) => copy.LevelShardStorage.open({ directory: 'twice-level' }),
+      (copy) => copy.startMeta({ nodeId: 1, clusterName: 'c', directory: 'twice-meta', bind: '127.0.0.1:${await freePort()}' }),
+      (copy) => copy.createBroker({ storage }),
+      (copy) => copy.createBroker().then((broker) => (broker.attachWebSocket(server), broker)),
+    ]) {
+      const first = await start(one);
+      await start(two).catch(({ code, message }) => console.log(code, /loaded twice|close (it|that one) first/i.exec(message)?.[0]));
+      await first.close();
+      await (await start(two)).close();
+    }
+    await storage.read('missing').catch((error) => console.log([error instanceof two.StorageError, error instanceof two.MetaError].join()));`;
+  expect((await run(program)).trim().split('\n')).toEqual([
+    'DIRECTORY_IN_USE loaded twice',
+    'ADDRESS_IN_USE loaded twice',
+    'DIRECTORY_IN_USE loaded twice',
+    'ADDRESS_IN_USE loaded twice',
+    'STORAGE_IN_USE Close that one first',
+    'INVALID_OPTION close it first',
+    'true,false',
+  ]);
+}, 120_000);

@@ -220,6 +220,27 @@ describe('a failing LevelDB', () => {
     expect(texts((await storage.read(shard, everything)).records)).toEqual(['a', 'b', 'd']);
   });
 
+  it.each(['Too many open files', 'Too many open files in system', 'No file descriptors available'])('resumes after "%s"', async (text) => {
+    const shard = await storage.createShard('s', { cleanup: 'keep' });
+    const message = `IO error: 000005.log: ${text}`;
+    faults.push({ call: 'batch', message }, { call: 'open', message });
+    expect(await codeOf(storage.append(shard, [record('a')]))).toBe('UNAVAILABLE');
+    await expect(storage.append(shard, [record('b')])).rejects.toThrow('ulimit -n');
+    clock.advance(1000);
+    expect(await storage.append(shard, [record('c')])).toEqual({ firstOffset: 0, lastOffset: 0 });
+  });
+
+  it('assigns no offset twice if LevelDB has skipped its log while reopening', async () => {
+    const shard = await storage.createShard('s', { cleanup: 'keep' });
+    await storage.append(shard, [record('a')]);
+    await storage.close();
+    await open();
+    await storage.append(shard, [record('b')]);
+    for (const name of await fs.readdir(directory)) if (name.endsWith('.log')) await fs.rm(path.join(directory, name));
+    faults.push({ call: 'batch', message: FULL });
+    await expect(storage.append(shard, [record('c')])).rejects.toThrow('lost records');
+  });
+
   it('accepts nothing more if it cannot be reopened or is damaged', async () => {
     const shard = await storage.createShard('s', { cleanup: 'keep' });
     faults.push({ call: 'batch', message: FULL }, { call: 'open', message: 'IO error: gone' });

@@ -1,0 +1,196 @@
+// The built libraries in an application's process: in node:cluster, short of file descriptors, and with nothing else to do.
+
+import { execFile } from 'node:child_process';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { freePort, repositoryRoot } from '../src/server-process.js';
+
+jest.setTimeout(120_000);
+
+let directory: string;
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'host-process-'));
+});
+afterEach(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
+
+const built = (name: string, file = 'index'): string => JSON.stringify(join(repositoryRoot, `packages/${name}/dist/${file}.js`));
+const BROKER = `import { createBroker } from ${built('mqtt-broker')};`;
+
+/** Returns the printed lines. Rejects unless the program exits by itself, with 0. */
+async function run(program: string): Promise<string[]> {
+  await writeFile(join(directory, 'app.mjs'), program);
+  const command = ['-c', 'ulimit -n 256 && exec "$0" app.mjs', process.execPath];
+  const { stdout } = await promisify(execFile)('sh', command, { cwd: directory, timeout: 110_000 });
+  return stdout.trim().split('\n');
+}
+
+/** Runs the program in each worker, with its `id`, until all have reached its end. Returns the sorted lines. */
+async function runWorkers(count: number, program: string): Promise<string[]> {
+  const worker = `const id = Number(process.env.ID);\n${program}\nprocess.send('done');`;
+  await writeFile(join(directory, 'worker.mjs'), worker);
+  const lines = await run(`
+    import cluster from 'node:cluster';
+    import { once } from 'node:events';
+    cluster.setupPrimary({ exec: 'worker.mjs' });
+    cluster.on('exit', () => process.exit(1));
+    await Promise.all(Array.from({ length: ${count} }, (_, i) => once(cluster.fork({ ID: i + 1 }), 'message')));
+    process.exit(0);`);
+  return lines.sort();
+}
+
+describe('in node:cluster', () => {
+  const LOGGER = `const logger = { debug() {}, info() {}, error() {}, warn: (text) => /node:cluster/.test(text) && console.log(text) };`;
+
+  it('only one worker gets a port that identifies a node', async () => {
+    const lines = await runWorkers(2, `
+      import { BrokerPort, createBroker } from ${built('mqtt-broker')};
+      import { startMeta } from ${built('meta-raft')};
+      import { startRpcServer } from ${built('node-runtime')};
+      const attempt = (name, opening) => opening.catch(({ code }) => console.log(name, code));
+      await attempt('broker', BrokerPort.open({ host: '127.0.0.1', port: ${await freePort()} }));
+      await attempt('grpc', startRpcServer({ bind: '127.0.0.1:${await freePort()}', services: [] }));
+      const listeners = [{ kind: 'tcp', port: ${await freePort()} }];
+      await attempt('kafka', (await createBroker()).readers.listen({ listeners, connectionsMax: 1 }));
+      await attempt('meta', startMeta({ nodeId: 1, clusterName: 'c', directory: 'meta' + id, bind: '127.0.0.1:${await freePort()}' }));`);
+    expect(lines).toEqual(['broker EADDRINUSE', 'grpc PORT_IN_USE', 'kafka ADDRESS_IN_USE', 'meta ADDRESS_IN_USE']);
+  });
+
+  it('a broker without peers warns about the ports that it shares, and no others', async () => {
+    const [own, tcp, web] = [await freePort(), await freePort(), await freePort()];
+    const lines = await runWorkers(2, `${BROKER} ${LOGGER}
+      import { once } from 'node:events';
+      import http from 'node:http';
+      import net from 'node:net';
+      const ports = [${own}, 0, id === 1 ? ${await freePort()} : ${await freePort()}];
+      const broker = await createBroker({ listeners: ports.map((port) => ({ kind: 'tcp', port })), logger });
+      const tcp = net.createServer(broker.acceptStream).listen(${tcp}, '127.0.0.1');
+      const web = http.createServer().listen(${web}, '127.0.0.1');
+      broker.attachWebSocket(web);
+      const headers = { connection: 'upgrade', upgrade: 'websocket', 'sec-websocket-version': 13,
+        'sec-websocket-protocol': 'mqtt', 'sec-websocket-key': Buffer.alloc(16).toString('base64') };
+      let isReached = false;
+      Promise.all([once(tcp, 'connection'), once(web, 'upgrade')]).then(() => (isReached = true));
+      await Promise.all([once(tcp, 'listening'), once(web, 'listening')]);
+      while (!isReached) {
+        await once(net.connect(${tcp}, '127.0.0.1').end().resume(), 'close');
+        (await once(http.get('http://127.0.0.1:${web}/mqtt', { headers }), 'upgrade'))[1].destroy();
+      }`);
+    const warned = lines.map((line) => Number(/shares 127.0.0.1:(\d+) .*createClusterBroker/.exec(line)?.[1]));
+    expect(warned).toEqual([own, tcp, web].sort());
+  });
+
+  it('an embedded cluster forms, and shares its MQTT port without a warning', async () => {
+    const peers = { 1: `127.0.0.1:${await freePort()}`, 2: `127.0.0.1:${await freePort()}` };
+    const lines = await runWorkers(2, `${LOGGER}
+      import { createClusterBroker } from ${built('cluster')};
+      const broker = await createClusterBroker({ nodeId: id, peers: ${JSON.stringify(peers)}, secret: 'a secret of the test',
+        directory: 'data' + id, port: ${await freePort()}, brokerBind: '127.0.0.1:0', logger });
+      setInterval(() => broker.publish({ topicName: 'from/' + id, payload: '', qos: 1 }), 100);
+      console.log(id, (await new Promise((resolve) => broker.subscribe('from/' + (3 - id), resolve))).topicName);`);
+    expect(lines).toEqual(['1 from/2', '2 from/1']);
+  });
+});
+
+describe('file descriptors', () => {
+  const SHARD = `
+    const write = (n) => store.append('s', [{ key: String(n), payload: value }]);
+    const has = async (n) => (await store.readByKey('s', String(n))) !== undefined;
+    const prepare = () => store.createShard('s');`;
+  const STORES = {
+    'the LevelDB driver': `${SHARD}
+      import { LevelShardStorage } from ${built('storage-adapter')};
+      const open = async () => (store = await LevelShardStorage.open({ directory: 'data' }));`,
+    'the journal': `${SHARD}
+      import { startJournal } from ${built('journal-engine')};
+      const open = () => startJournal({ directory: 'data', checkpointBytes: 1 << 20 }).then((one) => ((store = one.storage), one));`,
+    'the metadata': `
+      import { startMeta } from ${built('meta-raft')};
+      const open = () => startMeta({ nodeId: 1, clusterName: 'c', directory: 'data' }).then((one) => ((store = one.client), one));
+      const write = (n) => store.put('k' + n, value, { signal: AbortSignal.timeout(2000) });
+      const has = async (n) => (await store.get('k' + n)) !== undefined;
+      const prepare = () => {};`,
+  };
+
+  it.each(Object.entries(STORES))('%s resumes after a shortage, and has every acknowledged write', async (_, store) => {
+    const lines = await run(`${store}
+      import { closeSync, openSync } from 'node:fs';
+      import { setTimeout } from 'node:timers/promises';
+      const [value, acknowledged, taken] = [Buffer.alloc(256 * 1024, 'x'), [], []];
+      let [store, next] = [undefined, 0];
+      const attempt = (n = next++) => write(n).then(() => acknowledged.push(n), () => false);
+      let service = await open();
+      await prepare();
+      do {
+        try {
+          for (;;) taken.push(openSync('app.mjs'));
+        } catch {}
+      } while ((await attempt()) && next < 400);
+      console.log(next < 400 ? 'refused' : 'never refused');
+      for (const descriptor of taken) closeSync(descriptor);
+      while (!(await attempt())) await setTimeout(100);
+      await service.close();
+      service = await open();
+      for (const n of acknowledged) if (!(await has(n))) console.log('lost', n);
+      await service.close();`);
+    expect(lines).toEqual(['refused']);
+  });
+
+  it('a durable broker admits only as many clients as leave some for its storage', async () => {
+    const lines = await run(`${BROKER}
+      import { PassThrough } from 'node:stream';
+      const broker = await createBroker({ directory: 'data' });
+      for (let i = 0; i < 256; i++) broker.acceptStream(new PassThrough());
+      console.log(String(broker.connectionCount));
+      process.exit(0);`);
+    expect(lines).toEqual(['96']);
+  });
+});
+
+describe('the process stays alive', () => {
+  it('while a worker waits for a retry, but not for an idle broker', async () => {
+    const lines = await run(`${BROKER}
+      const broker = await createBroker({ directory: 'data' });
+      const worker = await broker.work('jobs', 'jobs/#', (_, { attempt }) => {
+        if (attempt === 1) throw new Error('not yet');
+        worker.close().then(() => console.log('done'));
+      }, { retryDelayMs: 200 });
+      await broker.publish({ topicName: 'jobs/1', payload: '', qos: 1 });`);
+    expect(lines).toEqual(['done']);
+  });
+
+  it('while calls of a broker wait only for timers', async () => {
+    const lines = await run(`${BROKER}
+      import { MemoryShardStorage } from ${built('storage-adapter')};
+      import { setTimeout } from 'node:timers/promises';
+      class SlowStorage extends MemoryShardStorage {
+        _append = (...args) => setTimeout(50, undefined, { ref: false }).then(() => super._append(...args));
+      }
+      const broker = await createBroker({ storage: new SlowStorage() });
+      await broker.queues.add('jobs', { filter: 'jobs/#' });
+      await broker.publish({ topicName: 'jobs/1', payload: '1', qos: 1 });
+      await broker.queues.list();
+      await broker.queues.delete('jobs');
+      await broker.drain({ delayMs: 50 });
+      void broker.publish({ topicName: 'state', payload: '1', qos: 1, retain: true });
+      await broker.close();
+      console.log('done');`);
+    expect(lines).toEqual(['done']);
+  });
+
+  it('while a driver retries an append or polls for a listener, but not while it is idle', async () => {
+    const lines = await run(`
+      import { StorageError } from ${built('storage-adapter')};
+      import { resolveExternalStorageOptions } from ${built('storage-adapter', 'external-backend/external-options')};
+      import { ExternalShardStorage } from ${built('storage-adapter', 'external-backend/external-shard-storage')};
+      import { systemClock as clock } from ${built('stdx', 'clock')};
+      const appendGroup = () => Promise.reject(new StorageError('UNAVAILABLE', 'the backend is down'));
+      const options = resolveExternalStorageOptions({ appendTimeoutMs: 300 });
+      const storage = new ExternalShardStorage({ name: 'backend', appendGroup, endsOf: async () => [7] }, options, { clock });
+      await storage.append('s', [{ payload: 'a' }]).catch(({ code }) => console.log(code));
+      const stop = storage.onEnd('s', (end) => (console.log(String(end)), stop()));`);
+    expect(lines).toEqual(['UNAVAILABLE', '7']);
+  });
+});
