@@ -95,21 +95,24 @@ describe('a full disk', () => {
     await storage.close();
   });
 
-  it.each(['open', 'syncDirectory'] as const)('is distinguished from exhausted file descriptors in %s, after which the journal resumes', async (call) => {
-    const world = new SimulatedJournal({ flushBytes: 1 << 20 });
-    const journal = await world.start();
-    const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
-    await journal.storage.append(shard, texts('a'));
-    world.disk.failNext(call, { code: 'EMFILE' });
-    await journal.checkpoint();
-    expect(journal.status).toMatchObject({ kind: 'read-only', reason: expect.stringContaining('EMFILE') });
-    await world.clock.advanceAndSettle(2000);
-    expect(journal.status.kind).toBe('writable');
-    await journal.storage.append(shard, texts('b'));
-    await journal.checkpoint();
-    expect(await readAll(journal, shard)).toEqual(['0:a', '1:b']);
-    await journal.close();
-  });
+  it.each(['open', 'syncDirectory'] as const)(
+    'is distinguished from exhausted file descriptors in %s, after which the journal resumes',
+    async (call) => {
+      const world = new SimulatedJournal({ flushBytes: 1 << 20 });
+      const journal = await world.start();
+      const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
+      await journal.storage.append(shard, texts('a'));
+      world.disk.failNext(call, { code: 'EMFILE' });
+      await journal.checkpoint();
+      expect(journal.status).toMatchObject({ kind: 'read-only', reason: expect.stringContaining('EMFILE') });
+      await world.clock.advanceAndSettle(2000);
+      expect(journal.status.kind).toBe('writable');
+      await journal.storage.append(shard, texts('b'));
+      await journal.checkpoint();
+      expect(await readAll(journal, shard)).toEqual(['0:a', '1:b']);
+      await journal.close();
+    },
+  );
 
   it('lets a reader retry if no descriptor is left for a segment file', async () => {
     const world = new SimulatedJournal({ openFilesMax: 4, tailCacheBytes: 0 });

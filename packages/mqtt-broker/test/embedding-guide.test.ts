@@ -4,6 +4,7 @@ import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { TestBroker } from '@robustmq/mqtt-broker/testing';
 import { hooks } from './printed/hooks.js';
+import { ownTopics } from './printed/own-topics.js';
 import { tokenLogin } from './printed/token-login.js';
 
 it('serves clients from inside an application', async () => {
@@ -40,4 +41,16 @@ it('accepts a token as the password', async () => {
   await broker.connect({ clientId: 'c', username: 'root', password: 'abc' });
   expect(await broker.broker.admin.client('c')).toMatchObject({ username: 'ann' });
   expect((await broker.open().connect({ username: 'ann', password: 'xyz' })).reasonCode).toBe(0x87);
+});
+
+it('confines each user to their own topics', async () => {
+  await using broker = await TestBroker.start({ hooks: { ...tokenLogin(async (token) => token), ...ownTopics } });
+  const ann = await broker.connect({ username: 'ann', password: 'ann' });
+  expect((await ann.subscribe(['users/ann/#', 'users/bob/#', 'users/+/a'])).reasonCodes).toEqual([0, 0x87, 0x87]);
+  const wildcard = await broker.connect({ username: '#', password: '#' });
+  expect((await wildcard.subscribe(['users/#'])).reasonCodes).toEqual([0x87]);
+  wildcard.publish({ topicName: 'users/ann/a', payload: 'foreign' });
+  await broker.idle();
+  ann.publish({ topicName: 'users/ann/a', payload: 'own' });
+  expect((await ann.receive('publish')).payload.toString()).toBe('own');
 });

@@ -1,7 +1,7 @@
 // The built libraries in an application's process: in node:cluster, short of file descriptors, and with nothing else to do.
 
 import { execFile } from 'node:child_process';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -16,7 +16,8 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
 
-const built = (name: string, file = 'index'): string => JSON.stringify(join(repositoryRoot, `packages/${name}/dist/${file}.js`));
+const built = (name: string, file = 'index'): string =>
+  JSON.stringify(join(repositoryRoot, `packages/${name}/dist/${file}.js`));
 const BROKER = `import { createBroker } from ${built('mqtt-broker')};`;
 
 /** Returns the printed lines. Rejects unless the program exits by itself, with 0. */
@@ -45,7 +46,9 @@ describe('in node:cluster', () => {
   const LOGGER = `const logger = { debug() {}, info() {}, error() {}, warn: (text) => /node:cluster/.test(text) && console.log(text) };`;
 
   it('only one worker gets a port that identifies a node', async () => {
-    const lines = await runWorkers(2, `
+    const lines = await runWorkers(
+      2,
+      `
       import { BrokerPort, createBroker } from ${built('mqtt-broker')};
       import { startMeta } from ${built('meta-raft')};
       import { startRpcServer } from ${built('node-runtime')};
@@ -54,13 +57,16 @@ describe('in node:cluster', () => {
       await attempt('grpc', startRpcServer({ bind: '127.0.0.1:${await freePort()}', services: [] }));
       const listeners = [{ kind: 'tcp', port: ${await freePort()} }];
       await attempt('kafka', (await createBroker()).readers.listen({ listeners, connectionsMax: 1 }));
-      await attempt('meta', startMeta({ nodeId: 1, clusterName: 'c', directory: 'meta' + id, bind: '127.0.0.1:${await freePort()}' }));`);
+      await attempt('meta', startMeta({ nodeId: 1, clusterName: 'c', directory: 'meta' + id, bind: '127.0.0.1:${await freePort()}' }));`,
+    );
     expect(lines).toEqual(['broker EADDRINUSE', 'grpc PORT_IN_USE', 'kafka ADDRESS_IN_USE', 'meta ADDRESS_IN_USE']);
   });
 
   it('a broker without peers warns about the ports that it shares, and no others', async () => {
     const [own, tcp, web] = [await freePort(), await freePort(), await freePort()];
-    const lines = await runWorkers(2, `${BROKER} ${LOGGER}
+    const lines = await runWorkers(
+      2,
+      `${BROKER} ${LOGGER}
       import { once } from 'node:events';
       import http from 'node:http';
       import net from 'node:net';
@@ -77,19 +83,23 @@ describe('in node:cluster', () => {
       while (!isReached) {
         await once(net.connect(${tcp}, '127.0.0.1').end().resume(), 'close');
         (await once(http.get('http://127.0.0.1:${web}/mqtt', { headers }), 'upgrade'))[1].destroy();
-      }`);
+      }`,
+    );
     const warned = lines.map((line) => Number(/shares 127.0.0.1:(\d+) .*createClusterBroker/.exec(line)?.[1]));
     expect(warned).toEqual([own, tcp, web].sort());
   });
 
   it('an embedded cluster forms, and shares its MQTT port without a warning', async () => {
     const peers = { 1: `127.0.0.1:${await freePort()}`, 2: `127.0.0.1:${await freePort()}` };
-    const lines = await runWorkers(2, `${LOGGER}
+    const lines = await runWorkers(
+      2,
+      `${LOGGER}
       import { createClusterBroker } from ${built('cluster')};
       const broker = await createClusterBroker({ nodeId: id, peers: ${JSON.stringify(peers)}, secret: 'a secret of the test',
         directory: 'data' + id, port: ${await freePort()}, brokerBind: '127.0.0.1:0', logger });
       setInterval(() => broker.publish({ topicName: 'from/' + id, payload: '', qos: 1 }), 100);
-      console.log(id, (await new Promise((resolve) => broker.subscribe('from/' + (3 - id), resolve))).topicName);`);
+      console.log(id, (await new Promise((resolve) => broker.subscribe('from/' + (3 - id), resolve))).topicName);`,
+    );
     expect(lines).toEqual(['1 from/2', '2 from/1']);
   });
 });
@@ -193,4 +203,19 @@ describe('the process stays alive', () => {
       const stop = storage.onEnd('s', (end) => (console.log(String(end)), stop()));`);
     expect(lines).toEqual(['UNAVAILABLE', '7']);
   });
+});
+
+it('the module for hot reloading in docs/embed.md keeps one broker and one listener', async () => {
+  const guide = await readFile(join(repositoryRoot, 'docs/embed.md'), 'utf8');
+  const [, program = ''] = /## Hot reloading.*?```js(.*?)```/s.exec(guide) ?? [];
+  await writeFile(
+    join(directory, 'mqtt.mjs'),
+    program.replace("'robustmq'", built('mqtt-broker')).replace('1883', '0'),
+  );
+  const lines = await run(`
+    const [{ broker }] = await Promise.all([import('./mqtt.mjs?t=1'), import('./mqtt.mjs?t=2')]);
+    await import('./mqtt.mjs?t=3');
+    await broker.publish({ topicName: 'hello/a', payload: 'once', qos: 1 });
+    await broker.close();`);
+  expect(lines).toEqual(['received once']);
 });

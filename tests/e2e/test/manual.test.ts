@@ -51,6 +51,8 @@ const NOT_TYPED = {
   'docs/embed-cluster.md: node app.mjs': 'archive.test.ts runs the program on free ports',
   'docs/embed-cluster.md: npx mqtt': 'its port is fixed',
   'docs/embed-cluster.md: ROBUSTMQ_GRPC': 'it has a placeholder; this file runs decommission on servers',
+  'docs/embed.md: pm2': 'pm2 is no dependency; host-process.test.ts uses node:cluster, as pm2 does',
+  'docs/reference/embedding.md: ROBUSTMQ_GRPC': 'it has a placeholder; this file runs decommission on servers',
   'docs/reference/embedding.md: npx esbuild': 'ecosystem.ts runs the recipe with the esbuild of this repository',
   'docs/reference/embedding.md: mkdir -p dist': 'it is part of that recipe',
   'npm test': 'it runs the tests',

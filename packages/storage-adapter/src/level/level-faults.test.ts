@@ -220,15 +220,18 @@ describe('a failing LevelDB', () => {
     expect(texts((await storage.read(shard, everything)).records)).toEqual(['a', 'b', 'd']);
   });
 
-  it.each(['Too many open files', 'Too many open files in system', 'No file descriptors available'])('resumes after "%s"', async (text) => {
-    const shard = await storage.createShard('s', { cleanup: 'keep' });
-    const message = `IO error: 000005.log: ${text}`;
-    faults.push({ call: 'batch', message }, { call: 'open', message });
-    expect(await codeOf(storage.append(shard, [record('a')]))).toBe('UNAVAILABLE');
-    await expect(storage.append(shard, [record('b')])).rejects.toThrow('ulimit -n');
-    clock.advance(1000);
-    expect(await storage.append(shard, [record('c')])).toEqual({ firstOffset: 0, lastOffset: 0 });
-  });
+  it.each(['Too many open files', 'Too many open files in system', 'No file descriptors available'])(
+    'resumes after "%s"',
+    async (text) => {
+      const shard = await storage.createShard('s', { cleanup: 'keep' });
+      const message = `IO error: 000005.log: ${text}`;
+      faults.push({ call: 'batch', message }, { call: 'open', message });
+      expect(await codeOf(storage.append(shard, [record('a')]))).toBe('UNAVAILABLE');
+      await expect(storage.append(shard, [record('b')])).rejects.toThrow('ulimit -n');
+      clock.advance(1000);
+      expect(await storage.append(shard, [record('c')])).toEqual({ firstOffset: 0, lastOffset: 0 });
+    },
+  );
 
   it('assigns no offset twice if LevelDB has skipped its log while reopening', async () => {
     const shard = await storage.createShard('s', { cleanup: 'keep' });
