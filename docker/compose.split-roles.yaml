@@ -1,10 +1,8 @@
-# Three metadata nodes, three journal nodes, and brokers that store nothing. The cluster tolerates the failure of one
-# node of each kind, and refills a node whose volume was removed.
+# Three meta-only nodes and two broker-only nodes, which also store the messages. Connect to 127.0.0.1:1883 or 1893.
+# The cluster tolerates the failure of one node of each kind.
 #
 #   echo "ROBUSTMQ_SECRET=$(openssl rand -hex 32)" > docker/.env
-#   docker compose -f docker/compose.split-roles.yaml up --scale broker=3
-#
-# Each broker gets a port of 127.0.0.1, from 1883 on. `docker compose ps` shows them.
+#   docker compose -f docker/compose.split-roles.yaml up
 
 x-node: &node
   image: robustmq
@@ -17,8 +15,12 @@ x-node: &node
     nofile: 120000
 
 x-environment: &environment
-  ROBUSTMQ_JOIN: meta1,meta2,meta3
+  ROBUSTMQ_CLUSTER_NAME: robustmq
+  ROBUSTMQ_GRPC__BIND: 0.0.0.0:1228
   ROBUSTMQ_GRPC__SECRET: ${ROBUSTMQ_SECRET:?set it to a long random string}
+  ROBUSTMQ_META__PEERS__1: meta1:1228
+  ROBUSTMQ_META__PEERS__2: meta2:1228
+  ROBUSTMQ_META__PEERS__3: meta3:1228
 
 services:
   meta1:
@@ -27,68 +29,66 @@ services:
       context: ..
       dockerfile: docker/Dockerfile
     entrypoint: [meta-only]
-    environment: *environment
+    environment:
+      <<: *environment
+      ROBUSTMQ_NODE_ID: "1"
+      ROBUSTMQ_ADVERTISE_HOST: meta1
     volumes:
-      - meta1-data:/data
+      - meta1:/data
   meta2:
     <<: *node
     entrypoint: [meta-only]
-    environment: *environment
+    environment:
+      <<: *environment
+      ROBUSTMQ_NODE_ID: "2"
+      ROBUSTMQ_ADVERTISE_HOST: meta2
     volumes:
-      - meta2-data:/data
+      - meta2:/data
   meta3:
     <<: *node
     entrypoint: [meta-only]
-    environment: *environment
-    volumes:
-      - meta3-data:/data
-  journal1:
-    <<: *node
-    depends_on: [meta1, meta2, meta3]
     environment:
       <<: *environment
-      ROBUSTMQ_ROLES: journal
-      ROBUSTMQ_ADVERTISE_HOST: journal1
+      ROBUSTMQ_NODE_ID: "3"
+      ROBUSTMQ_ADVERTISE_HOST: meta3
     volumes:
-      - journal1-data:/data
-  journal2:
-    <<: *node
-    depends_on: [meta1, meta2, meta3]
-    environment:
-      <<: *environment
-      ROBUSTMQ_ROLES: journal
-      ROBUSTMQ_ADVERTISE_HOST: journal2
-    volumes:
-      - journal2-data:/data
-  journal3:
-    <<: *node
-    depends_on: [meta1, meta2, meta3]
-    environment:
-      <<: *environment
-      ROBUSTMQ_ROLES: journal
-      ROBUSTMQ_ADVERTISE_HOST: journal3
-    volumes:
-      - journal3-data:/data
-  broker:
+      - meta3:/data
+  broker4:
     <<: *node
     entrypoint: [broker-only]
-    deploy:
-      replicas: 2
-    # Compose stops the brokers first, while the other nodes are still available.
-    depends_on: [journal1, journal2, journal3]
+    # Compose stops the brokers first, while the metadata is still available.
+    depends_on: [meta1, meta2, meta3]
     environment:
       <<: *environment
-      ROBUSTMQ_ROLES: broker
+      ROBUSTMQ_NODE_ID: "4"
+      ROBUSTMQ_ADVERTISE_HOST: broker4
       # In a container, every client is remote. The ports below are published on localhost only.
       ROBUSTMQ_MQTT__AUTH__ANONYMOUS: everywhere
+    volumes:
+      - broker4:/data
     ports:
-      - "127.0.0.1:1883-1892:1883"
-      - "127.0.0.1:8083-8092:8083"
+      - "127.0.0.1:1883:1883"
+      - "127.0.0.1:8083:8083"
+  broker5:
+    <<: *node
+    entrypoint: [broker-only]
+    # Compose stops the brokers first, while the metadata is still available.
+    depends_on: [meta1, meta2, meta3]
+    environment:
+      <<: *environment
+      ROBUSTMQ_NODE_ID: "5"
+      ROBUSTMQ_ADVERTISE_HOST: broker5
+      # In a container, every client is remote. The ports below are published on localhost only.
+      ROBUSTMQ_MQTT__AUTH__ANONYMOUS: everywhere
+    volumes:
+      - broker5:/data
+    ports:
+      - "127.0.0.1:1893:1883"
+      - "127.0.0.1:8093:8083"
 
 volumes:
-  meta1-data:
-  meta2-data:
-  meta3-data:
-  journal1-data:
-  journal2-data:
-  journal3-data:
+  meta1:
+  meta2:
+  meta3:
+  broker4:
+  broker5:

@@ -82,7 +82,8 @@ jobs:
         include:
           - { file: compose.yaml, port: 1883 }
           - { file: compose.cluster.yaml, port: 1903 }
-          - { file: compose.split-roles.yaml, port: 1884 }
+          - { file: compose.split-roles.yaml, port: 1893 }
+          - { file: compose.scale-out.yaml, port: 1884 }
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     env: { COMPOSE_FILE: "docker/${{ matrix.file }}" }

@@ -89,7 +89,7 @@ describe('Dockerfile', () => {
   });
 });
 
-for (const path of ['docker/compose.yaml', 'docker/compose.cluster.yaml', 'docker/compose.split-roles.yaml']) {
+for (const path of ['', '.cluster', '.split-roles', '.scale-out'].map((kind) => `docker/compose${kind}.yaml`)) {
   describe(path, () => {
     const { services, volumes } = compose(path);
 
@@ -119,6 +119,14 @@ for (const path of ['docker/compose.yaml', 'docker/compose.cluster.yaml', 'docke
   });
 }
 
+it.each([
+  ['cluster', { node1: 'data1', node2: 'data2', node3: 'data3' }],
+  ['split-roles', { meta1: 'meta1', meta2: 'meta2', meta3: 'meta3', broker4: 'broker4', broker5: 'broker5' }],
+])('compose.%s.yaml keeps the volumes of 0.6.0, so that an upgrade finds its data', (kind, released) => {
+  const { services } = compose(`docker/compose.${kind}.yaml`);
+  for (const [name, volume] of Object.entries(released)) expect(services[name]?.volumes).toEqual([`${volume}:/data`]);
+});
+
 it('the cluster nodes have the same environment, which lists them', () => {
   const { services } = compose('docker/compose.cluster.yaml');
   for (const { environment } of Object.values(services)) {
@@ -128,7 +136,7 @@ it('the cluster nodes have the same environment, which lists them', () => {
 });
 
 it('the split-role nodes serve clients on local addresses, with a scaled broker', async () => {
-  const { broker, ...stateful } = compose('docker/compose.split-roles.yaml').services;
+  const { broker, ...stateful } = compose('docker/compose.scale-out.yaml').services;
   expect(broker?.volumes).toBeUndefined();
   const directory = await mkdtemp(join(tmpdir(), 'robustmq-compose-'));
   cleanups.push(() => rm(directory, { recursive: true, force: true }));
