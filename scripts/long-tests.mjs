@@ -105,6 +105,7 @@ const MOSTLY_LONG = {
     short: ['signals', 'dashboard'],
     longest: [
       'replication',
+      'upgrade-split-roles',
       'archive',
       'platforms',
       'damaged-files',

@@ -1,29 +1,23 @@
 // Compaction beside a node of 0.5.0, which must also serve the compacted log after a downgrade, and on a small disk.
 
-import { appendFileSync, readdirSync, statfsSync, statSync, truncateSync } from 'node:fs';
+import { appendFileSync, statfsSync, statSync, truncateSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
 import { MiB } from '@robustmq/stdx/byte-size';
-import { cleanUp, cleanups, connect, DASHBOARD, resume } from '../src/clients.js';
+import { cleanUp, cleanups, connect } from '../src/clients.js';
 import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { until } from '../src/eventually.js';
+import { expectCommands, IMAGE, leaveSession, publishTraffic, segmentBytes } from '../src/queued-traffic.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 import { canMount, mountSmall, unmount } from '../src/small-disk.js';
 
 const NODES = [1, 2, 3];
-const IMAGE = Buffer.alloc(MiB / 4);
 const launcher = launcherOf('fd261c07');
 
 afterEach(cleanUp);
-
-function segmentBytes(journal: string): number {
-  const directory = join(journal, 'segments');
-  const sizeOf = (name: string) => statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0;
-  return readdirSync(directory).reduce((sum, name) => sum + sizeOf(name), 0);
-}
 
 /** Resizes another program's file on the disk. */
 function leaveFree(disk: string, freeBytes: number): void {
@@ -32,32 +26,6 @@ function leaveFree(disk: string, freeBytes: number): void {
   const growthBytes = bavail * bsize - freeBytes;
   appendFileSync(file, Buffer.alloc(Math.max(0, growthBytes)));
   if (growthBytes < 0) truncateSync(file, Math.max(0, statSync(file).size + growthBytes));
-}
-
-async function leaveSession(url: string, clientId: string, filter: string): Promise<void> {
-  const client = await connect(url, { ...DASHBOARD, clientId });
-  await client.subscribeAsync(filter, { qos: 1 });
-  await client.endAsync();
-}
-
-/** Queues `count` commands for an offline valve, each followed by 1 MiB that is delivered at once. */
-async function publishTraffic(url: string, count: number): Promise<string[]> {
-  await leaveSession(url, 'valve', 'valve');
-  const recorder = await connect(url, { ...DASHBOARD, clientId: 'recorder' });
-  await recorder.subscribeAsync('camera', { qos: 1 });
-  const commands = Array.from({ length: count }, (_, i) => String(i));
-  for (const command of commands) {
-    await recorder.publishAsync('valve', command, { qos: 1 });
-    for (let i = 0; i < 4; i++) await recorder.publishAsync('camera', IMAGE, { qos: 1 });
-  }
-  await recorder.endAsync();
-  return commands;
-}
-
-async function expectCommands(url: string, commands: readonly string[]): Promise<void> {
-  const valve = await resume(url, { ...DASHBOARD, clientId: 'valve' });
-  await valve.until((payloads) => payloads.includes(commands.at(-1) ?? ''));
-  expect(valve.payloads).toEqual(commands);
 }
 
 (launcher ? it : it.skip)(

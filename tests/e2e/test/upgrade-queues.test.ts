@@ -4,33 +4,20 @@ import { afterEach, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
-import { cleanUp, connect, DASHBOARD, received, resume } from '../src/clients.js';
+import { cleanUp, DASHBOARD, resume } from '../src/clients.js';
 import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { publish, rejectJobs, subscribe } from '../src/queued-traffic.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const NODES = [1, 2, 3];
 const JOBS = ['a', 'b', 'c', 'd', 'e'];
 const SETTINGS = { 'mqtt.cluster.drain_delay_seconds': '0' };
-const CLIENT = { protocolVersion: 5, reconnectPeriod: 0 } as const;
 const VALVE = { ...DASHBOARD, clientId: 'valve', properties: { sessionExpiryInterval: 0xffffffff } };
 const SIX_DAYS_AGO = `const { now } = Date; Date.now = () => now() - ${6 * 86_400_000};`;
 const launcher = launcherOf('fd261c07') ?? '';
 
 afterEach(cleanUp);
-
-async function publish(url: string, topic: string, payloads: readonly string[]): Promise<void> {
-  const client = await connect(url, CLIENT);
-  for (const payload of payloads) await client.publishAsync(topic, payload, { qos: 1 });
-  await client.endAsync();
-}
-
-async function subscribe(url: string, filter: string, options = {}) {
-  const client = await connect(url, { ...CLIENT, ...options });
-  const inbox = received(client);
-  await client.subscribeAsync(filter, { qos: 1 });
-  return { client, ...inbox };
-}
 
 const hasAllJobs = (payloads: readonly string[]) => JOBS.every((job) => payloads.includes(job));
 
@@ -54,14 +41,8 @@ const hasAllJobs = (payloads: readonly string[]) => JOBS.every((job) => payloads
     await run('groups', 'declare', 'bills', '--filter', 'bills', '--max-deliveries', '1');
     const refused = await subscribe(cluster.urlOf(1), '$refused/#');
     for (const queue of ['mail', 'bills']) {
-      const rejected: string[] = [];
       // The workers stay connected until their node is upgraded, so dispatchers of both versions see failures.
-      await subscribe(cluster.urlOf(3), `$share/${queue}/${queue}`, {
-        customHandleAcks: (_topic: string, payload: Buffer, _packet: unknown, done: (code: number) => void) => {
-          rejected.push(String(payload));
-          done(0x80);
-        },
-      });
+      const rejected = await rejectJobs(cluster.urlOf(3), `$share/${queue}/${queue}`);
       await publish(cluster.urlOf(2), queue, JOBS);
       while (!hasAllJobs(rejected)) await pause(systemClock, 50);
     }
