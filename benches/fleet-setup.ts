@@ -2,6 +2,7 @@
 // so the metadata of device 0 is copied.
 
 import { connectMeta } from '@robustmq/meta-raft/client';
+import { at } from '@robustmq/stdx/at';
 import { ClusterNode } from './cluster-node.js';
 import { freePort, stop } from './processes.js';
 import { concurrently, connectPacket, runClient, subscribePacket } from './raw-clients.js';
@@ -32,6 +33,10 @@ export async function startFleet(
   return nodes;
 }
 
+/** Leaves the offline session of device 0. */
+export const createDevice = (node: ClusterNode): Promise<void> =>
+  runClient(node.ports.mqtt, [connectPacket(deviceOf(0)), ...filtersOf(deviceOf(0)).map(subscribePacket)]);
+
 /** Copies the keys of device 0 in these folders, so that there are `count` devices. */
 export async function copyDevice(nodes: Fleet, folders: readonly string[], count: number): Promise<void> {
   const meta = connectMeta({
@@ -55,15 +60,15 @@ export async function copyDevice(nodes: Fleet, folders: readonly string[], count
 
 /** Stores offline sessions, and kills the nodes, which load the sessions at their next start. */
 export async function storeSessions(nodes: Fleet, count: number): Promise<void> {
-  await runClient(nodes[0].ports.mqtt, [connectPacket(deviceOf(0)), ...filtersOf(deviceOf(0)).map(subscribePacket)]);
+  await createDevice(nodes[0]);
   await copyDevice(nodes, ['sessions', 'subs'], count);
   await stopAll(nodes);
 }
 
 /** Waits until every session has an owner. */
-export function adoption(nodes: Fleet, count: number): Promise<void> {
+export function adoption(nodes: readonly ClusterNode[], count: number): Promise<void> {
   const counts = () => Promise.all(nodes.map((node) => node.metric('mqtt_sessions')));
-  return nodes[0].waitFor('all sessions', async () => (await counts()).reduce((a, b) => a + b) >= count, 1000);
+  return at(nodes, 0).waitFor('all sessions', async () => (await counts()).reduce((a, b) => a + b) >= count, 1000);
 }
 
 /** Like a device, it tries again if the server closes the connection. */

@@ -41,9 +41,10 @@ const SECTIONS = {
   ageing: 15,
   wear: 45,
   backlog: 45,
+  failover: 15,
 };
 /** Slow sections that run only when they are named. */
-const ON_REQUEST = ['backlog', 'backup', 'silence', 'million', 'ageing', 'wear'];
+const ON_REQUEST = ['backlog', 'backup', 'silence', 'million', 'ageing', 'wear', 'failover'];
 const ROUNDS = 5;
 /** The fewest rounds whose median excludes an outlier. */
 const PUBLISHED_ROUNDS_MIN = 3;
