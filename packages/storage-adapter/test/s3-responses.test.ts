@@ -317,3 +317,13 @@ it('a shard that starts at firstOffset keeps it, whatever the next process is gi
     expect(records.map(({ offset }) => offset - from)).toEqual(start === 0 ? [1] : [1, 3]); // a claim takes an offset
   }
 });
+
+it('ensureShard() keeps the retention that another instance sets, before or concurrently', async () => {
+  await using store = await SmallS3.start();
+  await using producer = await openS3Storage(store.options);
+  await using consumer = await openS3Storage(store.options);
+  const config = { cleanup: 'delete', retentionMs: 86_400_000 } as const;
+  await Promise.all([producer.createShard('orders', config), consumer.ensureShard('orders')]);
+  await consumer.ensureShard('orders');
+  expect((await consumer.describeShard('orders')).config).toEqual(config);
+});
