@@ -10,10 +10,7 @@ const meta = connectMeta({ endpoints: ['127.0.0.1:7001', '127.0.0.1:7002'], requ
 for await (const leader of observeLeader(meta, { key: 'scheduler/leader' })) {
   if (leader === undefined) continue;
   console.log(`node ${leader.value} is the leader, with fencing token ${leader.token}`);
-  if (nodes.some((node) => node.killed)) break;
+  if (nodes.some((node) => node.killed)) process.exit(); // the nodes exit too
   console.log(`killing node ${leader.value}`);
   nodes[Number(leader.value) - 1].kill('SIGKILL');
 }
-
-await meta.close();
-for (const node of nodes) node.kill();

@@ -85,8 +85,8 @@ it('reports each leader and each vacancy to an observer, and the current leader 
   const { meta, candidate } = election();
   const observer = observeLeader(meta, { key: 'leader' });
   expect(await observer.next()).toEqual({ done: false, value: undefined });
-  await meta.put('leaderboard', 'unrelated');
   const ann = await candidate('ann').elected;
+  await meta.put('leaderboard', 'unrelated');
   await ann.resign();
   const bob = { value: Buffer.from('bob'), token: (await candidate('bob').elected).token };
   for (const value of [{ value: Buffer.from('ann'), token: ann.token }, undefined, bob])

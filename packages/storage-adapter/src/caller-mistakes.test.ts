@@ -1,6 +1,7 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { LevelShardStorage, MemoryShardStorage } from './index.js';
 
@@ -93,6 +94,8 @@ it.each(['level', 'memory'])('warns when createShard(name) removes a retention: 
 });
 
 it('completes creations that were not awaited', async () => {
+  const describeShard = Reflect.get(storage, '_describeShard').bind(storage);
+  Reflect.set(storage, '_describeShard', (shard: never) => setImmediate(shard).then(describeShard)); // as if remote
   await Promise.all([storage.createShard('a'), storage.ensureShard('b'), storage.close()]);
   storage = await LevelShardStorage.open({ directory });
   expect(await storage.listShards()).toEqual(['a', 'b', 's']);
