@@ -145,8 +145,10 @@ export class MetaNode implements MetaService {
     if (short.length === 0) return [];
     const left = guard.freeBytes === undefined ? 'too little' : `${Math.floor(guard.freeBytes / MiB)} MiB`;
     const own = raft.space.own === 'short' ? ` ${options.directory} has ${left} free.` : '';
+    const hasSpace = raft.space.own === 'short' && guard.space === 'enough';
+    const otherCause = hasSpace ? ' A quota or the limit of open files (ulimit -n) may be the cause: see the log.' : '';
     const writes = this.isWritable() ? 'the other nodes still accept writes' : 'writes are rejected';
-    return [`the metadata disk is low on space on node ${short.join(', ')}; ${writes}.${own}`];
+    return [`the metadata disk is low on space on node ${short.join(', ')}; ${writes}.${own}${otherCause}`];
   }
 
   /** Closes the node. Repeated calls return the same promise. */

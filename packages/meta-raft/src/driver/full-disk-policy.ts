@@ -70,7 +70,8 @@ export class FullDiskPolicy {
     const { isFull } = this;
     if (this.ofQuorum === 'short') {
       if (!isFull && effect === 'frees') return undefined;
-      const message = 'The metadata disks are full. Nothing was done; writes resume when space is freed.';
+      const message =
+        'The metadata disks are full, or too many files are open. Nothing was done; writes resume when that ends.';
       return new MetaError('NO_SPACE', message);
     }
     if (!isFull) return undefined;

@@ -30,7 +30,7 @@ export const STORAGE_ERRORS = {
   },
   NOT_SUPPORTED: { next: 'never', when: 'this driver does not support the feature' },
   OVERLOADED: { next: 'later', when: 'a size or request limit is reached; retry later' },
-  DISK_FULL: { next: 'later', when: 'no space is left for new records; reads still work' },
+  DISK_FULL: { next: 'later', when: 'no space or file descriptor is left for new records; reads still work' },
   UNAVAILABLE: { next: 'later', when: 'the backend is unreachable or has too few replicas' },
   UNKNOWN_OUTCOME: {
     next: 'unknown',
