@@ -12,7 +12,6 @@ import type { AuthOptions } from './access/auth-options.js';
 import { configuredRuleParser, listenerPolicy, orderOf, warnOfUncheckedUsers } from './access/auth-setup.js';
 import { HttpAuthenticator } from './access/http-authenticator.js';
 import { HttpAuthorizer } from './access/http-authorizer.js';
-import { JwtAuthenticator } from './access/jwt-authenticator.js';
 import { configuredUsers } from './access/password-authenticator.js';
 import { readPasswordFile } from './access/password-file.js';
 import { holdersOf, streamSetOf } from './log/message-shards.js';
@@ -115,7 +114,7 @@ async function checkAuth(
           configuredUsers({ [name]: hash }),
     ),
     () => passwordFile !== undefined && readPasswordFile(passwordFile),
-    () => jwt && JwtAuthenticator.open(jwt, clock),
+    async () => jwt && (await import('./access/jwt-authenticator.js')).JwtAuthenticator.open(jwt, clock),
     () => http && new HttpAuthenticator(http, clock),
     () => acl?.http && new HttpAuthorizer(acl.http, { clock, metrics: nullMetrics }),
     () => orderOf(options.order, options),

@@ -3,13 +3,8 @@
 //   mqtt/<tenant>/users/<name>   →   user-record.ts
 //   mqtt/<tenant>/acl/<name>     →   {"rules": ["allow all …", …]}      evaluated by name, after the configured rules
 
-import {
-  DEFAULT_REQUEST_LIMITS,
-  type KeyValue,
-  type MetaClient,
-  type RangeOptions,
-  unchanged,
-} from '@robustmq/meta-raft/client';
+import type { KeyValue, MetaClient, RangeOptions } from '@robustmq/meta-raft/client';
+import { DEFAULT_REQUEST_LIMITS, unchanged } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';

@@ -22,7 +22,7 @@ import { CertificateAuthenticator } from './certificate-authenticator.js';
 import type { EnhancedAuthenticator } from './enhanced-authenticator.js';
 import { HttpAuthenticator, type HttpAuthOptions } from './http-authenticator.js';
 import { HttpAuthorizer } from './http-authorizer.js';
-import { JwtAuthenticator, type JwtOptions } from './jwt-authenticator.js';
+import type { JwtOptions } from './jwt-authenticator.js';
 import { checkClaims } from './login-permissions.js';
 import { LoginQueue } from './login-queue.js';
 import { configuredUsers, PasswordAuthenticator, type UserSource } from './password-authenticator.js';
@@ -356,6 +356,7 @@ async function openJwt(
   jwt: JwtOptions,
   { deps, closers, files, services, revocations }: Opening,
 ): Promise<Authenticator> {
+  const { JwtAuthenticator } = await import('./jwt-authenticator.js'); // only tokens need jose
   const authenticator = await JwtAuthenticator.open(jwt, deps.clock, deps.logger, (ids) => revocations.add('key', ids));
   closers.push(authenticator);
   services.push(authenticator);

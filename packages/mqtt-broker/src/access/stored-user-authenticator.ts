@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { condition } from '@robustmq/meta-raft/client';
+import { condition } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
 import { errorMessage } from '@robustmq/stdx/coded-error';

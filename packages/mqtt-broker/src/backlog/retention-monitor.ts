@@ -9,7 +9,7 @@
 //   - Each trim is marked, so that an outdated checkpoint does not blame retention for it. The checkpoints of stopped
 //     brokers are evaluated first, because the mark would hide their losses.
 
-import { MetaError } from '@robustmq/meta-raft/client';
+import { MetaError } from '@robustmq/meta-raft/internal';
 import { at } from '@robustmq/stdx/at';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';

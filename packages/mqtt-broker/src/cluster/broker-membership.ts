@@ -8,18 +8,15 @@
 //     deadline, no peer can have seen the lease expire. After a system suspend, only the wall clock shows that the
 //     deadline has passed (dual-clock-timestamp.ts).
 
+import type { Compare, Fence, LeaseId, MetaClient } from '@robustmq/meta-raft/client';
 import {
-  type Compare,
   condition,
-  type Fence,
   FencedMetaClient,
-  type LeaseId,
   LeaseRenewer,
-  type MetaClient,
   MetaError,
   raiseFence,
   unchanged,
-} from '@robustmq/meta-raft/client';
+} from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';

@@ -10,13 +10,8 @@
 //     older connection acquires or releases the filter late, a newer connection is therefore not affected.
 
 import { createHash } from 'node:crypto';
-import {
-  DEFAULT_REQUEST_LIMITS,
-  type KeyValue,
-  type MetaClient,
-  type Operation,
-  unchanged,
-} from '@robustmq/meta-raft/client';
+import type { KeyValue, MetaClient, Operation } from '@robustmq/meta-raft/client';
+import { DEFAULT_REQUEST_LIMITS, unchanged } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';

@@ -9,7 +9,8 @@
 //     watermark, or while a stopped broker may have sessions left to adopt.
 //   - A list of offsets that predates a shard has no entry for it. The missing entry counts as 0.
 
-import { condition, type MetaClient } from '@robustmq/meta-raft/client';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { condition } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { CommonLog } from '../session/cursor-committer.js';

@@ -11,7 +11,8 @@
 //   - A broker joins in a transaction. That transaction also verifies that the layout has not changed since the broker
 //     opened its shards.
 
-import { type Compare, condition, type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import type { Compare, KeyValue, MetaClient } from '@robustmq/meta-raft/client';
+import { condition, unchanged } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
 import type { SpreadAgreement } from '../log/remove-legacy-shards.js';
 import type { SlotAgreement, SlotLabels } from '../log/stream-shard-assignment.js';

@@ -13,7 +13,8 @@
 // it. A shutdown disconnects a session, and ends it only if its expiry interval is 0 or its first CONNACK is unsent.
 
 import { randomBytes } from 'node:crypto';
-import { type MetaClient, persistClockSteps } from '@robustmq/meta-raft/client';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { persistClockSteps } from '@robustmq/meta-raft/internal';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { systemClock } from '@robustmq/stdx/clock';

@@ -7,7 +7,8 @@
 // members have acknowledged a batch and all earlier ones, so a crash repeats the open batches and loses nothing.
 
 import { setMaxListeners } from 'node:events';
-import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { unchanged } from '@robustmq/meta-raft/internal';
 import { at } from '@robustmq/stdx/at';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';

@@ -1,6 +1,6 @@
 // Selects the sessions and subscriptions of an import source that fit the broker's limits.
 
-import { DEFAULT_REQUEST_LIMITS } from '@robustmq/meta-raft/client';
+import { DEFAULT_REQUEST_LIMITS } from '@robustmq/meta-raft/internal';
 import { bridgeClientId, isBridge } from '../access/bridge-client-id.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import { sessionsPrefix } from '../metadata/session-keys.js';

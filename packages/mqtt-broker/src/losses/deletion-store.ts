@@ -7,7 +7,8 @@
 //       {"atMs":…,"cause":"…","code":"cleanStart","isRoutine":true,"messages":1000,"isExact":true,
 //        "queues":[{"name":"billing","messages":1000,"isExact":true,"atMs":…,"lastAtMs":…}]}
 
-import { type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
+import { unchanged } from '@robustmq/meta-raft/internal';
 import type { DiscardCause } from './discard.js';
 
 /** The messages that were deleted for one cause. */

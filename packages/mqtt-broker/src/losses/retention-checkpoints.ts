@@ -6,7 +6,8 @@
 //
 // An entry without `to` stands for all other queues of its shard, and for messages after the checkpoint.
 
-import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { unchanged } from '@robustmq/meta-raft/internal';
 
 interface Gap {
   readonly from: number;

@@ -2,7 +2,8 @@
 // once and stored in the metadata.
 
 import { randomUUID } from 'node:crypto';
-import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { unchanged } from '@robustmq/meta-raft/internal';
 
 const KEY = 'mqtt/bridges-id';
 

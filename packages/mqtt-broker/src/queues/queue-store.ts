@@ -2,7 +2,8 @@
 
 import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
-import { type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
+import { unchanged } from '@robustmq/meta-raft/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';

@@ -5,7 +5,7 @@
 //   - If the metadata service responds but is overloaded, new clients are refused immediately, so that earlier clients
 //     can finish connecting.
 
-import { MetaError } from '@robustmq/meta-raft/client';
+import { MetaError } from '@robustmq/meta-raft/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';

@@ -20,7 +20,7 @@
 // After close() no will, expiry or deferred-write timer runs or is set, because a peer may own the sessions by then.
 // Retries stop too. The WillPublisher must be closed first.
 
-import { MetaError } from '@robustmq/meta-raft/client';
+import { MetaError } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';

@@ -8,13 +8,8 @@
 // outcome is not retried here. If the batch was applied, the conditions of a retry would fail, as if a peer had changed
 // the records. Each caller rereads its record instead.
 
-import {
-  type Compare,
-  DEFAULT_REQUEST_LIMITS,
-  type Operation,
-  type Transaction,
-  type TransactionResult,
-} from '@robustmq/meta-raft/client';
+import type { Compare, Operation, Transaction, TransactionResult } from '@robustmq/meta-raft/client';
+import { DEFAULT_REQUEST_LIMITS } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';

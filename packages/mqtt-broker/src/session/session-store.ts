@@ -13,17 +13,8 @@
 //
 // Callers must serialize the writes of each client id.
 
-import {
-  condition,
-  DEFAULT_REQUEST_LIMITS,
-  type KeyValue,
-  type MetaClient,
-  MetaError,
-  type Operation,
-  type RangeOptions,
-  type Transaction,
-  unchanged,
-} from '@robustmq/meta-raft/client';
+import type { KeyValue, MetaClient, Operation, RangeOptions, Transaction } from '@robustmq/meta-raft/client';
+import { condition, DEFAULT_REQUEST_LIMITS, MetaError, unchanged } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';

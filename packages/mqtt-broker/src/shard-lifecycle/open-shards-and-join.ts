@@ -3,7 +3,8 @@
 // A broker follows the stored plan (stream-plan.ts) if a listed peer does, or has run since the plan was written.
 // Otherwise its own configuration becomes the plan, except for streams that get no slot beside an earlier version.
 
-import { type MetaClient, type Transaction, unchanged } from '@robustmq/meta-raft/client';
+import type { MetaClient, Transaction } from '@robustmq/meta-raft/client';
+import { unchanged } from '@robustmq/meta-raft/internal';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';

@@ -1,7 +1,8 @@
 // Storage and metadata wrappers that simulate a process crash. After kill(), no call reaches the wrapped store and
 // in-flight calls never settle.
 
-import { type MetaClient, MetaError, type WatchBatch } from '@robustmq/meta-raft/client';
+import type { MetaClient, WatchBatch } from '@robustmq/meta-raft/client';
+import { MetaError } from '@robustmq/meta-raft/internal';
 import { systemClock } from '@robustmq/stdx/clock';
 import {
   type AppendOptions,
