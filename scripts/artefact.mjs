@@ -11,10 +11,11 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { repairLinks } from './archive-links.mjs';
+import { completeManual } from './archive-links.mjs';
 import { addRuntime } from './bundled-runtime.mjs';
 import { PACKAGES, writeLibraries } from './libraries.mjs';
-import { packagedReadme } from './packaged-readme.mjs';
+import { addExamples } from './packaged-examples.mjs';
+import { adaptPages } from './packaged-readme.mjs';
 import { manifest, root, run } from './run.mjs';
 import { packagesIn, writeThirdParty } from './third-party.mjs';
 
@@ -68,9 +69,9 @@ export async function writeArtefact(folder, { platform, withNode = false } = {})
     ...PACKAGES.map((name) => `packages/${name}/README.md`),
   ])
     cpSync(join(root, part), join(folder, part), { recursive: true });
-  const readme = join(folder, 'README.md');
-  writeFileSync(readme, packagedReadme(readFileSync(readme, 'utf8'), { platform, withNode }));
-  repairLinks(folder);
+  addExamples(root, folder);
+  adaptPages(folder, { platform, withNode });
+  completeManual(folder, { root, includes: (path) => path.endsWith('.md') });
   const inPrograms = PROGRAMS.flatMap(({ folder: app }) =>
     JSON.parse(readFileSync(join(app, 'dist/third-party.json'), 'utf8')),
   );
@@ -93,7 +94,10 @@ function publishedManifest({ includesWindows }) {
   const { name, version, description, keywords, license, type, engines, exports, types, typesVersions } = manifest;
   // The shell launchers start sooner.
   const bin = includesWindows ? manifest.bin : Object.fromEntries(PROGRAMS.map((one) => [one.name, `bin/${one.name}`]));
-  const scripts = { start: `exec ${includesWindows ? 'node ' : ''}${bin['robust-server']} start` };
+  const scripts = {
+    start: `exec ${includesWindows ? 'node ' : ''}${bin['robust-server']} start`,
+    example: 'exec node examples/run.mjs',
+  };
   // npm rejects a package with provenance unless this field names the repository that built it.
   const { GITHUB_SERVER_URL: server = 'https://github.com', GITHUB_REPOSITORY: path } = process.env;
   const repository = path ? { type: 'git', url: `git+${server}/${path}.git` } : manifest.repository;

@@ -48,24 +48,25 @@ export const BUNDLED = {
 export const lazyBuiltins = {
   name: 'lazy-builtins',
   setup(bundler) {
-    const require = createRequire(import.meta.url);
     bundler.onResolve({ filter: /^(node:)?[a-z][\w/]*$/ }, ({ path, kind }) =>
       isBuiltin(path) && kind === 'import-statement'
         ? { path: path.replace(/^node:/, ''), namespace: 'builtin' }
         : undefined,
     );
-    bundler.onLoad({ filter: /./, namespace: 'builtin' }, ({ path }) => {
-      // esbuild drops the pure calls whose names nobody imports.
-      const names = Object.keys(require(`node:${path}`));
-      const contents = `
-        const builtin = require('node:${path}');
-        const member = (name) => builtin[name];
-        export default builtin;
-        ${names.map((name) => `export const ${name} = /* @__PURE__ */ member('${name}');`).join('\n')}`;
-      return { loader: 'js', contents };
-    });
+    bundler.onLoad({ filter: /./, namespace: 'builtin' }, builtinWrapper);
   },
 };
+
+/** Returns an ES module that requires a module of Node. esbuild drops the pure calls whose names nobody imports. */
+export function builtinWrapper({ path }) {
+  const names = Object.keys(createRequire(import.meta.url)(`node:${path}`));
+  const contents = `
+    const builtin = require('node:${path}');
+    const member = (name) => builtin[name];
+    export default builtin;
+    ${names.map((name) => `export const ${name} = /* @__PURE__ */ member('${name}');`).join('\n')}`;
+  return { loader: 'js', contents };
+}
 
 /**
  * The help layout library measures emoji widths with ICU tables, which add 15 ms to every startup. This plugin avoids

@@ -63,7 +63,7 @@ function writeSystemFiles(stage) {
   copyFileSync(join(SOURCE, 'lintian-overrides'), pathOf('usr/share/lintian/overrides/robustmq'));
   for (const command of readdirSync(join(stage, 'usr/lib/robustmq/bin')))
     symlinkSync(`../lib/robustmq/bin/${command}`, pathOf(`usr/bin/${command}`));
-  for (const document of ['README.md', 'CHANGELOG.md', 'THIRD-PARTY-NOTICES.txt', 'docs', 'packaging'])
+  for (const document of ['README.md', 'CHANGELOG.md', 'THIRD-PARTY-NOTICES.txt', 'docs', 'examples', 'packaging'])
     symlinkSync(`../../../lib/robustmq/${document}`, pathOf(`usr/share/doc/robustmq/${document}`));
 }
 

@@ -65,14 +65,19 @@ function copyTypes(root, name, { types, foreign }) {
   }
 }
 
-/** Most source files are internal, and no entry point refers to their declarations. */
+/** Returns these declaration files and those that they refer to. Most source files are internal, and are not among them. */
+export function reachableTypes(files) {
+  const reachable = new Set(files);
+  for (const file of reachable)
+    for (const [, path] of readFileSync(file, 'utf8').matchAll(/["'](\.\.?\/[^"']+)\.js["']/g)) {
+      const target = join(dirname(file), `${path}.d.ts`);
+      if (existsSync(target)) reachable.add(target); // otherwise, a path in a comment
+    }
+  return reachable;
+}
+
 function removeUnreachableTypes(types, entries) {
-  const reachable = new Set(entries.map(({ entry }) => join(types, `${entry}.d.ts`)));
-  for (const file of reachable) {
-    if (!existsSync(file)) continue; // a path in a comment
-    for (const [, path] of readFileSync(file, 'utf8').matchAll(/["'](\.\.?\/[^"']+)\.js["']/g))
-      reachable.add(join(dirname(file), `${path}.d.ts`));
-  }
+  const reachable = reachableTypes(entries.map(({ entry }) => join(types, `${entry}.d.ts`)));
   for (const folder of PACKAGES.map((name) => join(types, name)))
     for (const file of readdirSync(folder, { recursive: true }))
       if (file.endsWith('.d.ts') && !reachable.has(join(folder, file))) rmSync(join(folder, file));

@@ -3,9 +3,10 @@
 // Node loads the ES modules for both import and require(), through the export condition `module-sync`, so a process has
 // one copy of each class. The CommonJS files are for loaders that cannot require() an ES module, such as Jest's.
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { build, transform } from 'esbuild';
-import { BUNDLED } from './bundling.mjs';
+import { BUNDLED, builtinWrapper } from './bundling.mjs';
+import { mergedStdx } from './merged-stdx.mjs';
 
 /** webpack replaces a call of an imported createRequire(), and esbuild leaves import.meta empty in CommonJS output. */
 const MODULE_PRELUDE = `const __url = process.getBuiltinModule('node:url');
@@ -21,20 +22,38 @@ const __bundleFolder = __dirname;
 const NEEDS_PRELUDE = /\b(typeof require|__bundle(Url|File|Folder))\b/;
 
 /**
- * Writes the ES modules to `modules`, if that is set, and the CommonJS files to `commonjs`. `options` are for esbuild.
+ * Importing these modules of Node evaluates their getters, which load `fetch`, the root certificates and Web Crypto. So
+ * they are required instead. Each importer gets a copy of the wrapper, because a shared one would be a further file.
+ */
+const withoutGetters = {
+  name: 'without-getters',
+  setup(bundler) {
+    bundler.onResolve({ filter: /^node:(http|tls|crypto)$/ }, ({ path, kind, importer }) =>
+      kind === 'import-statement'
+        ? { path: path.replace('node:', ''), namespace: 'builtin', suffix: `?${basename(importer)}` }
+        : undefined,
+    );
+    bundler.onLoad({ filter: /./, namespace: 'builtin' }, builtinWrapper);
+  },
+};
+
+/**
+ * Writes the ES modules to `modules` and the CommonJS files to `commonjs`; either is optional. `options` are for esbuild.
  * Returns the paths of the bundled source files.
  */
 export async function writeBundles({ modules, commonjs }, options) {
+  const outdir = modules ?? commonjs;
   const { outputFiles, metafile } = await build({
     ...BUNDLED,
     banner: {},
     define: { ...BUNDLED.define, 'import.meta.url': '__bundleUrl' },
-    outdir: commonjs,
+    outdir,
     splitting: true,
     chunkNames: 'shared/[name]-[hash]',
     metafile: true,
     write: false,
     ...options,
+    plugins: [withoutGetters, mergedStdx, ...(options.plugins ?? [])],
   });
   const { target, lineLimit } = BUNDLED;
   // This second copy is minified further. Its stack traces still have the names of functions.
@@ -48,10 +67,13 @@ export async function writeBundles({ modules, commonjs }, options) {
   };
   for (const { path, text } of outputFiles) {
     const prelude = (code) => (NEEDS_PRELUDE.test(text) ? code : '');
-    if (modules !== undefined) write(join(modules, relative(commonjs, path)), prelude(MODULE_PRELUDE) + text);
-    write(path, `'use strict';\n${prelude(COMMONJS_PRELUDE)}${(await transform(text, toCommonJs)).code}`);
+    const file = relative(outdir, path);
+    if (modules !== undefined) write(join(modules, file), prelude(MODULE_PRELUDE) + text);
+    if (commonjs === undefined) continue;
+    const { code } = await transform(text, toCommonJs);
+    write(join(commonjs, file), `'use strict';\n${prelude(COMMONJS_PRELUDE)}${code}`);
   }
-  markAsCommonJs(commonjs);
+  if (commonjs !== undefined) markAsCommonJs(commonjs);
   return Object.keys(metafile.inputs);
 }
 
@@ -59,7 +81,7 @@ export function markAsCommonJs(folder) {
   write(join(folder, 'package.json'), '{ "type": "commonjs" }\n');
 }
 
-function write(file, text) {
+export function write(file, text) {
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, text);
 }

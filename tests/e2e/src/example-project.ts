@@ -68,9 +68,9 @@ export class RunningExample implements AsyncDisposable {
   readonly #child: ReturnType<typeof startNpm>;
   output = '';
 
-  constructor(folder: string, readme: string, env: Readonly<Record<string, string>>) {
+  constructor(folder: string, readme: string, env: Readonly<Record<string, string>>, script = ['start']) {
     this.documented = /^```(?:text|console)\n([\s\S]*?)^```/m.exec(readme)?.[1] ?? '';
-    this.#child = startNpm(folder, env);
+    this.#child = startNpm(folder, env, script);
     for (const stream of [this.#child.stdout, this.#child.stderr])
       stream.setEncoding('utf8').on('data', (text: string) => {
         this.output += text;
@@ -106,5 +106,5 @@ export class RunningExample implements AsyncDisposable {
   }
 }
 
-const startNpm = (cwd: string, env: Readonly<Record<string, string>>) =>
-  spawn('npm', ['start', '--silent'], { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
+const startNpm = (cwd: string, env: Readonly<Record<string, string>>, script: readonly string[]) =>
+  spawn('npm', ['run', '--silent', ...script], { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });

@@ -1,15 +1,21 @@
 // Installs the libraries, as packed by `npm run package`, offline in a directory outside the repository.
 
 import { execFile } from 'node:child_process';
-import { mkdir, readdir, readFile, realpath, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, realpath, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { repositoryRoot } from './server-process.js';
 
-/** Creates a project beside `libraries/` in `packages`, the output of `npm run package`. Resolves with its path. */
-export async function installLibraries(packages: string, install: 'npm install' | 'pnpm add'): Promise<string> {
-  const project = join(packages, `libraries by ${install}`);
-  await mkdir(project);
+/**
+ * Creates a project beside `libraries/` in `packages`, the output of `npm run package`, and installs the archives that
+ * match a Bash pattern. Resolves with its path.
+ */
+export async function installLibraries(
+  packages: string,
+  install: 'npm install' | 'pnpm add',
+  archives = '*.tgz',
+): Promise<string> {
+  const project = await mkdtemp(join(packages, `libraries by ${install} `));
   // Third-party packages come from the repository, so that any request to a registry fails.
   const linked = await thirdPartyDirectories();
   const overrides = (protocol: string) =>
@@ -18,8 +24,8 @@ export async function installLibraries(packages: string, install: 'npm install' 
     install === 'npm install' ? { overrides: overrides('file') } : { pnpm: { overrides: overrides('link') } };
   await writeFile(join(project, 'package.json'), JSON.stringify(manifest));
   const env = { PATH: `${join(repositoryRoot, 'node_modules/.bin')}:${process.env['PATH']}`, HOME: project };
-  const command = `${install} --offline --ignore-scripts ../libraries/*.tgz`;
-  await promisify(execFile)('sh', ['-c', command], { cwd: project, env });
+  const command = `${install} --offline --ignore-scripts ../libraries/${archives}`;
+  await promisify(execFile)('bash', ['-c', command], { cwd: project, env });
   return project;
 }
 

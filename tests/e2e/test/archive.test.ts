@@ -2,18 +2,20 @@
 // packages install, and run the examples and the quick starts. These tests share one file, because packing is slow.
 
 import { execFile, spawnSync } from 'node:child_process';
-import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import mqtt from 'mqtt';
 import { testEarlierExamples, testEarlierReadmes } from '../src/earlier-programs.js';
 import { testEcosystem } from '../src/ecosystem.js';
 import { ExampleProject } from '../src/example-project.js';
+import { testLoadedModules } from '../src/loaded-modules.js';
 import { installLibraries } from '../src/packed-libraries.js';
 import { testQuickStarts } from '../src/quick-starts.js';
 import { repositoryRoot, runCommand, ServerProcess } from '../src/server-process.js';
+import { testUnpackedArchive } from '../src/unpacked-archive.js';
 
 const run = promisify(execFile);
 
@@ -76,6 +78,8 @@ describe('the archive', () => {
     expect(await server.end()).toBe(0);
   }, 30_000);
 
+  describe('without a clone', () => testUnpackedArchive(() => home));
+
   async function shell(project: string, command: string): Promise<string> {
     const env = { PATH: `${join(repositoryRoot, 'node_modules/.bin')}:${process.env['PATH']}`, HOME: project };
     return (await run('sh', ['-c', command], { cwd: project, env })).stdout;
@@ -123,8 +127,28 @@ describe('the archive', () => {
       }, 90_000);
 
       if (install === 'npm install') describe('quick start', () => testQuickStarts(() => project));
+      if (install === 'npm install') describe('imports', () => testLoadedModules('@robustmq', () => project));
       if (install === 'npm install') describe('ecosystem', () => testEcosystem('@robustmq', () => project));
       if (install === 'npm install') describe('earlier READMEs', () => testEarlierReadmes(() => project));
+    },
+  );
+
+  it.each(['storage-adapter', 'meta-raft', 'journal-engine', 'mqtt-broker'])(
+    'the README of %s names exactly the archives that its entry points need',
+    async (library) => {
+      const readme = await readFile(join(repositoryRoot, 'packages', library, 'README.md'), 'utf8');
+      const project = await installLibraries(scratch, 'npm install', /dist\/libraries\/(\S+)/.exec(readme)?.[1]);
+      const scope = join(project, 'node_modules/@robustmq');
+      const manifestOf = async (name: string) => JSON.parse(await readFile(join(scope, name, 'package.json'), 'utf8'));
+      const needed = new Set([library]);
+      for (const name of needed)
+        for (const peer of Object.keys((await manifestOf(name)).peerDependencies))
+          if (peer.startsWith('@robustmq/')) needed.add(basename(peer));
+      expect(new Set(await readdir(scope))).toEqual(needed);
+
+      const entryPoints = Object.keys((await manifestOf(library)).exports).filter((path) => path !== './package.json');
+      const program = entryPoints.map((path) => `import '${join('@robustmq', library, path)}';`).join('');
+      await run(process.execPath, ['--input-type=module', '--eval', program], { cwd: project });
     },
   );
 
@@ -152,6 +176,7 @@ describe('the archive', () => {
 
     it('has commands and libraries', () => expectInstalled(directory), 90_000);
 
+    describe('imports', () => testLoadedModules('robustmq', () => directory));
     describe('ecosystem', () => testEcosystem('robustmq', () => directory));
     describe('earlier examples', () => testEarlierExamples(() => ({ directory, project })));
 

@@ -43,7 +43,6 @@ const TYPED_ELSEWHERE = {
 
 /** Commands that no test runs from the manual's text, by prefix. */
 const NOT_TYPED = {
-  'npm run package': 'archive.test.ts runs its script',
   'npm install PATH/TO': 'archive.test.ts installs the package',
   'README.md: bin/robust-server start --join': 'it names other hosts; join.test.ts forms both kinds of cluster',
   'docs/cluster.md: robust-server backups add': 'backup.test.ts runs the same command of docs/backup.md on clusters',

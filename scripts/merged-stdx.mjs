@@ -1,0 +1,24 @@
+// An esbuild plugin that keeps the files of stdx's internal.ts in one chunk. Each is an entry point, and would otherwise
+// get a chunk of its own.
+import { readFileSync } from 'node:fs';
+import { basename, dirname, extname, join } from 'node:path';
+
+const source = readFileSync(new URL('../packages/stdx/src/internal.ts', import.meta.url), 'utf8');
+const MERGED = new Set([...source.matchAll(/from '\.\/(.+)\.js'/g)].map(([, name]) => name));
+
+export const mergedStdx = {
+  name: 'merged-stdx',
+  setup(bundler) {
+    bundler.onResolve({ filter: /^@robustmq\/stdx\// }, ({ path, kind, resolveDir }) =>
+      MERGED.has(basename(path)) ? bundler.resolve('@robustmq/stdx/internal', { kind, resolveDir }) : undefined,
+    );
+    // esbuild puts files in one chunk if the same entry points reach them, so each entry point of stdx reaches all.
+    bundler.onResolve({ filter: /[\\/]stdx[\\/](src|dist)[\\/]/ }, ({ path, kind }) =>
+      kind === 'entry-point' ? { path: basename(path), namespace: 'stdx', pluginData: path } : { path },
+    );
+    bundler.onLoad({ filter: /./, namespace: 'stdx' }, ({ pluginData: file }) => {
+      const merged = join(dirname(file), `internal${extname(file)}`);
+      return { contents: `import ${JSON.stringify(merged)}; export * from ${JSON.stringify(file)};` };
+    });
+  },
+};
