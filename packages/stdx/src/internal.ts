@@ -1,5 +1,5 @@
 // The files that the packaged libraries load as one module, because Node takes longer to find each of them than to
-// compile it. Files that need TLS or DNS are left out. This is not a public interface, and no source file imports it.
+// compile it. Files for TLS, DNS and ports are left out. This is not a public interface, and no source file imports it.
 // biome-ignore-all lint/performance/noReExportAll: this module stands in for whole files
 
 export * from './address-set.js';
@@ -35,6 +35,7 @@ export * from './logger.js';
 export * from './lookalike-characters.js';
 export * from './metrics.js';
 export * from './missing-package.js';
+export * from './module-copies.js';
 export * from './non-decreasing-clock.js';
 export * from './on-abort.js';
 export * from './option-ranges.js';
@@ -42,6 +43,7 @@ export * from './optional-member-type.js';
 export * from './pause.js';
 export * from './payload-budget.js';
 export * from './pem-validity.js';
+export * from './pending-calls.js';
 export * from './periodic-task.js';
 export * from './private-files.js';
 export * from './prng.js';

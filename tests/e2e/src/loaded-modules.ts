@@ -60,8 +60,8 @@ export function testLoadedModules(prefix: 'robustmq' | '@robustmq', installed: (
       import { createBroker, MqttError } from '${prefix}/mqtt-broker';
       import { CodedError } from '${prefix}/stdx/coded-error';
       assert.equal(MetaError, ClientError);
-      assert.throws(() => createMemoryMeta({ clock: 1 }), MetaError);
-      for (const { prototype } of [MetaError, MqttError]) assert(prototype instanceof CodedError);
+      assert.throws(() => createMemoryMeta({ clock: 1 }), (error) => error.constructor === MetaError);
+      for (const { prototype } of [MetaError, MqttError]) assert.equal(Object.getPrototypeOf(prototype), CodedError.prototype);
       await assert.rejects(createBroker({ auth: { jwt: { keyFile: 'key', algorithms: ['none'] } } }), MqttError);
       const broker = await createBroker();
       ${prefix === '@robustmq' ? "assert(broker.aedes instanceof (await import('aedes')).Aedes);" : ''}
