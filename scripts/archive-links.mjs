@@ -23,7 +23,10 @@ export function completeManual(folder, { root, home = '.', includes }) {
         if (target.endsWith('.md')) pages.push(target);
       }
       const isReplaced = home !== '.' && posix.dirname(inRepository) === '.'; // such as the repository's README
-      if (isReplaced || !existsSync(join(folder, target))) return `${words} (\`${inRepository}\` in the repository)`;
+      if (isReplaced || !existsSync(join(folder, target))) {
+        const place = `\`${inRepository}\` in the repository`;
+        return `/${inRepository}`.endsWith(`/${words.replaceAll('`', '')}`) ? place : `${words} (${place})`;
+      }
       return link.replace(/\([^(]*\)$/, `(${posix.relative(here, target)}${anchor})`);
     };
     writeFileSync(join(folder, page), readFileSync(join(folder, page), 'utf8').replace(LINK, repair));

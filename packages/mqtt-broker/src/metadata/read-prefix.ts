@@ -1,4 +1,5 @@
-import { type MetaClient, readPages } from '@robustmq/meta-raft/client';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { readPages } from '@robustmq/meta-raft/internal';
 
 /**
  * Reads all entries under a prefix, in key order and with the prefix removed. `revision` is the revision of the first
