@@ -96,7 +96,7 @@ function publishedManifest({ includesWindows }) {
   const bin = includesWindows ? manifest.bin : Object.fromEntries(PROGRAMS.map((one) => [one.name, `bin/${one.name}`]));
   const scripts = {
     start: `exec ${includesWindows ? 'node ' : ''}${bin['robust-server']} start`,
-    example: 'exec node examples/run.mjs',
+    example: 'exec node scripts/example-runner.mjs',
   };
   // npm rejects a package with provenance unless this field names the repository that built it.
   const { GITHUB_SERVER_URL: server = 'https://github.com', GITHUB_REPOSITORY: path } = process.env;

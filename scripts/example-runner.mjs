@@ -1,11 +1,11 @@
-// Runs an example of a package, as `node examples/run.mjs NAME`. It needs npm only for an example that has further
-// dependencies, because the self-contained archive has none.
+// `npm run example NAME` in a package; a clone uses bootstrap.mjs. The self-contained archive has no npm, so this calls
+// it only for an example that has further dependencies.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { constants } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 
-const examples = import.meta.dirname;
+const examples = join(import.meta.dirname, '../examples');
 const name = process.argv[2];
 const names = readdirSync(examples).filter((one) => existsSync(join(examples, one, 'package.json')));
 if (!names.includes(name)) fail(64, `usage: npm run example NAME, where NAME is one of ${names.join(', ')}`);

@@ -8,7 +8,7 @@ const LEFTOVERS = /^(data|node_modules|package-lock\.json|__pycache__|\..*)$/;
 export function addExamples(root, folder) {
   const examples = join(folder, 'examples');
   cpSync(join(root, 'examples'), examples, { recursive: true, filter: (path) => !LEFTOVERS.test(basename(path)) });
-  cpSync(join(root, 'scripts/example-runner.mjs'), join(examples, 'run.mjs'));
+  cpSync(join(root, 'scripts/example-runner.mjs'), join(folder, 'scripts/example-runner.mjs'));
   for (const file of readdirSync(examples, { recursive: true }).filter((path) => basename(path) === 'package.json')) {
     const manifest = readFileSync(join(examples, file), 'utf8');
     writeFileSync(join(examples, file), manifest.replace('file:../../dist/robustmq', 'file:../..'));

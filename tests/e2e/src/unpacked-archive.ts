@@ -59,7 +59,7 @@ export function testUnpackedArchive(home: () => string): void {
   });
 
   it('an example of a library runs in place, without npm', async () => {
-    const runner = [join(home(), 'examples/run.mjs'), 'custom-driver'];
+    const runner = [join(home(), 'scripts/example-runner.mjs'), 'custom-driver'];
     const { stdout } = await promisify(execFile)(process.execPath, runner, { env: { PATH: '' } });
     expect(stdout).toBe(blocksIn(await read('examples/custom-driver/README.md'), 'text')[0]);
   });
