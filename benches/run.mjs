@@ -35,7 +35,7 @@ const SECTIONS = {
   queues: 7,
   workers: 8,
   tarball: 3,
-  libraries: 3,
+  libraries: 6,
   backup: 30,
   silence: 20,
   million: 15,
