@@ -33,7 +33,7 @@ import type { IndexCheckpoints } from '../index-checkpoints.js';
 import type { SessionLogManager } from '../session-log-manager.js';
 import type { SessionRegistry } from '../session-registry.js';
 import type { LogEndCatchUp } from './log-end-catch-up.js';
-import { SessionPrefetch, type SessionPrefetchDeps } from './session-prefetch.js';
+import { OrphanSessionReader, type OrphanSessionReaderDeps } from './orphan-session-reader.js';
 import type { SessionReceiver, StoppedBrokerState } from './session-receiver.js';
 
 export interface OrphanSessionAdoptionDeps extends SessionExpiryDeps {
@@ -49,8 +49,8 @@ export interface OrphanSessionAdoptionDeps extends SessionExpiryDeps {
     SessionStore,
     'groupByOwner' | 'read' | 'readWithSubscriptions' | 'readMany' | 'write' | 'writeWaitedMs'
   >;
-  readonly cursors: SessionPrefetchDeps['cursors'];
-  readonly consumerOf: SessionPrefetchDeps['consumerOf'];
+  readonly cursors: OrphanSessionReaderDeps['cursors'];
+  readonly consumerOf: OrphanSessionReaderDeps['consumerOf'];
   readonly sessionLogs: Pick<SessionLogManager, 'recover' | 'remove' | 'endsNow'>;
   readonly lowWatermarks: Pick<LowWatermarks, 'of' | 'forget'>;
   /** Called after sessions were adopted, because they may have queued messages. */
@@ -86,8 +86,7 @@ type OwnedSessions = Map<number, Map<string, OwnedSession>>;
 interface OrphanedState extends StoppedBrokerState {
   /** The stopped broker's sessions, by client id. */
   readonly held: ReadonlyMap<string, OwnedSession>;
-  /** The sessions of the clients that were connected, and are expected to reconnect. */
-  readonly prepared: SessionPrefetch;
+  readonly reader: OrphanSessionReader;
   /** The log end offsets of the message shards after the broker stopped. A higher offset refers to a lost message. */
   readonly ends: readonly number[];
   /** When this broker last adopted a session of the stopped broker. */
@@ -148,21 +147,21 @@ export class OrphanSessionAdoption {
    * Adopts one session from a stopped broker. Returns undefined if a peer adopted it first.
    * Requires the client lock. Errors: MetaError, StorageError.
    */
-  async adopt(clientId: string, epoch: number, batch?: SessionPrefetch): Promise<Session | undefined> {
-    const session = await this.#takePrepared(clientId, epoch, batch);
+  async adopt(clientId: string, epoch: number): Promise<Session | undefined> {
+    const session = await this.#takeBatched(clientId, epoch);
     if (session !== undefined) return session;
     const stored = await this.#deps.store.readWithSubscriptions(clientId);
     return stored && (await this.#take(stored, epoch));
   }
 
   /**
-   * Like `adopt()`, but uses only prefetched records, and returns undefined if the record was not prefetched. `holder`
-   * is the epoch of the session's last owner, if known.
+   * Like `adopt()`, but returns undefined unless the session is known to belong to a stopped broker, and can be read
+   * in a batch. `holder` is the epoch of the session's last owner, if known.
    */
-  async adoptPrepared(clientId: string, holder?: number): Promise<Session | undefined> {
+  async adoptKnown(clientId: string, holder?: number): Promise<Session | undefined> {
     for (const { epoch } of this.#deps.cluster.ended) {
       if (epoch !== holder && this.#clients.get(epoch)?.has(clientId) !== true) continue;
-      const session = await this.#takePrepared(clientId, epoch);
+      const session = await this.#takeBatched(clientId, epoch);
       if (session !== undefined) return session;
     }
     return undefined;
@@ -184,13 +183,13 @@ export class OrphanSessionAdoption {
     );
   }
 
-  async #takePrepared(clientId: string, epoch: number, batch?: SessionPrefetch): Promise<Session | undefined> {
-    const { prepared } = await this.#orphanedBy(epoch);
-    const found = await (batch ?? prepared).take(clientId);
-    return found && (await this.#take(found.stored, epoch, found.places));
+  async #takeBatched(clientId: string, epoch: number): Promise<Session | undefined> {
+    const { reader } = await this.#orphanedBy(epoch);
+    const found = await reader.read(clientId);
+    return found && (await this.#take(found.stored, epoch, found.cursors));
   }
 
-  /** `places` is undefined if the cursors have not been read yet. */
+  /** `cursors` is undefined if the cursors have not been read yet. */
   async #take(stored: StoredSession, epoch: number, cursors?: readonly number[]): Promise<Session | undefined> {
     assert(epoch !== this.#deps.cluster.epoch, 'a broker must not adopt its own sessions');
     if (!this.#isOrphanOf(stored.record.holder, epoch)) return undefined;
@@ -418,16 +417,8 @@ export class OrphanSessionAdoption {
     const { registry } = this.#deps;
     const batch = this.#lacksMemory(epoch) ? await this.#expiredAmong(epoch, clientIds) : clientIds;
     if (!this.#isNeeded(epoch)) return;
-    // The records are read now, because each that a peer has adopted since its read costs a conflict.
-    const prefetch = this.#newPrefetch(epoch);
-    prefetch.expect(batch);
-    const take = async (clientId: string) => registry.get(clientId) ?? (await this.adopt(clientId, epoch, prefetch));
+    const take = async (clientId: string) => registry.get(clientId) ?? (await this.adopt(clientId, epoch));
     await Promise.all(batch.map((clientId) => registry.withLock(clientId, () => take(clientId))));
-  }
-
-  #newPrefetch(epoch: number): SessionPrefetch {
-    const { store, cursors, consumerOf } = this.#deps;
-    return new SessionPrefetch({ store, cursors, consumerOf }, ({ record }) => this.#isOrphanOf(record.holder, epoch));
   }
 
   #isOrphanOf(holder: SessionHolder | undefined, epoch: number): boolean {
@@ -449,7 +440,6 @@ export class OrphanSessionAdoption {
     const held = await this.#ownedBy(epoch);
     this.#clients.set(epoch, held); // can only shrink: the stopped broker writes nothing
     const lostAtMs = cluster.ended.find((instance) => instance.epoch === epoch)?.lostAtMs;
-    const prepared = this.#newPrefetch(epoch);
     const orphaned = {
       lostAtMs,
       adoptionBeganMs,
@@ -458,7 +448,7 @@ export class OrphanSessionAdoption {
       checkpoint: undefined,
       ends: [],
       held,
-      prepared,
+      reader: new OrphanSessionReader(this.#deps, ({ record }) => this.#isOrphanOf(record.holder, epoch)),
       takenMs: clock.now(),
     };
     if (held.size === 0) return orphaned;
@@ -469,9 +459,6 @@ export class OrphanSessionAdoption {
       this.#deps.checkpoints.load(epoch),
     ]);
     await catchUp.to(ends);
-    prepared.expect(clientsOf(orphaned, 'connected'));
-    void prepared.readAhead(this.#ended.signal);
-    prepared.expect(clientsOf(orphaned, 'will'));
     const within = lowWatermark.map((offset, shard) => Math.min(offset, ends[shard] ?? offset));
     return { ...orphaned, recovered: sessions, lowWatermark: within, checkpoint, ends, takenMs: clock.now() };
   }

@@ -101,7 +101,7 @@ export class SessionFetcher {
         };
       }
       const isUnowned = asked.isComplete && wasUnowned && adoption.hasNothingOf(clientId);
-      if (isUnowned || (await adoption.adoptPrepared(clientId, seen.holder)) !== undefined) return NOTHING;
+      if (isUnowned || (await adoption.adoptKnown(clientId, seen.holder)) !== undefined) return NOTHING;
       if ((await this.#findOrphaned(clientId, asked.without, seen)) === 'found') return NOTHING;
       if (clock.now() >= endMs)
         throw new MqttError(
