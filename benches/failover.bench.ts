@@ -8,14 +8,17 @@ import { concurrently, openDevice } from './raw-clients.js';
 import { EARLIER, OURS, Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
 
-const FULL = { brokers: 6, sessions: 150_000, connected: 1000 };
+const FULL = { brokers: 6, sessions: 150_000, connected: 10_000 };
 const QUICK = { brokers: 2, sessions: 300, connected: 20 };
+const CONNECTING = 1000;
+/** A prime, so that the clients return in an order that is unrelated to their ids. */
+const STRIDE = 7919;
 const ROUNDS_MAX = 3;
 const TIMEOUT_MS = 480_000;
 
 const ROWS = {
   first: { title: 'The first client has its session, s' },
-  last: { title: 'All 1,000 clients have their sessions, s' },
+  last: { title: 'All 10,000 clients have their sessions, s' },
   adopted: { title: 'All offline sessions have a new owner, s' },
   cpu: { title: 'CPU time of all nodes until then, s' },
 };
@@ -34,9 +37,8 @@ export async function run({ quick, earlier, ...context }: BenchContext): Promise
 async function measure(size: typeof FULL, launcher: string | undefined, record: Recorder): Promise<void> {
   const { stores, brokers } = await startCluster(size, launcher);
   const [failing, survivors] = [at(brokers, 0), brokers.slice(1)];
-  const open = (port: number, i: number) =>
-    openDevice(port, deviceOf(i * (size.sessions / size.connected)), [], () => {});
-  await concurrently(size.connected, size.connected, (i) => retrying(failing, (port) => open(port, i)));
+  const open = (port: number, i: number) => openDevice(port, deviceOf((i * STRIDE) % size.sessions), [], () => {});
+  await concurrently(size.connected, CONNECTING, (i) => retrying(failing, (port) => open(port, i)));
 
   const startedAt = performance.now();
   const elapsedSeconds = () => (performance.now() - startedAt) / 1000;
@@ -46,7 +48,7 @@ async function measure(size: typeof FULL, launcher: string | undefined, record: 
   };
   const failOver = async () => {
     await stopAll([failing]);
-    await concurrently(size.connected, size.connected, (i) =>
+    await concurrently(size.connected, CONNECTING, (i) =>
       retrying(at(survivors, i % survivors.length), (port) => resume(port, i)),
     );
     if (resumedAfter.length < size.connected) throw new Error('a session was not resumed');
@@ -68,8 +70,12 @@ async function startCluster(size: typeof FULL, launcher: string | undefined) {
   const create = (id: number, role: string) => ClusterNode.create(id, voters, [`roles=${role}`, ...settings], launcher);
   const [meta, journal, owner] = [await create(1, 'meta'), await create(2, 'journal'), await create(3, 'broker')];
   const brokers = await Promise.all(Array.from({ length: size.brokers }, (_, i) => create(4 + i, 'broker')));
-  for (const nodes of [[meta], [journal], [owner, ...brokers]]) await startAll(nodes);
+  for (const nodes of [[meta], [journal], [owner]]) await startAll(nodes);
   await createDevice(owner);
+  await stopAll([owner], 'SIGTERM'); // stores that the device is offline
+  await owner.start();
+  await adoption([owner], 1);
+  await startAll(brokers);
   await copyDevice([meta], ['sessions', 'subs'], size.sessions);
   await stopAll([owner]);
   await adoption(brokers, size.sessions);
