@@ -4,7 +4,8 @@
 // Populates a data directory with the server that LAUNCHER starts (tests/e2e/build-earlier.mjs builds one), and
 // stores it in past/ four times: NAME-killed, NAME-stopped (after a graceful shutdown), NAME-imported (the directory
 // began as the import of a Mosquitto, which must be installed) and NAME-backup. NAME-fleet, NAME-queues and NAME-jobs
-// have the state of the corresponding src/past-*.ts. test/data-directories.test.ts opens them.
+// have the state of the corresponding src/past-*.ts, and NAME-joined ran with a join list.
+// test/data-directories.test.ts opens them.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -61,6 +62,7 @@ const variants = {
   killed: { signal: 'SIGKILL' },
   stopped: { signal: 'SIGTERM' },
   imported: { signal: 'SIGTERM', prepare: importMosquitto },
+  joined: { signal: 'SIGTERM', shape: 'one joined node' },
   backup: { signal: 'SIGKILL', directory: 'backup' },
   fleet: { signal: 'SIGKILL', populate: leaveFleet, files: [] },
   queues: { signal: 'SIGTERM', populate: leaveQueues, files: [GENERATED.file] },
@@ -68,7 +70,11 @@ const variants = {
 };
 for (const [variant, options] of Object.entries(variants)) {
   const { signal, prepare, populate = leaveBehind, directory = '1', files = [TOKEN_FILE] } = options;
-  const deployment = await deploy('one node', { program: { launcher }, settings: PAST_SETTINGS, prepare });
+  const deployment = await deploy(options.shape ?? 'one node', {
+    program: { launcher },
+    settings: PAST_SETTINGS,
+    prepare,
+  });
   await populate(deployment, clients);
   if (directory === 'backup') await deployment.command(['backup', 'create', '--to', join(deployment.root, directory)]);
   await deployment.process.end(signal);

@@ -27,13 +27,13 @@ export interface Deployment {
   stop(): Promise<void>;
 }
 
-export type Shape = 'one node' | 'three nodes' | 'meta-only and broker-only';
+export type Shape = 'one node' | 'one joined node' | 'three nodes' | 'meta-only and broker-only';
 
 interface Role {
   readonly id: number;
   readonly app: NonNullable<ServerOptions['app']>;
-  /** The nodes in its `meta.peers`. */
-  readonly peers: readonly number[];
+  /** The nodes in its `meta.peers`, unless it has a join list. */
+  readonly peers: readonly number[] | 'join';
   readonly set?: Settings;
 }
 
@@ -55,10 +55,12 @@ export interface DeployOptions {
 
 /** No load balancer checks readiness here, so a node can disconnect its clients at once. */
 const NO_DRAIN = { 'mqtt.cluster.drain_delay_seconds': '0', 'mqtt.cluster.drain_seconds': '0' };
+const FOUNDER = { 'meta.bootstrap': 'true', 'grpc.secret': 'the secret of the recorded data directories' };
 
 /** The first node receives the commands, and shuts down first, while its metadata is available. */
 const ROLES: Readonly<Record<Shape, readonly Role[]>> = {
   'one node': [{ id: 1, app: 'robust-server', peers: [] }],
+  'one joined node': [{ id: 1, app: 'robust-server', peers: 'join', set: FOUNDER }],
   'three nodes': [1, 2, 3].map((id) => ({ id, app: 'robust-server', peers: [1, 2, 3], set: NO_DRAIN })),
   'meta-only and broker-only': [
     { id: 2, app: 'broker-only', peers: [1] },

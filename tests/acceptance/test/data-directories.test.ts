@@ -52,7 +52,7 @@ it.each(readdirSync(archives))('opens %s', async (name) => {
     if (name.includes('backup')) await restore(root);
   };
   const { settings, find } = VARIANTS.find(({ suffix }) => name.includes(suffix)) ?? COMMON;
-  const deployment = await deploy('one node', { settings, prepare });
+  const deployment = await deploy(name.includes('joined') ? 'one joined node' : 'one node', { settings, prepare });
   try {
     await find(deployment, clients);
     if (name.includes('imported')) await findImported(deployment);

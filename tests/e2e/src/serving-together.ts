@@ -9,8 +9,8 @@ import { freePort, type ServerOptions, ServerProcess } from './server-process.js
 type Settings = Readonly<Record<string, string>>;
 
 interface Program extends Pick<ServerOptions, 'app' | 'launcher' | 'env' | 'args'> {
-  /** The nodes in `meta.peers`. Default: all. */
-  readonly peers?: readonly number[];
+  /** The nodes in `meta.peers`. Default: all. With `join`, all nodes are in that list instead. */
+  readonly peers?: readonly number[] | 'join';
 }
 
 export class ServingTogether implements AsyncDisposable {
@@ -69,13 +69,14 @@ export class ServingTogether implements AsyncDisposable {
   }
 
   /** The id and the addresses of a node, and `meta.peers`. */
-  settingsOf(node: number, peers?: readonly number[]): Settings {
+  settingsOf(node: number, peers?: Program['peers']): Settings {
     return {
-      node_id: String(node),
       'grpc.bind': this.grpcOf(node),
       'mqtt.listeners.tcp.bind': this.mqtt.get(node) ?? '',
       ...(peers?.length !== 0 && { 'mqtt.cluster.bind': '127.0.0.1:0' }),
-      ...this.#peerSettings(peers),
+      ...(peers === 'join'
+        ? { join: [...this.#grpc.values()].join() }
+        : { node_id: String(node), ...this.#peerSettings(peers) }),
     };
   }
 
