@@ -269,7 +269,8 @@ export class ProposalStream {
  */
 function notSent(error: MetaError): MetaError {
   if (error.next !== 'unknown' && error.code !== 'UNAVAILABLE') return error;
-  return new MetaError('UNAVAILABLE', `${error.message} Nothing was done.`, { cause: error });
+  const message = error.next === 'unknown' ? `${error.message} Nothing was done.` : error.message;
+  return new MetaError('UNAVAILABLE', message, { cause: error });
 }
 
 /** Returns the error for a proposal without a response, which may have been applied. */

@@ -7,6 +7,8 @@ it.each([
   ['connect ECONNREFUSED 127.0.0.1:1228', 'no connection (connect ECONNREFUSED 127.0.0.1:1228)'],
   ['Failed to connect (2026-01-01T00:00:00.000Z)', expect.stringContaining('the server is stalled, or')],
   ['certificate has expired', expect.stringContaining('certificate of the cluster')],
+  ['self-signed certificate in certificate chain', expect.stringContaining('tls, secret and clusterName options')],
+  ['wrong version number', expect.stringContaining('pass the tls option')],
 ])('reports why there is no connection: %s', (last, reason) => {
   const details = `No connection established. Last error: Error: ${last}. Resolution note: `;
   expect(rpcErrorMessage({ details })).toEqual(reason);

@@ -98,8 +98,8 @@ export type Backend = keyof typeof ADVICE;
 const ADVICE = {
   nodes: {
     certificate:
-      "both sides need a certificate of the cluster's authority, for the host that is called (grpc.tls.cert, key and ca), or with join the same grpc.secret and cluster_name",
-    tls: 'only one side uses grpc.tls; to join a cluster without TLS, set grpc.tls.from_secret = false',
+      "both sides need a certificate of the cluster's authority, for the host that is called (grpc.tls.cert, key and ca), or with join the same grpc.secret and cluster_name; with the meta-raft or journal-engine library, check the tls, secret and clusterName options",
+    tls: 'only one side uses grpc.tls; to join a cluster without TLS, set grpc.tls.from_secret = false; with the meta-raft or journal-engine library, pass the tls option to every node and client, or to none',
     login: 'Give the shared secret the cluster was started with.',
     majority: 'Is a majority of the nodes running?',
     address: 'Is this the gRPC address of a metadata node?',
