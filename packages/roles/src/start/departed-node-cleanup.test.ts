@@ -2,6 +2,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { readDecommission, recordDecommission } from '../departure/decommission-record.js';
 import { allocateNodeId, resetJoinedNodes } from '../join/joined-nodes.js';
 import { DepartedNodeCleanup } from './departed-node-cleanup.js';
 
@@ -51,4 +52,14 @@ it('an id is kept for its directory, skips those of operators, and moves on afte
   expect([await join('one'), await join('one')]).toEqual([1002, 1002]);
   await resetJoinedNodes(meta, { takeOver: true });
   expect(await join('other')).toBe(101_003);
+});
+
+it('keeps the record of a decommissioned broker until forget_after', async () => {
+  const { meta, join, keys, waitAndCleanUp } = cluster();
+  const id = await join('removed');
+  await recordDecommission(meta, id, 'removed');
+  await waitAndCleanUp(999);
+  expect(await readDecommission(meta, id)).toBe('removed');
+  await waitAndCleanUp(1);
+  expect(await keys()).toEqual(['join/next-id']);
 });

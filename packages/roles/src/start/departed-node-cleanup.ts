@@ -42,11 +42,13 @@ export class DepartedNodeCleanup {
       const { id, roles } = node;
       const isStateless =
         !roles.includes('meta') && roles.includes('broker') && !(await meta.get(JOURNAL_KEYS.node(id)));
+      const isDue = clock.now() - (this.#offlineSinceMs.get(id) ?? 0) >= forgetAfterMs;
+      // Forgetting a broker deletes its decommission record, which that operation needs to report that it is done.
+      if (roles.join() === 'broker' && !isDue) continue;
       if ((await readDecommission(meta, id)) === 'removed') {
         const outcome = await forgetJournalNode(meta, id);
         if (outcome === 'forgotten' || outcome === 'unknown') await this.#forget(node);
-      } else if (isStateless && clock.now() - (this.#offlineSinceMs.get(id) ?? 0) >= forgetAfterMs)
-        await this.#forget(node);
+      } else if (isStateless && isDue) await this.#forget(node);
     }
     return joined.length;
   }
