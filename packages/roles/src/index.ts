@@ -29,7 +29,7 @@ export { memberStateOf, metadataOf } from './departure/member-state.js';
 export { checkDecommission, checkNodeRemoval, type Obstacle } from './fault-tolerance/departure-check.js';
 export { type ClusterTopology, outagesWithout, quorumOf } from './fault-tolerance/outages.js';
 export { readTopology } from './fault-tolerance/read-topology.js';
-export { resetJoinedNodes } from './join/joined-nodes.js';
+export { listJoinedNodes, resetJoinedNodes } from './join/joined-nodes.js';
 export { tuneGcForTransfer } from './memory/gc-tuning.js';
 export {
   countReplicas,

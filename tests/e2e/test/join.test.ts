@@ -134,7 +134,7 @@ it.concurrent(
     await says(twin, /waiting to replace node 1002.*still registered/);
     await Promise.all([stranger.end(), twin.end()]);
     await says(founder, /node 1003 has left the cluster/);
-    await eventually(async () => expect(await command('broker', 'nodes', 'list')).not.toContain('1003'));
+    await eventually(async () => expect(await command('broker', 'nodes', 'list')).not.toMatch(/^1003 /m));
     await expectMessage(broker);
 
     await Promise.all([broker.end('SIGKILL'), holder.end('SIGKILL')]);

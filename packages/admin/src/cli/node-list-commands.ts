@@ -27,9 +27,13 @@ export const nodeListCommands: readonly AdminCommand[] = [
         node.version,
         node.connectedClients,
         percent(node.fullestDiskUsageRatio),
+        node.address,
         stateOf(node),
       ]);
-      context.result(list, table(['NODE', 'ROLES', 'METADATA', 'VERSION', 'CLIENTS', 'DISK', 'STATE'], rows));
+      context.result(
+        list,
+        table(['NODE', 'ROLES', 'METADATA', 'VERSION', 'CLIENTS', 'DISK', 'ADDRESS', 'STATE'], rows),
+      );
     },
   }),
   serverCommand({
@@ -83,6 +87,7 @@ function formatNode(node: NodeSummary): string[] {
   const { cpuUsageCores: cores, residentMemoryBytes: bytes, state } = node;
   return fields(`node ${node.nodeId}`, [
     ['State', stateOf(node)],
+    ['Address', node.address],
     ['Roles', node.roles.join(', ')],
     ['Metadata', node.metadataRole],
     ['Version', node.version],

@@ -1,8 +1,15 @@
 // The nodes of the cluster, and the clients that they serve.
 
-import { givenSettings, RuntimeError } from '@robustmq/node-runtime';
+import { givenSettings, listNodes as listRegisteredNodes, RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
-import { clearDecommission, isTrackedNode, forgetNode as untrackNode } from '@robustmq/roles';
+import {
+  clearDecommission,
+  isTrackedNode,
+  listJoinedNodes,
+  type Node,
+  forgetNode as untrackNode,
+} from '@robustmq/roles';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
 import { NodeList, NodeSummary, Rebalancing, SettingList } from '../api-schemas/v2/index.js';
@@ -17,6 +24,27 @@ import { pageOf } from './paging.js';
 
 const OfNode = z.strictObject({ nodeId });
 
+/** The nodes must also be listed while the metadata has no quorum. */
+const ADDRESSES_MS_MAX = 1_000;
+
+/** A joined node keeps its record while it is down, which is when an operator needs to find its machine. */
+async function readAddresses({ facts: { meta }, clock }: Node): Promise<ReadonlyMap<number, string | undefined>> {
+  if (meta === undefined) return new Map();
+  const read = Promise.all([listJoinedNodes(meta), listRegisteredNodes(meta)]).then(
+    ([joined, registered]) => [
+      ...joined.map(({ id, address }) => [id, address] as const),
+      ...registered.map((node) => [node.nodeId, node.addresses['grpc']] as const),
+    ],
+    () => [],
+  );
+  return new Map((await waitAtMost(clock, ADDRESSES_MS_MAX, read)) === 'done' ? await read : []);
+}
+
+async function summariesWithAddresses(context: Context<'node'>) {
+  const [list, addresses] = await Promise.all([listNodeSummaries(context), readAddresses(context.node)]);
+  return { ...list, nodes: list.nodes.map((node): NodeSummary => ({ ...node, address: addresses.get(node.nodeId) })) };
+}
+
 export const listNodes = defineOperation({
   summary: 'Lists the nodes of the cluster',
   method: 'GET',
@@ -26,7 +54,7 @@ export const listNodes = defineOperation({
   input: z.strictObject(PAGE),
   output: NodeList,
   run: async (page, context) => {
-    const { nodes, unreachableNodes } = await listNodeSummaries(context);
+    const { nodes, unreachableNodes } = await summariesWithAddresses(context);
     return { ...pageOf(nodes, page, (node) => node.nodeId), unreachableNodes };
   },
 });
@@ -40,7 +68,7 @@ const getNode = defineOperation({
   input: OfNode,
   output: NodeSummary,
   run: async (input, context) => {
-    const { nodes } = await listNodeSummaries(context);
+    const { nodes } = await summariesWithAddresses(context);
     return requireItem(
       nodes.find((node) => node.nodeId === input.nodeId),
       `node ${input.nodeId}`,

@@ -92,6 +92,10 @@ export const NodeSummary = z.object({
     .optional()
     .describe('As the node reports it, directly or through a peer. Absent if no node can reach it.'),
   unreachableSince: timestamp.optional(),
+  address: z
+    .string()
+    .optional()
+    .describe('Its gRPC address, if the metadata has it and responds. Absent in the overview.'),
   roles: z
     .array(z.string())
     .describe('Any of `broker` (serves MQTT), `journal` (stores messages) and `meta` (stores metadata).'),
