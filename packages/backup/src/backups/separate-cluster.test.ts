@@ -66,7 +66,7 @@ it("a copy refuses the original's bridges, at the restore and at every start", a
   assertOwnBridges(configWith(...BRIDGE.map((setting) => setting.replace('cloud', 'staging'))), record);
 });
 
-it('a copy may not list a node of the original in meta.peers, and a takeover needs that node stopped', async () => {
+it('a copy may not list a node of the original in meta.peers or join, and a takeover needs that node stopped', async () => {
   await using node = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
   await once(node, 'listening');
   const address = `127.0.0.1:${(node.address() as AddressInfo).port}`;
@@ -74,6 +74,9 @@ it('a copy may not list a node of the original in meta.peers, and a takeover nee
   const config = configWith('meta.peers.1=127.0.0.1:1228', `meta.peers.7=${address}`);
   await expect(separateCluster(config, meta, COPY)).rejects.toThrow('an address of the original cluster');
   await expect(separateCluster(configWith(), meta, TAKE_OVER)).rejects.toThrow(`node 2 responds at ${address}`);
+  const joining = configWith(`join=127.0.0.1:1,${address}`);
+  await expect(separateCluster(joining, meta, COPY)).rejects.toThrow(`join lists ${address}, where node 2`);
+  await separateCluster(configWith('join=127.0.0.1:1,127.0.0.1:2'), meta, COPY);
 });
 
 it('a copy may not have the address of a running node of the original on another host', async () => {

@@ -59,6 +59,7 @@ export async function separateCluster(
   if (takeOver) await assertStopped(original);
   else {
     assertNoPeerAmong(original, config);
+    await assertOwnJoinList(original, config);
     await assertOwnAddress(original, config);
     const bridges = await new BridgeMetadataStore(meta).disown();
     const foreignBridges = [...new Set([...record.foreignBridges, ...bridges])];
@@ -107,6 +108,16 @@ function assertNoPeerAmong(original: ReadonlyMap<number, string>, config: Config
       throw refused(
         `meta.peers lists node ${node} at ${address}, an address of the original cluster. List only this node; or, if the original is lost, pass --take-over`,
       );
+}
+
+/** The copy would find the original through the list, and refuse to start. */
+async function assertOwnJoinList(original: ReadonlyMap<number, string>, { join = [] }: Config): Promise<void> {
+  const listed = join.map(formatAddress);
+  const [running] = await reachableNodes(new Map([...original].filter(([, address]) => listed.includes(address))));
+  if (running !== undefined)
+    throw refused(
+      `join lists ${original.get(running)}, where node ${running} of the original cluster responds. If that cluster has survived, replace this node instead (docs/recovery.md). For a separate copy, list only the machines of the copy`,
+    );
 }
 
 /**

@@ -105,7 +105,7 @@ export async function recoverCluster(
   if (hasLeader) await declareLostOnLiveCluster(config, lost);
   else await requestLocalRecovery(config, { lost, addresses: onlyOf(survey.addresses, lost) }, terminal);
   await terminal.auditOffline(config, `recovered the cluster without node ${lost.join(', ')}`);
-  result(outcome(true), nextSteps(survey, lost));
+  result(outcome(true), nextSteps(config, survey, lost));
   return EXIT_CODES.ok;
 }
 
@@ -334,10 +334,11 @@ function describe(
 
 const RANGES_SHOWN = 20;
 
-function nextSteps({ self }: Survey, lost: readonly number[]): string[] {
-  return [
-    `then replace the lost nodes to restore fault tolerance: each with an empty data_path, a node_id other than ${lost.join(', ')}, meta.join = true, and node ${self} in meta.peers`,
-  ];
+function nextSteps({ join }: Config, { self }: Survey, lost: readonly number[]): string[] {
+  const settings = join
+    ? 'and the usual --join command'
+    : `a node_id other than ${lost.join(', ')}, meta.join = true, and node ${self} in meta.peers`;
+  return [`then replace the lost nodes to restore fault tolerance: each with an empty data_path, ${settings}`];
 }
 
 function numbersIn(text: string): number[] {
