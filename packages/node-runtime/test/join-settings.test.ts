@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
+import { printConfig } from '../src/config/print-config.js';
 import { type JoinRecord, loadConfig, readEnvironment, startRpcServer } from '../src/index.js';
 import { NodeCalls } from '../src/rpc-nodes.js';
 import { type ClusterTls, loadClusterTls } from '../src/tls/index.js';
@@ -27,6 +28,13 @@ it('join listens on all interfaces, with TLS and three replicas, and nothing cha
     journal: { replication_factor: 3 },
   });
   expect(load().config.grpc).toEqual({ bind: { host: '127.0.0.1', port: 1228 }, tls: {} });
+});
+
+it('prints the list and the TLS mode that are in effect', () => {
+  const printed = printConfig(load('join=a,b:1300'));
+  expect(printed).toContain('\njoin = ["a:1228", "b:1300"]');
+  expect(printed).toContain('\n# from_secret = true  # default');
+  expect(printConfig(load())).toContain('# from_secret is not set');
 });
 
 it.each([

@@ -12,6 +12,7 @@ const MASK = '********';
 /** Defaults that are computed at each startup. Written to a file, they would wrongly apply to other machines too. */
 const COMPUTED_DEFAULTS = new Set([
   'advertise_host',
+  'grpc.tls.from_secret',
   'journal.replication_factor',
   'mqtt.limits.max_connections',
   'storage.s3.region',
@@ -121,6 +122,10 @@ function effectiveValue({ path, default: byDefault }: Setting, { config, given }
       return config.roles;
     case 'node_id':
       return config.node_id;
+    case 'join':
+      return config.join?.map(formatAddress);
+    case 'grpc.tls.from_secret':
+      return config.grpc.tls.from_secret;
     case 'grpc.bind':
       return config.join ? formatAddress(config.grpc.bind) : (given.get('grpc.bind') ?? byDefault);
     case 'advertise_host':
