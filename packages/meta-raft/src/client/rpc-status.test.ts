@@ -26,3 +26,8 @@ it.each([
   expect(message).toContain(`meta.etcd.${setting}`);
   expect(message).not.toMatch(/grpc\.tls|shared secret/);
 });
+
+it('says which settings a command lacks if it reaches a node without the meta role', () => {
+  const failure = Object.assign(new Error(), { code: status.UNIMPLEMENTED, details: '', metadata: new Metadata() });
+  expect(fromRpcFailure(failure, '127.0.0.1:1228').message).toMatch(/meta\.peers.*--config/);
+});

@@ -102,7 +102,8 @@ const ADVICE = {
     tls: 'only one side uses grpc.tls; to join a cluster without TLS, set grpc.tls.from_secret = false; with the meta-raft or journal-engine library, pass the tls option to every node and client, or to none',
     login: 'Give the shared secret the cluster was started with.',
     majority: 'Is a majority of the nodes running?',
-    address: 'Is this the gRPC address of a metadata node?',
+    address:
+      'Is this the gRPC address of a metadata node? On a node without the meta role, a command needs the meta.peers of that node: pass its --config or --set flags.',
   },
   etcd: {
     certificate:
