@@ -309,7 +309,8 @@ describe.each([
       '1',
     ]);
     expect((await type('nodes')).slice(1)).toEqual([expect.stringMatching(/^1 .*journal.* 1\.2\.3 .* ready$/)]);
-    expect(await type('nodes list')).toContainEqual(expect.stringMatching(/^1 .* \S+:\d+ +ready$/));
+    expect((await type('nodes list'))[0]).toMatch(/DISK +STATE$/);
+    expect(await type('nodes list', true)).toContainEqual(expect.stringMatching(/^1 .* \S+:\d+ +ready$/));
     expect(await type('nodes show 1')).toContainEqual(expect.stringMatching(/State +ready/));
     for (const line of ['events', 'audit', `clients show ${id}`]) expect((await type(line, true)).at(-1)).toMatch(TIME);
     expect((await type('status', true)).join('\n')).not.toMatch(/since \d\d:\d\d/);
