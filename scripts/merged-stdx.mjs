@@ -9,6 +9,8 @@ const MERGED = new Set([...source.matchAll(/from '\.\/(.+)\.js'/g)].map(([, name
 export const mergedStdx = {
   name: 'merged-stdx',
   setup(bundler) {
+    // The bare import below only assigns the chunks, so it is right that esbuild emits no code for it.
+    bundler.initialOptions.logOverride = { ...bundler.initialOptions.logOverride, 'ignored-bare-import': 'silent' };
     bundler.onResolve({ filter: /^@robustmq\/stdx\// }, ({ path, kind, resolveDir }) =>
       MERGED.has(basename(path)) ? bundler.resolve('@robustmq/stdx/internal', { kind, resolveDir }) : undefined,
     );
