@@ -27,12 +27,15 @@ export async function openLevelDatabase(directory: string): Promise<LevelDatabas
   const { default: level } = await import('level');
   try {
     requireSpareDescriptors();
-    const db = new level.Level<string, Buffer>(directory, { keyEncoding: 'utf8', valueEncoding: 'buffer' });
-    await db.open();
-    return Object.assign(db, { freeValues });
   } catch (error) {
     throw openingFailed(directory, error);
   }
+  // The constructor fails if the addon is missing, which must not be reported as damage.
+  const db = new level.Level<string, Buffer>(directory, { keyEncoding: 'utf8', valueEncoding: 'buffer' });
+  await db.open().catch((error: unknown) => {
+    throw openingFailed(directory, error);
+  });
+  return Object.assign(db, { freeValues });
 }
 
 /**
