@@ -48,7 +48,7 @@ const LONG_TESTS = {
   ],
   'apps/robust-bench': ['test/load'],
   'packages/wal': ['test/faults', 'test/crash'],
-  'packages/node-runtime': ['test/library-tls', 'test/rpc-tls'],
+  'packages/node-runtime': ['test/library-tls', 'test/join-settings', 'test/rpc-tls'],
 };
 
 /** In these packages, `npm test` runs only the `short` files of `test/`, because each starts servers or a simulation. */
