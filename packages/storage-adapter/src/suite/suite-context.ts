@@ -9,6 +9,8 @@ import type { ReadOptions, ShardConfig, ShardStorage } from '../contract/shard-s
 import type { SuiteOptions } from './suite-options.js';
 import { afterEach, beforeEach, expect } from './test-runner.js';
 
+const IO_TIMEOUT_MS = 30_000;
+
 /** Creates a record from text. */
 export function record(text: string, more: Partial<AppendRecord> = {}): AppendRecord {
   return { payload: Buffer.from(text), ...more };
@@ -116,11 +118,19 @@ export class SuiteContext {
     }
   }
 
-  /** Advances the clock until the condition holds, for at most a simulated hour. */
+  /**
+   * Advances the clock until the condition holds: by an hour at first, and then in small steps. The timeout is in real
+   * time, because a simulated hour can pass during a single disk sync.
+   */
   async eventually(holds: () => Promise<boolean>): Promise<void> {
-    for (let turn = 0; turn < 3600; turn++) {
+    for (let second = 0; second < 3600; second++) {
       if (await holds()) return;
       await this.clock.advanceAndSettle(1000);
+    }
+    const deadlineMs = systemClock.now() + IO_TIMEOUT_MS;
+    while (systemClock.now() < deadlineMs) {
+      if (await holds()) return;
+      await this.clock.advanceAndSettle(1);
     }
     expect(await holds()).toBe(true);
   }
