@@ -20,3 +20,20 @@ it('reports why a call is retried, and that the wait has ended', async () => {
   await clock.advanceAndSettle(1_000);
   expect([await result, reasons]).toEqual(['created', ['too few nodes', undefined]]);
 });
+
+it('reports a failed handshake even if the last node that it tried is down', async () => {
+  const clock = new ManualClock();
+  const limits = { requestTimeoutMs: 1_000, attemptTimeoutMs: 1_000 };
+  const result = new RetryingCaller(limits, { clock, prng: createPrng('test') })
+    .retry(
+      async (attempt) => ({ address: `node-${attempt}` }) as NodeConnection, // no other member is used
+      async ({ address }) => {
+        const reason = address === 'node-0' ? 'bad certificate' : 'ECONNREFUSED';
+        const details = `No connection established. Last error: ${reason}. Resolution note: `;
+        throw new StorageError('UNAVAILABLE', reason, { cause: { details } });
+      },
+    )
+    .catch((error: unknown) => error);
+  await clock.advanceAndSettle(2_000);
+  expect(await result).toMatchObject({ code: 'UNAVAILABLE', message: 'bad certificate' });
+});

@@ -1,5 +1,6 @@
 // Runs unary calls with retries.
 
+import { FailoverErrors } from '@robustmq/meta-raft/client';
 import { Backoff } from '@robustmq/stdx/backoff';
 import { type Clock, keepProcessAliveFor } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -56,10 +57,16 @@ export class RetryingCaller {
   ): Promise<Response> {
     const { requestTimeoutMs, attemptTimeoutMs } = this.#limits;
     const endMs = this.#clock.now() + requestTimeoutMs;
+    const errors = new FailoverErrors<StorageError>();
     let retries = 0;
     const attempt = async (): Promise<Response> => {
       const connection = await find(retries);
-      return await call(connection, Math.min(attemptTimeoutMs, Math.max(ATTEMPT_MS_MIN, endMs - this.#clock.now())));
+      const timeoutMs = Math.min(attemptTimeoutMs, Math.max(ATTEMPT_MS_MIN, endMs - this.#clock.now()));
+      try {
+        return await call(connection, timeoutMs);
+      } catch (thrown) {
+        throw errors.record(connection.address, errorOf(thrown));
+      }
     };
     const attempts = retry(() => this.once(attempt), {
       clock: this.#clock,

@@ -10,7 +10,7 @@ import type { Endpoint, EndpointConnections } from './endpoint-connections.js';
 import type { CallOptions } from './meta-client-interface.js';
 import { IDENTITY_KEYS } from './request-id-headers.js';
 import { type Attempt, retrying } from './retry.js';
-import { fromRpcFailure } from './rpc-status.js';
+import { FailoverErrors, fromRpcFailure } from './rpc-status.js';
 
 export interface GrpcCallsInit {
   readonly endpoints: EndpointConnections;
@@ -56,6 +56,7 @@ export class GrpcRetryFailover {
   ): Promise<T> {
     const { clock, prng, requestTimeoutMs, endpoints } = this.#init;
     const isRetryable = (error: MetaError) => isTransient(error) && isSafe(error);
+    const errors = new FailoverErrors<MetaError>();
     return retrying(
       { clock, prng, timeoutMs: requestTimeoutMs, signal: options.signal, isRetryable },
       async (attempt) => {
@@ -74,7 +75,7 @@ export class GrpcRetryFailover {
           if (!(known instanceof MetaError) || this.#closed) throw known;
           const failure = endpoints.retryableElsewhere(known);
           if (isTransient(failure)) endpoints.failOver(endpoint);
-          throw failure;
+          throw errors.record(endpoint.address, failure);
         }
       },
     );

@@ -88,6 +88,7 @@ export type { ClockDeps } from './option-types.js';
 export { readPages } from './read-pages.js';
 export { requireSecret } from './rpc-secret.js';
 export {
+  FailoverErrors,
   rpcErrorMessage,
   /** @deprecated Use rpcErrorMessage. */
   rpcErrorMessage as reasonOf,

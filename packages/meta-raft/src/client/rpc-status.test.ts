@@ -1,6 +1,7 @@
 import { Metadata, status } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
-import { fromRpcFailure, rpcErrorMessage } from './rpc-status.js';
+import { MetaError } from '../errors.js';
+import { FailoverErrors, fromRpcFailure, rpcErrorMessage } from './rpc-status.js';
 
 it.each([
   ['null', 'no connection'],
@@ -30,4 +31,19 @@ it.each([
 it('says which settings a command lacks if it reaches a node without the meta role', () => {
   const failure = Object.assign(new Error(), { code: status.UNIMPLEMENTED, details: '', metadata: new Metadata() });
   expect(fromRpcFailure(failure, '127.0.0.1:1228').message).toMatch(/meta\.peers.*--config/);
+});
+
+it('reports a failed handshake instead of a node that is down, but never instead of a call that was sent', () => {
+  const failed = (details: string) => new MetaError('UNAVAILABLE', details, { cause: { details } });
+  const unsent = (last: string) => failed(`No connection established. Last error: ${last}. Resolution note: `);
+  const [handshake, down, sent] = [unsent('bad certificate'), unsent('ECONNREFUSED'), failed('Connection dropped')];
+  const errors = new FailoverErrors();
+  expect(errors.record('b', down)).toBe(down);
+  expect(errors.record('a', handshake)).toBe(handshake);
+  expect(errors.record('b', down)).toBe(handshake);
+  expect(errors.record('b', new MetaError('UNAVAILABLE', 'wrapped', { cause: down }))).toBe(handshake);
+  const ambiguous = new MetaError('UNAVAILABLE', 'may be applied', { cause: down, next: 'unknown' });
+  expect(errors.record('b', ambiguous)).toBe(ambiguous);
+  expect(errors.record('c', sent)).toBe(sent);
+  expect(errors.record('a', down)).toBe(down);
 });

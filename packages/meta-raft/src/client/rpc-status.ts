@@ -200,17 +200,59 @@ export function rpcErrorMessage({ details }: Pick<ServiceError, 'details'>): str
   return details.startsWith(NEVER_SENT) ? `no connection${connectionErrorDetail(details, 'nodes')}` : details;
 }
 
-/** Returns the last connection error that grpc-js reports, if it has one. */
-function connectionErrorDetail(details: string, backend: Backend): string {
+interface ConnectionError {
+  readonly kind: 'certificate' | 'plaintext' | 'closed' | 'network';
+  readonly reason: string;
+}
+
+/** Classifies the last connection error, which grpc-js reports only as text. */
+function parseConnectionError(details: string): ConnectionError {
   const [, detail = ''] = /Last error: (?:Error: )?([\s\S]*?)\. Resolution note/.exec(details) ?? [];
   // Only the last part of an OpenSSL error line gives the reason.
-  const last = /SSL routines:[^:]*:([^:]*):/.exec(detail)?.[1] ?? detail;
-  if (/certificate|\bTLS\b|\bSSL\b|altname/i.test(last)) return ` (${last}): ${ADVICE[backend].certificate}`;
+  const reason = /SSL routines:[^:]*:([^:]*):/.exec(detail)?.[1] ?? detail;
+  if (/certificate|\bTLS\b|\bSSL\b|altname/i.test(reason)) return { kind: 'certificate', reason };
   // OpenSSL's errors for a plaintext response, before and from version 3.2.
-  if (/wrong version number|packet length too long/.test(last)) return ` (${last}): ${ADVICE[backend].tls}`;
-  if (last.startsWith('Failed to connect'))
-    return ` (the connection closed before the gRPC handshake: the server is stalled, or ${ADVICE[backend].tls})`;
-  return last === '' || last === 'null' ? '' : ` (${last})`;
+  if (/wrong version number|packet length too long/.test(reason)) return { kind: 'plaintext', reason };
+  return { kind: reason.startsWith('Failed to connect') ? 'closed' : 'network', reason };
+}
+
+function connectionErrorDetail(details: string, backend: Backend): string {
+  const { kind, reason } = parseConnectionError(details);
+  switch (kind) {
+    case 'certificate':
+      return ` (${reason}): ${ADVICE[backend].certificate}`;
+    case 'plaintext':
+      return ` (${reason}): ${ADVICE[backend].tls}`;
+    case 'closed':
+      return ` (the connection closed before the gRPC handshake: the server is stalled, or ${ADVICE[backend].tls})`;
+    case 'network':
+      return reason === '' || reason === 'null' ? '' : ` (${reason})`;
+  }
+}
+
+/**
+ * Keeps a node that is down from hiding the failed handshake with another node, over the attempts of one call.
+ *
+ * @internal
+ */
+export class FailoverErrors<Failure extends Error & { readonly code: string; readonly next: NextStep }> {
+  #handshake: { readonly address: string; readonly error: Failure } | undefined;
+
+  /** Returns the error to report. It has the `code` and `next` of `error`, which decide whether a retry is safe. */
+  record(address: string, error: Failure): Failure {
+    if (this.#handshake?.address === address) this.#handshake = undefined;
+    const details = rpcDetailsOf(error);
+    if (!details.startsWith(NEVER_SENT) && !NEVER_PICKED.test(details)) return error;
+    if (parseConnectionError(details).kind !== 'network') this.#handshake = { address, error };
+    const earlier = this.#handshake?.error;
+    return earlier?.code === error.code && earlier.next === error.next ? earlier : error;
+  }
+}
+
+function rpcDetailsOf({ cause }: Error): string {
+  if (cause instanceof MetaError) return rpcDetailsOf(cause);
+  const { details }: { readonly details?: unknown } = cause ?? {};
+  return typeof details === 'string' ? details : '';
 }
 
 export function isNextStep(value: unknown): value is NextStep {
