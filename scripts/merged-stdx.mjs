@@ -9,14 +9,18 @@ const MERGED = new Set([...source.matchAll(/from '\.\/(.+)\.js'/g)].map(([, name
 export const mergedStdx = {
   name: 'merged-stdx',
   setup(bundler) {
-    // The bare import below only assigns the chunks, so it is right that esbuild emits no code for it.
-    bundler.initialOptions.logOverride = { ...bundler.initialOptions.logOverride, 'ignored-bare-import': 'silent' };
-    bundler.onResolve({ filter: /^@robustmq\/stdx\// }, ({ path, kind, resolveDir }) =>
-      MERGED.has(basename(path)) ? bundler.resolve('@robustmq/stdx/internal', { kind, resolveDir }) : undefined,
+    // esbuild takes a file's `sideEffects` from whichever import it resolves first, so all imports of a file must agree.
+    // Without side effects, the bare import below would be ignored.
+    bundler.onResolve({ filter: /^@robustmq\/stdx\// }, async ({ path, kind, resolveDir }) =>
+      MERGED.has(basename(path))
+        ? { ...(await bundler.resolve('@robustmq/stdx/internal', { kind, resolveDir })), sideEffects: true }
+        : undefined,
     );
     // esbuild puts files in one chunk if the same entry points reach them, so each entry point of stdx reaches all.
     bundler.onResolve({ filter: /[\\/]stdx[\\/](src|dist)[\\/]/ }, ({ path, kind }) =>
-      kind === 'entry-point' ? { path: basename(path), namespace: 'stdx', pluginData: path } : { path },
+      kind === 'entry-point'
+        ? { path: basename(path), namespace: 'stdx', pluginData: path }
+        : { path, sideEffects: basename(path, extname(path)) === 'internal' },
     );
     bundler.onLoad({ filter: /./, namespace: 'stdx' }, ({ pluginData: file }) => {
       const merged = join(dirname(file), `internal${extname(file)}`);
