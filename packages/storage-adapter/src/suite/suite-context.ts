@@ -123,14 +123,14 @@ export class SuiteContext {
    * time, because a simulated hour can pass during a single disk sync.
    */
   async eventually(holds: () => Promise<boolean>): Promise<void> {
-    for (let second = 0; second < 3600; second++) {
-      if (await holds()) return;
-      await this.clock.advanceAndSettle(1000);
-    }
+    const { clock } = this;
     const deadlineMs = systemClock.now() + IO_TIMEOUT_MS;
-    while (systemClock.now() < deadlineMs) {
+    // A test that the runner has timed out keeps running, while the next test has a new clock.
+    for (let turn = 0; clock === this.clock; turn++) {
       if (await holds()) return;
-      await this.clock.advanceAndSettle(1);
+      const isFirstHour = turn < 3600;
+      if (!isFirstHour && systemClock.now() >= deadlineMs) break;
+      await clock.advanceAndSettle(isFirstHour ? 1000 : 1);
     }
     expect(await holds()).toBe(true);
   }
