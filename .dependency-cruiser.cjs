@@ -229,6 +229,7 @@ module.exports = {
     ...order('roles', [
       'terminal',
       'node-state',
+      'node-table',
       'broker-election',
       'fault-tolerance',
       'data-directory',
@@ -237,8 +238,9 @@ module.exports = {
       'join',
       'recovery',
       'memory',
-      'node',
+      'status',
       'health',
+      'node',
       'start',
       'embedded',
     ]),

@@ -1,9 +1,4 @@
 export { forgetAllHolders, forgetHolders } from './broker-election/claim-record.js';
-export {
-  forgetNode,
-  isTrackedNode,
-  type UnreachableNode,
-} from './broker-election/unreachable-node-tracker.js';
 export { readAdminToken, writeAdminToken } from './data-directory/admin-token.js';
 export {
   type Account,
@@ -18,35 +13,20 @@ export {
   writeServerFile,
 } from './data-directory/server-address-file.js';
 export { type ClusterAccess, type ProbedNode, probeCluster } from './departure/cluster-probe.js';
-export {
-  clearDecommission,
-  DECOMMISSIONED_NODES,
-  readDecommission,
-  recordDecommission,
-} from './departure/decommission-record.js';
 export { type DepartureCheck, tryLockForStop, withDepartureLock } from './departure/departure-lock.js';
 export { memberStateOf, metadataOf } from './departure/member-state.js';
 export { checkDecommission, checkNodeRemoval, type Obstacle } from './fault-tolerance/departure-check.js';
 export { type ClusterTopology, outagesWithout, quorumOf } from './fault-tolerance/outages.js';
 export { readTopology } from './fault-tolerance/read-topology.js';
+export { offlineVoters, REPLICATION_ADVICE } from './health/cluster-health.js';
+export { healthProblems, NOT_STARTED, ownChecks } from './health/health-problems.js';
 export { listJoinedNodes, resetJoinedNodes } from './join/joined-nodes.js';
 export { tuneGcForTransfer } from './memory/gc-tuning.js';
-export {
-  countReplicas,
-  mostMissingFirst,
-  type ReplicaCount,
-  replicationFactorForNewShards,
-} from './node/actual-replica-count.js';
 export { describeBacklogs, localBacklogs, mayNameClients, reportBacklogs } from './node/backlog-report.js';
-export { BACKUP_KEYS, type BackupSuccess, readBackupStatus, writeBackupStatus } from './node/backup-status.js';
 export { BridgeMetadataStore } from './node/bridge-metadata-store.js';
-export { describeBridge, formatDuration } from './node/bridge-status.js';
 export { addressesOf, clientCount, runningBroker } from './node/broker-instance.js';
 export { watchHttpCertificate } from './node/certificate-files.js';
-export { offlineVoters, REPLICATION_ADVICE } from './node/cluster-health.js';
-export { ClusterNodes, type ClusterResponses, type MissingNode } from './node/cluster-nodes.js';
 export { listenerAddresses, listenersOf } from './node/describe-listeners.js';
-export { healthProblems, NOT_STARTED, ownChecks } from './node/health-problems.js';
 export { localState } from './node/local-state.js';
 export { type AppIdentity, type Node, type Page, runNode, runsRole } from './node/node.js';
 export { clusterOrphans, type NodeBridges } from './node/orphaned-bridge-queues.js';
@@ -70,23 +50,21 @@ export {
   withRunningAddresses,
 } from './node/running-server.js';
 export { STEPS } from './node/startup-step-names.js';
-export {
-  describeBackup,
-  describeBackupProblem,
-  describeBrokers,
-  describeClients,
-  describeMetadata,
-  describePending,
-  describeProcesses,
-  describeStorage,
-  describeStreams,
-  describeUnderReplicated,
-  describeUnreachable,
-  localTime,
-} from './node/status-descriptions.js';
 export { type BrokenLink, describeLinks, describePairs, LINK_ADVICE } from './node-state/broken-links.js';
 export { isNotServing, NOT_SERVING, nodeStateOf, phaseOfStatus } from './node-state/legacy-state.js';
 export type { NodeState } from './node-state/node-state.js';
+export { ClusterNodes, type ClusterResponses, type MissingNode } from './node-table/cluster-nodes.js';
+export {
+  clearDecommission,
+  DECOMMISSIONED_NODES,
+  readDecommission,
+  recordDecommission,
+} from './node-table/decommission-record.js';
+export {
+  forgetNode,
+  isTrackedNode,
+  type UnreachableNode,
+} from './node-table/node-table.js';
 export { applyRecovery } from './recovery/apply-recovery.js';
 export { checkDataDirectoryEmpty, type EmptyDirectories, fillDataDirectory } from './recovery/fill-data-directory.js';
 export { metaDirectoryError } from './recovery/meta-directory-error.js';
@@ -111,6 +89,28 @@ export { localHandlers, summaryOf } from './start/peer-request-handlers.js';
 export { withAllTakenPorts } from './start/port-conflicts.js';
 export { configuredQueues, effectiveStreams } from './start/queues-and-streams.js';
 export { hasDashboard } from './start/startup-banner.js';
+export {
+  countReplicas,
+  mostMissingFirst,
+  type ReplicaCount,
+  replicationFactorForNewShards,
+} from './status/actual-replica-count.js';
+export { BACKUP_KEYS, type BackupSuccess, readBackupStatus, writeBackupStatus } from './status/backup-status.js';
+export { describeBridge, formatDuration } from './status/bridge-status.js';
+export {
+  describeBackup,
+  describeBackupProblem,
+  describeBrokers,
+  describeClients,
+  describeMetadata,
+  describePending,
+  describeProcesses,
+  describeStorage,
+  describeStreams,
+  describeUnderReplicated,
+  describeUnreachable,
+  localTime,
+} from './status/status-descriptions.js';
 export { createTerminal, type Terminal, type TerminalFlags } from './terminal/command-terminal.js';
 export { commandOf, shellQuoted } from './terminal/format-shell-command.js';
 export { interrupted, NOTHING_CHANGED, prompt, unlessInterrupted } from './terminal/interruption.js';

@@ -24,9 +24,9 @@ import { MemoryShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { RollbackError } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
 import { CLAIM_KEYS } from '../src/broker-election/claim-record.js';
+import { healthProblems } from '../src/health/health-problems.js';
 import { addressesOf, clientCount, runningBroker } from '../src/node/broker-instance.js';
 import { type Reload, reloadOnSighup } from '../src/node/config-reload.js';
-import { healthProblems } from '../src/node/health-problems.js';
 import type { Node } from '../src/node/node.js';
 import { serveClients } from '../src/start/broker-role.js';
 

@@ -12,8 +12,8 @@ import { systemClock as clock, ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { BrokerClaim } from '../src/broker-election/active-broker-election.js';
 import { allowsManyBrokers } from '../src/broker-election/broker-mode.js';
+import { ClusterJoin } from '../src/broker-election/broker-reachability.js';
 import { CLAIM_KEYS } from '../src/broker-election/claim-record.js';
-import { ClusterJoin } from '../src/broker-election/cluster-join.js';
 import type { Node } from '../src/node/node.js';
 
 const opened: (() => unknown)[] = [];

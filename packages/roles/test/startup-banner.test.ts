@@ -7,9 +7,9 @@ import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { loadConfig } from '@robustmq/node-runtime';
-import { countReplicas, replicationFactorForNewShards } from '../src/node/actual-replica-count.js';
 import { exampleCommands } from '../src/start/banner-example-commands.js';
 import { bannerLogLines, terminalBanner } from '../src/start/startup-banner.js';
+import { countReplicas, replicationFactorForNewShards } from '../src/status/actual-replica-count.js';
 import { commandOf, suggestedCommand } from '../src/terminal/format-shell-command.js';
 
 const app = { name: 'robust-server', version: '1.2.3' };

@@ -20,8 +20,8 @@ import { LONG_AGO, type Moment } from '@robustmq/stdx/dual-clock-timestamp';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { ActiveBrokerMonitor, type ProbeHolder } from './active-broker-monitor.js';
+import type { ClusterJoin } from './broker-reachability.js';
 import { CLAIM_KEYS, encodeClaim, type Holder } from './claim-record.js';
-import type { ClusterJoin } from './cluster-join.js';
 import {
   type AttemptDeps,
   attemptClaim,

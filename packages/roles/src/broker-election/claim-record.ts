@@ -2,8 +2,8 @@
 
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
+import { forgetAllNodes, forgetNode } from '../node-table/node-table.js';
 import type { HolderAddress } from './active-broker-monitor.js';
-import { forgetAllNodes, forgetNode } from './unreachable-node-tracker.js';
 
 export const CLAIM_KEYS = {
   /** A ClaimRecord, under a lease. */

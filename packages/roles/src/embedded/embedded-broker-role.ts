@@ -4,11 +4,11 @@ import type { BrokerOptions, RunningBroker, StartBrokerDeps } from '@robustmq/mq
 import { formatAddress } from '@robustmq/node-runtime';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { impairmentOf } from '../health/degraded-broker-check.js';
-import { cachedReplicaCounter } from '../node/actual-replica-count.js';
 import type { Node } from '../node/node.js';
 import type { BrokerRoleDeps } from '../start/broker-restart-loop.js';
 import { addClusterControls } from '../start/cluster-controls.js';
 import { startClaimedBroker } from '../start/fenced-broker-start.js';
+import { cachedReplicaCounter } from '../status/actual-replica-count.js';
 
 /** The application's side of a node. Each rejoin creates a new broker, so each method is called many times. */
 export interface EmbeddedBrokerHost extends Required<Pick<StartBrokerDeps, 'hooks' | 'refusalLogLevel'>> {

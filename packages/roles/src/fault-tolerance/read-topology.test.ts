@@ -3,7 +3,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { forgetAllHolders } from '../broker-election/claim-record.js';
-import { expectRestart, UnreachableNodeTracker } from '../broker-election/unreachable-node-tracker.js';
+import { expectRestart, UnreachableNodeTracker } from '../node-table/node-table.js';
 import { readTopology } from './read-topology.js';
 
 it('a metadata member stays in its zone while it is down', async () => {

@@ -3,7 +3,7 @@
 import { readReplicaLayout } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { listNodes } from '@robustmq/node-runtime';
-import { readExpectedRoles, readZones } from '../broker-election/unreachable-node-tracker.js';
+import { readExpectedRoles, readZones } from '../node-table/node-table.js';
 import type { ClusterTopology, Members } from './outages.js';
 
 /** A registered node counts as healthy; see withObservation(). Errors: MetaError; JournalError UNAVAILABLE. */

@@ -3,7 +3,7 @@
 
 import type { MembershipStatus, MetaClient } from '@robustmq/meta-raft/client';
 import { type JoinRecord, RuntimeError } from '@robustmq/node-runtime';
-import { assertNotDecommissioned } from '../departure/decommission-record.js';
+import { assertNotDecommissioned } from '../node-table/decommission-record.js';
 import { decideFounding, type Probe } from './founding-decision.js';
 import {
   allocateNodeId,

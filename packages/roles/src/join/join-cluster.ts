@@ -42,12 +42,12 @@ import { writeJsonFile } from '../data-directory/atomic-json-write.js';
 import { preserveOwnership } from '../data-directory/file-ownership.js';
 import { readKnownMembers } from '../data-directory/member-address-cache.js';
 import { writeServerFile } from '../data-directory/server-address-file.js';
+import { removePredecessor } from '../departure/remove-predecessor.js';
 import { quorumOf } from '../fault-tolerance/outages.js';
 import { isRetryable } from '../rpc-clients/retry-until-ready.js';
 import { unlessInterrupted } from '../terminal/interruption.js';
 import { type Attempt, findAssignment, type JoinEnvironment, type JoiningNode } from './find-assignment.js';
 import type { Probe } from './founding-decision.js';
-import { removePredecessor } from './remove-predecessor.js';
 import { readRaftIdentity, STANDING_QUERY, sortedList, standingOf, standingSchema } from './standing.js';
 
 export interface JoinDeps {

@@ -8,8 +8,8 @@ import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
 import { type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import { NODE_KEY_PREFIX, RuntimeError } from '@robustmq/node-runtime';
-import { EXPECTED_NODES } from '../broker-election/unreachable-node-tracker.js';
-import { DECOMMISSIONED_NODES } from '../departure/decommission-record.js';
+import { DECOMMISSIONED_NODES } from '../node-table/decommission-record.js';
+import { EXPECTED_NODES } from '../node-table/node-table.js';
 
 export const JOIN_KEYS = { clusterId: 'join/cluster-id', nextId: 'join/next-id', nodes: 'join/nodes/' } as const;
 

@@ -9,8 +9,8 @@ import type { Health, NodeMetrics, StartupShutdownSequence } from '@robustmq/nod
 import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { randomSeed } from '../rpc-clients/random-seed.js';
-import type { ReplicaStatus } from './actual-replica-count.js';
-import type { BridgeReport } from './bridge-status.js';
+import type { ReplicaStatus } from '../status/actual-replica-count.js';
+import type { BridgeReport } from '../status/bridge-status.js';
 import type { Reloadable } from './config-reload.js';
 import type { OrphanReport } from './orphaned-bridge-queues.js';
 

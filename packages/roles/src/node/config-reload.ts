@@ -16,7 +16,7 @@ import {
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
-import { describePending } from './status-descriptions.js';
+import { describePending } from '../status/status-descriptions.js';
 
 const SHARDS = 'mqtt.cluster.message_shards';
 

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { enabledListeners, formatAddress, loadConfig } from '@robustmq/node-runtime';
+import { describeClients } from '../status/status-descriptions.js';
 import { addressKeyOf, listenerAddresses, listenersOf } from './describe-listeners.js';
-import { describeClients } from './status-descriptions.js';
 
 const settings = [
   ...['http.protocol=ws', 'http.bind=127.0.0.1:9001', 'http.path=/live'],

@@ -1,8 +1,8 @@
 import type { Health, NodeMetrics } from '@robustmq/node-runtime';
 import type { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
+import { healthProblems } from '../health/health-problems.js';
 import { heapLimitBytes, type MemoryMonitor } from '../memory/memory-monitor.js';
-import type { BackupMonitor } from './backup-monitor.js';
-import { healthProblems } from './health-problems.js';
+import type { BackupMonitor } from '../status/backup-monitor.js';
 
 /** A scrape waits for the health checks, which take at most a second. */
 export function registerHealthMetric(metrics: NodeMetrics, health: Health): void {

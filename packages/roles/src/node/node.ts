@@ -26,26 +26,27 @@ import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { type Disk, nodeDisk } from '@robustmq/wal';
-import type { UnreachableNodeTracker } from '../broker-election/unreachable-node-tracker.js';
 import { explainForeignFiles, preserveOwnership, serviceAccountOf } from '../data-directory/file-ownership.js';
 import { removeStaleServerFile, writeServerFile } from '../data-directory/server-address-file.js';
 import type { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
+import type { ClusterHealth } from '../health/cluster-health.js';
+import { DiskMonitor } from '../health/disk-monitor.js';
+import { checkLog, checkLookups } from '../health/machine-health.js';
+import type { MemoryAlarms } from '../health/memory-alarms.js';
 import { MemoryMonitor } from '../memory/memory-monitor.js';
 import type { NodeState } from '../node-state/node-state.js';
 import type { PeerMonitor } from '../node-state/peer-monitor.js';
+import type { ClusterNodes } from '../node-table/cluster-nodes.js';
+import type { UnreachableNodeTracker } from '../node-table/node-table.js';
 import { applyRecovery } from '../recovery/apply-recovery.js';
 import { repairWithoutLoss } from '../recovery/lossless-repair.js';
 import { RecoveryRequestWatch } from '../recovery/recovery-request.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
-import type { BackupMonitor } from './backup-monitor.js';
+import type { BackupMonitor } from '../status/backup-monitor.js';
+import type { MetadataStatus } from '../status/status-descriptions.js';
 import { addressesOf, type BrokerInstance, clientCount } from './broker-instance.js';
 import { watchGrpcCertificates } from './certificate-files.js';
-import type { ClusterHealth } from './cluster-health.js';
-import type { ClusterNodes } from './cluster-nodes.js';
 import { type Reload, type Reloadable, reloadOnSighup } from './config-reload.js';
-import { DiskMonitor } from './disk-monitor.js';
-import { checkLog, checkLookups } from './machine-health.js';
-import type { MemoryAlarms } from './memory-alarms.js';
 import {
   registerAuditMetric,
   registerBackupMetric,
@@ -54,7 +55,6 @@ import {
   registerMemoryMetrics,
 } from './metrics.js';
 import { watchShutdown } from './stalled-shutdown.js';
-import type { MetadataStatus } from './status-descriptions.js';
 
 /** A dashboard file, as bundled by scripts/pages.mjs. */
 export interface Page {

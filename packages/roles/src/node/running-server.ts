@@ -20,7 +20,6 @@ import {
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { isHeldElsewhere } from '@robustmq/wal';
-import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
 import { readAdminToken } from '../data-directory/admin-token.js';
 import {
   EMBEDDED_ADVICE,
@@ -32,10 +31,11 @@ import {
 import type { FaultToleranceReport } from '../fault-tolerance/fault-tolerance-monitor.js';
 import type { BrokenLink } from '../node-state/broken-links.js';
 import type { NodeState } from '../node-state/node-state.js';
+import type { UnreachableNode } from '../node-table/node-table.js';
 import { reachable } from '../rpc-clients/bind-to-connect-address.js';
+import type { BackupReport } from '../status/backup-monitor.js';
+import type { MetadataStatus, ServingBrokers } from '../status/status-descriptions.js';
 import type { BacklogReport } from './backlog-report.js';
-import type { BackupReport } from './backup-monitor.js';
-import type { MetadataStatus, ServingBrokers } from './status-descriptions.js';
 
 /** The request timeout. A slower response means that the server's event loop is stalled. */
 const RESPONSE_MS_MAX = 3000;

@@ -7,11 +7,11 @@ import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
 import { BridgeMetadataStore } from '../node/bridge-metadata-store.js';
-import { bridgeReports, lagMsOf } from '../node/bridge-status.js';
 import type { BrokerInstance, RunningBridges } from '../node/broker-instance.js';
 import type { Node } from '../node/node.js';
 import { describeOrphan, orphansAmong, sessionNamesAt } from '../node/orphaned-bridge-queues.js';
 import { assertOwnBridges, readRestoreRecord } from '../node/restore-record.js';
+import { bridgeReports, lagMsOf } from '../status/bridge-status.js';
 
 export const hasBridges = ({ bridges }: Config): boolean => Object.keys(bridges).length > 0;
 

@@ -4,7 +4,7 @@ import { type NodeRegistration, otherStorages, PeerLiveness } from '@robustmq/no
 import { BrokerClaim } from '../broker-election/active-broker-election.js';
 import type { HolderAddress } from '../broker-election/active-broker-monitor.js';
 import { allowsManyBrokers } from '../broker-election/broker-mode.js';
-import { ClusterJoin } from '../broker-election/cluster-join.js';
+import { ClusterJoin } from '../broker-election/broker-reachability.js';
 import type { StandbyReason } from '../broker-election/election-attempt.js';
 import type { BrokerInstance } from '../node/broker-instance.js';
 import type { Node } from '../node/node.js';

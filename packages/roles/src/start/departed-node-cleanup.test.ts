@@ -2,8 +2,8 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { readDecommission, recordDecommission } from '../departure/decommission-record.js';
 import { allocateNodeId, resetJoinedNodes } from '../join/joined-nodes.js';
+import { readDecommission, recordDecommission } from '../node-table/decommission-record.js';
 import { DepartedNodeCleanup } from './departed-node-cleanup.js';
 
 function cluster() {

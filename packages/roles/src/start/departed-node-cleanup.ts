@@ -7,11 +7,11 @@ import { BROKER_KEYS, decodeInstance } from '@robustmq/mqtt-broker/cluster';
 import { NODE_KEY_PREFIX } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { forgetNode } from '../broker-election/unreachable-node-tracker.js';
-import { DECOMMISSIONED_NODES, readDecommission } from '../departure/decommission-record.js';
+import { MEMORY_ALARMS } from '../health/memory-alarms.js';
 import { listJoinedNodes, type StoredNode } from '../join/joined-nodes.js';
 import { BRIDGE_NODES } from '../node/bridge-metadata-store.js';
-import { MEMORY_ALARMS } from '../node/memory-alarms.js';
+import { DECOMMISSIONED_NODES, readDecommission } from '../node-table/decommission-record.js';
+import { forgetNode } from '../node-table/node-table.js';
 import { STORING_BROKERS } from './message-storage-location.js';
 
 export interface CleanupDeps {

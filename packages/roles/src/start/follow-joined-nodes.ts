@@ -7,10 +7,10 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { JOIN_FILE, type JoinRecord, RuntimeError, readJoinRecord } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { writeJsonFile } from '../data-directory/atomic-json-write.js';
-import { assertNotDecommissioned } from '../departure/decommission-record.js';
 import { foreignCluster, joinedNodeOf } from '../join/find-assignment.js';
 import { ensureClusterId, readClusterId, recordJoinedNode } from '../join/joined-nodes.js';
 import type { Node } from '../node/node.js';
+import { assertNotDecommissioned } from '../node-table/decommission-record.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { DepartedNodeCleanup } from './departed-node-cleanup.js';
 

@@ -8,8 +8,8 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { listNodes, PROGRAM_ORIGIN } from '@robustmq/node-runtime';
 import { pause } from '@robustmq/stdx/pause';
 import { type Node, runsRole } from '../node/node.js';
-import { listOf } from '../node/status-descriptions.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
+import { listOf } from '../status/status-descriptions.js';
 import { runsJournal } from './leftover-replicas.js';
 
 export const STORING_BROKERS = 'brokers-with-journal/';

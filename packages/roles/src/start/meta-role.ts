@@ -15,15 +15,15 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { writeKnownMembers } from '../data-directory/member-address-cache.js';
 import { cachedProbe } from '../health/cached-probe.js';
+import { DISK_ADVICE } from '../health/disk-monitor.js';
 import { ETCD_ALARMS, MetadataWriteHealth } from '../health/metadata-write-health.js';
-import { watchMissingPeers } from '../health/unreachable-peer-report.js';
-import { DISK_ADVICE } from '../node/disk-monitor.js';
 import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
-import type { MetadataStatus } from '../node/status-descriptions.js';
 import { metaClientFor } from '../rpc-clients/create-meta-client.js';
+import type { MetadataStatus } from '../status/status-descriptions.js';
 import { EtcdRestoreDetector } from './etcd-restore-detector.js';
 import { assertNotCopiedDirectory } from './identity-conflicts.js';
 import { recordDivergence } from './record-divergence.js';
+import { watchMissingPeers } from './unreachable-peer-report.js';
 
 export interface MetaRole extends AsyncDisposable {
   readonly client: MetaClient;

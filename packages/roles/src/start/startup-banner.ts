@@ -2,11 +2,16 @@
 // gets one screen; otherwise each item is a log line.
 
 import { relative } from 'node:path';
-import type { ReplicaStatus } from '../node/actual-replica-count.js';
 import { listenersOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
-import { describeBrokers, describeClients, describeStorage, type ServingBrokers } from '../node/status-descriptions.js';
 import { localAddress } from '../rpc-clients/bind-to-connect-address.js';
+import type { ReplicaStatus } from '../status/actual-replica-count.js';
+import {
+  describeBrokers,
+  describeClients,
+  describeStorage,
+  type ServingBrokers,
+} from '../status/status-descriptions.js';
 import { suggestedCommand } from '../terminal/format-shell-command.js';
 import { type Row, rows } from '../terminal/text-table.js';
 

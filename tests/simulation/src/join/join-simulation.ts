@@ -11,13 +11,13 @@ import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { Bootstrap } from '../../../../packages/meta-raft/src/driver/bootstrap.js';
 import type { IdentityFile } from '../../../../packages/meta-raft/src/driver/node-identity.js';
 import type { NodeIdentity } from '../../../../packages/meta-raft/src/driver/node-identity-codec.js';
-import { recordDecommission } from '../../../../packages/roles/src/departure/decommission-record.js';
 import {
   findAssignment,
   type JoinEnvironment,
   type JoiningNode,
 } from '../../../../packages/roles/src/join/find-assignment.js';
 import { standingOf } from '../../../../packages/roles/src/join/standing.js';
+import { recordDecommission } from '../../../../packages/roles/src/node-table/decommission-record.js';
 import type { SeedReport } from '../simulator.mjs';
 
 export interface JoinReport extends SeedReport {

@@ -4,7 +4,7 @@ import type { MemoryPressure } from '@robustmq/mqtt-broker';
 import { Health } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { EXPECTED_NODES, forgetNode } from '../broker-election/unreachable-node-tracker.js';
+import { EXPECTED_NODES, forgetNode } from '../node-table/node-table.js';
 import { healthProblems } from './health-problems.js';
 import { MemoryAlarms } from './memory-alarms.js';
 

@@ -2,9 +2,9 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { createMetrics } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { registerBackupMetric } from '../node/metrics.js';
 import { BackupMonitor } from './backup-monitor.js';
 import { BACKUP_KEYS, type BackupStatus, writeBackupStatus } from './backup-status.js';
-import { registerBackupMetric } from './metrics.js';
 
 const MAX_AGE_MS = 60_000;
 const clock = new ManualClock();

@@ -3,10 +3,10 @@
 import type { CheckResult } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { ClusterPoll } from '../broker-election/unreachable-node-tracker.js';
 import { type BrokenLink, describeLinks, LINK_ADVICE } from '../node-state/broken-links.js';
 import type { Observation } from '../node-state/peer-monitor.js';
-import { describeQuorum, describeUnderReplicated, listOf, type MetadataStatus } from './status-descriptions.js';
+import type { ClusterPoll } from '../node-table/node-table.js';
+import { describeQuorum, describeUnderReplicated, listOf, type MetadataStatus } from '../status/status-descriptions.js';
 
 /**
  * How long redundancy must be reduced before it is a problem, unless a node has failed. Nodes that start together or

@@ -3,10 +3,10 @@
 
 import { type ReplicaLayout, segmentsToMove, setJournalNodeMode } from '@robustmq/journal-engine/client';
 import { type MemberEndpoint, removeMember } from '@robustmq/meta-raft/client';
-import { type ClusterAccess, probeCluster } from '../departure/cluster-probe.js';
-import { recordDecommission } from '../departure/decommission-record.js';
-import { withDepartureLock } from '../departure/departure-lock.js';
 import { checkNodeRemoval } from '../fault-tolerance/departure-check.js';
+import { recordDecommission } from '../node-table/decommission-record.js';
+import { type ClusterAccess, probeCluster } from './cluster-probe.js';
+import { withDepartureLock } from './departure-lock.js';
 
 /** Returns why the node cannot be removed yet. Errors: those of probeCluster(). */
 export async function removePredecessor(

@@ -12,8 +12,8 @@ import type { Health } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
-import { EXPECTED_NODES } from '../broker-election/unreachable-node-tracker.js';
-import { WatchedRead } from '../broker-election/watched-read.js';
+import { EXPECTED_NODES } from '../node-table/node-table.js';
+import { WatchedRead } from '../node-table/watched-read.js';
 
 export const MEMORY_ALARMS = 'memory-alarms/';
 const POLL_INTERVAL_MS = 1000;

@@ -3,7 +3,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { registerNode } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { forgetNode, UNREACHABLE_NODES_MAX, UnreachableNodeTracker } from './unreachable-node-tracker.js';
+import { forgetNode, UNREACHABLE_NODES_MAX, UnreachableNodeTracker } from './node-table.js';
 
 const TTL_MS = 10_000;
 

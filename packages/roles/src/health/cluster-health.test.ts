@@ -2,10 +2,10 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { type Config, createMetrics, Health, registerNode } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { forgetNode, UnreachableNodeTracker } from '../broker-election/unreachable-node-tracker.js';
+import { registerHealthMetric } from '../node/metrics.js';
+import { forgetNode, UnreachableNodeTracker } from '../node-table/node-table.js';
+import { describeMetadata } from '../status/status-descriptions.js';
 import { ClusterHealth } from './cluster-health.js';
-import { registerHealthMetric } from './metrics.js';
-import { describeMetadata } from './status-descriptions.js';
 
 const REPORTED_WITHIN_MS = 30_000;
 

@@ -5,8 +5,8 @@ import type { StreamsStatus } from '@robustmq/mqtt-broker';
 import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
 import { type Config, enabledListeners } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
-import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
 import { quorumOf } from '../fault-tolerance/outages.js';
+import type { UnreachableNode } from '../node-table/node-table.js';
 import type { ReplicaCount, ReplicaStatus } from './actual-replica-count.js';
 import type { BackupReport } from './backup-monitor.js';
 

@@ -29,9 +29,9 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { pause } from '@robustmq/stdx/pause';
 import { nodeStateOf } from '../node-state/legacy-state.js';
+import { WatchedRead } from '../node-table/watched-read.js';
 import type { StandbyReason } from './election-attempt.js';
 import { listenerBinds } from './listener-binds.js';
-import { WatchedRead } from './watched-read.js';
 
 const JOIN_PREFIX = 'mqtt/broker-arriving/';
 const LEASE_MS = 10_000;

@@ -13,7 +13,7 @@ import { type BrokerOrder, type NodeAnswers, NodeCalls } from '@robustmq/node-ru
 import type { RpcTls } from '@robustmq/node-runtime/tls';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import { WatchedRead } from '../broker-election/watched-read.js';
+import { WatchedRead } from './watched-read.js';
 
 export interface MissingNode {
   readonly node: number;
