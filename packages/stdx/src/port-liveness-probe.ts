@@ -1,9 +1,8 @@
 // Detects that a remote process has exited by probing its port. A refused connection counts as an exit only if the port
 // has accepted a connection before. Without that, the refusal could come from a firewall or from the wrong machine.
 
-import { connect } from 'node:net';
-import { peerAddresses } from './address-cache.js';
 import type { Clock } from './clock.js';
+import { dialPeer } from './dial-peer.js';
 
 /** A reachable machine accepts or refuses a connection faster than this. */
 const TIMEOUT_MS = 1_000;
@@ -32,16 +31,13 @@ interface HostAndPort {
   readonly port: number;
 }
 
-function probe(target: HostAndPort, clock: Clock): Promise<Taken | 'refused' | 'silent'> {
-  return new Promise((resolve) => {
-    const socket = connect({ ...target, lookup: peerAddresses.lookup });
-    const end = (result: Taken | 'refused' | 'silent') => {
-      timer.cancel();
+function probe({ host, port }: HostAndPort, clock: Clock): Promise<Taken | 'refused' | 'silent'> {
+  return dialPeer({ host, port, timeoutMs: TIMEOUT_MS }, clock).then(
+    (socket) => {
+      const ip = socket.remoteAddress ?? host;
       socket.destroy();
-      resolve(result);
-    };
-    const timer = clock.setTimer(TIMEOUT_MS, () => end('silent'));
-    socket.once('connect', () => end({ ip: socket.remoteAddress ?? target.host, port: target.port }));
-    socket.on('error', ({ code }: NodeJS.ErrnoException) => end(code === 'ECONNREFUSED' ? 'refused' : 'silent'));
-  });
+      return { ip, port };
+    },
+    ({ code }: NodeJS.ErrnoException) => (code === 'ECONNREFUSED' ? 'refused' : 'silent'),
+  );
 }

@@ -1,10 +1,10 @@
 // Listens for and opens connections between brokers, over TCP or mutual TLS.
 
-import { connect, createServer, isIP, type Server, type Socket } from 'node:net';
-import { connect as connectTls, createServer as createTlsServer, Server as TlsServer } from 'node:tls';
-import { peerAddresses } from '@robustmq/stdx/address-cache';
+import { createServer, isIP, type Server, type Socket } from 'node:net';
+import { createServer as createTlsServer, Server as TlsServer } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
+import { dialPeer } from '@robustmq/stdx/dial-peer';
 import { stillListens } from '@robustmq/stdx/port-liveness-probe';
 import { check } from '../protocol/errors.js';
 import { peerOfSocket } from '../transport/socket-acceptor.js';
@@ -100,32 +100,18 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
 
   async dial(address: string, takenAt?: string): Promise<ClientTransport | 'refused'> {
     const colon = address.lastIndexOf(':');
-    const place = {
-      host: address.slice(0, colon).replace(/^\[|\]$/g, ''),
-      port: Number(address.slice(colon + 1)),
-      noDelay: true,
-      lookup: peerAddresses.lookup,
-    };
-    const tls = this.#tls;
-    const name = isIP(place.host) ? {} : { servername: place.host };
+    const [host, port] = [address.slice(0, colon).replace(/^\[|\]$/g, ''), Number(address.slice(colon + 1))];
+    const name = isIP(host) ? {} : { servername: host };
     const anyName = this.#checksHostName ? {} : { checkServerIdentity: () => undefined };
-    const socket = tls === undefined ? connect(place) : connectTls({ ...place, ...tls, ...name, ...anyName });
-    return await new Promise((resolve, reject) => {
-      const fail = async (error: Error) => {
-        socket.destroy();
-        const taken = takenAt === undefined ? undefined : { ip: takenAt, port: place.port };
-        if (taken !== undefined && (await stillListens(taken, this.#clock)) === 'no') resolve('refused');
-        else reject(error);
-      };
-      socket.setTimeout(DIAL_MS_MAX, () => fail(new Error(`${address} does not respond`)));
-      socket.once('error', fail);
-      socket.once(tls === undefined ? 'connect' : 'secureConnect', () => {
-        socket.setTimeout(0);
-        socket.off('error', fail);
-        this.#track(socket);
-        resolve(transportOver(socket, tls === undefined ? 'tcp' : 'tls'));
-      });
-    });
+    const tls = this.#tls && { ...this.#tls, ...name, ...anyName };
+    try {
+      const socket = await dialPeer({ host, port, tls, timeoutMs: DIAL_MS_MAX }, this.#clock);
+      this.#track(socket);
+      return transportOver(socket, tls === undefined ? 'tcp' : 'tls');
+    } catch (error) {
+      if (takenAt !== undefined && (await stillListens({ ip: takenAt, port }, this.#clock)) === 'no') return 'refused';
+      throw error;
+    }
   }
 
   [Symbol.asyncDispose](): Promise<void> {

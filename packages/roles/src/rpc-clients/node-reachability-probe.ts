@@ -1,5 +1,6 @@
-import { connect, isIP } from 'node:net';
-import { peerAddresses } from '@robustmq/stdx/address-cache';
+import { parseAddress } from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import { dialPeer } from '@robustmq/stdx/dial-peer';
 
 /** The connect timeout. A live host responds within milliseconds, and a dead host never responds. */
 const RESPONSE_MS_MAX = 2_000;
@@ -10,20 +11,9 @@ export async function reachableNodes(addresses: ReadonlyMap<number, string>): Pr
   return new Set((await Promise.all(request)).flat());
 }
 
-function isListening(address: string): Promise<boolean> {
-  const at = address.lastIndexOf(':');
-  const host = address.slice(0, at).replace(/^\[|\]$/g, '');
-  return new Promise((resolve) => {
-    const socket = connect({ host, port: Number(address.slice(at + 1)), lookup: peerAddresses.lookup });
-    // A slow lookup must not make a running node look stopped.
-    if (isIP(host)) socket.setTimeout(RESPONSE_MS_MAX);
-    else socket.once('lookup', () => socket.setTimeout(RESPONSE_MS_MAX));
-    const end = (response: boolean) => {
-      socket.destroy();
-      resolve(response);
-    };
-    socket.once('connect', () => end(true));
-    socket.once('timeout', () => end(false));
-    socket.once('error', () => end(false));
-  });
+async function isListening(address: string): Promise<boolean> {
+  const peer = parseAddress(address);
+  const socket = peer && (await dialPeer({ ...peer, timeoutMs: RESPONSE_MS_MAX }, systemClock).catch(() => undefined));
+  socket?.destroy();
+  return socket !== undefined;
 }
