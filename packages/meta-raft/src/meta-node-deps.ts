@@ -20,6 +20,7 @@ export interface MetaNodeDeps {
   readonly failed?: (error: MetaError) => void;
   readonly signal?: AbortSignal;
   readonly onProgress?: (text: string | undefined) => void;
+  readonly locatePeer?: (node: number) => string | undefined;
   readonly transport?: PeerTransport;
   readonly introductions?: Introductions;
   readonly openDatabase?: (directory: string) => Promise<LevelDatabase>;

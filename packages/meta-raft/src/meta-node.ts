@@ -21,6 +21,7 @@ import { createForwardService } from './service/forward-to-leader.js';
 import { mountEtcdGroups } from './service/mount-etcd-services.js';
 import { ProposalCounters } from './service/proposal-handler-interface.js';
 import { createProposalService } from './service/proposal-service.js';
+import { requiringCluster } from './service/require-cluster.js';
 import type { MemberView, ServiceContext } from './service/service-context.js';
 import { catchUp } from './startup-catch-up.js';
 import { GrpcPeerTransport } from './transport/grpc-peer-transport.js';
@@ -232,14 +233,17 @@ export class MetaNode implements MetaService {
       window: options.proposalWindow,
       measure: this.#proposals,
     });
-    rpc.mount(MetaProposalServiceService, { ...proposals });
+    rpc.mount(MetaProposalServiceService, requiringCluster(claimed.clusterId, { ...proposals }));
   }
 
   #mountForClients(): void {
-    const { rpc } = this.#components.deps;
+    const { deps, claimed } = this.#components;
+    const { rpc } = deps;
     if (!rpc) return;
     const contexts = [...this.#served.values()].map((group) => [group.name, this.#contextOf(group)] as const);
-    mountEtcdGroups(new Map(contexts), (definition, implementation) => rpc.mount(definition, implementation));
+    mountEtcdGroups(new Map(contexts), (definition, implementation) =>
+      rpc.mount(definition, requiringCluster(claimed.clusterId, implementation)),
+    );
   }
 
   #contextOf(served: RunningRaftGroup): ServiceContext {

@@ -152,7 +152,8 @@ export class NodeMembership implements ClusterAccess {
    */
   addressWarnings(): string[] {
     const { addresses } = this.#parts.options;
-    if (addresses.size < 2) return []; // meta.peers may be unset
+    // meta.peers may be unset. Addresses that are located at runtime were not configured by an operator.
+    if (addresses.size < 2 || this.#parts.deps.locatePeer) return [];
     return [...addresses].flatMap(([node, address]) => {
       const known = addressIn(this.membership(), node);
       if (known === undefined || known === address) return [];

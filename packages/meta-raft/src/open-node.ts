@@ -213,7 +213,7 @@ function openTransport(
   const { clock, prng, logger } = deps;
   return new GrpcPeerTransport(
     { ...clusterNames(claimed.file), node, ownAddress, incarnations, secret, credentials: given, configured },
-    { clock, prng: prng.fork('peers'), logger },
+    { clock, prng: prng.fork('peers'), logger, ...(deps.locatePeer && { locate: deps.locatePeer }) },
   );
 }
 

@@ -48,6 +48,8 @@ export interface MetaDeps {
   readonly onProgress?: (text: string | undefined) => void;
   /** @deprecated Use the `onError` option. */
   readonly failed?: (error: MetaError) => void;
+  /** @internal Returns an address at which a peer was seen. It is tried if the peer's known address fails. */
+  readonly locatePeer?: (node: number) => string | undefined;
   /** @internal Replaces gRPC in simulations. */
   readonly transport?: PeerTransport;
   /** @internal Replaces the bootstrap calls in simulations. */

@@ -4,7 +4,7 @@ import { type Logger, type LoggerOption, toLogger } from '@robustmq/stdx/logger'
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { ClientOptions, ConnectMetaOptions } from './connect-options.js';
 import { resolveConnectOptions } from './connect-options.js';
-import { EndpointConnections } from './endpoint-connections.js';
+import { type ClusterPin, EndpointConnections } from './endpoint-connections.js';
 import { GrpcMetaClient } from './grpc-meta-client.js';
 import { GROUP_KEY } from './grpc-metadata-keys.js';
 import { type KnownMembers, MemberDiscovery, type MemberIds } from './member-discovery.js';
@@ -26,6 +26,8 @@ export interface ConnectMetaDeps {
   readonly onMembers?: (members: KnownMembers) => void;
   /** Called with the voters and learners, reachable or not, each time the client lists them. Default: none. */
   readonly onMembership?: (members: MemberIds) => void;
+  /** @internal */
+  readonly pin?: ClusterPin | undefined;
 }
 
 /**
@@ -67,6 +69,7 @@ export function createGrpcClient(given: ConnectMetaOptions, deps: ConnectMetaDep
     addresses: options.endpoints,
     secret: options.secret,
     credentials: resolveTls(options).credentials,
+    pin: deps.pin,
     ...(group === undefined ? {} : { headers: { [GROUP_KEY]: group } }),
   });
   const members = new MemberDiscovery({ endpoints, known: options.members, onMembers, onMembership, clock, logger });

@@ -6,8 +6,9 @@ import { AuthClient, ClusterClient, KVClient, LeaseClient, WatchClient } from '.
 import { MetaProposalServiceClient } from '../gen/robustmq/raft/v1/proposal.js';
 import type { EtcdLogin } from './etcd-login.js';
 import { channelCredentials } from './first-byte-timeout.js';
+import { CLUSTER_ID_KEY } from './grpc-metadata-keys.js';
 import { createPeerChannel } from './peer-resolver.js';
-import type { Backend } from './rpc-status.js';
+import { type Backend, isUnimplemented } from './rpc-status.js';
 
 /** An address and its gRPC stubs, which share one HTTP/2 connection. */
 export interface Endpoint {
@@ -22,6 +23,14 @@ export interface Endpoint {
   close(): void;
 }
 
+/** Restricts clients to one Raft cluster. The nodes of any other refuse their calls. @internal */
+export interface ClusterPin {
+  /** While it is undefined, the client sets it to the first cluster that responds. */
+  clusterId: string | undefined;
+  /** Called repeatedly while an endpoint belongs to another cluster that has a quorum. */
+  onOtherCluster(address: string, clusterId: string): void;
+}
+
 export interface EndpointConnectionsOptions {
   /** host:port each. */
   readonly addresses: readonly string[];
@@ -32,6 +41,7 @@ export interface EndpointConnectionsOptions {
   /** Headers that are sent with every call. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly login?: EtcdLogin;
+  readonly pin?: ClusterPin | undefined;
   /** Default: `nodes`. */
   readonly backend?: Backend;
 }
@@ -70,6 +80,7 @@ export class EndpointConnections {
   readonly #opening: { readonly credentials: ChannelCredentials; readonly options: ChannelOptions };
   readonly #headers: Readonly<Record<string, string>>;
   readonly login: EtcdLogin | undefined;
+  readonly pin: ClusterPin | undefined;
   readonly backend: Backend;
 
   /** Throws INVALID if there is no address or one is malformed. */
@@ -85,6 +96,7 @@ export class EndpointConnections {
     const { secret, login, headers, channelOptions } = options;
     this.#headers = { ...headers, ...(secret === undefined ? {} : { authorization: `Bearer ${secret}` }) };
     this.login = login;
+    this.pin = options.pin;
     this.backend = options.backend ?? 'nodes';
     this.#opening = {
       credentials: channelCredentials(options.credentials),
@@ -110,9 +122,11 @@ export class EndpointConnections {
     this.#current = at(this.#list, next);
   }
 
-  /** A member that was removed or is shutting down refuses every call, but another member can serve it. */
+  /** A node that was removed, is shutting down or has no metadata service refuses every call, but another can serve it. */
   retryableElsewhere(error: MetaError): MetaError {
-    if (this.size === 1 || (error.code !== 'REMOVED' && error.code !== 'CLOSED')) return error;
+    if (this.size === 1) return error;
+    if (isUnimplemented(error.cause)) return new MetaError('UNAVAILABLE', error.message, { cause: error });
+    if (error.code !== 'REMOVED' && error.code !== 'CLOSED') return error;
     return new MetaError('UNAVAILABLE', error.message, { cause: error, next: 'unknown' });
   }
 
@@ -159,6 +173,7 @@ export class EndpointConnections {
     for (const name in this.#headers) metadata.set(name, this.#headers[name] ?? '');
     const token = this.login?.token;
     if (token !== undefined) metadata.set('token', token);
+    if (this.pin?.clusterId !== undefined) metadata.set(CLUSTER_ID_KEY, this.pin.clusterId);
     return metadata;
   }
 

@@ -6,7 +6,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
 import { MetaError } from '../errors.js';
 import type { RequestIdentity } from '../state/command.js';
-import type { Endpoint, EndpointConnections } from './endpoint-connections.js';
+import type { ClusterPin, Endpoint, EndpointConnections } from './endpoint-connections.js';
 import type { CallOptions } from './meta-client-interface.js';
 import { IDENTITY_KEYS } from './request-id-headers.js';
 import { type Attempt, retrying } from './retry.js';
@@ -106,7 +106,7 @@ export class GrpcRetryFailover {
       const call = stub(endpoint)(request, metadata, { deadline }, (failure, response) => {
         settle();
         if (failure) reject(fromRpcFailure(failure, endpoint.address, endpoints.backend));
-        else resolve(response);
+        else resolve(pinningFirst(endpoints.pin, response));
       });
       signal?.addEventListener('abort', onAbort, { once: true });
       this.#inFlight.add(end);
@@ -146,6 +146,12 @@ export class GrpcRetryFailover {
  */
 function isTransient(error: MetaError): boolean {
   return error.next !== 'never' && error.code !== 'FORGOTTEN' && error.code !== 'NO_SPACE';
+}
+
+function pinningFirst<Response>(pin: ClusterPin | undefined, response: Response): Response {
+  // Every response of the etcd API has this header.
+  if (pin) pin.clusterId ??= (response as { readonly header?: { readonly clusterId: string } }).header?.clusterId;
+  return response;
 }
 
 function writeIdentity(metadata: Metadata, identity: RequestIdentity): void {

@@ -23,7 +23,7 @@ export {
   type ConnectMetaOptions,
   DEFAULT_REQUEST_LIMITS,
 } from './connect-options.js';
-export { CHANNEL_OPTIONS } from './endpoint-connections.js';
+export { CHANNEL_OPTIONS, type ClusterPin } from './endpoint-connections.js';
 export { useExclusivePorts } from './exclusive-ports.js';
 export { type Fence, FencedMetaClient, raiseFence } from './fenced-meta-client.js';
 export { fetchSnapshot } from './fetch-snapshot.js';

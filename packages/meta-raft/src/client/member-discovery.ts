@@ -6,6 +6,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { MemberListResponse } from '../gen/etcdserverpb/rpc.js';
 import type { Endpoint, EndpointConnections } from './endpoint-connections.js';
+import { CLUSTER_ID_KEY } from './grpc-metadata-keys.js';
 
 /** A cluster's members, which a client can persist for its next startup. */
 export interface KnownMembers {
@@ -61,11 +62,17 @@ export class MemberDiscovery {
   }
 
   async #poll(): Promise<void> {
-    const { endpoints, clock, logger } = this.#init;
+    const { endpoints, logger } = this.#init;
     const endpoint = endpoints.current;
     let nextMs = POLL_INTERVAL_MS;
     try {
       const { header, members } = await this.#listMembers(endpoint, 'linearizable');
+      const { pin } = endpoints;
+      if (header && pin?.clusterId !== undefined && pin.clusterId !== header.clusterId) {
+        pin.onOtherCluster(endpoint.address, header.clusterId);
+        endpoints.failOver(endpoint);
+        return this.#pollAfter(RETRY_INTERVAL_MS);
+      }
       const ids = (some: typeof members) => some.map(({ ID }) => Number(ID)).sort((one, other) => one - other);
       this.#init.onMembership?.({
         voters: ids(members.filter(({ isLearner }) => !isLearner)),
@@ -81,7 +88,11 @@ export class MemberDiscovery {
         endpoints.failOver(endpoint);
       }
     }
-    if (this.#state === 'watching') this.#timer = clock.setTimer(nextMs, () => void this.#poll());
+    this.#pollAfter(nextMs);
+  }
+
+  #pollAfter(delayMs: number): void {
+    if (this.#state === 'watching') this.#timer = this.#init.clock.setTimer(delayMs, () => void this.#poll());
   }
 
   async #learn(members: KnownMembers): Promise<void> {
@@ -117,12 +128,11 @@ export class MemberDiscovery {
   #listMembers({ cluster }: Endpoint, how: 'linearizable' | 'as known there'): Promise<MemberListResponse> {
     const { endpoints, clock } = this.#init;
     const deadline = clock.wallTime() + TIMEOUT_MS;
+    const metadata = endpoints.metadata();
+    metadata.remove(CLUSTER_ID_KEY); // this call finds out which cluster responds
     return new Promise((resolve, reject) => {
-      cluster.memberList(
-        { linearizable: how === 'linearizable' },
-        endpoints.metadata(),
-        { deadline },
-        (error, response) => (error ? reject(error) : resolve(response)),
+      cluster.memberList({ linearizable: how === 'linearizable' }, metadata, { deadline }, (error, response) =>
+        error ? reject(error) : resolve(response),
       );
     });
   }

@@ -3,6 +3,7 @@
 
 import { type ServiceError, status } from '@grpc/grpc-js';
 import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { GroupName } from '../driver/group-id.js';
 import { MetaError } from '../errors.js';
 import type { Member, MemberListResponse, StatusResponse } from '../gen/etcdserverpb/rpc.js';
@@ -146,6 +147,7 @@ export async function fetchClusterId(node: MemberEndpoint, deps: ClockDeps = {})
 }
 
 async function probe(address: string, query: MembershipQuery, deps: Deps): Promise<Probe> {
+  if (address === '') return { error: 'its address is unknown' };
   const node = { address, secret: query.secret, credentials: query.credentials };
   const others = query.groups?.filter((group) => group !== 'metadata') ?? [];
   try {
@@ -166,7 +168,9 @@ async function probe(address: string, query: MembershipQuery, deps: Deps): Promi
       members,
     };
   } catch (error) {
-    const failure = error as ServiceError; // callMember() rejects with nothing else
+    // grpc-js throws a plain Error for an address that it cannot parse.
+    if (!(error instanceof Object && 'details' in error)) return { error: errorMessage(error) };
+    const failure = error as ServiceError; // checked above
     return { error: failure.code === status.DEADLINE_EXCEEDED ? 'no response' : rpcErrorMessage(failure) };
   }
 }

@@ -98,7 +98,7 @@ export type Backend = keyof typeof ADVICE;
 const ADVICE = {
   nodes: {
     certificate:
-      "both sides need a certificate of the cluster's authority, for the host that is called (grpc.tls.cert, key and ca), or with join the same grpc.secret and cluster_name; with the meta-raft or journal-engine library, check the tls, secret and clusterName options",
+      "both sides need a certificate of the cluster's authority, for the host that is called (grpc.tls.cert, key and ca; a node is called at its advertise_host), or with join the same grpc.secret and cluster_name; with the meta-raft or journal-engine library, check the tls, secret and clusterName options",
     tls: 'only one side uses grpc.tls; to join a cluster without TLS, set grpc.tls.from_secret = false; with the meta-raft or journal-engine library, pass the tls option to every node and client, or to none',
     login: 'Give the shared secret the cluster was started with.',
     majority: 'Is a majority of the nodes running?',
@@ -140,6 +140,11 @@ export function fromRpcFailure(failure: ServiceError, endpoint: string, backend:
   // a key of STATUS
   if (found) return new MetaError(found[0] as MetaErrorCode, `${endpoint}: ${failure.details}.`, { cause: failure });
   return fromStatusCode(failure, endpoint, backend);
+}
+
+/** Whether the server lacks the method, and has therefore done nothing. */
+export function isUnimplemented(failure: unknown): boolean {
+  return typeof failure === 'object' && failure !== null && 'code' in failure && failure.code === status.UNIMPLEMENTED;
 }
 
 function fromStatusCode(failure: ServiceError, endpoint: string, backend: Backend): MetaError {

@@ -1,4 +1,4 @@
-import type { Metadata, ServiceDefinition, UntypedHandleCall, UntypedServiceImplementation } from '@grpc/grpc-js';
+import type { ServiceDefinition, UntypedHandleCall, UntypedServiceImplementation } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
 import { GROUP_KEY } from '../client/grpc-metadata-keys.js';
 import { toRpcFailure } from '../client/rpc-status.js';
@@ -18,6 +18,7 @@ import { createKvService } from './etcd-kv-api.js';
 import { createLeaseService } from './etcd-lease-api.js';
 import { createMaintenanceService } from './etcd-maintenance-api.js';
 import { createMemberApi } from './etcd-member-api.js';
+import type { AnyHandler } from './require-cluster.js';
 import { requiringLeader } from './require-leader.js';
 import type { ServiceContext } from './service-context.js';
 import { WatchStream } from './watch-stream.js';
@@ -70,14 +71,6 @@ function idOf(name: string): GroupId {
   assert(isGroupName(name), 'a served group has an id');
   return GROUP_IDS[name];
 }
-
-/** The common part of unary and streaming calls. */
-interface AnyCall {
-  readonly metadata: Metadata;
-  emit(event: 'error', failure: object): void;
-}
-
-type AnyHandler = (call: AnyCall, callback?: (failure: object) => void) => void;
 
 function byGroup(groups: ReadonlyMap<string, UntypedServiceImplementation>): UntypedServiceImplementation {
   const dispatched: UntypedServiceImplementation = {};

@@ -1,11 +1,12 @@
 // Implements the "hasleader: true" call metadata (clientv3.WithRequireLeader). Such a call is served only while a
 // leader is known. A stream ends after a period without a leader, or if this member's state stalls on a full disk.
 
-import type { Metadata, UntypedHandleCall, UntypedServiceImplementation } from '@grpc/grpc-js';
+import type { UntypedHandleCall, UntypedServiceImplementation } from '@grpc/grpc-js';
 import type { Timer } from '@robustmq/stdx/clock';
 import { REQUIRE_LEADER_KEY } from '../client/grpc-metadata-keys.js';
 import { toRpcFailure } from '../client/rpc-status.js';
 import { MetaError } from '../errors.js';
+import type { AnyCall, AnyHandler } from './require-cluster.js';
 import type { ServiceContext } from './service-context.js';
 
 /**
@@ -14,15 +15,6 @@ import type { ServiceContext } from './service-context.js';
  */
 const CHECK_INTERVAL_MS = 2_000;
 
-/** The common part of unary and streaming calls. */
-interface AnyCall {
-  readonly metadata: Metadata;
-  emit(event: 'error', failure: object): void;
-  once(event: 'cancelled' | 'close', listener: () => void): void;
-}
-
-type AnyHandler = (call: AnyCall, callback?: (failure: object) => void) => void;
-
 /** Wraps a service so that it honors the require-leader metadata. */
 export function requiringLeader<Service extends UntypedServiceImplementation>(
   context: ServiceContext,
@@ -30,8 +22,7 @@ export function requiringLeader<Service extends UntypedServiceImplementation>(
 ): Service {
   const guarded: UntypedServiceImplementation = {};
   for (const [name, handler] of Object.entries(implementation)) {
-    // grpc-js passes every handler a call, plus a callback if the response is unary.
-    const serve = handler as AnyHandler;
+    const serve = handler as AnyHandler; // see AnyHandler
     const guard: AnyHandler = (call, callback) => {
       if (!isRequired(call)) return serve(call, callback);
       if (context.view().leader === undefined)

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { isOmittedBy } from './value-filter.js';
+import { FILTER_VALUES_MAX, isOmittedBy } from './value-filter.js';
 
 const isOmitted = isOmittedBy({ field: 'at', values: [7, 12] });
 
@@ -28,4 +28,10 @@ it('omits only what a JSON parser would', () => {
 
 it('omits nothing for a field name that is no plain word', () => {
   expect(isOmittedBy({ field: '.*', values: [7] })('{"at":7}')).toBe(false);
+});
+
+it('omits nothing for a list that is too long to examine', () => {
+  const values = Array.from({ length: FILTER_VALUES_MAX }, (_, at) => at);
+  expect(isOmittedBy({ field: 'at', values })('{"at":7}')).toBe(true);
+  expect(isOmittedBy({ field: 'at', values: [...values, 7] })('{"at":7}')).toBe(false);
 });

@@ -11,10 +11,12 @@ export interface ValueFilter {
 
 /** The keys that one filtered read examines, so that it cannot delay Raft's heartbeats. */
 export const FILTERED_KEYS_MAX = 10_000;
+/** A longer list is ignored, for the same reason. The client then receives the keys, as from an older service. */
+export const FILTER_VALUES_MAX = 10_000;
 const TAIL_BYTES = 96;
 
 export function isOmittedBy({ field, values }: ValueFilter): (value: string | Buffer) => boolean {
-  if (!/^\w{1,32}$/.test(field)) return () => false;
+  if (!/^\w{1,32}$/.test(field) || values.length > FILTER_VALUES_MAX) return () => false;
   const member = new RegExp(`[{,]"${field}":(\\d{1,15})(?:,"\\w+":(?:\\d+|true|false))*\\}$`);
   const omitted = new Set(values.map(String));
   return (value) => {

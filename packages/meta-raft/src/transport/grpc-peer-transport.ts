@@ -46,6 +46,8 @@ export interface GrpcPeerTransportDeps {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly logger?: Logger;
+  /** Returns a fallback address that takes precedence over `configured`. */
+  readonly locate?: (peer: NodeId) => string | undefined;
 }
 
 export interface PeerStatistics {
@@ -84,7 +86,7 @@ export class GrpcPeerTransport implements PeerTransport {
 
   constructor(options: GrpcPeerTransportOptions, deps: GrpcPeerTransportDeps) {
     this.#options = options;
-    this.#deps = { logger: nullLogger, ...deps };
+    this.#deps = { logger: nullLogger, locate: () => undefined, ...deps };
     const refusals = { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS } as const;
     this.#refusals = new RateLimitedLog(deps.clock, this.#deps.logger, refusals);
     this.#credentials = channelCredentials(options.credentials);
@@ -175,12 +177,12 @@ export class GrpcPeerTransport implements PeerTransport {
 
   #open(peer: NodeId, address: string): PeerStream {
     const { secret, configured, queueBytesMax = QUEUE_BYTES_MAX } = this.#options;
-    const { clock, prng, logger } = this.#deps;
+    const { clock, prng, logger, locate } = this.#deps;
     return new PeerStream({
       self: this.#options,
       peer,
       address,
-      otherAddress: configured?.get(peer),
+      otherAddress: () => locate(peer) ?? configured?.get(peer),
       secret,
       credentials: this.#credentials,
       queueBytesMax,

@@ -18,8 +18,8 @@ export interface PeerStreamInit {
   readonly peer: NodeId;
   /** host:port. */
   readonly address: string;
-  /** A fallback address, tried if the peer is unreachable at `address`. */
-  readonly otherAddress: string | undefined;
+  /** Returns a fallback address, which is tried if the peer is unreachable at `address`. */
+  readonly otherAddress: () => string | undefined;
   readonly secret: string | undefined;
   readonly credentials: ChannelCredentials;
   /** The maximum size of the send queue. Further messages are dropped. */
@@ -246,9 +246,10 @@ export class PeerStream {
   }
 
   #switchAddress(): void {
-    const { address, otherAddress = address } = this.#init;
-    if (otherAddress === address) return;
-    this.#dialled = this.#dialled === address ? otherAddress : address;
+    const { address, otherAddress } = this.#init;
+    const next = this.#dialled === address ? (otherAddress() ?? address) : address;
+    if (next === this.#dialled) return;
+    this.#dialled = next;
     this.#renewClient();
   }
 
