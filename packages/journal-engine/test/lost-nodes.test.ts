@@ -48,7 +48,7 @@ it('one disk of three serves all its data; new nodes get replicas, and then any 
   expect(await records.refused(nodes)).toEqual(new Map());
 });
 
-it('offsets that lost disks may have had beyond the end of the surviving disk are not reused', async () => {
+it('offsets that lost disks may have had beyond the end of the surviving disk are reported, and not reused', async () => {
   nodes = await RealNodes.start([1, 2, 3], { ...QUICK, livenessMs: 60_000 }); // no replica set shrinks earlier
   const shard = await nodes.journalOf(1).storage.createShard('s', { cleanup: 'keep' });
   await new Records(shard).append(nodes, 3);
@@ -57,6 +57,7 @@ it('offsets that lost disks may have had beyond the end of the surviving disk ar
   const { firstOffset } = await nodes.ask(shard, (storage) => storage.append(shard, texts('new')));
   expect(firstOffset).toBe(3 + OFFSETS_OF_SEGMENT_MAX);
   expect(await firstFrom(shard, 3)).toBe(firstOffset);
+  expect(await lostRanges(nodes.meta.connect())).toMatchObject([{ shard, from: 3, end: 'unknown', cause: 'quorum' }]);
 });
 
 it('a disk that was declared lost is rejected when it returns', async () => {

@@ -106,3 +106,10 @@ export const ROLLBACK_LOSS = 'records may be lost: the disks that could have the
 export function rollbackLoss(shard: string, from: number, atMs: number): LostRange {
   return { shard, from, to: from + OFFSETS_OF_SEGMENT_MAX, end: 'unknown', atMs, cause: 'rollback' };
 }
+
+export const POSSIBLE_LOSS = 'records may be lost: a quorum of the replicas was declared lost';
+
+/** Returns the loss of whatever the lost disks had acknowledged after `from`, where the surviving replicas end. */
+export function possibleLoss(shard: string, from: number, atMs: number): LostRange {
+  return { shard, from, to: from + OFFSETS_OF_SEGMENT_MAX, end: 'unknown', atMs, cause: 'quorum' };
+}

@@ -23,7 +23,14 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { splitBatches } from '../batch/split-batches.js';
-import { holeOf, OFFSETS_OF_SEGMENT_MAX, ROLLBACK_LOSS, rollbackLoss } from '../lost-nodes/node-loss-plan.js';
+import {
+  holeOf,
+  OFFSETS_OF_SEGMENT_MAX,
+  POSSIBLE_LOSS,
+  possibleLoss,
+  ROLLBACK_LOSS,
+  rollbackLoss,
+} from '../lost-nodes/node-loss-plan.js';
 import { type AwaitedDisk, toAwaited } from '../model/awaited-disk.js';
 import { JournalError } from '../model/errors.js';
 import { isReplicated, type Replica, type SegmentRecord, type ShardWriter } from '../model/meta-records.js';
@@ -352,7 +359,8 @@ export class WriterTakeover {
       ended.push(holeOf({ epoch: holeEpoch, generation: 0 }, { base: end, end: end + OFFSETS_OF_SEGMENT_MAX }));
     const base = ended.at(-1)?.end ?? end;
     const open: SegmentRecord = { epoch: record.epoch, state: 'open', base, generation: 0, replicas };
-    const lost = mayLoseRecords ? rollbackLoss(record.name, end, clock.wallTime()) : undefined;
+    const lossFrom = mayLoseRecords ? rollbackLoss : last.votes === 'all' ? possibleLoss : undefined;
+    const lost = lossFrom?.(record.name, end, clock.wallTime());
     const registered = await this.#retry(() =>
       registry.change({
         from: bumped,
@@ -363,7 +371,7 @@ export class WriterTakeover {
         lost,
       }),
     );
-    if (lost) logger.error({ shard: record.name, from: end }, ROLLBACK_LOSS);
+    if (lost) logger.error({ shard: record.name, from: end }, mayLoseRecords ? ROLLBACK_LOSS : POSSIBLE_LOSS);
     if (!isEmpty) access.notify(closed.replicas, { kind: 'close', shardUid: record.uid, record: closed });
     const kept = segments.filter(({ epoch }) => epoch !== closed.epoch);
     return { registered, open, segments: [...kept, ...ended, open] };
