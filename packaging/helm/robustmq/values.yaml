@@ -3,11 +3,11 @@
 # docs/reference/explicit-ids.md#move-a-release-to-join.
 join:
   enabled: false
-  replicas: 3 # the nodes that store the metadata
-
+  # The nodes that store the metadata. Default: 3; an upgrade that omits a number of pods keeps the present one.
+  # replicas: 3
 # Without `join`: the node id of each pod, starting with pod 0. An id is permanently tied to its volume: if pod 1 loses
-# its volume, replace its id with one that was never used, as in [1, 4, 3].
-nodeIds: [1, 2, 3]
+# its volume, replace its id with one that was never used, as in [1, 4, 3]. Default:
+# nodeIds: [1, 2, 3]
 # The nodes that bootstrap the cluster; all others join it. Never change this after the installation.
 # For a single node, set both lists to [1].
 founders: [1, 2, 3]
@@ -105,14 +105,15 @@ split:
   enabled: false
   meta:
     storage: { size: 4Gi }
-  journal:
-    replicas: 3 # with `join`
-    nodeIds: [101, 102, 103] # without it
+  journal: {}
+    # The defaults, with `join` and without it:
+    # replicas: 3
+    # nodeIds: [101, 102, 103]
   broker:
-    replicas: 2 # with `join`, unless `autoscaling` is enabled
+    # replicas: 2 # with `join`, unless `autoscaling` is enabled
     autoscaling: { enabled: false, minReplicas: 2, maxReplicas: 10, cpuPercent: 70 }
-    nodeIds: [201, 202, 203] # without `join`, as is `storage`
-    storage: { size: 1Gi }
+    # nodeIds: [201, 202, 203] # without `join`
+    storage: { size: 1Gi } # without `join`
 
 # Creates a PodMonitor for the Prometheus Operator.
 podMonitor: false

@@ -43,8 +43,10 @@ robustmq/role: {{ . }}
 
 {{/*
 The StatefulSets as a JSON array, with the metadata nodes first and the brokers last. Each element can serve as a
-template context: it has `name`, `role` (empty for all roles), `isJoining`, `isStateless` (a Deployment) and the
-role's own `Values`. With `join`, `nodeIds` only counts the pods, or for a Deployment its one file of settings.
+template context: it has `name`, `role` (empty for all roles), `isJoining`, `isStateless` (a Deployment),
+`installed` (the pods of the release now, or 0), `pods` (after this upgrade), `podsValue` (the value that sets them),
+`isGiven` (whether it is set) and the role's own `Values`.
+With `join`, `nodeIds` only counts the pods, or for a Deployment its one file of settings.
 Values such as `split` and `zones` may be missing, because `helm upgrade --reuse-values` ignores the defaults of a newer chart.
 */}}
 {{- define "robustmq.sets" -}}
@@ -55,11 +57,25 @@ Values such as `split` and `zones` may be missing, because `helm upgrade --reuse
 {{- range $role := ternary (list "meta" "journal" "broker") (list "") (default false $split.enabled) }}
 {{- $values := mergeOverwrite (dict "zones" dict) (toJson $.Values | fromJson) (deepCopy (get $split $role | default dict)) }}
 {{- $isStateless := and $isJoining (eq $role "broker") }}
+{{- $setName := printf "%s-%s" $name $role | trimSuffix "-" }}
+{{- $workload := lookup "apps/v1" "StatefulSet" $.Release.Namespace $setName }}
+{{- if and $isStateless (not $workload) }}{{ $workload = lookup "apps/v1" "Deployment" $.Release.Namespace $setName }}{{ end }}
+{{- $installed := dig "spec" "replicas" 0 $workload | int }}
+{{- $isVoters := has $role (list "" "meta") }}
+{{- $key := ternary "replicas" "nodeIds" $isJoining }}
+{{- $given := get (ternary (ternary $.Values.join $.Values $isJoining) (get $split $role | default dict) $isVoters) $key }}
+{{- $podsValue := ternary (ternary "join.replicas" "nodeIds" $isJoining) (printf "split.%s.%s" $role $key) $isVoters }}
+{{- $pods := 0 }}
 {{- if $isJoining }}
-{{- $replicas := ternary ($values.replicas | default 3) ($.Values.join.replicas | default 3) (eq $role "journal") }}
-{{- $_ := set $values "nodeIds" (until (ternary 1 (int $replicas) $isStateless)) }}
+{{- $pods = $given | default $installed | default (ternary 2 3 $isStateless) | int }}
+{{- $_ := set $values "nodeIds" (until (ternary 1 $pods $isStateless)) }}
+{{- else }}
+{{- $ids := get (dict "journal" (list 101 102 103) "broker" (list 201 202 203)) $role | default (list 1 2 3) }}
+{{- $_ := set $values "nodeIds" ($given | default $ids) }}
+{{- $pods = len $values.nodeIds }}
 {{- end }}
-{{- $set := dict "name" (printf "%s-%s" $name $role | trimSuffix "-") "role" $role "isJoining" $isJoining "isStateless" $isStateless "Values" $values }}
+{{- $set := dict "name" $setName "role" $role "isJoining" $isJoining "isStateless" $isStateless "Values" $values }}
+{{- $_ := merge $set (dict "installed" $installed "pods" $pods "podsValue" $podsValue "isGiven" (not (empty $given))) }}
 {{- $sets = append $sets (merge $set (dict "Release" $.Release "Chart" (dict "AppVersion" $.Chart.AppVersion))) }}
 {{- end }}
 {{- toJson $sets }}

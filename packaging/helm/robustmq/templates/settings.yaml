@@ -1,5 +1,6 @@
 {{- $name := include "robustmq.name" . }}
-{{- if gt (len .Values.founders) (len .Values.nodeIds) }}
+{{- $nodeIds := .Values.nodeIds | default (list 1 2 3) }}
+{{- if gt (len .Values.founders) (len $nodeIds) }}
 {{- fail "founders lists more nodes than nodeIds. For a new cluster, set both to the same ids." }}
 {{- end }}
 {{- $sets := include "robustmq.sets" . | fromJsonArray }}
@@ -11,6 +12,24 @@
 {{- if lookup "apps/v1" "StatefulSet" .Release.Namespace (ternary $name (printf "%s-meta" $name) (ne $meta.role "")) }}
 {{- fail "split.enabled cannot change, because the new pods would start with empty volumes. Install another release." }}
 {{- end }}
+{{- $metaReplicas := dig "meta" "replicas" $meta.pods $split | int }}
+{{- if and $meta.role (ne $metaReplicas (int $meta.pods)) }}
+{{- fail (printf "split.meta.replicas is not a value: set the number of metadata nodes with %s." $meta.podsValue) }}
+{{- end }}
+{{- /* Only pods with join have a startup probe. */}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $meta.name | dig "spec" "template" "spec" "containers" list }}
+{{- $wasJoining := and (not (empty $running)) (hasKey (first $running | default dict) "startupProbe") }}
+{{- if and $wasJoining (not $meta.isJoining) }}
+{{- fail "this release uses join, and its volumes belong to a cluster that assigns the node ids. Set join.enabled to true, or upgrade with --reuse-values." }}
+{{- end }}
+{{- $isMoving := and $meta.isJoining (not (empty $running)) (not $wasJoining) }}
+{{- /* In a move to join, --reuse-values makes the defaults of an earlier chart look like given values. */}}
+{{- range $sets }}
+{{- $isScaled := and .isStateless (dig "autoscaling" "enabled" false .Values) }}
+{{- if and (lt (int .pods) (int .installed)) (or $isMoving (not .isGiven)) (not $isScaled) }}
+{{- fail (printf "%s has %d pods, and this upgrade would leave %d. Set %s for all of them. To remove a node, run `nodes delete` first, and then change that value in an upgrade of its own." .name (int .installed) (int .pods) .podsValue) }}
+{{- end }}
+{{- end }}
 {{- $ids := list }}
 {{- range $sets }}{{ $ids = concat $ids .Values.nodeIds }}{{ end }}
 {{- if and (not $meta.isJoining) (ne (len $ids) (len (uniq $ids))) }}
@@ -19,7 +38,7 @@
 {{- $founders := list }}
 {{- range .Values.founders }}{{ $founders = append $founders (int .) }}{{ end }}
 {{- $peers := dict }}
-{{- range $pod, $id := .Values.nodeIds }}
+{{- range $pod, $id := $nodeIds }}
 {{- $_ := set $peers (toString (int $id)) (printf "%s-%d.%s-nodes:1228" $meta.name $pod $name) }}
 {{- end }}
 {{- $defaults := dict "grpc" (dict "bind" "0.0.0.0:1228") "http" (dict "bind" "0.0.0.0:8080") "meta" (dict "peers" $peers) }}
@@ -31,10 +50,13 @@
 {{- if $meta.Values.zones.byNodeId }}
 {{- fail "zones.byNodeId needs fixed node ids. With join, the pods read their zone from their labels." }}
 {{- end }}
-{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" (printf "%s-0.toml" $meta.name) "" }}
 {{- $tls := dig "grpc" "tls" dict .Values.settings }}
-{{- if and (contains "node_id" $installed) (not (or (hasKey $tls "from_secret") $tls.ca)) }}
+{{- if and $isMoving (not (or (hasKey $tls "from_secret") $tls.ca)) }}
+{{- /* Chart 0.7.0 let an upgrade omit join.enabled. The first pod is replaced last, so it shows what the release was. */}}
+{{- $first := lookup "v1" "Pod" .Release.Namespace (printf "%s-0" $meta.name) | dig "spec" "containers" list | first | default dict }}
+{{- if not (hasKey $first "startupProbe") }}
 {{- fail "the running pods use no TLS, and could not reach those with join. Set settings.grpc.tls.from_secret to false." }}
+{{- end }}
 {{- end }}
 {{- else if dig "broker" "autoscaling" "enabled" false $split }}
 {{- fail "split.broker.autoscaling needs join.enabled, because only then does the cluster assign node ids." }}

@@ -13,7 +13,9 @@ metadata:
 spec:
   {{- if .isStateless }}
   {{- if not $autoscaling.enabled }}
-  replicas: {{ .Values.replicas | default 2 | int }}
+  replicas: {{ int .pods }}
+  {{- else if .installed }}
+  replicas: {{ int .installed }} # removing the field would reset it to 1
   {{- end }}
   strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } }
   {{- else }}

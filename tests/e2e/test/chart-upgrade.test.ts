@@ -1,0 +1,115 @@
+// Upgrades of the Helm chart, which looks up the installed release. A stand-in for the Kubernetes API serves its objects.
+
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect } from '@jest/globals';
+import { parseAllDocuments } from 'yaml';
+import { itWith } from '../src/it-with.js';
+import { CHART, renderChart } from '../src/pods.js';
+import { repositoryRoot } from '../src/server-process.js';
+
+const it = itWith('helm', 'upgrades of the Helm chart');
+const KINDS = {
+  '/apis/apps/v1': ['StatefulSet', 'Deployment'],
+  '/apis/policy/v1': ['PodDisruptionBudget'],
+  '/apis/autoscaling/v2': ['HorizontalPodAutoscaler'],
+  '/api/v1': ['Secret', 'Pod', 'ConfigMap', 'Service'],
+};
+const GROUPS = Object.keys(KINDS).flatMap((path) => {
+  const [, , name, version] = path.split('/');
+  return version ? { name, versions: [{ groupVersion: `${name}/${version}`, version }] } : [];
+});
+const pluralOf = (kind: string) => `${kind.toLowerCase()}s`;
+type Objects = ReturnType<typeof renderChart>['objects'];
+
+/** Returns the number of pods of each workload after an upgrade of these objects. */
+async function upgrade(installed: string | Objects, values: string): Promise<Record<string, number>> {
+  const owner = { 'meta.helm.sh/release-name': 'robustmq', 'meta.helm.sh/release-namespace': 'iot' };
+  const objects = (typeof installed === 'string' ? renderChart(installed).objects : installed).map((one) => ({
+    ...one,
+    metadata: { name: one.metadata.name, annotations: owner, labels: { 'app.kubernetes.io/managed-by': 'Helm' } },
+  }));
+  const responses = new Map<string, object>([
+    ['/version', { major: '1', minor: '34', gitVersion: 'v1.34.0' }],
+    ['/api', { kind: 'APIVersions', versions: ['v1'] }],
+    ['/apis', { kind: 'APIGroupList', groups: GROUPS }],
+  ]);
+  for (const [path, kinds] of Object.entries(KINDS)) {
+    const resources = kinds.map((kind) => ({ kind, name: pluralOf(kind), namespaced: true }));
+    responses.set(path, { kind: 'APIResourceList', groupVersion: path.replace(/^\/apis?\//, ''), resources });
+    for (const one of objects) responses.set(`${path}/namespaces/iot/${pluralOf(one.kind)}/${one.metadata.name}`, one);
+  }
+  await using api = createServer(({ url = '' }, response) => {
+    const found = responses.get(url.replace(/\?.*/, ''));
+    response.writeHead(found ? 200 : 404, { 'content-type': 'application/json', connection: 'close' });
+    response.end(
+      JSON.stringify(found ?? { kind: 'Status', apiVersion: 'v1', status: 'Failure', reason: 'NotFound', code: 404 }),
+    );
+  }).listen(0, '127.0.0.1');
+  await once(api, 'listening');
+  const home = await mkdtemp(join(tmpdir(), 'robustmq-chart-'));
+  await using _home = { [Symbol.asyncDispose]: () => rm(home, { recursive: true }) };
+  await writeFile(join(home, 'values.yaml'), values);
+  const server = `http://127.0.0.1:${(api.address() as AddressInfo).port}`;
+  const flags = [
+    '--dry-run=server',
+    '--disable-openapi-validation',
+    '--kube-apiserver',
+    server,
+    '--namespace',
+    'iot',
+    '--values',
+    join(home, 'values.yaml'),
+  ];
+  const options = { cwd: repositoryRoot, env: { PATH: process.env['PATH'], HOME: home } };
+  const { stdout } = await promisify(execFile)('helm', ['template', 'robustmq', CHART, ...flags], options);
+  const rendered = parseAllDocuments(stdout).map((one) => one.toJS());
+  const workloads = rendered.filter((one) => KINDS['/apis/apps/v1'].includes(one?.kind));
+  return Object.fromEntries(workloads.map(({ metadata, spec }) => [metadata.name, spec.replicas]));
+}
+
+const JOIN = 'join: { enabled: true }';
+const PLAINTEXT = 'settings: { grpc: { tls: { from_secret: false } } }';
+const FIVE_IDS = 'nodeIds: [1, 2, 3, 4, 5]';
+const SPLIT =
+  'join: { enabled: true, replicas: 5 }\nsplit: { enabled: true, journal: { replicas: 4 }, broker: { replicas: 8 } }';
+
+it('an omitted number of pods stays, also when autoscaling begins, and a given one applies', async () => {
+  const pods = { 'robustmq-meta': 5, 'robustmq-journal': 4, 'robustmq-broker': 8 };
+  expect(await upgrade(SPLIT, `${JOIN}\nsplit: { enabled: true }`)).toEqual(pods);
+  expect(await upgrade(SPLIT, `${JOIN}\nsplit: { enabled: true, broker: { autoscaling: { enabled: true } } }`)).toEqual(
+    pods,
+  );
+  expect(await upgrade(SPLIT, SPLIT.replace('4', '3'))).toEqual({ ...pods, 'robustmq-journal': 3 });
+});
+
+it('omitted ids drop no pod', async () => {
+  await expect(upgrade(FIVE_IDS, '')).rejects.toThrow(
+    'robustmq has 5 pods, and this upgrade would leave 3. Set nodeIds',
+  );
+  expect(await upgrade(FIVE_IDS, 'nodeIds: [1, 2, 3, 4]')).toEqual({ robustmq: 4 });
+});
+
+it('a move to join keeps the pods and their plaintext', async () => {
+  await expect(upgrade(FIVE_IDS, JOIN)).rejects.toThrow('the running pods use no TLS');
+  expect(await upgrade(FIVE_IDS, `${JOIN}\n${PLAINTEXT}`)).toEqual({ robustmq: 5 });
+  const reused = `join: { enabled: true, replicas: 3 }\n${PLAINTEXT}`;
+  await expect(upgrade(FIVE_IDS, reused)).rejects.toThrow('Set join.replicas');
+});
+
+it('a release cannot leave join, and one that an earlier chart let leave can return', async () => {
+  await expect(upgrade(JOIN, '')).rejects.toThrow('this release uses join');
+  const { spec } = renderChart(JOIN).set.spec.template;
+  const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'robustmq-0' }, spec };
+  expect(await upgrade([...renderChart().objects, pod], JOIN)).toEqual({ robustmq: 3 });
+});
+
+it('split.meta.replicas is refused', () => {
+  expect(() => renderChart(`${JOIN}\nsplit: { enabled: true, meta: { replicas: 5 } }`)).toThrow('with join.replicas');
+});
