@@ -120,6 +120,7 @@ const MOSTLY_LONG = {
       'many-brokers',
       'broker-mode-switch',
       'replaced-nodes',
+      'admission',
       'kubernetes',
       'credential-rotation',
       'debian',

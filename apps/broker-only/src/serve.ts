@@ -2,6 +2,7 @@
 
 import { answerQueries, auditOfflineChanges, dashboardUrl, startHttp } from '@robustmq/admin';
 import {
+  admitNode,
   connectMetaRole,
   detectJournalFiles,
   metaHint,
@@ -25,6 +26,7 @@ export async function serve(node: Node): Promise<void> {
   const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(node, answerQueries(node)));
   await steps.step(STEPS.http, {}, () => startHttp(node));
   const meta = await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => connectMetaRole(node, signal));
+  await steps.step(STEPS.admission, {}, (signal) => admitNode(node, meta, signal));
   const journal = await steps.step(STEPS.journal, {}, async (signal) =>
     (await storesMessages(node, meta.client, signal))
       ? startJournalRole(node, meta, rpc, isBroker ? 'goes on' : 'waits')

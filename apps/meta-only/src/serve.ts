@@ -2,6 +2,7 @@
 
 import { answerQueries, auditOfflineChanges, dashboardUrl, startHttp } from '@robustmq/admin';
 import {
+  admitNode,
   metaHint,
   type Node,
   reportReady,
@@ -17,6 +18,7 @@ export async function serve(node: Node): Promise<void> {
   const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(node, answerQueries(node)));
   await steps.step(STEPS.http, {}, () => startHttp(node));
   const meta = await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => startMetaRole(node, rpc, signal));
+  await steps.step(STEPS.admission, {}, (signal) => admitNode(node, meta, signal));
   const registration = await steps.step(STEPS.registration, {}, (signal) =>
     startRegistration(node, meta.client, { signal }),
   );

@@ -3,6 +3,7 @@
 
 import { answerQueries, auditOfflineChanges, dashboardUrl, startHttp } from '@robustmq/admin';
 import {
+  admitNode,
   connectMetaRole,
   detectJournalFiles,
   metaHint,
@@ -33,6 +34,9 @@ export async function serve(node: Node): Promise<void> {
   const meta = runsRole(node, 'meta')
     ? await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => startMetaRole(node, rpc, signal))
     : await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => connectMetaRole(node, signal));
+
+  // Refuse a copy of another node, a removed node, and a node of another cluster, before it changes anything.
+  await steps.step(STEPS.admission, {}, (signal) => admitNode(node, meta, signal));
 
   // Recover the journal from disk and serve it to the other nodes.
   const journal = runsRole(node, 'journal')

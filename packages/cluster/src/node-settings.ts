@@ -35,6 +35,9 @@ const FIXED_SETTINGS = {
 
 /** Reads neither a configuration file nor ROBUSTMQ_ variables. Errors: INVALID_ARGUMENT. */
 export function nodeSettings(options: ClusterBrokerOptions | JoiningBrokerOptions): LoadedConfig {
+  const list: unknown = options.join;
+  if (typeof list === 'string')
+    throw check.error('join', list, "an array of hosts, such as ['node1', 'node2', 'node3']");
   const program: Record<string, unknown> = {
     ...FIXED_SETTINGS,
     ...(isJoining(options) ? joinSettings(options) : peerSettings(options)),

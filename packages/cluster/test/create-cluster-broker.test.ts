@@ -6,6 +6,7 @@ import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PerformanceObserver } from 'node:perf_hooks';
+import { inspect } from 'node:util';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { campaign } from '@robustmq/meta-raft/client';
 import { encodeConnect, encodeSubscribe } from '@robustmq/mqtt-broker/client';
@@ -78,6 +79,16 @@ it('names an option that is missing or invalid', async () => {
     { storage: {} },
   ])
     await expect(start(change)).rejects.toMatchObject(refusal('INVALID_ARGUMENT', Object.keys(change).join()));
+});
+
+it('names a join list that is no array, and an unusable secret without quoting it', async () => {
+  const joining = { nodeId: undefined, peers: undefined, join: [`127.0.0.1:${silentPort}`] };
+  await expect(start({ ...joining, join: 'a,b,c' })).rejects.toMatchObject(
+    refusal('INVALID_ARGUMENT', 'an array of hosts'),
+  );
+  const error = await start({ ...joining, secret: `${options.secret}\n` }).catch((thrown) => thrown);
+  expect(error).toMatchObject(refusal('INVALID_ARGUMENT', 'remove the final newline'));
+  expect(inspect(error)).not.toContain(options.secret);
 });
 
 it('works after calls with wrong arguments, closes on its signal, and reopens its data', async () => {

@@ -8,6 +8,7 @@ export { assertClusterSecret } from './config/join-settings.js';
 export {
   type Config,
   type ConfigSources,
+  defaultReplicationFactor,
   InvalidSettings,
   type LoadedConfig,
   loadConfig,
@@ -41,6 +42,7 @@ export { bindFlag, listenError } from './listen-error.js';
 export { createLogger, type NodeLogger, type RuntimeLogger } from './logger.js';
 export { memoryLimitBytes } from './memory-limit.js';
 export { createMetrics, type NodeMetrics, type PrometheusMetrics } from './metrics.js';
+export { awaitFreeNodeId } from './node-id-claim.js';
 export { listNodes, NODE_KEY_PREFIX, type NodeRecord } from './node-registration-record.js';
 export { type NodeRegistration, registerNode } from './register-node.js';
 export { PeerLiveness, type PeerState } from './rpc-peer-liveness.js';

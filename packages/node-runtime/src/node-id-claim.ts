@@ -12,6 +12,7 @@ import { RuntimeError } from './errors.js';
 import { decodeNodeRecord, encodeNodeRecord, type NodeRecord, nodeKey } from './node-registration-record.js';
 import { limitedSignal } from './timeout-signal.js';
 
+export const LEASE_TTL_MS = 10_000;
 /** The limit on retries when the key changes concurrently. */
 const ATTEMPTS_MAX = 10;
 
@@ -54,21 +55,15 @@ export class NodeIdClaim {
     const { meta, clock } = this.#deps;
     const untilMs = clock.now() + waitMs;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const { kvs, revision } = await meta.range({ key: this.#key }, withSignal(signal));
-      const [held] = kvs;
-      const holder = held && decodeNodeRecord(held.value);
-      if (held && !this.#isOurs(holder)) {
-        const leftMs = untilMs - clock.now();
-        if (leftMs <= 0) throw this.#takenError(holder);
-        await this.#waitUntilGone(held, { fromRevision: revision + 1, leftMs, signal });
-        continue;
-      }
+      const isReplaceable = (holder: NodeRecord | undefined) => this.#isOurs(holder);
+      const options = { isReplaceable, waitMs: untilMs - clock.now(), signal };
+      const held = await awaitFreeNodeId(this.#record.nodeId, options, this.#deps);
       const sent = momentOf(clock);
       const { id: lease } = await meta.grantLease(this.#ttlMs, withSignal(signal));
       if (await this.#write({ over: held, lease, signal })) return { lease, sent };
       await meta.revokeLease(lease, withSignal(signal)); // lost a race; retry
     }
-    throw this.#takenError(undefined);
+    throw takenError(this.#record.nodeId, undefined);
   }
 
   /**
@@ -81,7 +76,7 @@ export class NodeIdClaim {
       const held = await this.#deps.meta.get(this.#key);
       if (!held) return;
       const holder = decodeNodeRecord(held.value);
-      if (!this.#isOurs(holder)) throw this.#takenError(holder);
+      if (!this.#isOurs(holder)) throw takenError(this.#record.nodeId, holder);
       try {
         if (await this.#write({ over: held, lease, signal: undefined })) return;
       } catch (error) {
@@ -89,7 +84,7 @@ export class NodeIdClaim {
         throw error;
       }
     }
-    throw this.#takenError(undefined);
+    throw takenError(this.#record.nodeId, undefined);
   }
 
   /** Whether this process may overwrite the key. */
@@ -112,33 +107,64 @@ export class NodeIdClaim {
     );
     return succeeded;
   }
+}
 
-  async #waitUntilGone(held: KeyValue, { fromRevision, leftMs, signal }: WaitOptions): Promise<void> {
-    const { meta, clock, log, note } = this.#deps;
-    const who = describeHolder(decodeNodeRecord(held.value));
-    const text = `node ${this.#record.nodeId} is registered by ${who}`;
+export interface FreeIdOptions {
+  /** Whether this process may take the id from its holder. The holder is undefined if its record is unreadable. */
+  readonly isReplaceable: (holder: NodeRecord | undefined) => boolean | Promise<boolean>;
+  /** How long to wait for the lease of another holder to expire. Default: a little longer than its TTL. */
+  readonly waitMs?: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/**
+ * Waits until no other process is registered under the id. It only reads, and returns the key if it is replaceable.
+ * Throws NODE_ID_TAKEN, MetaError, or the signal's reason. @internal
+ */
+export async function awaitFreeNodeId(
+  nodeId: number,
+  { isReplaceable, waitMs = (4 * LEASE_TTL_MS) / 3, signal }: FreeIdOptions,
+  deps: NodeIdClaimDeps,
+): Promise<KeyValue | undefined> {
+  const { meta, clock, log, note } = deps;
+  const key = nodeKey(nodeId);
+  const untilMs = clock.now() + waitMs;
+  for (;;) {
+    const { kvs, revision } = await meta.range({ key }, withSignal(signal));
+    const [held] = kvs;
+    const holder = held && decodeNodeRecord(held.value);
+    if (!held || (await isReplaceable(holder))) return held;
+    const leftMs = untilMs - clock.now();
+    if (leftMs <= 0) throw takenError(nodeId, holder);
+    const text = `node ${nodeId} is registered by ${describeHolder(holder)}`;
     note(text);
     log.warn({ waitMs: Math.round(leftMs) }, `${text}; waiting for that registration to expire`);
-    const limit = limitedSignal({ afterMs: leftMs, clock, signal });
-    try {
-      const changes = meta.watch({ key: this.#key }, { fromRevision, signal: limit.signal });
-      for await (const { events } of changes) {
-        if (events.some(({ type }) => type === 'delete')) return;
-      }
-    } catch (error) {
-      if (!limit.signal.aborted || signal?.aborted) throw error;
-    } finally {
-      limit.end();
-    }
+    await waitUntilDeleted(key, { fromRevision: revision + 1, leftMs, signal }, deps);
   }
+}
 
-  #takenError(holder: NodeRecord | undefined): RuntimeError {
-    const who = describeHolder(holder);
-    return new RuntimeError(
-      'NODE_ID_TAKEN',
-      `node ${this.#record.nodeId} is registered by ${who}, which is still running. Give this node another node_id, or stop the other process`,
-    );
+async function waitUntilDeleted(
+  key: string,
+  { fromRevision, leftMs, signal }: WaitOptions,
+  { meta, clock }: NodeIdClaimDeps,
+): Promise<void> {
+  const limit = limitedSignal({ afterMs: leftMs, clock, signal });
+  try {
+    for await (const { events } of meta.watch({ key }, { fromRevision, signal: limit.signal })) {
+      if (events.some(({ type }) => type === 'delete')) return;
+    }
+  } catch (error) {
+    if (!limit.signal.aborted || signal?.aborted) throw error;
+  } finally {
+    limit.end();
   }
+}
+
+function takenError(nodeId: number, holder: NodeRecord | undefined): RuntimeError {
+  return new RuntimeError(
+    'NODE_ID_TAKEN',
+    `node ${nodeId} is registered by ${describeHolder(holder)}, which is still running. Give this node another node_id, or stop the other process`,
+  );
 }
 
 interface WriteOptions {

@@ -13,7 +13,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { retry } from '@robustmq/stdx/retry';
 import { RuntimeError } from './errors.js';
 import type { CheckResult } from './health.js';
-import { NodeIdClaim } from './node-id-claim.js';
+import { LEASE_TTL_MS, NodeIdClaim } from './node-id-claim.js';
 import type { NodeRecord } from './node-registration-record.js';
 import { limitedSignal } from './timeout-signal.js';
 
@@ -51,7 +51,6 @@ export interface NodeRegistration extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-const LEASE_TTL_MS = 10_000;
 /** With three heartbeats per TTL, two may be lost. */
 const HEARTBEATS_PER_TTL = 3;
 /** The timeout for revoking the lease. It is short, because the lease expires anyway. */

@@ -5,6 +5,7 @@ import { CHANNEL_OPTIONS, channelCredentials, rpcErrorMessage } from '@robustmq/
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { onAbort } from '@robustmq/stdx/on-abort';
+import { assertSendableSecret } from './config/join-settings.js';
 import { RuntimeError } from './errors.js';
 import {
   type AskResponse,
@@ -264,6 +265,7 @@ export class GroupForwarder {
 }
 
 function headersOf(secret: string | undefined, to: number | undefined): Metadata {
+  assertSendableSecret(secret);
   const headers = new Metadata();
   if (secret !== undefined) headers.set('authorization', `Bearer ${secret}`);
   if (to !== undefined) headers.set(TARGET_NODE_KEY, String(to));

@@ -2,6 +2,7 @@ import { isIP } from 'node:net';
 import { type ChannelCredentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { CHANNEL_OPTIONS, channelCredentials } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
+import { dialPeer } from '@robustmq/stdx/dial-peer';
 import { stillListens, type Taken } from '@robustmq/stdx/port-liveness-probe';
 import { parseAddress } from './config/address.js';
 import { HealthClient } from './gen/grpc/health/v1/health.js';
@@ -59,7 +60,30 @@ export class PeerLiveness {
     grpc: string,
     { directoryId, askedBy }: { readonly directoryId: string; readonly askedBy: string },
   ): Promise<boolean> {
-    return (await this.ask({ grpc, process: directoryProbeName(directoryId, askedBy) })) === 'answers';
+    return (await this.findDirectory(grpc, { directoryId, askedBy })) === 'in use';
+  }
+
+  /** Like hasDirectory(), but tells silence from a denial or a closed port. @internal */
+  async findDirectory(
+    grpc: string,
+    { directoryId, askedBy }: { readonly directoryId: string; readonly askedBy: string },
+  ): Promise<'in use' | 'absent' | 'unknown'> {
+    const peer = parseAddress(grpc);
+    if (peer === undefined) return 'absent';
+    try {
+      // This also keeps a slow lookup out of the call's timeout.
+      (await dialPeer({ ...peer, timeoutMs: PROBE_TIMEOUT_MS }, this.#clock)).destroy();
+    } catch (error) {
+      return Object(error).code === 'ECONNREFUSED' ? 'absent' : 'unknown';
+    }
+    const request = { service: directoryProbeName(directoryId, askedBy) };
+    const deadline = this.#clock.wallTime() + PROBE_TIMEOUT_MS;
+    return await new Promise((resolve) => {
+      this.#clientOf(grpc).check(request, new Metadata(), { deadline }, (error) => {
+        if (error) resolve(error.code === status.NOT_FOUND ? 'absent' : 'unknown');
+        else resolve('in use');
+      });
+    });
   }
 
   /** Introduces this process to a node, which logs a warning if their cluster names or node ids conflict. */

@@ -20,6 +20,7 @@ export { type ClusterTopology, outagesWithout, quorumOf } from './fault-toleranc
 export { readTopology } from './fault-tolerance/read-topology.js';
 export { offlineVoters, REPLICATION_ADVICE } from './health/cluster-health.js';
 export { healthProblems, NOT_STARTED, ownChecks } from './health/health-problems.js';
+export { askStanding } from './join/cluster-connection.js';
 export { listJoinedNodes, resetJoinedNodes } from './join/joined-nodes.js';
 export { tuneGcForTransfer } from './memory/gc-tuning.js';
 export { describeBacklogs, localBacklogs, mayNameClients, reportBacklogs } from './node/backlog-report.js';
@@ -31,6 +32,7 @@ export { localState } from './node/local-state.js';
 export { type AppIdentity, type Node, type Page, runNode, runsRole } from './node/node.js';
 export { clusterOrphans, type NodeBridges } from './node/orphaned-bridge-queues.js';
 export { preloadPlugins } from './node/plugin-loader.js';
+export { withAllTakenPorts } from './node/port-conflicts.js';
 export {
   assertOwnBridges,
   RESTORE_KEYS,
@@ -76,6 +78,7 @@ export { knownMetaEndpoints } from './rpc-clients/create-meta-client.js';
 export { reachableNodes } from './rpc-clients/node-reachability-probe.js';
 export { randomSeed } from './rpc-clients/random-seed.js';
 export { withMetadata } from './rpc-clients/with-metadata-client.js';
+export { admitNode } from './start/admission.js';
 export { checkBridges } from './start/bridge-role.js';
 export { serveClients } from './start/broker-role.js';
 export { brokerProblems, checkConfig } from './start/config-check.js';
@@ -86,7 +89,6 @@ export { storesMessages } from './start/message-storage-location.js';
 export { connectMetaRole, metaHint, startMetaRole } from './start/meta-role.js';
 export { reportReady, startGrpc, startRegistration } from './start/node-startup.js';
 export { localHandlers, summaryOf } from './start/peer-request-handlers.js';
-export { withAllTakenPorts } from './start/port-conflicts.js';
 export { configuredQueues, effectiveStreams } from './start/queues-and-streams.js';
 export { hasDashboard } from './start/startup-banner.js';
 export {

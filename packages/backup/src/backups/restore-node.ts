@@ -50,7 +50,7 @@ export async function restoreNode(
     const { client } = standalone.meta;
     const record = await separateCluster(config, client, {
       takeOver,
-      hasTieredSegments: false,
+      isMetadataOnly: false,
       nowMs: messages.backup?.pause.toMs ?? clock.wallTime(),
     });
     const replicationFactor = await replicationFactorForNewShards(loaded, client);

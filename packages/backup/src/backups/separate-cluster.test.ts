@@ -10,7 +10,7 @@ import { type SeparationOptions, separateCluster } from './separate-cluster.js';
 
 const configWith = (...set: string[]) => loadConfig({ set }).config;
 const BRIDGE = ['bridges.cloud.url=mqtt://127.0.0.1:1', 'bridges.cloud.out=plant/#'];
-const COPY: SeparationOptions = { takeOver: false, hasTieredSegments: true, nowMs: 1_000 };
+const COPY: SeparationOptions = { takeOver: false, isMetadataOnly: true, nowMs: 1_000 };
 const TAKE_OVER = { ...COPY, takeOver: true };
 
 /** Returns the metadata of a running cluster, in which node 2 is registered at `grpc`. */

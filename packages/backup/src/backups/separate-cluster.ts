@@ -23,8 +23,8 @@ import {
 export interface SeparationOptions {
   /** The original is lost, and the new cluster inherits its external storage and its bridges. */
   readonly takeOver: boolean;
-  /** Whether the metadata still refers to the original's segments in tiered storage. */
-  readonly hasTieredSegments: boolean;
+  /** The metadata then still refers to the original's journal nodes, and to its segments in tiered storage. */
+  readonly isMetadataOnly: boolean;
   readonly nowMs: number;
 }
 
@@ -49,7 +49,7 @@ export async function assertMayRestore(config: Config, nowMs: number): Promise<v
 export async function separateCluster(
   config: Config,
   meta: MetaClient,
-  { takeOver, hasTieredSegments, nowMs }: SeparationOptions,
+  { takeOver, isMetadataOnly, nowMs }: SeparationOptions,
 ): Promise<RestoreRecord> {
   const nodes = (await listNodes(meta)).filter(({ roles }) => roles.includes('meta'));
   const original = new Map(
@@ -66,10 +66,11 @@ export async function separateCluster(
     record = { firstOffset: record.firstOffset, storageId: randomId(), foreignBridges };
     assertOwnBridges(config, record);
   }
+  record = { ...record, raftIds: isMetadataOnly ? undefined : [] };
   await meta.put(RESTORE_KEYS.record, Buffer.from(JSON.stringify(record)));
-  if (!(takeOver && hasTieredSegments)) await meta.put(RESTORE_KEYS.tierId, Buffer.from(randomId()));
+  if (!(takeOver && isMetadataOnly)) await meta.put(RESTORE_KEYS.tierId, Buffer.from(randomId()));
   await forgetAllHolders(meta);
-  await resetJoinedNodes(meta, { takeOver });
+  await resetJoinedNodes(meta, { keepsNodes: takeOver && isMetadataOnly });
   // A separate copy may use any node id.
   await meta.delete(takeOver ? { key: DECOMMISSIONED_NODES + config.node_id } : { prefix: DECOMMISSIONED_NODES });
   // Leases restart with their full TTL, so the keys of the original's processes would outlive the restore.

@@ -35,7 +35,7 @@ export async function restoreMeta(
     const options = { file, directory, clusterName, nodeId, groups: config.meta.groups };
     const state = await restoreSnapshot(options, { disk, prng: createPrng(randomSeed()) });
     await using standalone = await openStandalone(config, { directory, disk });
-    await separateCluster(config, standalone.meta.client, { takeOver, hasTieredSegments: true, nowMs });
+    await separateCluster(config, standalone.meta.client, { takeOver, isMetadataOnly: true, nowMs });
     await restoreRetentionState(standalone.meta.client);
     return state;
   };

@@ -26,9 +26,11 @@ import {
   openDataDirectory,
   RuntimeError,
 } from '@robustmq/node-runtime';
+import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import { loadClusterTls } from '@robustmq/node-runtime/tls';
 import {
   applyRecovery,
+  askStanding,
   forgetHolders,
   interrupted,
   metaDirectoryError,
@@ -214,8 +216,9 @@ async function surveyOf(config: Config, meta: MetaClient, plan: RepairPlan | und
   const answering = await reachableNodes(addresses);
   const silent = others.filter((node) => !answering.has(node));
   const goneOn = plan ? await alreadyRecoveredNodes(config, plan, onlyOf(addresses, [...answering])) : [];
+  const wiped = plan ? await wipedNodes(config, onlyOf(addresses, [...answering])) : [];
   const runs = (await directoryHolder(config.data_path)) !== undefined || (await isHeldElsewhere(config.data_path));
-  return { self, runs, voters, answering: [...answering], silent, addresses, goneOn, last: plan?.last };
+  return { self, runs, voters, answering: [...answering], silent, addresses, goneOn, wiped, last: plan?.last };
 }
 
 /** Prompts for confirmation. Returns the exit code of the command if the plan is not confirmed. */
@@ -364,5 +367,13 @@ async function alreadyRecoveredNodes(
     const id = await fetchClusterId(there, { clock: systemClock });
     return id === undefined || id === clusterId ? [] : [node];
   });
+  return (await Promise.all(request)).flat();
+}
+
+async function wipedNodes(config: Config, addresses: ReadonlyMap<number, string>): Promise<readonly number[]> {
+  const calls = new NodeCalls({ secret: config.grpc.secret, credentials: (await loadClusterTls(config))?.client });
+  const request = [...addresses].map(async ([node, address]) =>
+    (await askStanding(calls, address)).standing?.state === 'empty' ? [node] : [],
+  );
   return (await Promise.all(request)).flat();
 }

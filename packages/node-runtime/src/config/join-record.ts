@@ -9,6 +9,7 @@
 //     address       the host:port at which the other nodes reach this one
 //     is_detected   whether that host is neither listed nor configured
 //     is_founder    whether the node bootstraps the cluster
+//     has_moved     set if a voter has changed its address; it then tells the leader at each start
 //     peers         the addresses of the metadata nodes by id, with this node if it is one
 
 import { readFileSync } from 'node:fs';
@@ -35,6 +36,7 @@ const recordSchema = z.object({
       is_detected: z.boolean(),
       is_founder: z.boolean(),
       peers: z.record(z.string().regex(/^[1-9]\d*$/), address),
+      has_moved: z.boolean().optional(),
     })
     .optional(),
 });

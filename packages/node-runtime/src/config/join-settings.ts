@@ -95,6 +95,15 @@ function bindHostFor(list: readonly Address[]): string {
   return list.every(({ host }) => /^(localhost|127\.0\.0\.1)$/.test(host)) ? '127.0.0.1' : '0.0.0.0';
 }
 
+/** grpc-js would quote the secret in its error. Errors: CONFIG_INVALID. */
+export function assertSendableSecret(secret: string | undefined): void {
+  if (secret !== undefined && /[^ -~]/.test(secret))
+    throw new RuntimeError(
+      'CONFIG_INVALID',
+      'grpc.secret must consist of printable ASCII characters, because gRPC can send no others. If it was read from a file, remove the final newline',
+    );
+}
+
 /** Not part of loading, because a command such as `status` needs no secret. Errors: CONFIG_INVALID. */
 export function assertClusterSecret({
   join,

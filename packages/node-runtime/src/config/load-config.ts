@@ -173,7 +173,9 @@ function complete(
     data_path: resolve(settings.data_path),
     journal: {
       ...settings.journal,
-      replication_factor: settings.journal.replication_factor ?? defaultReplication(settings),
+      replication_factor:
+        settings.journal.replication_factor ??
+        defaultReplicationFactor(settings.join?.length ?? settings.meta.peers.size),
     },
   };
   const file = sources.file === undefined ? undefined : resolve(sources.file);
@@ -189,9 +191,9 @@ function complete(
   };
 }
 
-/** Returns the default replication factor. A cluster of three or more nodes should survive the loss of any one node. */
-function defaultReplication({ meta, join }: Settings): number {
-  return (join?.length ?? meta.peers.size) >= 3 ? 3 : 1;
+/** A cluster of three or more voters should survive the loss of any one node. @internal */
+export function defaultReplicationFactor(voters: number): number {
+  return voters >= 3 ? 3 : 1;
 }
 
 /** Derives the advertised host from the other settings, if possible. */

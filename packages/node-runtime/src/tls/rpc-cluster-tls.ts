@@ -5,7 +5,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions } fr
 import { type ChannelCredentials, ServerCredentials } from '@grpc/grpc-js';
 import { renewableTlsCredentials } from '@robustmq/meta-raft/client';
 import { deriveCertificates, type Pem } from '@robustmq/stdx/derived-certificates';
-import { assertClusterSecret } from '../config/join-settings.js';
+import { assertClusterSecret, assertSendableSecret } from '../config/join-settings.js';
 import type { Config } from '../config/schema.js';
 import type { RpcTls } from './rpc-tls.js';
 import { loadTlsFiles } from './tls-files.js';
@@ -15,6 +15,7 @@ type TlsSettings = Pick<Config, 'cluster_name' | 'grpc' | 'join'>;
 /** Returns undefined for plaintext. Errors: CONFIG_UNREADABLE, CONFIG_INVALID. @internal */
 export async function loadClusterTls(config: TlsSettings): Promise<ClusterTls | undefined> {
   const { secret, additional_secret: additional, tls } = config.grpc;
+  if (config.join !== undefined) assertSendableSecret(secret);
   const { cert, key, ca } = await loadTlsFiles({ cert: tls.cert, key: tls.key, ca: tls.ca }, 'grpc.tls');
   if (cert && key && ca) return new ClusterTls({ cert, key, ca }, { checksHostName: true });
   assertClusterSecret(config);

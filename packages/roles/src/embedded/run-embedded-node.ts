@@ -9,6 +9,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { EMBEDDED_ADVICE } from '../data-directory/server-address-file.js';
 import { type Node, runNode, runsRole } from '../node/node.js';
 import { STEPS } from '../node/startup-step-names.js';
+import { admitNode } from '../start/admission.js';
 import { runBrokers } from '../start/broker-restart-loop.js';
 import { startJournalRole } from '../start/journal-role.js';
 import { connectMetaRole, metaHint, startMetaRole } from '../start/meta-role.js';
@@ -75,6 +76,7 @@ async function serve(node: Node, { host, onReady }: EmbeddedNodeOptions): Promis
   const meta = await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) =>
     runsRole(node, 'meta') ? startMetaRole(node, rpc, signal) : connectMetaRole(node, signal),
   );
+  await steps.step(STEPS.admission, {}, (signal) => admitNode(node, meta, signal));
   const journal = await steps.step(STEPS.journal, {}, () => startJournalRole(node, meta, rpc));
   const registration = await steps.step(STEPS.registration, {}, (signal) =>
     startRegistration(node, meta.client, { signal, journal }),

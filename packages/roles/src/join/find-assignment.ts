@@ -1,22 +1,32 @@
 // One attempt to find a node's id and peers. Everything that it does is idempotent, so it can be repeated after a
 // failure or a crash at any point. All I/O goes through JoinEnvironment.
+//
+//   the directory              the case
+//   is empty                   found() or enroll(), as decideFounding() says
+//   began to found a cluster   continueFounding()
+//   has a voter's id           resumeVoter()
+//   has another id             resumeNonVoter()
 
-import type { MembershipStatus, MetaClient } from '@robustmq/meta-raft/client';
+import type { KnownMembers, MembershipStatus, MetaClient } from '@robustmq/meta-raft/client';
 import { type JoinRecord, RuntimeError } from '@robustmq/node-runtime';
 import { assertNotDecommissioned } from '../node-table/decommission-record.js';
-import { decideFounding, type Probe } from './founding-decision.js';
+import { decideFounding } from './founding-decision.js';
 import {
   allocateNodeId,
   ensureClusterId,
+  hasRun,
   type JoinedNode,
   listJoinedNodes,
   readClusterId,
   recordJoinedNode,
 } from './joined-nodes.js';
-import { type DirectoryState, standingOf } from './standing.js';
+import { describeProbes, describeShared, isShared, leadsTo, type Probe } from './probes.js';
+import { type DirectoryState, isOfCluster, type Standing, standingOf } from './standing.js';
+import { isLocalOnly, locateVoter, locateVoters, type Voters } from './voter-addresses.js';
 
 type Assignment = NonNullable<JoinRecord['assignment']>;
 type Roles = Assignment['roles'];
+export type OwnAddress = Pick<Assignment, 'address' | 'is_detected'>;
 
 export interface JoiningNode extends DirectoryState {
   /** With the current settings, and the assignment of an earlier start. */
@@ -25,151 +35,273 @@ export interface JoiningNode extends DirectoryState {
   readonly roles: Roles;
   readonly bootstrap: boolean;
   readonly machine: string;
-  /** For a node without the meta role: the Raft cluster that it last reached. */
-  readonly knownRaftId: string | undefined;
+  /** For a node without the meta role: the metadata nodes that it last reached. */
+  readonly known: KnownMembers | undefined;
 }
 
 export interface JoinEnvironment {
   probe(address: string): Promise<Probe>;
-  /** Undefined if no metadata node responds. */
-  membership(): Promise<MembershipStatus | undefined>;
+  /** Asks the listed nodes and `others`. Undefined if no metadata node responds. */
+  membership(others: readonly string[]): Promise<MembershipStatus | undefined>;
   /** A client of these members. */
   meta(membership: MembershipStatus): MetaClient;
   /** The address of this node, which is not a voter. `entry` is its entry in the list, if it has one. */
-  ownAddress(
-    membership: MembershipStatus,
-    entry: string | undefined,
-  ): Promise<Pick<Assignment, 'address' | 'is_detected'>>;
+  ownAddress(membership: MembershipStatus, entry: string | undefined): Promise<OwnAddress>;
   /** Removes a dead node as an unforced `nodes delete` does, or returns why it cannot. */
   removePredecessor(id: number, membership: MembershipStatus): Promise<string | undefined>;
-  newClusterId(): string;
+  /** Returns a UUID. */
+  newId(): string;
 }
 
-/** Either the record to store before the node starts, or what it waits for. */
+/** Either the record to store, or what the node waits for. It can start once the record has an assignment. */
 export type Attempt =
-  | { readonly record: JoinRecord; readonly waitingFor?: undefined }
-  | { readonly record?: undefined; readonly waitingFor: string };
-
-/** Errors: DATA_PATH_MISMATCH, NODE_DECOMMISSIONED, CONFIG_INVALID; MetaError, after which it can be repeated. */
-export async function findAssignment(node: JoiningNode, environment: JoinEnvironment): Promise<Attempt> {
-  const { record, processId, roles } = node;
-  const probes = await Promise.all(record.list.map((address) => environment.probe(address)));
-  const entry = probes.find(({ standing }) => standing?.processId === processId)?.address;
-  const { state, nodeId } = standingOf(node, { processId, list: record.list, hasMetaRole: roles.includes('meta') });
-  const search = { node, environment, probes, entry };
-  if (state === 'founding' || state === 'agreed') {
-    // The founders' protocol continues. It has a deadline, so wait here until it can succeed.
-    const silent = probes.filter(({ standing }) => standing === undefined);
-    const canSucceed = silent.length === 0 || probes.some(({ standing }) => standing?.state === 'member');
-    return canSucceed ? { record } : { waitingFor: `waiting for ${describe(silent)}` };
-  }
-  if (nodeId !== undefined) return await resume(search, nodeId);
-  const decision = decideFounding({ processId, list: record.list }, probes, node);
-  if (decision.kind === 'wait') return { waitingFor: decision.reason };
-  if (decision.kind === 'join') return await enroll(search);
-  const peers = Object.fromEntries(record.list.map((address, index) => [index + 1, address]));
-  const own = { address: `${entry}`, is_detected: false };
-  return { record: { ...record, assignment: { node_id: decision.nodeId, roles, ...own, is_founder: true, peers } } };
-}
+  | { readonly record: JoinRecord; readonly warning?: string | undefined; readonly waitingFor?: undefined }
+  | { readonly record?: undefined; readonly warning?: undefined; readonly waitingFor: string };
 
 interface Search {
   readonly node: JoiningNode;
   readonly environment: JoinEnvironment;
   readonly probes: readonly Probe[];
-  /** This node's entry in the list. */
+  readonly silent: readonly Probe[];
+  /** The first entry in the list that leads to this node alone. */
   readonly entry: string | undefined;
 }
 
+/**
+ * Errors: DATA_PATH_MISMATCH, NODE_DECOMMISSIONED, NODE_ID_TAKEN, CONFIG_INVALID; MetaError, after which it can be
+ * repeated.
+ */
+export async function findAssignment(node: JoiningNode, environment: JoinEnvironment): Promise<Attempt> {
+  const probes = await Promise.all(node.record.list.map((address) => environment.probe(address)));
+  const entry = probes.find((probe) => leadsTo(probe, node.processId) && !isShared(probe))?.address;
+  const silent = probes.filter(({ standing }) => standing === undefined);
+  const attempt = await attemptCase({ node, environment, probes, silent, entry });
+  const advice = silent.flatMap(({ bindAdvice }) => bindAdvice ?? []).join('; ');
+  if (advice === '' || entry !== undefined || !node.roles.includes('meta')) return attempt;
+  return attempt.record ? { warning: advice, ...attempt } : { waitingFor: `${attempt.waitingFor}; ${advice}` };
+}
+
+async function attemptCase(search: Search): Promise<Attempt> {
+  const { node, probes } = search;
+  const { record, processId, roles, raft } = node;
+  const hasMetaRole = roles.includes('meta');
+  const { state, nodeId } = standingOf(node, { processId, list: record.list, hasMetaRole });
+  if (state === 'founding' || state === 'agreed') return continueFounding(search);
+  if (nodeId === undefined) {
+    const decision = decideFounding({ processId, list: record.list }, probes, node);
+    if (decision.kind === 'wait') return { waitingFor: decision.reason };
+    return decision.kind === 'join' ? await enroll(search) : found(search, decision.nodeId);
+  }
+  const membership = await membershipOf(search);
+  await assertStillMember(search, nodeId, membership);
+  const isVoter = hasMetaRole && (record.assignment ? nodeId in record.assignment.peers : raft !== undefined);
+  return isVoter ? resumeVoter(search, nodeId, membership) : await resumeNonVoter(search, nodeId, membership);
+}
+
+function found({ node: { record, roles }, entry }: Search, id: number): Attempt {
+  const peers = Object.fromEntries(record.list.map((address, index) => [index + 1, address]));
+  const own = { address: `${entry}`, is_detected: false };
+  return { record: { ...record, assignment: { node_id: id, roles, ...own, is_founder: true, peers } } };
+}
+
+/** The founders' protocol has a deadline, so wait here until it can succeed. */
+function continueFounding({ node, probes, silent }: Search): Attempt {
+  const canSucceed = silent.length === 0 || probes.some(({ standing }) => standing?.state === 'member');
+  return canSucceed ? { record: node.record } : { waitingFor: `waiting for ${describeProbes(silent)}` };
+}
+
 /** Gets a new id from the running cluster. */
-async function enroll({ node, environment, probes, entry }: Search): Promise<Attempt> {
+async function enroll(search: Search): Promise<Attempt> {
+  const { node, environment, probes, silent, entry } = search;
   const { record } = node;
   const clusters = new Set(probes.flatMap(({ standing }) => standing?.clusterId ?? []));
   if (clusters.size > 1)
     return { waitingFor: `waiting, because ${record.list.join(', ')} belong to different clusters: correct join` };
-  const silent = probes.filter(({ standing }) => standing === undefined);
   const wantsMeta = node.roles.includes('meta');
   if (wantsMeta && entry === undefined && silent.length > 0)
     return {
-      waitingFor: `waiting for ${describe(silent)}, which may be this node. If this node is not listed, it need not wait: start it with --roles journal,broker`,
+      waitingFor: `waiting for ${describeProbes(silent)}, which may be this node. If this node is not listed, it need not wait: start it with --roles journal,broker`,
     };
+  const membership = await membershipOf(search);
+  const unusable = membership && unusableEntry(search, membership);
+  if (unusable !== undefined) return { waitingFor: `waiting for ${unusable}` };
   const isVoter = wantsMeta && entry !== undefined;
   const roles = rolesOf(node, isVoter);
-  const membership = await environment.membership();
   if (membership?.leader === undefined) return { waitingFor: noQuorum(probes, membership) };
   const meta = environment.meta(membership);
-  const own = isVoter ? { address: entry, is_detected: false } : await environment.ownAddress(membership, entry);
+  const own = isVoter ? { address: entry, is_detected: false } : await addressOfNonVoter(search, membership);
   const self = joinedNodeOf(record.id, { ...own, roles }, node.machine);
   const joined = await listJoinedNodes(meta);
-  const occupants = joined.filter((other) => other.address === self.address && other.directoryId !== self.directoryId);
-  const member = isVoter ? membership.members.find(({ address }) => address === entry) : undefined;
+  const earlier = joined.find(({ directoryId }) => directoryId === record.id);
+  // A node stores its id before it runs, so this directory is not the one that ran.
+  if (earlier && (await hasRun(meta, earlier.id))) throw copiedImage(earlier.id, earlier.address);
+  // Either this node has a new address after a crash, or a copy of it is joining right now.
+  if (earlier && (earlier.address !== self.address || earlier.machine !== self.machine))
+    return { record: { ...record, id: environment.newId() } };
+  const predecessors = await removePredecessors(search, { self, joined, membership });
+  if (typeof predecessors === 'string') return { waitingFor: predecessors };
+  const clusterId = await ensureClusterId(meta, environment.newId());
+  const members = membership.members.map(({ id }) => id);
+  const id = await allocateNodeId(meta, self, members);
+  const others = Object.entries(votersIn(membership)).filter(([peer]) => !predecessors.has(Number(peer)));
+  const peers = Object.fromEntries(isVoter ? [...others, [id, entry]] : others);
+  const assignment = { node_id: id, roles, ...own, is_founder: false, peers };
+  return { record: { ...record, cluster_id: clusterId, assignment } };
+}
+
+/** Returns why the entry that leads to this empty node cannot be its address. */
+function unusableEntry({ node, probes, entry }: Search, { members }: MembershipStatus): string | undefined {
+  const addresses = members.map(({ address }) => address);
+  const wantsMeta = node.roles.includes('meta');
+  if (wantsMeta && entry !== undefined && isLocalOnly(entry, addresses))
+    return `a corrected join: it lists this node as ${entry}, at which ${addresses.join(', ')} cannot reach it`;
+  const shared = probes.find((probe) => isShared(probe) && leadsTo(probe, node.processId));
+  if (shared === undefined || entry !== undefined) return undefined;
+  const maySucceedVoter = wantsMeta && members.some(({ progress }) => progress === undefined);
+  return maySucceedVoter || addresses.includes(shared.address) ? describeShared(shared) : undefined;
+}
+
+interface Succession {
+  readonly self: JoinedNode;
+  readonly joined: Awaited<ReturnType<typeof listJoinedNodes>>;
+  readonly membership: MembershipStatus;
+}
+
+/** Removes the dead nodes that had this node's address. Returns their ids, or what to wait for. */
+async function removePredecessors(
+  { environment }: Search,
+  { self, joined, membership }: Succession,
+): Promise<ReadonlySet<number> | string> {
+  const { address, roles } = self;
+  const member = roles.includes('meta') ? membership.members.find((one) => one.address === address) : undefined;
   const known = joined.find(({ id }) => id === member?.id);
-  if (member && known && !hasSameRoles(known, self))
-    return {
-      waitingFor: `waiting, because ${entry} is the address of node ${member.id}, whose roles are ${known.roles}, not ${roles}. Start this node with those roles, or remove that one with \`nodes delete ${member.id}\``,
-    };
+  if (known && !hasSameRoles(known, self))
+    return `waiting, because ${address} is the address of node ${known.id}, whose roles are ${known.roles}, not ${roles}. Start this node with those roles, or remove that one with \`nodes delete ${known.id}\``;
   // A broker that stores nothing needs no successor, and port 0 identifies no node.
-  const isReplaceable = roles.join() !== 'broker' && !self.address.endsWith(':0');
+  const isReplaceable = roles.join() !== 'broker' && !address.endsWith(':0');
+  const occupants = joined.filter((other) => other.address === address && other.directoryId !== self.directoryId);
   const predecessors = new Set([
     ...(member ? [member.id] : []),
     ...occupants.filter((other) => isReplaceable && isPredecessor(other, self)).map(({ id }) => id),
   ]);
   for (const id of predecessors) {
     // With a record, the other nodes finish the removal.
-    if (!joined.some((other) => other.id === id)) await recordJoinedNode(meta, id, { ...self, directoryId: '' });
+    if (!joined.some((other) => other.id === id))
+      await recordJoinedNode(environment.meta(membership), id, { ...self, directoryId: '' });
     const obstacle = await environment.removePredecessor(id, membership);
     if (obstacle !== undefined)
-      return { waitingFor: `waiting to replace node ${id}, which had this address (${self.address}): ${obstacle}` };
+      return `waiting to replace node ${id}, which had this address (${address}): ${obstacle}`;
   }
-  const clusterId = await ensureClusterId(meta, environment.newClusterId());
-  const members = membership.members.map(({ id }) => id);
-  const id = await allocateNodeId(meta, self, members);
-  const others = peersIn(membership).filter(([peer]) => !predecessors.has(peer));
-  const peers = Object.fromEntries(isVoter ? [...others, [id, entry]] : others);
-  const assignment = { node_id: id, roles, ...own, is_founder: false, peers };
-  return { record: { ...record, cluster_id: clusterId, assignment } };
+  return predecessors;
 }
 
-/** Keeps the id of the directory, whether it was assigned or configured, and updates the peers. */
-async function resume(search: Search, id: number): Promise<Attempt> {
-  const { node, environment, probes, entry } = search;
-  const { record, raft } = node;
-  const { assignment } = record;
-  const isVoter = node.roles.includes('meta') && (assignment ? id in assignment.peers : raft !== undefined);
-  const roles = rolesOf(node, isVoter);
-  const membership = await environment.membership();
-  const raftId = raft?.clusterId ?? node.knownRaftId;
+/** Refuses a directory before join.json is changed. Without a quorum, start/admission.ts does that later. */
+async function assertStillMember(
+  { node, environment, probes }: Search,
+  id: number,
+  membership: MembershipStatus | undefined,
+): Promise<void> {
+  const { record } = node;
+  const raftId = node.raft?.clusterId ?? node.known?.clusterId;
   // Each listed machine may have run as a cluster of its own before.
-  const raftIds = assignment ? [] : probes.map(({ standing }) => standing?.raftClusterId);
+  const raftIds = record.assignment ? [] : probes.map(({ standing }) => standing?.raftClusterId);
   const isForeign = (other: string | undefined) => raftId !== undefined && other !== undefined && other !== raftId;
   if (record.cluster_id === undefined && [membership?.clusterId, ...raftIds].some(isForeign))
     throw foreignCluster(record.list);
-  if (membership?.leader !== undefined) {
-    const meta = environment.meta(membership);
-    if (record.cluster_id !== undefined && (await readClusterId(meta)) !== record.cluster_id)
-      throw foreignCluster(record.list);
-    await assertNotDecommissioned(meta, id);
-  }
-  const assigned = (known: Pick<Assignment, 'address' | 'is_detected' | 'peers'>): Attempt => ({
-    record: { ...record, assignment: { is_founder: false, ...assignment, ...known, node_id: id, roles } },
-  });
-  if (!isVoter) {
-    if (membership?.leader === undefined) return { waitingFor: noQuorum(probes, membership) };
-    const peers = Object.fromEntries(peersIn(membership));
-    return assigned({ ...(await environment.ownAddress(membership, entry)), peers });
-  }
-  // A voter must start without a quorum, because the quorum may need it.
-  const isCurrent = membership !== undefined && (membership.leader !== undefined || assignment === undefined);
-  const peers = isCurrent ? Object.fromEntries(peersIn(membership)) : (assignment?.peers ?? peersAmong(probes));
-  const address = entry ?? peers?.[id] ?? assignment?.address;
-  if (peers === undefined || address === undefined) {
-    const silent = probes.filter(({ standing }) => standing === undefined);
-    if (silent.length > 0) return { waitingFor: `waiting for ${describe(silent)}` };
+  if (membership?.leader === undefined) return;
+  const meta = environment.meta(membership);
+  if (record.cluster_id !== undefined && (await readClusterId(meta)) !== record.cluster_id)
+    throw foreignCluster(record.list);
+  await assertNotDecommissioned(meta, id);
+}
+
+/** A voter starts without a quorum, because the quorum may need it. */
+function resumeVoter(search: Search, id: number, membership: MembershipStatus | undefined): Attempt {
+  const { node, silent, entry } = search;
+  const { record } = node;
+  const isOwnRaft = membership?.clusterId === node.raft?.clusterId;
+  const original = isOwnRaft ? membership?.members.find((member) => member.id === id)?.progress : undefined;
+  if (original) throw copiedVoter(id, original.endpoint);
+  const known = knownVoters(search, membership?.leader !== undefined || isOwnRaft ? membership : undefined);
+  const stored = record.assignment;
+  const unpublished = stored?.has_moved && record.list.includes(stored.address) ? stored.address : undefined;
+  const current = unpublished ?? known?.[id] ?? stored?.address ?? entry;
+  if (known === undefined || current === undefined) {
+    if (silent.length > 0) return { waitingFor: `waiting for ${describeProbes(silent)}` };
     throw new RuntimeError('CONFIG_INVALID', `node ${id} stores metadata, but join does not list it: add its address`);
   }
+  const voters = { ...known, [id]: current };
+  const location = locateVoter(`${id}`, voters, answersOf(search));
+  if (location.kind === 'taken')
+    return {
+      waitingFor: `waiting, because ${location.entry} is the address of node ${location.holder}. Start that node at its new address, or start this one at its former address, ${current}`,
+    };
+  const located = locateVoters(voters, answersOf(search));
+  const address = located[id] ?? current;
   // A member that never started may still have this address.
-  const others = Object.entries(peers).filter(([, other]) => other !== address);
-  return assigned({ address, is_detected: false, peers: { ...Object.fromEntries(others), [id]: address } });
+  const peers = Object.fromEntries(Object.entries(located).filter(([peer, at]) => peer === `${id}` || at !== address));
+  const moved = location.kind === 'moved' && { has_moved: true };
+  const assignment = { node_id: id, roles: node.roles, address, is_detected: false, is_founder: false, peers };
+  return {
+    record: { ...record, assignment: { ...assignment, ...stored, roles: node.roles, address, peers, ...moved } },
+    ...(location.kind === 'stale name' && {
+      warning: `${location.entry} leads to this node, whose address is ${current}, so a name record is outdated. Correct it; or, if this node has moved for good, run \`members update ${id} ${location.entry}\` and restart it`,
+    }),
+  };
 }
+
+/** Returns the voters as far as they are known. Without a leader, both the members and join.json may be outdated. */
+function knownVoters({ node, probes, silent }: Search, membership: MembershipStatus | undefined): Voters | undefined {
+  const stored = node.record.assignment?.peers;
+  if (membership !== undefined) {
+    const reported = votersIn(membership);
+    const isKept = ([id, address]: [string, string]) =>
+      membership.members.some((member) => `${member.id}` === id) ||
+      (membership.leader === undefined && !Object.values(reported).includes(address));
+    return { ...Object.fromEntries(Object.entries(stored ?? {}).filter(isKept)), ...reported };
+  }
+  if (stored !== undefined || silent.length > 0) return stored;
+  // The cluster was restored, or is stopped while it moves from meta.peers to `join`.
+  return Object.fromEntries(
+    probes.flatMap(({ address, standing }) =>
+      standing?.nodeId && standing.hasMetaRole ? [[standing.nodeId, address]] : [],
+    ),
+  );
+}
+
+async function resumeNonVoter(search: Search, id: number, membership: MembershipStatus | undefined): Promise<Attempt> {
+  const { node, probes, entry } = search;
+  const roles = rolesOf(node, false);
+  if (membership?.leader === undefined) return { waitingFor: noQuorum(probes, membership) };
+  const own = await addressOfNonVoter(search, membership);
+  const peers = locateVoters(votersIn(membership), answersOf(search));
+  return {
+    record: { ...node.record, assignment: { node_id: id, roles, ...own, is_founder: false, peers } },
+    ...(node.roles.includes('meta') &&
+      own.address === entry && {
+        warning: `join lists this node (${entry}), but it joined as a node that does not vote, and stays one. To make it a voter, remove it with \`nodes delete ${id}\`, and start it with an empty data directory`,
+      }),
+  };
+}
+
+/** Disregards an entry that is a voter's address, or that the voters cannot reach. */
+function addressOfNonVoter({ environment, entry }: Search, membership: MembershipStatus): Promise<OwnAddress> {
+  const voters = Object.values(votersIn(membership));
+  const isUsable = entry !== undefined && !voters.includes(entry) && !isLocalOnly(entry, voters);
+  return environment.ownAddress(membership, isUsable ? entry : undefined);
+}
+
+/** A shared name may lead to a node that knows no members, so its addresses are asked too. */
+function membershipOf({ node, environment, probes }: Search): Promise<MembershipStatus | undefined> {
+  const targets = probes.filter(isShared).flatMap((probe) => probe.targets ?? []);
+  const members = targets.filter(({ standing }) => standing?.state === 'member').map(({ address }) => address);
+  return environment.membership([...members, ...(node.known?.addresses ?? [])]);
+}
+
+const answersOf = ({ node, probes }: Search) => ({
+  probes,
+  isOurs: (standing: Standing) => isOfCluster(standing, node.record),
+});
 
 export function joinedNodeOf(
   directoryId: string,
@@ -196,32 +328,31 @@ function rolesOf({ roles, record }: JoiningNode, isVoter: boolean): Roles {
   );
 }
 
-const peersIn = ({ members }: MembershipStatus): (readonly [number, string])[] =>
-  members.flatMap(({ id, address }) => (address === '' ? [] : [[id, address] as const]));
-
-/** For a cluster that is stopped while it moves from meta.peers to `join`. Undefined until all listed nodes answer. */
-function peersAmong(probes: readonly Probe[]): Record<string, string> | undefined {
-  if (probes.some(({ standing }) => standing === undefined)) return undefined;
-  return Object.fromEntries(
-    probes.flatMap(({ address, standing }) =>
-      standing?.nodeId && standing.hasMetaRole ? [[standing.nodeId, address]] : [],
-    ),
-  );
-}
-
-const describe = (probes: readonly Probe[]): string =>
-  probes.map(({ address, standing, error }) => `${address} (${error ?? `it is ${standing.state}`})`).join(', ');
+const votersIn = ({ members }: MembershipStatus): Voters =>
+  Object.fromEntries(members.flatMap(({ id, address }) => (address === '' ? [] : [[id, address]])));
 
 function noQuorum(probes: readonly Probe[], membership: MembershipStatus | undefined): string {
   const missing = probes.filter(({ standing }) => standing?.state !== 'member');
   if (missing.length === 0 || (membership === undefined && missing.length * 2 < probes.length))
     return `waiting for ${probes.map(({ address }) => address).join(', ')} to elect a leader`;
-  return `waiting for a quorum of the metadata, which needs ${describe(missing)}. Start those nodes with their data. If a majority has lost its data for good, stop the empty nodes, and run \`recover\` on a node that has its data (docs/recovery.md)`;
+  return `waiting for a quorum of the metadata, which needs ${describeProbes(missing)}. Start those nodes with their data. If a majority has lost its data for good, stop the empty nodes, and run \`recover\` on a node that has its data (docs/recovery.md)`;
 }
 
-export function foreignCluster(list: readonly string[]): RuntimeError {
+export function foreignCluster(addresses: readonly string[]): RuntimeError {
   return new RuntimeError(
     'DATA_PATH_MISMATCH',
-    `the data directory belongs to another cluster than the one at ${list.join(', ')}; nothing was changed. Correct join. To add this machine to that cluster, move its data directory aside, and start it with an empty one`,
+    `the data directory belongs to another cluster than the one at ${addresses.join(', ')}, or is from before its restore; nothing was changed. Correct join or meta.peers. To add this machine to that cluster, move its data directory aside, and start it with an empty one`,
   );
 }
+
+const copiedImage = (id: number, address: string): RuntimeError =>
+  new RuntimeError(
+    'NODE_ID_TAKEN',
+    `this data directory is a copy from before node ${id} (${address}) joined the cluster, as in a machine image; nothing was changed. Start this node with an empty data directory`,
+  );
+
+const copiedVoter = (id: number, address: string): RuntimeError =>
+  new RuntimeError(
+    'NODE_ID_TAKEN',
+    `node ${id} runs at ${address}, and this is a copy of its data directory; nothing was changed. Start this node with an empty one`,
+  );

@@ -3,12 +3,8 @@
 // It founds only if every listed node answers, has the same list, and belongs to no cluster. So a partition, a stopped
 // node or a mistyped list can delay a cluster, but never create a second one.
 
+import { describeShared, isShared, leadsTo, type Probe, silentTargetsOf } from './probes.js';
 import type { Standing } from './standing.js';
-
-/** The answer of one listed address, or why there is none. */
-export type Probe =
-  | { readonly address: string; readonly standing: Standing; readonly error?: undefined }
-  | { readonly address: string; readonly standing?: undefined; readonly error: string };
 
 export type Decision =
   | { readonly kind: 'found'; readonly nodeId: number }
@@ -26,7 +22,10 @@ export function decideFounding(
   if (obstacles.length > 0) return { kind: 'wait', reason: `waiting for ${obstacles.join('; ')}` };
   const position = probes.findIndex(({ standing }) => standing?.processId === own.processId);
   if (position < 0) return { kind: 'wait', reason: `waiting for ${own.list.join(', ')} to form their cluster` };
-  if (probes.length === 1 && !bootstrap)
+  // Each machine behind a shared name would follow the advice to bootstrap.
+  const [only] = probes.length === 1 && !bootstrap ? probes : [];
+  if (only && silentTargetsOf(only).length > 0) return { kind: 'wait', reason: `waiting for ${describeShared(only)}` };
+  if (only)
     return {
       kind: 'wait',
       reason: `waiting, because join lists only this node (${own.list}), and its data directory is empty. List the other nodes too; or, for a new cluster of one node, start it once with --bootstrap`,
@@ -35,11 +34,13 @@ export function decideFounding(
 }
 
 function obstacleAt(
-  { address, standing, error }: Probe,
+  probe: Probe,
   own: Pick<Standing, 'processId' | 'list'>,
   probes: readonly Probe[],
 ): string | undefined {
+  const { address, standing, error } = probe;
   if (standing === undefined) return `${address}: ${error}`;
+  if (isShared(probe) && probes.some((one) => leadsTo(one, own.processId))) return describeShared(probe);
   const first = probes.find((other) => other.standing?.processId === standing.processId)?.address;
   if (first !== address) return `${address}, which is the same node as ${first}: list each node once`;
   if (standing.list.join() !== own.list.join())

@@ -81,6 +81,12 @@ export async function allocateNodeId(meta: MetaClient, node: JoinedNode, members
   }
 }
 
+/** Whether a node has started with this id. Errors: MetaError. */
+export async function hasRun(meta: MetaClient, id: number): Promise<boolean> {
+  const prefixes = KEYS_BY_NODE.filter((prefix) => prefix !== JOIN_KEYS.nodes);
+  return (await Promise.all(prefixes.map((prefix) => meta.get(prefix + id)))).some(Boolean);
+}
+
 /** Errors: MetaError. */
 export async function readClusterId(meta: MetaClient): Promise<string | undefined> {
   return (await meta.get(JOIN_KEYS.clusterId))?.value.toString();
@@ -93,14 +99,17 @@ export async function ensureClusterId(meta: MetaClient, proposed: string): Promi
   return (await readClusterId(meta)) ?? proposed;
 }
 
-/** For restored metadata. A separate copy also gets another cluster id. Errors: MetaError. */
-export async function resetJoinedNodes(meta: MetaClient, { takeOver }: { readonly takeOver: boolean }): Promise<void> {
+/** For restored metadata. Unless it `keepsNodes`, it gets another cluster id, which the original's nodes refuse. Errors: MetaError. */
+export async function resetJoinedNodes(
+  meta: MetaClient,
+  { keepsNodes }: { readonly keepsNodes: boolean },
+): Promise<void> {
   const counter = await meta.get(JOIN_KEYS.nextId);
   if (counter === undefined && (await readClusterId(meta)) === undefined) return;
   const next = Number(counter?.value.toString() ?? FIRST_ASSIGNED_ID) + IDS_SKIPPED_BY_RESTORE;
   await meta.put(JOIN_KEYS.nextId, encode(next));
   await meta.delete({ prefix: JOIN_KEYS.nodes });
-  if (!takeOver) await meta.delete({ key: JOIN_KEYS.clusterId });
+  if (!keepsNodes) await meta.delete({ key: JOIN_KEYS.clusterId });
 }
 
 /** Checks a node whose id an operator has chosen. Errors: NODE_ID_TAKEN; MetaError. */

@@ -49,6 +49,10 @@ export function standingOf(
   return { ...node, list, state: raft?.isAgreed ? 'agreed' : 'founding', nodeId: id };
 }
 
+/** A node that has not reached its metadata since it got `join` does not know the cluster's id. */
+export const isOfCluster = ({ clusterId }: Standing, { cluster_id: own }: JoinRecord): boolean =>
+  clusterId === undefined || own === undefined || clusterId === own;
+
 /** The standing of a node that has started. */
 export async function readStanding(config: Config, processId: string): Promise<Standing> {
   const record = config.join && readJoinRecord(config.data_path);

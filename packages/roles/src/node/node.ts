@@ -191,15 +191,32 @@ export async function runNode(given: RunNodeOptions): Promise<undefined> {
   }
 }
 
-/** Finds the node's id and peers. The settings then name them, as an operator would have. */
-async function withJoinedSettings(options: RunNodeOptions): Promise<RunNodeOptions> {
-  const { context, embedded, loaded, load } = options;
-  const { config } = loaded;
-  const log = embedded?.log ?? createLogger({ log: config.log, noColor: context.environment.noColor });
+interface RunOptions extends RunNodeOptions {
+  /** The warnings that the step `join` has logged. */
+  readonly logged?: readonly string[];
+}
+
+async function withJoinedSettings(options: RunNodeOptions): Promise<RunOptions> {
+  const { context, embedded, loaded } = options;
+  const log = embedded?.log ?? createLogger({ log: loaded.config.log, noColor: context.environment.noColor });
   context.adopt({ log, isJsonLog: log.isJson });
-  const { joinCluster } = await import('../join/join-cluster.js');
-  await joinCluster(loaded, { log, context, isEmbedded: embedded !== undefined });
-  return { ...options, loaded: load() };
+  const logged = warningsOf(options);
+  const deps = { ...options, isEmbedded: embedded !== undefined, log, clock: systemClock, disk: nodeDisk() };
+  const { runJoinStep } = await import('./join-step.js');
+  const joined = await runJoinStep({ ...deps, warnings: logged }).catch((error: unknown) => {
+    throw explainForeignFiles(error, loaded.config) ?? error;
+  });
+  return { ...options, loaded: joined, logged };
+}
+
+function warningsOf({ loaded: { warnings = [], file, config }, ignoredFile }: RunNodeOptions): string[] {
+  const owner = serviceAccountOf(config.data_path);
+  return [
+    ...warnings,
+    file === undefined && ignoredFile,
+    owner &&
+      `running as root, but ${config.data_path} belongs to uid ${owner.uid}. New files are transferred to that user at shutdown; run the server as that user instead`,
+  ].filter((warning) => typeof warning === 'string');
 }
 
 function loggerFor({ embedded, loaded: { config }, context }: RunNodeOptions): NodeLogger {
@@ -208,7 +225,7 @@ function loggerFor({ embedded, loaded: { config }, context }: RunNodeOptions): N
 }
 
 /** Runs the node once. Everything opened here is closed in reverse order. */
-async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | 'stopped'> {
+async function runOnce(options: RunOptions): Promise<'recoveryRequested' | 'stopped'> {
   const { app, context: ofProcess, loaded, load, embedded } = options;
   const { config } = loaded;
 
@@ -221,8 +238,8 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
     { version: app.version, pid: process.pid, roles: config.roles },
     `${app.name} ${app.version} starts node ${config.node_id} of ${config.cluster_name}`,
   );
-  for (const warning of loaded.warnings ?? []) log.warn(warning);
-  if (options.ignoredFile !== undefined) log[loaded.file === undefined ? 'warn' : 'info'](options.ignoredFile);
+  for (const warning of warningsOf(options)) if (!options.logged?.includes(warning)) log.warn(warning);
+  if (options.ignoredFile !== undefined && loaded.file !== undefined) log.info(options.ignoredFile);
   if (loaded.assumedHost !== undefined)
     log.warn(
       `this node advertises the host name ${loaded.assumedHost}: if other nodes cannot resolve it, set advertise_host to a name or address that they can reach`,
@@ -236,11 +253,6 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
   });
   const { disk } = diskMonitor;
   using ownership = preserveOwnership(config);
-  const owner = serviceAccountOf(config.data_path);
-  if (owner !== undefined)
-    log.warn(
-      `running as root, but ${config.data_path} belongs to uid ${owner.uid}. New files are transferred to that user at shutdown; run the server as that user instead`,
-    );
   await using directory = await openDataDirectory(
     {
       path: config.data_path,

@@ -22,6 +22,11 @@ const recordSchema = z.object({
   storageId: z.string().optional(),
   /** The names of the bridges that belong to the original cluster. */
   foreignBridges: z.array(z.string()).default([]),
+  /**
+   * The ids that the Raft cluster has had since the restore. A node that knows another one is from before it. Absent if
+   * only the metadata was restored, because the other nodes then continue with their data.
+   */
+  raftIds: z.array(z.string()).optional(),
 });
 
 export type RestoreRecord = z.output<typeof recordSchema>;
@@ -31,6 +36,12 @@ const POSTGRES_NAME_MAX = 63;
 /** Errors: MetaError. */
 export async function readRestoreRecord(meta: MetaClient): Promise<RestoreRecord> {
   return recordSchema.parse(JSON.parse((await meta.get(RESTORE_KEYS.record))?.value.toString() ?? '{}'));
+}
+
+/** Adds the present id of the Raft cluster to `raftIds`. Errors: MetaError. */
+export async function recordRaftId(meta: MetaClient, record: RestoreRecord, id: string | undefined): Promise<void> {
+  if (id === undefined || record.raftIds?.includes(id) !== false) return;
+  await meta.put(RESTORE_KEYS.record, Buffer.from(JSON.stringify({ ...record, raftIds: [...record.raftIds, id] })));
 }
 
 /** Returns the prefix of this cluster's objects in tiered storage. Errors: MetaError. */

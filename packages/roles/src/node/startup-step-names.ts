@@ -1,5 +1,6 @@
 /** The startup steps. Scripts may match the log fields `step` and `stepName`, so numbers and names never change. */
 export const STEPS = {
+  join: { number: 0, name: 'join', notDone: 'this node has not joined its cluster' },
   grpc: { number: 1, name: 'grpc', notDone: 'the gRPC server did not start' },
   http: { number: 1, name: 'http', notDone: 'the HTTP server did not start' },
   meta: {
@@ -8,6 +9,12 @@ export const STEPS = {
     notDone: 'the metadata did not start',
     waitsFor:
       'waiting for a metadata leader, which needs a quorum of the metadata nodes, or all of them in a new cluster',
+  },
+  admission: {
+    number: 2,
+    name: 'admission',
+    notDone: 'this node was not admitted',
+    waitsFor: 'waiting for the metadata, or for another process with the id of this node',
   },
   journal: { number: 4, name: 'journal', waitsFor: 'waiting for the metadata, the journal disks or the object store' },
   registration: {

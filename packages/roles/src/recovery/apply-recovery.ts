@@ -9,6 +9,7 @@
 
 import { join } from 'node:path';
 import { declareNodesLost, type NodeLossReport } from '@robustmq/journal-engine/client';
+import { LossStore } from '@robustmq/mqtt-broker/access';
 import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
@@ -34,6 +35,11 @@ export async function applyRecovery(
   const beforeRepair = () => assertNodesUnreachable(dataPath, request);
   await using alone = await openStandalone(config, { directory: join(dataPath, 'meta'), disk, beforeRepair });
   const { client } = alone.meta;
+  if (alone.plan) {
+    const why = `a possible loss: node ${lost.join(', ')} may have acknowledged changes that node ${survivor} lacks`;
+    const loss = { kind: 'metadata', atMs: systemClock.wallTime(), why } as const;
+    await client.transact({ when: [], then: [new LossStore(client, systemClock).recording(loss)] });
+  }
   const report = await declareNodesLost(client, { nodes: lost, survivor, nowMs: systemClock.wallTime() });
   await forgetHolders(client, lost);
   await removeRequest(disk, dataPath);

@@ -3,13 +3,14 @@
 import {
   type ConnectEtcdOptions,
   type ConnectMetaDeps,
+  type ConnectMetaOptions,
   connectEtcd,
   connectMeta,
   type GroupName,
   type MetaClient,
 } from '@robustmq/meta-raft/client';
 import { type Config, formatAddress } from '@robustmq/node-runtime';
-import { loadClusterTls, loadTlsFiles } from '@robustmq/node-runtime/tls';
+import { type ClusterTls, loadClusterTls, loadTlsFiles } from '@robustmq/node-runtime/tls';
 import { readKnownMembers } from '../data-directory/member-address-cache.js';
 import { reachable } from './bind-to-connect-address.js';
 
@@ -19,18 +20,22 @@ import { reachable } from './bind-to-connect-address.js';
  */
 export async function metaClientFor(config: Config, deps: ConnectMetaDeps, group?: GroupName): Promise<MetaClient> {
   if (config.meta.backend === 'etcd') return connectEtcd(await etcdOptions(config), deps);
-  const { secret } = config.grpc;
-  const tls = await loadClusterTls(config);
   return connectMeta(
     {
       endpoints: metaEndpoints(config),
       members: await readKnownMembers(config.data_path),
-      ...(secret === undefined ? {} : { secret }),
-      ...(tls ? { credentials: tls.client } : {}),
+      ...peerAccess(config, await loadClusterTls(config)),
       ...(group === undefined ? {} : { group }),
     },
     deps,
   );
+}
+
+export type PeerAccess = Pick<ConnectMetaOptions, 'secret' | 'credentials'>;
+
+/** Returns the options with which a call authenticates itself to another node. */
+export function peerAccess({ grpc: { secret } }: Config, tls: ClusterTls | undefined): PeerAccess {
+  return { ...(secret !== undefined && { secret }), ...(tls && { credentials: tls.client }) };
 }
 
 /** Returns the configured addresses of the nodes with the meta role, and those that this node has learned since. */
@@ -39,7 +44,7 @@ export async function knownMetaEndpoints(config: Config): Promise<string[]> {
 }
 
 /** Returns the configured addresses of the nodes with the meta role. */
-function metaEndpoints({ meta, grpc, join }: Config): string[] {
+export function metaEndpoints({ meta, grpc, join }: Config): string[] {
   return (meta.peers.size > 0 ? [...meta.peers.values()] : (join ?? [reachable(grpc.bind)])).map(formatAddress);
 }
 

@@ -21,6 +21,7 @@ import { impairmentOf } from '../health/degraded-broker-check.js';
 import { SettingAgreement } from '../health/setting-agreement.js';
 import { addressKeyOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
+import { withAllTakenPorts } from '../node/port-conflicts.js';
 import { cachedReplicaCounter } from '../status/actual-replica-count.js';
 import { suggestedCommand } from '../terminal/format-shell-command.js';
 import { exampleCommands } from './banner-example-commands.js';
@@ -34,7 +35,6 @@ import { startKafkaRole } from './kafka-role.js';
 import { listenerOptions } from './listener-options.js';
 import { monitorClients, startListenerProcesses } from './listener-processes.js';
 import { startPlugins } from './plugins.js';
-import { withAllTakenPorts } from './port-conflicts.js';
 import { configuredQueues, effectiveStreams, mayHaveDeliveryLimit } from './queues-and-streams.js';
 
 /** Runs the broker that the settings describe, and resolves when it serves clients. */

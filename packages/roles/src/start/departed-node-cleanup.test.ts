@@ -50,7 +50,7 @@ it('an id is kept for its directory, skips those of operators, and moves on afte
   const { meta, join } = cluster();
   await meta.put('journal/nodes/1001', '{}');
   expect([await join('one'), await join('one')]).toEqual([1002, 1002]);
-  await resetJoinedNodes(meta, { takeOver: true });
+  await resetJoinedNodes(meta, { keepsNodes: true });
   expect(await join('other')).toBe(101_003);
 });
 

@@ -1,14 +1,12 @@
 // The duties of a running node in a cluster with joined nodes: it keeps its own record, stops if the metadata is no
 // longer that of its cluster, and cleans up after other nodes if it has the lowest id.
 
-import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import { JOIN_FILE, type JoinRecord, RuntimeError, readJoinRecord } from '@robustmq/node-runtime';
+import { type JoinRecord, RuntimeError, readJoinRecord } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { writeJsonFile } from '../data-directory/atomic-json-write.js';
 import { foreignCluster, joinedNodeOf } from '../join/find-assignment.js';
-import { ensureClusterId, readClusterId, recordJoinedNode } from '../join/joined-nodes.js';
+import { readClusterId, recordJoinedNode } from '../join/joined-nodes.js';
 import type { Node } from '../node/node.js';
 import { assertNotDecommissioned } from '../node-table/decommission-record.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
@@ -21,9 +19,7 @@ export async function followJoinedNodes(
   signal: AbortSignal,
 ): Promise<(online: ReadonlySet<number>) => void> {
   const { config, clock, log, context, facts } = node;
-  const stored = config.join && readJoinRecord(config.data_path);
-  const record =
-    stored && (await retryUntilReady(node, 'the metadata', { signal, open: () => withClusterId(node, meta, stored) }));
+  const record = config.join && readJoinRecord(config.data_path);
   const confirm = () => (record ? confirmMembership(node, meta, record) : Promise.resolve());
   await retryUntilReady(node, 'the metadata', { signal, open: confirm });
   const forgetAfterMs = config.mqtt.cluster.forget_after_ms;
@@ -48,15 +44,6 @@ export async function followJoinedNodes(
         isRunning = false;
       });
   };
-}
-
-/** A founder, or a node that was configured explicitly, learns the cluster's id only now. */
-async function withClusterId({ config, disk }: Node, meta: MetaClient, record: JoinRecord): Promise<JoinRecord> {
-  if (record.cluster_id !== undefined) return record;
-  const { assignment, ...settings } = record;
-  const learned = { ...settings, cluster_id: await ensureClusterId(meta, randomUUID()), assignment };
-  await writeJsonFile(disk, config.data_path, JOIN_FILE, learned);
-  return learned;
 }
 
 /** Also restores the record of a broker that was forgotten while it was cut off. */

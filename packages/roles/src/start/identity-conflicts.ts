@@ -1,6 +1,13 @@
 // Startup checks for identity conflicts: a copied data directory, a duplicate node id, or the wrong cluster.
 
-import { type NodeRecord, PeerLiveness, RuntimeError } from '@robustmq/node-runtime';
+import {
+  advertisedGrpcAddress,
+  formatAddress,
+  type NodeRecord,
+  PeerLiveness,
+  parseAddress,
+  RuntimeError,
+} from '@robustmq/node-runtime';
 import type { Node } from '../node/node.js';
 
 /**
@@ -8,17 +15,27 @@ import type { Node } from '../node/node.js';
  * other. The check probes `grpc`, this node's registered address, for a process with the same data directory id.
  * Errors: NODE_ID_TAKEN.
  */
-export async function assertNotCopiedDirectory(node: Node, grpc: string | undefined): Promise<void> {
+export async function assertNotCopiedDirectory(node: Node, grpc: string | undefined): Promise<'absent' | 'unknown'> {
   const { config, directory, clock, tls, processId } = node;
-  if (grpc === undefined) return;
+  if (grpc === undefined) return 'absent';
   const peers = new PeerLiveness({ credentials: tls?.client, clock });
-  const isCopy = await peers.hasDirectory(grpc, { directoryId: directory.id, askedBy: processId });
+  const found = await peers.findDirectory(grpc, { directoryId: directory.id, askedBy: processId });
   peers.close();
-  if (!isCopy) return;
+  if (found !== 'in use') return found;
   throw new RuntimeError(
     'NODE_ID_TAKEN',
-    `node ${config.node_id} runs at ${grpc}, and ${directory.path} is a copy of its data directory. Nodes cannot share a data directory: start this node with another node_id and an empty directory`,
+    `node ${config.node_id} runs at ${grpc}, and ${directory.path} is a copy of its data directory. Nodes cannot share a data directory: start this node with ${config.join ? '' : 'another node_id and '}an empty directory`,
   );
+}
+
+/**
+ * Whether the process that registered this node's data directory has exited. At another address, it may instead run on
+ * the original of a copy, and be slow or cut off. Errors: NODE_ID_TAKEN.
+ */
+export async function hasExited(node: Node, { addresses: { grpc } }: NodeRecord): Promise<boolean> {
+  const boundPort = parseAddress(node.addresses.get('grpc') ?? '')?.port ?? 0;
+  const own = formatAddress(advertisedGrpcAddress(node.config, boundPort));
+  return (await assertNotCopiedDirectory(node, grpc)) === 'absent' || grpc === own;
 }
 
 /**

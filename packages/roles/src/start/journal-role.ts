@@ -24,7 +24,6 @@ import { withAwaitedDisks } from '../health/awaited-disk-health.js';
 import { checkJournal } from '../health/journal-health.js';
 import { type Node, pathOf, runsRole } from '../node/node.js';
 import { readRestoreRecord } from '../node/restore-record.js';
-import { assertNotDecommissioned } from '../node-table/decommission-record.js';
 import { replicationFactorForNewShards } from '../status/actual-replica-count.js';
 import { FULL_DISK_POLL_MS, FullDiskReport } from './full-disk-report.js';
 import { JournalNodeCache } from './journal-node-cache.js';
@@ -56,8 +55,11 @@ export async function startJournalRole(
   leftAlone: 'waits' | 'goes on' = 'waits',
 ): Promise<JournalRole> {
   const { config, clock, prng, disk, log, metrics } = node;
-  await assertNotDecommissioned(meta.client, config.node_id); // before its disks are registered again
-  const replicationFactor = await replicationFactorForNewShards(node.loaded, meta.client);
+  const replicationFactor = await replicationFactorForNewShards(
+    node.loaded,
+    meta.client,
+    isStandalone(node) ? undefined : meta.countVoters,
+  );
   await loadClockSteps({ meta: meta.client, clock, node: config.node_id }); // before retention runs
   const { data_dirs: directories } = config.journal;
   const options = {

@@ -1,7 +1,7 @@
 // Starts the metadata service of a node, or connects to a remote one.
 
 import { type MetaService, startMeta } from '@robustmq/meta-raft';
-import { type GroupName, type KnownMembers, type MetaClient, MetaError } from '@robustmq/meta-raft/client';
+import { fetchMembership, type GroupName, type MetaClient, MetaError } from '@robustmq/meta-raft/client';
 import {
   advertisedGrpcAddress,
   type CheckResult,
@@ -10,16 +10,18 @@ import {
   isLoopback,
   limitedSignal,
   type RpcServer,
+  readJoinRecord,
 } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
-import { writeKnownMembers } from '../data-directory/member-address-cache.js';
 import { cachedProbe } from '../health/cached-probe.js';
 import { DISK_ADVICE } from '../health/disk-monitor.js';
 import { ETCD_ALARMS, MetadataWriteHealth } from '../health/metadata-write-health.js';
+import { followMovedVoters, publishAddress } from '../join/follow-moved-voters.js';
 import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
-import { metaClientFor } from '../rpc-clients/create-meta-client.js';
+import { knownMetaEndpoints, metaClientFor, peerAccess } from '../rpc-clients/create-meta-client.js';
 import type { MetadataStatus } from '../status/status-descriptions.js';
+import { ClusterGuard } from './cluster-guard.js';
 import { EtcdRestoreDetector } from './etcd-restore-detector.js';
 import { assertNotCopiedDirectory } from './identity-conflicts.js';
 import { recordDivergence } from './record-divergence.js';
@@ -31,6 +33,10 @@ export interface MetaRole extends AsyncDisposable {
   clientOf(group: GroupName): MetaClient;
   /** See MetaService.flush(). Absent if the metadata is on other nodes. */
   flush?(): Promise<void>;
+  /** Absent with etcd. Errors: MetaError. */
+  readonly countVoters?: (() => Promise<number>) | undefined;
+  /** Present if the metadata is on other nodes. */
+  readonly guard?: ClusterGuard | undefined;
   /** With etcd, returns a signal that aborts at the next restore from a snapshot. */
   nextRestore?(): AbortSignal;
 }
@@ -57,6 +63,10 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
   const own = { [config.node_id]: formatAddress(advertisedGrpcAddress(config, rpc.address.port)) };
   if (peers.length > 1) await assertNotCopiedDirectory(node, peers.find(([id]) => id === String(config.node_id))?.[1]);
   using _missing = watchMissingPeers(node);
+  const [started, closed] = [new AbortController(), new AbortController()];
+  using _started = { [Symbol.dispose]: () => started.abort() };
+  const record = config.join && readJoinRecord(config.data_path);
+  if (record) void publishAddress(record, node, closed.signal);
   let isRemoved = false;
   let recording: Promise<void> | undefined;
   const meta = await startMeta(
@@ -88,12 +98,17 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
       rpc,
       signal,
       onProgress: node.steps.progress,
+      ...(record && { locatePeer: followMovedVoters(record, node, started.signal) }),
     },
   ).catch(async (error: unknown) => {
+    closed.abort();
     await recording;
     throw error;
   });
-  const close = closeOnRecovery(node, () => meta.close());
+  const close = closeOnRecovery(node, () => {
+    closed.abort();
+    return meta.close();
+  });
   if (peers.length <= 1 && !meta.isWritable()) {
     const refusal = noSpace(node, meta);
     await close();
@@ -120,6 +135,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
   return {
     client: writes.client,
     clientOf: (group) => others.get(group) ?? writes.client,
+    countVoters: async () => membersOf(meta).voters.length,
     flush: async () => await meta.flush?.(),
     [Symbol.asyncDispose]: close,
   };
@@ -189,21 +205,31 @@ export function explainUnreachable({ node_id: here, grpc, meta }: Config): strin
 export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<MetaRole> {
   const { config, clock, prng, log } = node;
   const logger = log.child({ part: 'meta' });
-  const onMembers = (members: KnownMembers) => void persistMembers(node, members);
+  const close = async () => {
+    for (const each of [client, ...others.values()]) await each.close();
+  };
+  // Once the node is refused, its final writes must fail instead of delaying its exit.
+  const guard = config.meta.backend === 'etcd' ? undefined : new ClusterGuard(node, () => void close());
+  const deps = { clock, logger, pin: guard };
   const onMembership = (members: { readonly voters: readonly number[]; readonly learners: readonly number[] }) => {
     node.facts.members = () => members;
   };
-  const client = await metaClientFor(config, { clock, logger, onMembers, onMembership, prng: prng.fork('meta') });
+  const client = await metaClientFor(config, {
+    ...deps,
+    ...(guard && { onMembers: guard.onMembers }),
+    onMembership,
+    prng: prng.fork('meta'),
+  });
   const others = new Map<GroupName, MetaClient>();
   for (const group of config.meta.groups) {
     if (group === 'metadata') continue;
-    others.set(group, await metaClientFor(config, { clock, logger, prng: prng.fork(`meta ${group}`) }, group));
+    others.set(group, await metaClientFor(config, { ...deps, prng: prng.fork(`meta ${group}`) }, group));
   }
   try {
     using _missing = watchMissingPeers(node);
     await awaitFirstResponse(node, { client, signal });
   } catch (error) {
-    await client.close();
+    await close();
     throw error;
   }
   const writes = new MetadataWriteHealth(config.meta.backend, client, clock);
@@ -225,26 +251,19 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
   return {
     client: writes.client,
     clientOf: (group) => others.get(group) ?? writes.client,
+    guard,
+    countVoters: guard && (() => countRemoteVoters(node)),
     ...(restores && { nextRestore: () => restores.next }),
     [Symbol.asyncDispose]: async () => {
       await restores?.close();
-      for (const each of [client, ...others.values()]) await each.close();
+      await close();
     },
   };
 }
 
-/** Persists the addresses of the metadata nodes for the next start. */
-async function persistMembers({ disk, config, log }: Node, members: KnownMembers): Promise<void> {
-  const { addresses } = members;
-  try {
-    await writeKnownMembers(disk, config.data_path, members);
-    log.info({ part: 'meta', addresses }, `the metadata nodes are ${addresses.join(', ')}`);
-  } catch (error) {
-    log.warn(
-      { part: 'meta', addresses },
-      `the addresses of the metadata nodes could not be stored: ${errorMessage(error)}`,
-    );
-  }
+async function countRemoteVoters({ config, tls, clock }: Node): Promise<number> {
+  const query = { endpoints: await knownMetaEndpoints(config), ...peerAccess(config, tls) };
+  return (await fetchMembership(query, { clock })).members.filter(({ role }) => role === 'voter').length;
 }
 
 /** Retries until a node responds. Each attempt tries every node. Throws permanent errors. */
@@ -254,7 +273,7 @@ async function awaitFirstResponse(
 ): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
-      await client.get(WELL_KNOWN_KEY, { signal });
+      await client.range({ prefix: WELL_KNOWN_KEY }, { limit: 1, signal }); // the response pins the cluster
       return;
     } catch (error) {
       const isRetryable = error instanceof CodedError && (error.next === 'later' || error.next === 'unknown');

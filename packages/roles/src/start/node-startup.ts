@@ -1,12 +1,10 @@
 // Startup steps that every node runs: starting the gRPC server, registering with the cluster, and reporting readiness.
 
-import { JOURNAL_SERVICES, REPLICA_SERVICES } from '@robustmq/journal-engine';
-import { META_OPEN_METHODS, META_SERVICES } from '@robustmq/meta-raft';
+import { META_OPEN_METHODS } from '@robustmq/meta-raft';
 import { type MetaClient, persistClockSteps } from '@robustmq/meta-raft/client';
 import {
   advertisedGrpcAddress,
   formatAddress,
-  listNodes,
   type NodeRegistration,
   type RpcServer,
   RuntimeError,
@@ -21,7 +19,6 @@ import { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monito
 import { readTopology } from '../fault-tolerance/read-topology.js';
 import { ClusterHealth } from '../health/cluster-health.js';
 import { MemoryAlarms } from '../health/memory-alarms.js';
-import { assertNotAssigned } from '../join/joined-nodes.js';
 import { readStanding } from '../join/standing.js';
 import { collectBuffersNearLimit } from '../memory/buffer-collection.js';
 import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
@@ -29,21 +26,20 @@ import { releaseIdleMemory } from '../memory/idle-memory-release.js';
 import { addressesOf, clientCount, runningBroker } from '../node/broker-instance.js';
 import { localState } from '../node/local-state.js';
 import { type Node, runsRole } from '../node/node.js';
+import { withAllTakenPorts } from '../node/port-conflicts.js';
 import { AddressConflicts } from '../node/unreachable-address-warnings.js';
 import { PeerMonitor } from '../node-state/peer-monitor.js';
 import { ClusterNodes } from '../node-table/cluster-nodes.js';
-import { assertNotDecommissioned } from '../node-table/decommission-record.js';
 import { type ClusterPoll, UnreachableNodeTracker } from '../node-table/node-table.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
+import { servicesOf } from '../rpc-clients/service-list.js';
 import { BackupMonitor } from '../status/backup-monitor.js';
 import { adviceFor, thisMachine } from './choose-process-count.js';
 import { watchCpuSaturation } from './cpu-saturation-warning.js';
 import { followJoinedNodes } from './follow-joined-nodes.js';
-import { assertNotCopiedDirectory, describeNode } from './identity-conflicts.js';
 import type { JournalRole } from './journal-role.js';
 import { explainUnreachable } from './meta-role.js';
 import { localHandlers } from './peer-request-handlers.js';
-import { withAllTakenPorts } from './port-conflicts.js';
 import { bannerLogLines, formatStartupTime, type ShownNode, showBanner, terminalBanner } from './startup-banner.js';
 
 /**
@@ -60,17 +56,13 @@ export async function startGrpc(node: Node, ask: NonNullable<Node['facts']['ask'
   const { config, log, clock, health, steps } = node;
   node.facts.ask = ask;
   node.facts.standing = () => readStanding(config, node.processId);
-  const services = [
-    ...(runsRole(node, 'meta') ? META_SERVICES : []),
-    ...(runsRole(node, 'journal') ? [...JOURNAL_SERVICES, ...REPLICA_SERVICES] : []),
-  ];
   const rpc = await startRpcServer(
     {
       bind: config.grpc.bind,
       secret: config.grpc.secret,
       additionalSecret: config.grpc.additional_secret,
       tls: node.tls?.server,
-      services,
+      services: servicesOf((role) => runsRole(node, role)),
       openMethods: META_OPEN_METHODS,
       processId: node.processId,
       directoryId: node.directory.id,
@@ -106,14 +98,6 @@ export async function startRegistration(
 ): Promise<NodeRegistration> {
   const { app, config, context, clock, log, health, directory, steps } = node;
   const removed = () => node.facts.removedMembers?.() ?? [];
-  if (!runsRole(node, 'meta')) {
-    const registered = await listNodes(meta, { signal }).catch(() => []); // registerNode() waits for the metadata
-    await assertNotCopiedDirectory(node, registered.find(({ nodeId }) => nodeId === config.node_id)?.addresses['grpc']);
-    await describeNode(node, registered);
-  }
-  await retryUntilReady(node, 'the metadata', { signal, open: () => assertNotDecommissioned(meta, config.node_id) });
-  const open = () => assertNotAssigned(meta, config.node_id, directory.id);
-  if (config.join === undefined) await retryUntilReady(node, 'the metadata', { signal, open });
   const onJoinedPoll = await followJoinedNodes(node, meta, signal);
   let clockSteps: { close(): Promise<void> } | undefined;
   const registration = await registerNode(

@@ -11,7 +11,7 @@ import {
   targetReplicaCount,
 } from '@robustmq/journal-engine/client';
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
-import { type LoadedConfig, limitedSignal } from '@robustmq/node-runtime';
+import { defaultReplicationFactor, type LoadedConfig, limitedSignal } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 
 /** `unknown` means that the metadata is unavailable. */
@@ -45,18 +45,21 @@ const RESPONSE_MS_MAX = 800;
 
 /**
  * Returns the replication factor for new or restored shards. By default it is the cluster's, or matches the existing
- * shards. It is not derived from meta.peers, because on a node that joined later that setting lists too few nodes.
+ * shards. In a cluster without shards, it follows the number of voters, of which the settings may list only some.
  * Errors: JournalError UNAVAILABLE.
  */
 export async function replicationFactorForNewShards(
   { config, given }: LoadedConfig,
   meta: MetaClient,
+  countVoters?: () => Promise<number>,
 ): Promise<number> {
   const { replication_factor: configured } = config.journal;
   if (given.has('journal.replication_factor')) return configured;
-  return (
-    (await readReplicationPolicy(meta)).replicationFactor ?? Math.max(configured, await highestReplicationFactor(meta))
-  );
+  const { replicationFactor } = await readReplicationPolicy(meta);
+  if (replicationFactor !== undefined) return replicationFactor;
+  const isNew = (await meta.range({ prefix: JOURNAL_KEYS.shards }, { limit: 1 })).count === 0;
+  if (isNew && configured === 1 && countVoters) return defaultReplicationFactor(await countVoters());
+  return Math.max(configured, await highestReplicationFactor(meta));
 }
 
 /** The fields of the journal's shard record (records.ts) that are needed here. */

@@ -111,7 +111,7 @@ export class SimBackup {
     while ((await meta.put('revision', Buffer.alloc(0))).revision < revision);
     const pause = { fromMs: manifest.createdMs, toMs: clock.wallTime() };
     const config = { node_id: options.nodeId } as Parameters<typeof separateCluster>[0]; // a takeover reads no other setting
-    await separateCluster(config, meta, { takeOver: true, hasTieredSegments: false, nowMs: pause.toMs });
+    await separateCluster(config, meta, { takeOver: true, isMetadataOnly: false, nowMs: pause.toMs });
     const shard = (name: string) => {
       const copied = manifest.shards.find((one) => one.name === name);
       return copied && { end: copied.end, pages: readShard(store, copied) };

@@ -261,7 +261,7 @@ class World {
         await recordDecommission(meta, id, 'removed');
         return undefined;
       },
-      newClusterId: () => `cluster-${++this.#ids}`,
+      newId: () => `cluster-${++this.#ids}`,
     };
   }
 }
@@ -272,7 +272,7 @@ function nodeOf({ address, disk: { record, raft } }: Machine, process: Process):
     record: { ...record, list: process.list.toSorted() },
     nodeId: undefined,
     raft: raft && { isAgreed: raft.agreed, clusterId: raft.clusterId },
-    knownRaftId: undefined,
+    known: undefined,
     processId: process.id,
     roles: address === UNLISTED[0] ? ['broker'] : ['meta', 'journal', 'broker'],
     bootstrap: false,

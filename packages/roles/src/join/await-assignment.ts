@@ -1,0 +1,177 @@
+// The first startup step of a node with `join`. It locks the data directory, answers the other nodes, and repeats
+// findAssignment() until join.json names the node's id and peers.
+
+import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import {
+  type Config,
+  checkDataDirectory,
+  defaultReplicationFactor,
+  JOIN_FILE,
+  type JoinRecord,
+  type LoadedConfig,
+  lockDataDirectory,
+  type RpcServer,
+  RuntimeError,
+  readDirectoryIdentity,
+  readJoinRecord,
+  startRpcServer,
+} from '@robustmq/node-runtime';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { pause } from '@robustmq/stdx/pause';
+import type { Disk } from '@robustmq/wal';
+import { writeJsonFile } from '../data-directory/atomic-json-write.js';
+import { readKnownMembers } from '../data-directory/member-address-cache.js';
+import { removeStaleServerFile, writeServerFile } from '../data-directory/server-address-file.js';
+import { quorumOf } from '../fault-tolerance/outages.js';
+import { isRetryable } from '../rpc-clients/retry-until-ready.js';
+import { servicesOf } from '../rpc-clients/service-list.js';
+import { unlessInterrupted } from '../terminal/interruption.js';
+import { ClusterConnection, type ConnectionDeps } from './cluster-connection.js';
+import { findAssignment, type JoiningNode } from './find-assignment.js';
+import { certificateWarning } from './own-address.js';
+import { readRaftIdentity, STANDING_QUERY, type Standing, sortedList, standingOf } from './standing.js';
+
+export interface JoinDeps extends ConnectionDeps {
+  readonly disk: Disk;
+  readonly isEmbedded: boolean;
+  readonly signal: AbortSignal;
+  /** Called after each attempt that has to be repeated. */
+  readonly onWaiting: (waitingFor: string) => void;
+}
+
+const RETRY_MS = { first: 100, longest: 1_000 } as const;
+/** Nodes that are started together need no warning. */
+const QUIET_MS = 2_000;
+const REPEAT_WARNING_MS = 30_000;
+
+/** Errors: those of findAssignment(), lockDataDirectory() and startRpcServer(); INTERRUPTED. */
+export async function awaitAssignment(deps: JoinDeps): Promise<void> {
+  const { loaded, disk, log, signal } = deps;
+  const path = loaded.config.data_path;
+  const lock = await lockDataDirectory(path, disk);
+  await using _lock = { [Symbol.asyncDispose]: () => lock.release() };
+  await removeStaleServerFile(disk, path);
+  const stored = readJoinRecord(path);
+  let node = await readJoiningNode(loaded.config, stored, disk);
+  if (stored === undefined && node.nodeId === undefined) await writeJsonFile(disk, path, JOIN_FILE, node.record);
+  const own = { processId: node.processId, list: node.record.list, hasMetaRole: node.roles.includes('meta') };
+  await using _rpc = await listen(() => standingOf(node, own), deps);
+  await using cluster = new ClusterConnection(deps);
+  const attempt = async (): Promise<string | undefined> => {
+    const { record, waitingFor, warning } = await findAssignment(node, cluster);
+    if (record === undefined) return waitingFor;
+    signal.throwIfAborted(); // the lock has been released
+    // An unchanged record is not written, so that a node with a full disk can start.
+    if (JSON.stringify(record) !== JSON.stringify(readJoinRecord(path)))
+      await writeJsonFile(disk, path, JOIN_FILE, record);
+    node = { ...node, record };
+    if (record.assignment === undefined) return 'waiting for an id';
+    const missing = await missingJournalNodes(loaded, record, cluster.lastMeta);
+    if (missing === undefined)
+      for (const text of [warning, certificateWarning(record.assignment, deps.tls)]) if (text) log.warn(text);
+    return missing;
+  };
+  await repeat(attempt, deps);
+}
+
+/** Declares the services of the node's roles, so that their callers get UNAVAILABLE, and try another node. */
+function listen(standing: () => Standing, { loaded: { config }, tls, log, clock }: JoinDeps): Promise<RpcServer> {
+  const { bind, secret, additional_secret: additionalSecret } = config.grpc;
+  const starting = async (): Promise<never> => {
+    throw new RuntimeError('USAGE', 'it is still starting');
+  };
+  const ask = async (query: string) => (query === STANDING_QUERY ? standing() : starting());
+  const services = servicesOf((role) => config.roles.includes(role));
+  return startRpcServer(
+    { bind, secret, additionalSecret, tls: tls?.server, services, closeDeadlineMs: 100 },
+    {
+      log,
+      clock,
+      answers: { ask, broker: starting, clients: starting, change: starting },
+      activity: () => 'it has not joined its cluster yet',
+    },
+  );
+}
+
+async function readJoiningNode(config: Config, stored: JoinRecord | undefined, disk: Disk): Promise<JoiningNode> {
+  const path = config.data_path;
+  const identity = await readDirectoryIdentity(path, disk).catch((error: unknown) => {
+    // With an assignment, a damaged identity is left to the repair at startup.
+    if (stored?.assignment === undefined) throw error;
+  });
+  // Another name would derive other certificates, and the node would wait forever.
+  if (identity && stored?.cluster_name !== config.cluster_name)
+    await checkDataDirectory(
+      { path, clusterName: config.cluster_name, nodeId: identity.node_id, metadata: config.meta.backend },
+      disk,
+    );
+  if (!stored?.assignment && !identity)
+    for (const directory of config.journal.data_dirs)
+      if (await disk.exists(join(directory, 'journal.json')))
+        throw new RuntimeError(
+          'DATA_PATH_MISMATCH',
+          `${path} is empty, but ${directory} (journal.data_dirs) belongs to an earlier node. Mount the disk of data_path; or, if it is lost, move the journal directories aside`,
+        );
+  return {
+    record: {
+      id: (stored?.assignment ? stored.id : identity?.id) ?? stored?.id ?? randomUUID(),
+      cluster_name: config.cluster_name,
+      list: sortedList(config),
+      from_secret: config.grpc.tls.from_secret === true,
+      cluster_id: stored?.cluster_id,
+      assignment: stored?.assignment,
+    },
+    nodeId: identity?.node_id,
+    raft: await readRaftIdentity(path),
+    known: await readKnownMembers(path),
+    processId: randomUUID(),
+    roles: [...config.roles],
+    bootstrap: config.meta.bootstrap,
+    machine: hostname(),
+  };
+}
+
+/** Repeats `attempt` until it returns nothing to wait for. */
+async function repeat(attempt: () => Promise<string | undefined>, deps: JoinDeps): Promise<void> {
+  const { loaded, clock, log, signal } = deps;
+  const startMs = clock.now();
+  let last = { text: '', atMs: startMs };
+  for (let delayMs: number = RETRY_MS.first; ; delayMs = Math.min(2 * delayMs, RETRY_MS.longest)) {
+    const waitingFor = await unlessInterrupted(signal, 'the node has not joined its cluster', attempt).catch(
+      (error: unknown) => {
+        if (signal.aborted || !isRetryable(error)) throw error;
+        return `waiting for the metadata: ${errorMessage(error)}`;
+      },
+    );
+    if (waitingFor === undefined) return;
+    deps.onWaiting(waitingFor);
+    const nowMs = clock.now();
+    if (nowMs - startMs >= QUIET_MS && (waitingFor !== last.text || nowMs - last.atMs >= REPEAT_WARNING_MS)) {
+      last = { text: waitingFor, atMs: nowMs };
+      log.warn(waitingFor);
+      await writeServerFile({ ...deps, config: loaded.config, context: { stopSignal: signal }, waitingFor }, new Map());
+    }
+    await pause(clock, delayMs, signal);
+  }
+}
+
+/** The first broker creates the shards, which needs a majority of their replicas. Its start has a deadline. */
+async function missingJournalNodes(
+  { config: { storage, journal }, given }: LoadedConfig,
+  { assignment }: JoinRecord,
+  meta: MetaClient | undefined,
+): Promise<string | undefined> {
+  if (meta === undefined || storage.type !== 'journal' || assignment?.roles.join() !== 'broker') return undefined;
+  if ((await meta.range({ prefix: JOURNAL_KEYS.shards }, { limit: 1 })).count > 0) return undefined;
+  const { count } = await meta.range({ prefix: JOURNAL_KEYS.live });
+  const ofVoters = given.has('journal.replication_factor')
+    ? 1
+    : defaultReplicationFactor(Object.keys(assignment.peers).length);
+  const needed = quorumOf(Math.max(journal.replication_factor, ofVoters));
+  if (count >= needed) return undefined;
+  return `waiting for nodes that store the messages: ${count} of at least ${needed} are running. Start them with --roles journal`;
+}

@@ -1,0 +1,93 @@
+// Finds the address of a node that is not a voter.
+
+import { X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
+import { type MembershipStatus, MetaError } from '@robustmq/meta-raft/client';
+import {
+  type Address,
+  formatAddress,
+  isLoopback,
+  isWildcard,
+  type LoadedConfig,
+  parseAddress,
+} from '@robustmq/node-runtime';
+import type { ClusterTls } from '@robustmq/node-runtime/tls';
+import { peerAddresses } from '@robustmq/stdx/address-cache';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { dialPeer } from '@robustmq/stdx/dial-peer';
+import type { OwnAddress } from './find-assignment.js';
+
+const CONNECT_MS_MAX = 2_000;
+
+interface AddressSearch {
+  readonly membership: MembershipStatus;
+  /** This node's entry in the list. */
+  readonly entry: string | undefined;
+  /** Returns the local address of a connection to a metadata node. */
+  readonly localHostTowards: (peer: Address) => Promise<string>;
+}
+
+/** Errors: those of `localHostTowards`. */
+export async function findOwnAddress({ config, given }: LoadedConfig, search: AddressSearch): Promise<OwnAddress> {
+  const { bind, advertise } = config.grpc;
+  const { entry } = search;
+  const at = (host: string) => formatAddress({ host, port: bind.port });
+  if (advertise && given.has('grpc.advertise')) return { address: formatAddress(advertise), is_detected: false };
+  if (given.has('advertise_host')) return { address: at(config.advertise_host), is_detected: false };
+  if (entry !== undefined || !isWildcard(bind.host)) return { address: entry ?? at(bind.host), is_detected: false };
+  // In a container, the host name often does not resolve elsewhere.
+  return { address: at(await detectHost(search)), is_detected: true };
+}
+
+async function detectHost({ membership: { members, leader }, localHostTowards }: AddressSearch): Promise<string> {
+  const leaderFirst = members.toSorted((one, other) => Number(other.id === leader) - Number(one.id === leader));
+  let onThisMachine: string | undefined;
+  for (const { address, progress } of leaderFirst) {
+    const peer = parseAddress(progress?.endpoint ?? '');
+    if (peer === undefined) continue;
+    const local = await localHostTowards(peer);
+    if (!isLoopback(local)) return local;
+    // Debian maps a machine's own name to 127.0.1.1. The other machines reach it under that name.
+    onThisMachine ??= [parseAddress(address)?.host, peer.host].find((host) => host && !isLoopback(host)) ?? local;
+  }
+  if (onThisMachine === undefined) throw new MetaError('UNAVAILABLE', 'No metadata node responds.');
+  return onThisMachine;
+}
+
+/** Connects from an address on which `bind` listens. Errors: MetaError UNAVAILABLE. */
+export async function localHostTowards(peer: Address, bind: Address, clock: Clock): Promise<string> {
+  try {
+    const found = isIP(peer.host) ? [{ address: peer.host }] : await peerAddresses.resolve(peer.host);
+    const usable = found.filter(({ address }) => bind.host !== '0.0.0.0' || isIP(address) === 4);
+    if (usable.length === 0) throw new Error(ipv6Advice(peer.host, bind));
+    const dial = ({ address: host }: { readonly address: string }) =>
+      dialPeer({ host, port: peer.port, timeoutMs: CONNECT_MS_MAX }, clock).then((socket) => {
+        const local = `${socket.localAddress}`;
+        socket.destroy();
+        return local;
+      });
+    // The first that connects, in the resolver's order, so that every start finds the same address.
+    const attempts = await Promise.allSettled(usable.map(dial));
+    const connected = attempts.find((attempt) => attempt.status === 'fulfilled');
+    if (connected) return connected.value;
+    throw attempts.find((attempt) => attempt.status === 'rejected')?.reason;
+  } catch (error) {
+    throw new MetaError('UNAVAILABLE', `The address of this node cannot be found: ${errorMessage(error)}.`);
+  }
+}
+
+export const ipv6Advice = (host: string, bind: Address): string =>
+  `${host} has only IPv6 addresses, but this node listens on ${formatAddress(bind)}: set grpc.bind to [::]:${bind.port}`;
+
+/** Returns a warning if the peers will reject this node's certificate at its detected address. */
+export function certificateWarning(
+  own: OwnAddress,
+  tls: Pick<ClusterTls, 'pem' | 'checksHostName'> | undefined,
+): string | undefined {
+  const host = parseAddress(own.address)?.host;
+  if (!own.is_detected || !tls?.checksHostName || host === undefined) return undefined;
+  const certificate = new X509Certificate(tls.pem.cert);
+  if (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) return undefined;
+  return `this node advertises ${host}, for which grpc.tls.cert is not valid, so other nodes cannot connect to it: set advertise_host to a name in the certificate (${certificate.subjectAltName ?? certificate.subject})`;
+}

@@ -1,0 +1,37 @@
+// What the entries of the join list have answered. Pure.
+
+import type { Standing } from './standing.js';
+
+/** The answer of one address, or why there is none. */
+export type Answer =
+  | { readonly address: string; readonly standing: Standing; readonly error?: undefined }
+  | { readonly address: string; readonly standing?: undefined; readonly error: string };
+
+/** The answer of a listed address. */
+export type Probe = Answer & {
+  /** The answer of each IP address, if the name has several of one family. */
+  readonly targets?: readonly Answer[];
+  /** Why this node would not respond at the address, if the entry is meant for it. */
+  readonly bindAdvice?: string | undefined;
+};
+
+/** The distinct processes behind an entry. */
+export function respondersOf({ standing, targets = [] }: Probe): Standing[] {
+  const all = [standing, ...targets.map((target) => target.standing)].flatMap((one) => one ?? []);
+  return [...new Map(all.map((one) => [one.processId, one])).values()];
+}
+
+export const leadsTo = (probe: Probe, processId: string): boolean =>
+  respondersOf(probe).some((one) => one.processId === processId);
+
+/** Whether the name stands for several nodes, as that of a headless Service does. */
+export const isShared = (probe: Probe): boolean => respondersOf(probe).length > 1;
+
+/** The addresses of a name at which nothing responds. They may be those of other nodes. */
+export const silentTargetsOf = ({ targets = [] }: Probe): Answer[] => targets.filter(({ standing }) => !standing);
+
+export const describeProbes = (answers: readonly Answer[]): string =>
+  answers.map(({ address, standing, error }) => `${address} (${error ?? `it is ${standing.state}`})`).join(', ');
+
+export const describeShared = ({ address, targets = [] }: Probe): string =>
+  `${address}, which is one name for several machines (${targets.map((target) => target.address).join(', ')}): list each metadata node under a name or address of its own`;

@@ -1,0 +1,62 @@
+// Decides where the voters are, from their known addresses and the answers of the listed ones. Pure.
+//
+// A voter has moved if it responds at another entry of the list. A name record may be outdated for a while, so a name
+// never passes from one voter to another. An IP address does, once its former holder has responded elsewhere.
+
+import { isIP } from 'node:net';
+import { isLoopback, parseAddress } from '@robustmq/node-runtime';
+import { isShared, type Probe, silentTargetsOf } from './probes.js';
+import type { Standing } from './standing.js';
+
+/** Addresses by node id. */
+export type Voters = Readonly<Record<string, string>>;
+
+export type Location =
+  | { readonly kind: 'unchanged' }
+  | { readonly kind: 'moved'; readonly entry: string }
+  /** A name leads to the voter, but is probably meant for another machine. */
+  | { readonly kind: 'stale name'; readonly entry: string }
+  /** The voter has the IP address of `holder`, which has not responded at another. */
+  | { readonly kind: 'taken'; readonly entry: string; readonly holder: string };
+
+const hostOf = (address: string): string => parseAddress(address)?.host ?? '';
+
+/** Whether the entry is a loopback address, although the other nodes are on other machines. */
+export function isLocalOnly(entry: string, others: readonly string[]): boolean {
+  return isLoopback(hostOf(entry)) && others.length > 0 && !others.some((other) => isLoopback(hostOf(other)));
+}
+
+/** `isOurs` tells the nodes of this cluster from those of another. */
+export function locateVoter(
+  id: string,
+  voters: Voters,
+  { probes, isOurs }: { readonly probes: readonly Probe[]; readonly isOurs: (standing: Standing) => boolean },
+): Location {
+  const entriesOf = (voter: string) =>
+    probes.filter(
+      (one) => one.standing && `${one.standing.nodeId}` === voter && isOurs(one.standing) && !isShared(one),
+    );
+  const others = Object.entries(voters).filter(([voter]) => voter !== id);
+  const entries = entriesOf(id);
+  if (entries.some(({ address }) => address === voters[id])) return { kind: 'unchanged' };
+  const remote = others.map(([, address]) => address);
+  const entry = entries.find((one) => silentTargetsOf(one).length === 0 && !isLocalOnly(one.address, remote))?.address;
+  if (entry === undefined) return { kind: 'unchanged' };
+  const [holder] = others.find(([, address]) => address === entry) ?? [];
+  if (isIP(hostOf(entry)))
+    return holder === undefined || entriesOf(holder).length > 0
+      ? { kind: 'moved', entry }
+      : { kind: 'taken', entry, holder };
+  const isOwnNameSilent = probes.some(({ address, standing }) => address === voters[id] && standing === undefined);
+  return { kind: holder !== undefined || isOwnNameSilent ? 'stale name' : 'moved', entry };
+}
+
+/** Returns the voters, with the new addresses of those that have moved. */
+export function locateVoters(voters: Voters, answers: Parameters<typeof locateVoter>[2]): Voters {
+  return Object.fromEntries(
+    Object.entries(voters).map(([id, address]) => {
+      const location = locateVoter(id, voters, answers);
+      return [id, location.kind === 'moved' ? location.entry : address];
+    }),
+  );
+}

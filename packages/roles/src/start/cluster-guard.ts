@@ -1,0 +1,125 @@
+// Keeps a node without the meta role attached to the cluster that admitted it.
+//
+// Its metadata clients are pinned to one Raft cluster, so no other executes their calls. `recover` also changes the
+// Raft cluster's id. So when another id responds, the node is admitted again, and either follows it or exits.
+
+import {
+  type ClusterPin,
+  connectMeta,
+  fetchMembership,
+  type KnownMembers,
+  type MetaClient,
+} from '@robustmq/meta-raft/client';
+import { RuntimeError, readJoinRecord } from '@robustmq/node-runtime';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { writeKnownMembers } from '../data-directory/member-address-cache.js';
+import { foreignCluster } from '../join/find-assignment.js';
+import { readClusterId } from '../join/joined-nodes.js';
+import type { Node } from '../node/node.js';
+import { type RestoreRecord, readRestoreRecord } from '../node/restore-record.js';
+import { knownMetaEndpoints, metaEndpoints, peerAccess } from '../rpc-clients/create-meta-client.js';
+
+/** The ids of the Raft cluster that a data directory last belonged to, and of the one that responds. */
+export interface RaftIds {
+  readonly known: string | undefined;
+  readonly current: string | undefined;
+}
+
+/** Refuses the directory of another cluster, or from before a restore. Errors: DATA_PATH_MISMATCH; MetaError. */
+export async function assertSameCluster(
+  { config }: Pick<Node, 'config'>,
+  meta: MetaClient,
+  { known, current }: RaftIds,
+): Promise<RestoreRecord> {
+  const restore = await readRestoreRecord(meta);
+  const clusterId = config.join && readJoinRecord(config.data_path)?.cluster_id;
+  const isBeforeRestore = known !== undefined && known !== current && restore.raftIds?.includes(known) === false;
+  if (isBeforeRestore || (clusterId !== undefined && clusterId !== (await readClusterId(meta))))
+    throw foreignCluster(metaEndpoints(config));
+  return restore;
+}
+
+export class ClusterGuard implements ClusterPin {
+  clusterId: string | undefined;
+  readonly #node: Node;
+  readonly #onRefused: () => void;
+  /** The cluster's restore record at the admission. */
+  #admitted: RestoreRecord | undefined;
+  #members: KnownMembers | undefined;
+  #isChecking = false;
+
+  /** `onRefused` is called after the node was told to stop, because its cluster is gone. */
+  constructor(node: Node, onRefused: () => void) {
+    this.#node = node;
+    this.#onRefused = onRefused;
+  }
+
+  admit(restore: RestoreRecord): void {
+    this.#admitted = restore;
+    void this.#persistMembers();
+  }
+
+  readonly onMembers = (members: KnownMembers): void => {
+    this.#members = members;
+    void this.#persistMembers();
+  };
+
+  onOtherCluster(address: string, clusterId: string): void {
+    if (this.#isChecking || this.#node.context.stopSignal.aborted) return;
+    this.#isChecking = true;
+    void this.#follow(address, clusterId)
+      .catch((error: unknown) => this.#onFailure(error))
+      .finally(() => {
+        this.#isChecking = false;
+      });
+  }
+
+  async #follow(address: string, clusterId: string): Promise<void> {
+    const { config, clock, log, tls } = this.#node;
+    const access = peerAccess(config, tls);
+    // The address may have passed to another cluster, while this node's own still runs.
+    const endpoints = await knownMetaEndpoints(config);
+    const memberships = endpoints.map((endpoint) =>
+      fetchMembership({ endpoints: [endpoint], ...access }, { clock }).catch(() => undefined),
+    );
+    const hasQuorum = (await Promise.all(memberships)).some(
+      (one) => one?.leader !== undefined && one.clusterId === this.clusterId,
+    );
+    if (hasQuorum) return;
+    const pin = { clusterId, onOtherCluster: () => {} };
+    await using meta = connectMeta({ endpoints: [address], ...access }, { clock, pin });
+    const restore = await assertSameCluster(this.#node, meta, { known: this.clusterId, current: clusterId });
+    if (this.#admitted !== undefined && restore.firstOffset !== this.#admitted.firstOffset)
+      throw new RuntimeError(
+        'DATA_PATH_MISMATCH',
+        `the metadata at ${address} was restored from a snapshot, and lacks what this node has written since; its data directory is intact. Start this node again`,
+      );
+    this.clusterId = clusterId;
+    log.info({ part: 'meta', address }, 'this node follows the recovered metadata');
+  }
+
+  #onFailure(error: unknown): void {
+    const { context, log } = this.#node;
+    if (error instanceof RuntimeError) {
+      context.fail(error);
+      this.#onRefused();
+    } else log.debug(`another cluster was not checked: ${errorMessage(error)}`);
+  }
+
+  /** Persists the addresses of the metadata nodes for the next start. Those of a refusing cluster are never stored. */
+  async #persistMembers(): Promise<void> {
+    const { disk, config, log } = this.#node;
+    const members = this.#members;
+    if (members === undefined || this.#admitted === undefined) return;
+    const { addresses } = members;
+    try {
+      await writeKnownMembers(disk, config.data_path, members);
+      log.info({ part: 'meta', addresses }, `the metadata nodes are ${addresses.join(', ')}`);
+    } catch (error) {
+      log.warn(
+        { part: 'meta', addresses },
+        `the addresses of the metadata nodes could not be stored: ${errorMessage(error)}`,
+      );
+    }
+  }
+}
