@@ -1,8 +1,8 @@
 // Claims a node id by writing the key `nodes/<id>` under a lease.
 //
 // At most one process is registered under a node id. The key is written only if it is absent, belongs to this process,
-// or belongs to an earlier process on the same data directory. The earlier process must be dead, because this process
-// holds the directory lock.
+// or belongs to an earlier process on the same data directory. That process must be dead, because this one
+// holds the directory lock, unless the directory is a copy.
 
 import { type KeyValue, type LeaseId, type MetaClient, MetaError, unchanged } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -22,6 +22,8 @@ export interface NodeIdClaimDeps {
   readonly log: Logger;
   /** Reports what the claim is waiting for. */
   readonly note: (waitingFor: string) => void;
+  /** Whether the earlier process on this directory has exited, and does not run on a copy. Default: it has. */
+  readonly hasExited?: ((holder: NodeRecord) => Promise<boolean>) | undefined;
 }
 
 export interface ClaimOptions {
@@ -55,7 +57,7 @@ export class NodeIdClaim {
     const { meta, clock } = this.#deps;
     const untilMs = clock.now() + waitMs;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const isReplaceable = (holder: NodeRecord | undefined) => this.#isOurs(holder);
+      const isReplaceable = (holder: NodeRecord | undefined) => this.#isReplaceable(holder);
       const options = { isReplaceable, waitMs: untilMs - clock.now(), signal };
       const held = await awaitFreeNodeId(this.#record.nodeId, options, this.#deps);
       const sent = momentOf(clock);
@@ -87,7 +89,12 @@ export class NodeIdClaim {
     throw takenError(this.#record.nodeId, undefined);
   }
 
-  /** Whether this process may overwrite the key. */
+  async #isReplaceable(holder: NodeRecord | undefined): Promise<boolean> {
+    if (!holder || !this.#isOurs(holder)) return false;
+    return holder.incarnation === this.#record.incarnation || ((await this.#deps.hasExited?.(holder)) ?? true);
+  }
+
+  /** Whether the record is of this process or of its directory. */
   #isOurs(holder: NodeRecord | undefined): boolean {
     if (!holder) return false;
     const { incarnation, dataDirectoryId } = this.#record;

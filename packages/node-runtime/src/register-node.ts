@@ -13,7 +13,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { retry } from '@robustmq/stdx/retry';
 import { RuntimeError } from './errors.js';
 import type { CheckResult } from './health.js';
-import { LEASE_TTL_MS, NodeIdClaim } from './node-id-claim.js';
+import { LEASE_TTL_MS, NodeIdClaim, type NodeIdClaimDeps } from './node-id-claim.js';
 import type { NodeRecord } from './node-registration-record.js';
 import { limitedSignal } from './timeout-signal.js';
 
@@ -33,6 +33,8 @@ export interface RegisterNodeDeps {
   readonly onReplaced: (error: RuntimeError) => void;
   /** Runs in close() while the node is still registered, because peers may need to reach it. */
   readonly beforeLeaving?: () => Promise<void>;
+  /** @internal See NodeIdClaimDeps. */
+  readonly hasExited?: NodeIdClaimDeps['hasExited'];
   /** Reports what the registration is waiting for. */
   readonly note?: (waitingFor: string) => void;
 }
@@ -99,7 +101,7 @@ class Registration implements NodeRegistration {
     this.#ttlMs = leaseTtlMs;
     this.#heartbeatMs = leaseTtlMs / HEARTBEATS_PER_TTL;
     const record = { ...node, incarnation: randomUUID(), startedAt: new Date(clock.wallTime()).toISOString() };
-    this.#claim = new NodeIdClaim(record, leaseTtlMs, { meta, clock, log, note });
+    this.#claim = new NodeIdClaim(record, leaseTtlMs, { meta, clock, log, note, hasExited: deps.hasExited });
     this.#renewer = new LeaseRenewer(
       { ttlMs: leaseTtlMs, renewEveryMs: this.#heartbeatMs, renewalTimeoutMs: this.#heartbeatMs },
       {

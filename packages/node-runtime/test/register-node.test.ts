@@ -181,6 +181,16 @@ describe('two processes with one node id', () => {
     expect((await listNodes(meta))[0]?.incarnation).toBe(second.value?.record.incarnation);
   });
 
+  it('a copy of the data directory does not replace a process that may still run', async () => {
+    const { clock, meta, register } = scene();
+    const first = await register();
+    const deps = { meta, clock, onReplaced: () => {}, hasExited: async () => false };
+    const second = watch(registerNode({ node: NODE, leaseTtlMs: TTL_MS }, deps));
+    await clock.advanceAndSettle(2 * TTL_MS);
+    expect(second.error).toMatchObject({ code: 'NODE_ID_TAKEN' });
+    expect((await listNodes(meta))[0]?.incarnation).toBe(first.record.incarnation);
+  });
+
   it('a restart on the same data directory does not wait for the old lease', async () => {
     const { clock, meta, register } = scene();
     const dead = meta.connect();

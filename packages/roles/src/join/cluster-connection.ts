@@ -84,7 +84,7 @@ export class ClusterConnection implements JoinEnvironment, AsyncDisposable {
     if (standing) return { address, standing, targets };
     if (bind.host === '0.0.0.0' && found.length > 0 && found.every(({ family }) => family === 6))
       return { ...byName, bindAdvice: ipv6Advice(host, bind) };
-    if (port === bind.port || this.#deps.loaded.given.has('grpc.bind')) return byName;
+    if (port === bind.port || bind.port === 0) return byName;
     const remedy = `set grpc.bind to ${formatAddress({ ...bind, port })}`;
     return { ...byName, bindAdvice: `this node listens on ${formatAddress(bind)}: if it is ${address}, ${remedy}` };
   }

@@ -13,6 +13,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Disk } from '@robustmq/wal';
 import { preserveOwnership } from '../data-directory/file-ownership.js';
 import { awaitAssignment } from '../join/await-assignment.js';
+import { loopbackBindWarning } from '../rpc-clients/loopback-bind.js';
 import { withAllTakenPorts } from './port-conflicts.js';
 import { STEPS } from './startup-step-names.js';
 
@@ -43,6 +44,7 @@ export async function runJoinStep(deps: JoinStepDeps): Promise<LoadedConfig> {
     }
   });
   for (const warning of deps.warnings) log.warn(warning);
+  void loopbackBindWarning(config.grpc.bind, config.join ?? []).then((warning) => warning && log.warn(warning));
   const tls = await loadClusterTls(config);
   if (config.http.bind !== 'off') await loadHttpTls(config.http.tls); // it would fail only after the wait
   using _ownership = preserveOwnership(config);

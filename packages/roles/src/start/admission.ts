@@ -9,14 +9,14 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { awaitFreeNodeId, JOIN_FILE, listNodes, type NodeRecord, readJoinRecord } from '@robustmq/node-runtime';
 import { writeJsonFile } from '../data-directory/atomic-json-write.js';
 import { readKnownMembers } from '../data-directory/member-address-cache.js';
-import { assertNotAssigned, ensureClusterId } from '../join/joined-nodes.js';
+import { assertNotAssigned, ensureClusterId, listJoinedNodes } from '../join/joined-nodes.js';
 import { readRaftIdentity } from '../join/standing.js';
 import { type Node, runsRole } from '../node/node.js';
 import { recordRaftId } from '../node/restore-record.js';
 import { assertNotDecommissioned } from '../node-table/decommission-record.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { assertSameCluster, type RaftIds } from './cluster-guard.js';
-import { describeNode, hasExited } from './identity-conflicts.js';
+import { assertNotCopiedDirectory, describeNode, hasExited } from './identity-conflicts.js';
 import type { MetaRole } from './meta-role.js';
 
 /** Errors: NODE_ID_TAKEN, NODE_DECOMMISSIONED, DATA_PATH_MISMATCH, CONFIG_INVALID, the signal's reason. */
@@ -30,6 +30,8 @@ export async function admitNode(node: Node, role: MetaRole, signal: AbortSignal)
     const restore = await assertSameCluster(node, meta, raftIds);
     await assertNotDecommissioned(meta, id);
     if (config.join === undefined) await assertNotAssigned(meta, id, directory.id);
+    // The original of a copy may be starting too, and is not registered until its journal has recovered.
+    else if (!runsRole(node, 'meta')) await assertNotCopiedDirectory(node, await formerAddress(node, meta));
     const isReplaceable = (holder: NodeRecord | undefined) =>
       holder?.dataDirectoryId === directory.id && hasExited(node, holder);
     await awaitFreeNodeId(id, { isReplaceable, signal }, { meta, clock, log, note: steps.note });
@@ -45,6 +47,12 @@ async function raftIdsOf({ config }: Node, { guard }: MetaRole): Promise<RaftIds
   const own = (await readRaftIdentity(config.data_path))?.clusterId;
   if (guard === undefined) return { known: own, current: own };
   return { known: (await readKnownMembers(config.data_path))?.clusterId ?? own, current: guard.clusterId };
+}
+
+/** Returns the address at which the cluster knows this joined node, if it now has another. */
+async function formerAddress({ config }: Node, meta: MetaClient): Promise<string | undefined> {
+  const { address } = (await listJoinedNodes(meta)).find(({ id }) => id === config.node_id) ?? {};
+  return address === readJoinRecord(config.data_path)?.assignment?.address ? undefined : address;
 }
 
 /** A founder, or a node that was configured explicitly, learns the cluster's id only now. */

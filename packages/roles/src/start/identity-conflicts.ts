@@ -8,21 +8,29 @@ import {
   parseAddress,
   RuntimeError,
 } from '@robustmq/node-runtime';
-import type { Node } from '../node/node.js';
+import { type Node, runsRole } from '../node/node.js';
 
 /**
  * Fails startup if another process runs on a copy of this data directory. The two processes would keep replacing each
  * other. The check probes `grpc`, this node's registered address, for a process with the same data directory id.
  * Errors: NODE_ID_TAKEN.
  */
-export async function assertNotCopiedDirectory(node: Node, grpc: string | undefined): Promise<'absent' | 'unknown'> {
-  const { config, directory, clock, tls, processId } = node;
-  if (grpc === undefined) return 'absent';
+export async function assertNotCopiedDirectory(node: Node, grpc: string | undefined): Promise<void> {
+  if (grpc !== undefined && (await findDirectory(node, grpc)) === 'in use') throw copiedDirectory(node, grpc);
+}
+
+async function findDirectory(
+  { directory, clock, tls, processId }: Node,
+  grpc: string,
+): ReturnType<PeerLiveness['findDirectory']> {
   const peers = new PeerLiveness({ credentials: tls?.client, clock });
-  const found = await peers.findDirectory(grpc, { directoryId: directory.id, askedBy: processId });
-  peers.close();
-  if (found !== 'in use') return found;
-  throw new RuntimeError(
+  return await peers
+    .findDirectory(grpc, { directoryId: directory.id, askedBy: processId })
+    .finally(() => peers.close());
+}
+
+function copiedDirectory({ config, directory }: Node, grpc: string): RuntimeError {
+  return new RuntimeError(
     'NODE_ID_TAKEN',
     `node ${config.node_id} runs at ${grpc}, and ${directory.path} is a copy of its data directory. Nodes cannot share a data directory: start this node with ${config.join ? '' : 'another node_id and '}an empty directory`,
   );
@@ -33,9 +41,15 @@ export async function assertNotCopiedDirectory(node: Node, grpc: string | undefi
  * the original of a copy, and be slow or cut off. Errors: NODE_ID_TAKEN.
  */
 export async function hasExited(node: Node, { addresses: { grpc } }: NodeRecord): Promise<boolean> {
-  const boundPort = parseAddress(node.addresses.get('grpc') ?? '')?.port ?? 0;
-  const own = formatAddress(advertisedGrpcAddress(node.config, boundPort));
-  return (await assertNotCopiedDirectory(node, grpc)) === 'absent' || grpc === own;
+  const { config, addresses, facts } = node;
+  const isVoter = runsRole(node, 'meta');
+  // The only voter has the metadata to itself.
+  if (grpc === undefined || (isVoter && facts.members?.().voters.join() === `${config.node_id}`)) return true;
+  const found = await findDirectory(node, grpc);
+  // A voter may belong to a copy of the whole cluster, in which the registration expires.
+  if (found === 'in use' && !isVoter) throw copiedDirectory(node, grpc);
+  const own = advertisedGrpcAddress(config, parseAddress(addresses.get('grpc') ?? '')?.port ?? 0);
+  return found === 'absent' || (found === 'unknown' && grpc === formatAddress(own));
 }
 
 /**

@@ -5,6 +5,7 @@ import { type MetaClient, persistClockSteps } from '@robustmq/meta-raft/client';
 import {
   advertisedGrpcAddress,
   formatAddress,
+  isLoopback,
   type NodeRegistration,
   type RpcServer,
   RuntimeError,
@@ -31,12 +32,14 @@ import { AddressConflicts } from '../node/unreachable-address-warnings.js';
 import { PeerMonitor } from '../node-state/peer-monitor.js';
 import { ClusterNodes } from '../node-table/cluster-nodes.js';
 import { type ClusterPoll, UnreachableNodeTracker } from '../node-table/node-table.js';
+import { loopbackBindWarning } from '../rpc-clients/loopback-bind.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { servicesOf } from '../rpc-clients/service-list.js';
 import { BackupMonitor } from '../status/backup-monitor.js';
 import { adviceFor, thisMachine } from './choose-process-count.js';
 import { watchCpuSaturation } from './cpu-saturation-warning.js';
 import { followJoinedNodes } from './follow-joined-nodes.js';
+import { hasExited } from './identity-conflicts.js';
 import type { JournalRole } from './journal-role.js';
 import { explainUnreachable } from './meta-role.js';
 import { localHandlers } from './peer-request-handlers.js';
@@ -75,6 +78,8 @@ export async function startGrpc(node: Node, ask: NonNullable<Node['facts']['ask'
   node.addresses.set('grpc', formatAddress(rpc.address));
   const unreached = explainUnreachable(config);
   if (unreached !== undefined) log.warn(unreached);
+  if (config.join === undefined && !isLoopback(config.grpc.bind.host))
+    void loopbackBindWarning(config.grpc.bind, [...config.meta.peers.values()]).then((text) => text && log.warn(text));
   return rpc;
 }
 
@@ -118,6 +123,7 @@ export async function startRegistration(
       clock,
       log: log.child({ part: 'registration' }),
       onReplaced: (error) => context.fail(error),
+      hasExited: (holder) => hasExited(node, holder),
       note: steps.note,
       beforeLeaving: async () => {
         await node.facts.backups?.drain();
