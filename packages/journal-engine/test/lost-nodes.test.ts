@@ -57,7 +57,7 @@ it('offsets that lost disks may have had beyond the end of the surviving disk ar
   const { firstOffset } = await nodes.ask(shard, (storage) => storage.append(shard, texts('new')));
   expect(firstOffset).toBe(3 + OFFSETS_OF_SEGMENT_MAX);
   expect(await firstFrom(shard, 3)).toBe(firstOffset);
-  expect(await lostRanges(nodes.meta.connect())).toMatchObject([{ shard, from: 3, end: 'unknown', cause: 'quorum' }]);
+  expect(await lostRanges(nodes.meta.connect())).toMatchObject([{ shard, from: 3, end: 'unknown', isPossible: true }]);
 });
 
 it('a disk that was declared lost is rejected when it returns', async () => {

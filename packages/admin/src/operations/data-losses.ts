@@ -145,7 +145,7 @@ function fromDeletion({ atMs, cause, code, isRoutine, messages, isExact, queues 
 function fromLostRange(lost: LostRange): DataLoss {
   const { shard, from, to, end, atMs } = lost;
   const detectedAt = toTimestamp(atMs);
-  const range = `records of ${shard} from offset ${from} ${end === 'known' ? `to ${to - 1}` : 'on'}`;
+  const range = `${lost.isPossible ? 'a possible loss of ' : ''}records of ${shard} from offset ${from} ${end === 'known' ? `to ${to - 1}` : 'on'}`;
   return {
     type: 'lostReplicas',
     detectedAt,

@@ -118,11 +118,11 @@ export async function lostRanges(
 }
 
 /** Describes the cause of a loss for an operator. @internal */
-export function whyLost({ cause, file, node }: LostRange): string {
+export function whyLost({ cause, isPossible, file, node }: LostRange): string {
   if (cause === 'divergence')
     return `the histories have diverged, because the cluster continued without them after a node lost data. They are kept in ${file} on node ${node}`;
-  if (cause === 'quorum')
-    return 'a possible loss: the nodes that were declared lost may have acknowledged records that the remaining replicas lack';
+  if (isPossible)
+    return 'the nodes that were declared lost may have acknowledged records that the remaining replicas lack';
   return cause === 'rollback'
     ? 'the disks that could have them have lost data'
     : 'they were stored only on nodes that were declared lost';

@@ -111,5 +111,5 @@ export const POSSIBLE_LOSS = 'records may be lost: a quorum of the replicas was 
 
 /** Returns the loss of whatever the lost disks had acknowledged after `from`, where the surviving replicas end. */
 export function possibleLoss(shard: string, from: number, atMs: number): LostRange {
-  return { shard, from, to: from + OFFSETS_OF_SEGMENT_MAX, end: 'unknown', atMs, cause: 'quorum' };
+  return { shard, from, to: from + OFFSETS_OF_SEGMENT_MAX, end: 'unknown', atMs, isPossible: true };
 }

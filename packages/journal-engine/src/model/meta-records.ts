@@ -238,10 +238,11 @@ export interface LostRange {
   readonly atMs: number;
   /**
    * `rollback`: disks lost data, and no remaining one is known to have all acknowledged records. `divergence`: a disk
-   * returned with records that the cluster had continued without. `quorum`: a quorum of the replicas was declared
-   * lost, and may have had newer records than the others. Absent if all replicas were declared lost.
+   * returned with records that the cluster had continued without. Absent if the disks were declared lost.
    */
-  readonly cause?: 'rollback' | 'divergence' | 'quorum';
+  readonly cause?: 'rollback' | 'divergence';
+  /** Set if a replica has survived the disks that were declared lost, and may have all their records. */
+  readonly isPossible?: boolean;
   /** After a divergence, the node and the file that keep the records. */
   readonly node?: number;
   readonly file?: string;

@@ -57,24 +57,22 @@ async function detectHost({ membership: { members, leader }, localHostTowards }:
 
 /** Connects from an address on which `bind` listens. Errors: MetaError UNAVAILABLE. */
 export async function localHostTowards(peer: Address, bind: Address, clock: Clock): Promise<string> {
-  try {
-    const found = isIP(peer.host) ? [{ address: peer.host }] : await peerAddresses.resolve(peer.host);
-    const usable = found.filter(({ address }) => bind.host !== '0.0.0.0' || isIP(address) === 4);
-    if (usable.length === 0) throw new Error(ipv6Advice(peer.host, bind));
-    const dial = ({ address: host }: { readonly address: string }) =>
-      dialPeer({ host, port: peer.port, timeoutMs: CONNECT_MS_MAX }, clock).then((socket) => {
-        const local = `${socket.localAddress}`;
-        socket.destroy();
-        return local;
-      });
-    // The first that connects, in the resolver's order, so that every start finds the same address.
-    const attempts = await Promise.allSettled(usable.map(dial));
-    const connected = attempts.find((attempt) => attempt.status === 'fulfilled');
-    if (connected) return connected.value;
-    throw attempts.find((attempt) => attempt.status === 'rejected')?.reason;
-  } catch (error) {
-    throw new MetaError('UNAVAILABLE', `The address of this node cannot be found: ${errorMessage(error)}.`);
-  }
+  const failure = (why: unknown) =>
+    new MetaError('UNAVAILABLE', `The address of this node cannot be found: ${errorMessage(why)}.`);
+  const resolving = isIP(peer.host) ? Promise.resolve([{ address: peer.host }]) : peerAddresses.resolve(peer.host);
+  const found = await resolving.catch((error: unknown) => Promise.reject(failure(error)));
+  const usable = found.filter(({ address }) => bind.host !== '0.0.0.0' || isIP(address) === 4);
+  let why: unknown = ipv6Advice(peer.host, bind);
+  for (const { address: host } of usable)
+    try {
+      const socket = await dialPeer({ host, port: peer.port, timeoutMs: CONNECT_MS_MAX }, clock);
+      const local = `${socket.localAddress}`;
+      socket.destroy();
+      return local;
+    } catch (error) {
+      why = error;
+    }
+  throw failure(why);
 }
 
 export const ipv6Advice = (host: string, bind: Address): string =>

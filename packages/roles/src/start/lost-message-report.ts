@@ -32,7 +32,7 @@ export class LostRecords {
       const { shard, from, to, end, atMs } = range;
       const since = new Date(atMs).toISOString();
       const where = end === 'known' ? { from, to } : { from };
-      log.error({ shard, ...where, since }, `records are lost: ${whyLost(range)}`);
+      log.error({ shard, ...where, since }, `records ${range.isPossible ? 'may be' : 'are'} lost: ${whyLost(range)}`);
     }
   }
 
@@ -59,9 +59,9 @@ export class LostRecords {
   #textOf(ranges: readonly LostRange[]): string | undefined {
     if (ranges.length === 0) return undefined;
     const shards = new Set(ranges.map(({ shard }) => shard)).size;
-    const other = ranges.find(({ cause }) => cause !== undefined);
+    const other = ranges.find(({ cause, isPossible }) => cause !== undefined || isPossible);
     const what = other
-      ? `are missing: ${whyLost(other)}; \`${this.#program} losses list\``
+      ? `${other.isPossible ? 'may be' : 'are'} missing: ${whyLost(other)}; \`${this.#program} losses list\``
       : 'were stored only on nodes that were declared lost; the log';
     return `DATA_LOSS: ${ranges.length} ranges of records of ${shards} shards ${what} lists them, and \`${this.#program} losses confirm\` clears this message`;
   }
