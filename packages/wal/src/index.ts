@@ -9,6 +9,7 @@ export {
 export { writeFileDurably, writePrivateFileDurably } from './disk/durable-file.js';
 export { nodeDisk } from './disk/node-disk.js';
 export { nextSpaceLookMs } from './disk/space-check-interval.js';
+export { PendingWrites, StallDetector } from './disk/stall-detector.js';
 export { isDiskFull, isForNow, WAL_ERRORS, WalError, type WalErrorCode } from './errors.js';
 export { FRAME_ALIGNMENT, frameBytes } from './frame.js';
 export type { WalOptions } from './options.js';

@@ -195,8 +195,8 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'waits-for-a-disk-that-hangs',
     what: 'peers are not notified of a disk on which a write hangs',
-    file: `${JOURNAL}/disk/hang-detector.ts`,
-    changes: [['if (this.#beganMs === beganMs) this.#state.hang(this.#reason(beganMs));', 'void beganMs;']],
+    file: `${JOURNAL}/disk/hung-disk.ts`,
+    changes: [['() => this.#state.hang(this.#reason())', '() => this.#reason()']],
   },
   {
     name: 'votes-after-a-revert',

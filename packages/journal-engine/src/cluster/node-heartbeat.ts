@@ -9,17 +9,16 @@
 //     duplicate work, because every change is a transaction.
 
 import { condition, LeaseRenewer, type MetaClient, type WatchEvent } from '@robustmq/meta-raft/client';
+import { readAndWatch } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
-import type { Prng } from '@robustmq/stdx/prng';
 import { cutOffFrom } from '../model/broken-links.js';
 import { encodeRecord, JOURNAL_KEYS, type LiveRecord } from '../model/meta-records.js';
 import type { NodeListCache } from '../registry/node-list-cache.js';
-import { MetadataPrefixWatch } from './metadata-prefix-watch.js';
 import { PeerDiskWarnings } from './peer-disk-warnings.js';
 import type { ReReplicationController } from './re-replication-controller.js';
 import type { ReplicaSupervisor } from './replica-supervisor.js';
@@ -42,7 +41,6 @@ export interface NodeHeartbeatDeps {
   readonly self: () => LiveRecord | undefined;
   readonly removal: SegmentFileCleanup;
   readonly replicas: Pick<ReplicaSupervisor, 'report' | 'closeIncomplete'>;
-  readonly prng: Prng;
   /** Reconciles the local shards with their assignments in the metadata. */
   readonly maintainLocalReplicas: () => Promise<void>;
   /** Converts this node's unreplicated shards, if the cluster's factor requires it. */
@@ -84,7 +82,6 @@ export class NodeHeartbeat {
   #timer: Timer | undefined;
   #round: Promise<void> = Promise.resolve();
   #pace: 'waits' | 'runs' | 'runs, and once more' = 'waits';
-  readonly #watches: readonly MetadataPrefixWatch[];
   #rounds = 0;
   #policyChange = { revision: 0, round: Number.NEGATIVE_INFINITY };
   readonly #ended = new AbortController();
@@ -121,30 +118,6 @@ export class NodeHeartbeat {
         onExpired: () => void this.#rejoin(),
       },
     );
-    const comesOrGoes = (event: WatchEvent) =>
-      event.type === 'delete' || event.kv.createRevision === event.kv.modRevision;
-    const urgent: readonly string[] = [
-      JOURNAL_KEYS.live,
-      JOURNAL_KEYS.unreached,
-      JOURNAL_KEYS.takeOvers(options.nodeId),
-    ];
-    const nodeWatches = [...urgent, JOURNAL_KEYS.nodes, JOURNAL_KEYS.recoveredAndPolicy].map(
-      (prefix) =>
-        new MetadataPrefixWatch(prefix, {
-          ...deps,
-          changed: (events) => {
-            this.#events++;
-            if (!urgent.includes(prefix) || !events.some(comesOrGoes)) return;
-            this.#hasChanges = true;
-            this.#startRound();
-          },
-        }),
-    );
-    const changed = (events: readonly WatchEvent[]): void => {
-      this.#hasNewTombstones ||= events.some(({ type }) => type === 'put');
-    };
-    const tombstoneWatch = new MetadataPrefixWatch(JOURNAL_KEYS.tombstones(options.nodeId), { ...deps, changed });
-    this.#watches = [...nodeWatches, tombstoneWatch];
   }
 
   get audits(): boolean {
@@ -158,7 +131,7 @@ export class NodeHeartbeat {
   /** Starts the heartbeat and resolves after the first round, even if that fails. */
   async start(): Promise<void> {
     assert(this.#rounds === 0, 'the heartbeat starts once');
-    for (const watch of this.#watches) watch.start();
+    this.#watch();
     this.#startRound();
     await this.#round;
   }
@@ -169,8 +142,36 @@ export class NodeHeartbeat {
     this.#audits = false;
     this.#timer?.cancel();
     this.#lease.stop();
-    for (const watch of this.#watches) watch.stop();
     await waitAtMost(this.#deps.clock, STOP_MS_MAX, this.#leave());
+  }
+
+  /** Rounds also poll, so a missed event only causes a delay. */
+  #watch(): void {
+    const { meta, clock } = this.#deps;
+    const { nodeId } = this.#options;
+    const follow = async (prefix: string, onEvents: (events: readonly WatchEvent[]) => void): Promise<void> => {
+      for await (const update of readAndWatch(meta, { prefix }, { clock, signal: this.#ended.signal })) {
+        if (update.kind === 'watch') onEvents(update.events);
+        else if (update.kind === 'read') {
+          onEvents(Array.from(update.entries.values(), (kv) => ({ type: 'put', kv })));
+          update.entries.clear();
+        }
+      }
+    };
+    const comesOrGoes = (event: WatchEvent) =>
+      event.type === 'delete' || event.kv.createRevision === event.kv.modRevision;
+    for (const prefix of [JOURNAL_KEYS.live, JOURNAL_KEYS.unreached, JOURNAL_KEYS.takeOvers(nodeId)])
+      void follow(prefix, (events) => {
+        this.#events++;
+        if (!events.some(comesOrGoes)) return;
+        this.#hasChanges = true;
+        this.#startRound();
+      });
+    for (const prefix of [JOURNAL_KEYS.nodes, JOURNAL_KEYS.recoveredAndPolicy])
+      void follow(prefix, () => this.#events++);
+    void follow(JOURNAL_KEYS.tombstones(nodeId), (events) => {
+      this.#hasNewTombstones ||= events.some(({ type }) => type === 'put');
+    });
   }
 
   async #leave(): Promise<void> {
@@ -232,7 +233,7 @@ export class NodeHeartbeat {
 
   /**
    * Reads the metadata and starts the due tasks. Stale reads are safe for two reasons: a change triggers another round
-   * (#watches), and every action is a transaction.
+   * (#watch), and every action is a transaction.
    */
   async #poll(): Promise<void> {
     const version = `${await this.#pollTakeovers()}/${this.#lease.id}`;

@@ -159,7 +159,6 @@ export class NodeReplication {
     this.#rounds = new NodeHeartbeat(options, {
       clock,
       logger,
-      prng,
       meta,
       directory,
       auditor,

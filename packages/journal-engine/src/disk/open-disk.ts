@@ -20,7 +20,7 @@ import { ReplayedBatches } from '../wal-frames/replayed-batches.js';
 import type { JournalDirectory } from './directory-lock-and-identity.js';
 import { preserveDivergedAtStartup } from './diverged-segments.js';
 import { FreeSpaceMonitor } from './free-space-monitor.js';
-import { HangDetector } from './hang-detector.js';
+import { HungDiskWatch } from './hung-disk.js';
 import { recoverReplicas } from './recover-replicas.js';
 import { RollbackDetector } from './rollback-detector.js';
 
@@ -32,7 +32,7 @@ export interface OpenDisk {
   readonly wal: Wal;
   readonly state: DiskState;
   readonly guard: FreeSpaceMonitor;
-  readonly hangs: HangDetector;
+  readonly hangs: HungDiskWatch;
   /** The batches replayed from the WAL, used to recover unreplicated shards. */
   readonly replayed: ReplayedBatches;
   readonly copies: readonly LocalReplica[];
@@ -74,7 +74,7 @@ export async function openDisk(
   const files = await DirectoryFiles.open(disk, segmentsDirectory, { openFilesMax, syncFailed, beforeRemoval });
   const replayed = new ReplayedBatches();
   const metrics = deps.metrics(directory);
-  const hangs = new HangDetector(options, { clock, state });
+  const hangs = new HungDiskWatch(options, { clock, state });
   const walDeps = { disk, clock, logger, metrics, writes: hangs, onProgress };
   const rollback = new RollbackDetector(replica, { clock, meta: deps.isClustered ? meta : undefined });
   const { wal, isRolledBack, partial } = await rollback.check({ disk, directory: walDirectory, loaded }, () =>

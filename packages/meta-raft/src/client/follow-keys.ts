@@ -4,13 +4,12 @@
 //   - Each update has the keys exactly as they were at its revision, because a watch starts right after a snapshot.
 //   - Applying the events of all updates in order gives those keys, even after a compaction.
 
-import { type Clock, keepProcessAliveFor } from '@robustmq/stdx/clock';
-import { pause } from '@robustmq/stdx/pause';
-import { check, MetaError } from '../errors.js';
+import type { Clock } from '@robustmq/stdx/clock';
+import { check } from '../errors.js';
 import type { KeySelector, KeyValue, MetaClient, WatchEvent } from './meta-client-interface.js';
 import { type ClockDeps, checkAllOptions, clockOf } from './option-types.js';
-import { readPages } from './read-pages.js';
-import { isTransient, OUTAGE_RETRY_MS } from './retry.js';
+import { applyEvents, readAndWatch } from './read-and-watch.js';
+import { isTransient } from './retry.js';
 
 export interface FollowPrefixOptions {
   /** Ends the iteration without an error. Default: none. */
@@ -49,46 +48,18 @@ export async function* followKeys(
   { clock, signal = new AbortController().signal }: { readonly clock: Clock; readonly signal: AbortSignal | undefined },
 ): AsyncGenerator<PrefixUpdate> {
   let known: Entries | undefined;
-  while (!signal.aborted) {
-    try {
-      const { entries, revision } = await readSnapshot(meta, selector, signal);
+  for await (const update of readAndWatch(meta, selector, { clock, signal, isSnapshot: true })) {
+    if (update.kind === 'failure') {
+      if (known === undefined || !isTransient(update.error)) throw update.error;
+    } else if (update.kind === 'read') {
+      const { revision, entries } = update;
       const events = difference(known ?? new Map(), entries, revision);
       if (known === undefined || events.length > 0) yield { revision, entries, events };
       known = entries;
-      for await (const batch of meta.watch(selector, { fromRevision: revision + 1, signal })) {
-        apply(batch.events, entries);
-        if (batch.events.length > 0) yield { ...batch, entries };
-      }
-      return;
-    } catch (error) {
-      if (signal.aborted) return;
-      if (error instanceof MetaError && error.code === 'COMPACTED') continue;
-      if (known === undefined || !isTransient(error)) throw error;
-      await keepProcessAliveFor(clock, pause(clock, OUTAGE_RETRY_MS, signal));
+    } else if (known) {
+      applyEvents(update.events, known);
+      yield { revision: update.revision, entries: known, events: update.events };
     }
-  }
-}
-
-async function readSnapshot(
-  meta: MetaClient,
-  selector: KeySelector,
-  signal: AbortSignal,
-): Promise<{ readonly entries: Entries; readonly revision: number }> {
-  const entries: Entries = new Map();
-  const revision = await readPages(meta, selector, {
-    isSnapshot: true,
-    signal,
-    onPage: ({ kvs }) => {
-      for (const kv of kvs) entries.set(kv.key, kv);
-    },
-  });
-  return { entries, revision };
-}
-
-function apply(events: readonly WatchEvent[], entries: Entries): void {
-  for (const event of events) {
-    if (event.type === 'put') entries.set(event.kv.key, event.kv);
-    else entries.delete(event.key);
   }
 }
 

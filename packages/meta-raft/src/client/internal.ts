@@ -6,4 +6,5 @@ export { DEFAULT_REQUEST_LIMITS } from './connect-options.js';
 export { FencedMetaClient, raiseFence } from './fenced-meta-client.js';
 export { LeaseRenewer } from './lease-renewer.js';
 export { condition, unchanged } from './meta-client-interface.js';
+export { applyEvents, type KeyUpdate, readAndWatch } from './read-and-watch.js';
 export { readPages } from './read-pages.js';

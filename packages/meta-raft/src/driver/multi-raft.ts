@@ -14,6 +14,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { StallDetector } from '@robustmq/wal';
 import type { StorageWrite } from '../core/ready.js';
 import type { InstallSnapshot, LogPosition, Membership, Message, NodeId } from '../core/types.js';
 import { MetaError } from '../errors.js';
@@ -24,7 +25,6 @@ import { MemberDiskSpace, type Space } from './member-disk-space.js';
 import type { GroupMessage, PeerReceiver, PeerTransport } from './peer-transport.js';
 import { type GroupHost, RaftGroup, type RaftGroupOptions } from './raft-group.js';
 import type { TurnOutput } from './ready-executor.js';
-import { StallDetector } from './stall-detector.js';
 import type { StateSnapshot } from './state-machine-interface.js';
 import { Ticker } from './ticker.js';
 
@@ -176,15 +176,18 @@ export class MultiRaft implements GroupHost {
   }
 
   #createDetector(): StallDetector {
-    const { diskStallMs, tickMs } = this.#options;
-    return new StallDetector(Math.max(NO_PROGRESS_MS, 2 * diskStallMs) / tickMs);
+    return new StallDetector(Math.max(NO_PROGRESS_MS, 2 * this.#options.diskStallMs));
   }
 
   #detectStall(): void {
-    this.#writing.tick({ position: this.#completedWrites, hasWork: this.writesInFlight > 0 && !this.isFull() });
+    const { tickMs } = this.#options;
+    this.#writing.tick({ position: this.#completedWrites, hasWork: this.writesInFlight > 0 && !this.isFull() }, tickMs);
     this.#isStalled = this.#writing.isStalled;
     for (const [group, applying] of this.#applying) {
-      applying.tick({ position: group.applyPosition, hasWork: group.hasUnapplied && this.space.own === 'enough' });
+      applying.tick(
+        { position: group.applyPosition, hasWork: group.hasUnapplied && this.space.own === 'enough' },
+        tickMs,
+      );
       this.#isStalled ||= applying.isStalled;
     }
   }

@@ -74,6 +74,7 @@ it('reports a problem from a failed watch until it has read the entries again', 
     throw new Error('permission denied');
   };
   const watched = await PrefixWatcher.open('p/', { meta, clock, logger: nullLogger, onChange: () => {} });
+  await clock.advanceAndSettle(0);
   expect(watched.problem).toMatch(/cannot bring p\/ up to date.*permission denied/);
   meta.watch = watch;
   await clock.advanceAndSettle(1_000);

@@ -1,17 +1,11 @@
 // Reports the keys under a metadata prefix and all changes to them. The listener caches the values that it needs.
-//
-//   - No change is missed, because each watch starts right after the revision of the preceding range read.
-//   - While the metadata service is unreachable, the last known state stays in effect and the read is retried
-//     indefinitely.
-//   - The cost of a change is independent of the number of keys.
+// While the metadata service is unreachable, the last known state stays in effect.
 
-import type { MetaClient } from '@robustmq/meta-raft/client';
-import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import type { KeyValue, MetaClient, WatchEvent } from '@robustmq/meta-raft/client';
+import { type KeyUpdate, readAndWatch } from '@robustmq/meta-raft/internal';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { readPrefix } from './read-prefix.js';
-
-const RETRY_MS = 1000;
 
 export interface PrefixWatcherDeps {
   readonly meta: MetaClient;
@@ -33,7 +27,6 @@ export class PrefixWatcher {
   readonly #prefix: string;
   readonly #deps: PrefixWatcherDeps;
   readonly #abort = new AbortController();
-  #retry: Timer | undefined;
   #keys = new Set<string>();
   #failure: string | undefined;
 
@@ -45,8 +38,22 @@ export class PrefixWatcher {
   /** Resolves after the initial read. Errors: MetaError. */
   static async open(prefix: string, deps: PrefixWatcherDeps): Promise<PrefixWatcher> {
     const watched = new PrefixWatcher(prefix, deps);
-    const revision = await watched.#read(deps.onProgress);
-    void watched.#follow(revision + 1);
+    const { meta, clock, onProgress } = deps;
+    let isOpen = false;
+    const updates = readAndWatch(
+      meta,
+      { prefix },
+      {
+        clock,
+        signal: watched.#abort.signal,
+        onProgress: (keys) => isOpen || onProgress?.(`reading ${prefix} from the metadata, ${keys} keys so far`),
+      },
+    );
+    const { value: first } = await updates.next();
+    if (first.kind === 'failure') throw first.error;
+    watched.#apply(first);
+    isOpen = true;
+    void watched.#follow(updates);
     return watched;
   }
 
@@ -58,61 +65,57 @@ export class PrefixWatcher {
 
   close(): void {
     this.#abort.abort();
-    this.#retry?.cancel();
   }
 
-  /** Returns the revision that was read. */
-  async #read(onProgress?: PrefixWatcherDeps['onProgress']): Promise<number> {
-    const { entries, revision } = await readPrefix(this.#deps.meta, this.#prefix, {
-      signal: this.#abort.signal,
-      onProgress,
-    });
-    const changes = new Map<string, Buffer | undefined>(entries);
-    const keys = new Set(entries.keys());
+  async #follow(updates: AsyncGenerator<KeyUpdate>): Promise<void> {
+    for await (const update of updates) {
+      try {
+        this.#apply(update);
+      } catch (error) {
+        this.#onFailure(error);
+        await updates.throw(error); // the listener may have missed a change, so the keys are read again
+      }
+    }
+  }
+
+  #apply(update: KeyUpdate): void {
+    if (update.kind === 'read') this.#onRead(update.entries);
+    else if (update.kind === 'watch') this.#onEvents(update.events);
+    else this.#onFailure(update.error);
+  }
+
+  #onRead(entries: Map<string, KeyValue>): void {
+    const changes = new Map<string, Buffer | undefined>();
+    for (const { key, value } of entries.values()) changes.set(key.slice(this.#prefix.length), value);
+    entries.clear();
+    const keys = new Set(changes.keys());
     for (const key of this.#keys) if (!keys.has(key)) changes.set(key, undefined);
     this.#keys = keys;
     this.#failure = undefined;
     this.#deps.onChange(changes, 'read');
-    return revision;
   }
 
-  async #follow(fromRevision: number): Promise<void> {
-    const { meta, logger } = this.#deps;
-    try {
-      const { signal } = this.#abort;
-      for await (const { events } of meta.watch({ prefix: this.#prefix }, { fromRevision, signal })) {
-        let changes = new Map<string, Buffer | undefined>();
-        for (const event of events) {
-          const key = (event.type === 'put' ? event.kv.key : event.key).slice(this.#prefix.length);
-          if (changes.has(key)) {
-            this.#deps.onChange(changes, 'watch'); // the listener sees every value of a key
-            changes = new Map();
-          }
-          changes.set(key, event.type === 'put' ? event.kv.value : undefined);
-          if (event.type === 'put') this.#keys.add(key);
-          else this.#keys.delete(key);
-        }
-        this.#deps.onChange(changes, 'watch');
+  #onEvents(events: readonly WatchEvent[]): void {
+    let changes = new Map<string, Buffer | undefined>();
+    for (const event of events) {
+      const key = (event.type === 'put' ? event.kv.key : event.key).slice(this.#prefix.length);
+      if (changes.has(key)) {
+        this.#deps.onChange(changes, 'watch'); // the listener sees every value of a key
+        changes = new Map();
       }
-    } catch (error) {
-      if (this.#abort.signal.aborted) return;
-      const isRoutine = error instanceof CodedError && error.code === 'COMPACTED';
-      if (!isRoutine) this.#failure = errorMessage(error);
-      logger.warn({ prefix: this.#prefix, error: errorMessage(error) }, 'cannot watch the metadata; retrying');
+      changes.set(key, event.type === 'put' ? event.kv.value : undefined);
+      if (event.type === 'put') this.#keys.add(key);
+      else this.#keys.delete(key);
     }
-    this.#scheduleRetry();
+    this.#deps.onChange(changes, 'watch');
   }
 
-  #scheduleRetry(): void {
-    if (this.#abort.signal.aborted) return;
-    this.#retry = this.#deps.clock.setTimer(RETRY_MS, () => {
-      this.#read().then(
-        (revision) => this.#follow(revision + 1), // so that no change is missed
-        (error: unknown) => {
-          this.#failure = errorMessage(error);
-          this.#scheduleRetry();
-        },
+  #onFailure(error: unknown): void {
+    if (this.#failure === undefined)
+      this.#deps.logger.warn(
+        { prefix: this.#prefix, error: errorMessage(error) },
+        'cannot watch the metadata; retrying',
       );
-    });
+    this.#failure = errorMessage(error);
   }
 }

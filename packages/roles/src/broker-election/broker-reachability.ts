@@ -9,7 +9,8 @@
 
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
-import { type KeyValue, LeaseRenewer, type MetaClient, type RangeResult } from '@robustmq/meta-raft/client';
+import { type KeyValue, LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
+import { readAndWatch } from '@robustmq/meta-raft/internal';
 import { type BrokerClusterOptions, BrokerPort } from '@robustmq/mqtt-broker';
 import { BROKER_KEYS, decodeBroker, isDnsError } from '@robustmq/mqtt-broker/cluster';
 import {
@@ -29,7 +30,6 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { pause } from '@robustmq/stdx/pause';
 import { nodeStateOf } from '../node-state/legacy-state.js';
-import { WatchedRead } from '../node-table/watched-read.js';
 import type { StandbyReason } from './election-attempt.js';
 import { listenerBinds } from './listener-binds.js';
 
@@ -86,7 +86,7 @@ export class ClusterJoin implements AsyncDisposable {
   readonly #deps: ClusterJoinDeps;
   readonly #lease: LeaseRenewer;
   readonly #closing = new AbortController();
-  #polling: Promise<void> | undefined;
+  #following: Promise<unknown> | undefined;
   /** The state last written; undefined while that is unknown. */
   #status: JoinStatus | undefined;
   #isComplete = false;
@@ -132,12 +132,12 @@ export class ClusterJoin implements AsyncDisposable {
 
   /** Returns why the broker cannot join yet, or undefined if it can. Errors: MetaError. */
   async check(signal: AbortSignal): Promise<StandbyReason | undefined> {
-    if (this.#polling === undefined) {
+    if (this.#following === undefined) {
       // Remove this node's previous instance from the broker list. That instance has stopped, because this process
       // holds its data directory. The removal matters because a stream change waits for every listed broker
       // (stream-plan.ts in mqtt-broker).
       await this.#deps.meta.delete({ key: BROKER_KEYS.brokers + this.#node.config.node_id }, { signal });
-      this.#polling = this.#poll();
+      this.#following = Promise.all([this.#keepKey(), this.#warnOfStandbys()]);
     }
     let blocker =
       this.#status?.state === 'waiting' ? await this.#findBlocker(Number.POSITIVE_INFINITY, signal) : undefined;
@@ -162,33 +162,43 @@ export class ClusterJoin implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort();
-    await this.#polling;
+    await this.#following;
     await this.complete();
     await this.#deps.port[Symbol.asyncDispose]();
   }
 
-  /** Restores the key if its lease has expired, and warns once about each node that cannot reach this one. */
-  async #poll(): Promise<void> {
+  /** Restores the key if its lease has expired. */
+  async #keepKey(): Promise<void> {
+    const { clock, log } = this.#node;
+    const { signal } = this.#closing;
+    for (; !signal.aborted && !this.#isComplete; await pause(clock, POLL_MS, signal, 'aligned'))
+      if (this.#status && this.#lease.id === undefined)
+        await this.#write(this.#status, signal).catch((error: unknown) =>
+          log.debug(`the key of the joining broker was not restored: ${errorMessage(error)}`),
+        );
+  }
+
+  /** Warns once about each node that cannot reach this one. */
+  async #warnOfStandbys(): Promise<void> {
     const { meta, address } = this.#deps;
     const { clock, log, config } = this.#node;
-    const { signal } = this.#closing;
     const warned = new Set<number>();
-    using joining = new WatchedRead<RangeResult>([JOIN_PREFIX], { meta, clock });
-    const read = () => meta.range({ prefix: JOIN_PREFIX }, { signal, consistency: 'serializable' });
-    while (!signal.aborted) {
+    for await (const update of readAndWatch(meta, { prefix: JOIN_PREFIX }, { clock, signal: this.#closing.signal })) {
+      if (update.kind === 'failure') continue; // the metadata has its own health check
+      const written =
+        update.kind === 'read'
+          ? [...update.entries.values()]
+          : update.events.flatMap((event) => (event.type === 'put' ? event.kv : []));
       try {
-        if (!this.#isComplete && this.#status && this.#lease.id === undefined) await this.#write(this.#status, signal);
-        const { kvs } = await joining.get(read, signal);
-        for (const { node, misses } of kvs.map(decodeJoinRecord)) {
+        for (const { node, misses } of written.map(decodeJoinRecord)) {
           if (warned.has(node) || !misses.includes(config.node_id)) continue;
           warned.add(node);
           const text = `node ${node} is on standby, because it cannot reach the broker port of this node, ${address}: allow that port in the firewall (mqtt.cluster.bind)`;
           log.warn({ part: 'broker' }, text);
         }
       } catch (error) {
-        log.debug(`the joining brokers could not be checked: ${errorMessage(error)}`);
+        log.debug(`the key of a joining broker is malformed: ${errorMessage(error)}`);
       }
-      await pause(clock, POLL_MS, signal, 'aligned');
     }
   }
 

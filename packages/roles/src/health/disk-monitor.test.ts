@@ -8,7 +8,7 @@ async function monitored(idleRatio = 1) {
   const clock = new ManualClock();
   const disk = { syncMs: 0, open: async () => ({ datasync: () => pause(clock, disk.syncMs) }) as DiskFile };
   const monitor = new DiskMonitor(disk as unknown as Disk, ['/data', '/data/second'], {
-    now: () => clock.now(),
+    clock,
     idleMs: () => clock.now() * idleRatio,
   });
   const file = await monitor.disk.open('/data/second/wal/1', 'read-write');

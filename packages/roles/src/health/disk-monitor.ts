@@ -1,9 +1,9 @@
-// Times the writes and syncs of a node's directories. It has no timer, so it costs an idle node nothing.
+// Times the writes and syncs of a node's directories.
 
 import { resolve, sep } from 'node:path';
 import type { CheckResult } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { Disk, DiskFile } from '@robustmq/wal';
+import { type Disk, type DiskFile, PendingWrites } from '@robustmq/wal';
 
 const STALL_MS = 5_000;
 /**
@@ -14,47 +14,44 @@ const SLOW = { syncMs: 1_000, idleMs: 500, forMs: 2_000, expiryMs: 30_000 } as c
 
 export const DISK_ADVICE = 'Check the disk (dmesg, iostat), or the volume and its network';
 
-interface MonitorClock extends Pick<Clock, 'now'> {
+interface MonitorDeps {
+  readonly clock: Clock;
   /** The total time for which the event loop has waited. */
-  idleMs(): number;
+  readonly idleMs: () => number;
 }
 
 class DirectoryTimes {
   readonly directory: string;
-  readonly #clock: MonitorClock;
-  /** Oldest first. */
-  readonly #pending = new Set<{ readonly startedMs: number }>();
+  readonly writes: PendingWrites;
+  readonly #deps: MonitorDeps;
   #slow: { readonly sinceMs: number; readonly atMs: number; readonly tookMs: number } | undefined;
 
-  constructor(directory: string, clock: MonitorClock) {
+  constructor(directory: string, deps: MonitorDeps) {
     this.directory = directory;
-    this.#clock = clock;
-  }
-
-  get waitedMs(): number {
-    const [oldest] = this.#pending;
-    return oldest ? this.#clock.now() - oldest.startedMs : 0;
+    this.writes = new PendingWrites(STALL_MS, deps.clock);
+    this.#deps = deps;
   }
 
   get problem(): string | undefined {
     const disk = `the disk of ${this.directory}`;
-    if (this.waitedMs >= STALL_MS)
-      return `${disk} is stalled: a write has been pending for ${Math.round(this.waitedMs / 1000)} s`;
+    if (this.writes.isStalled)
+      return `${disk} is stalled: a write has been pending for ${Math.round(this.writes.pendingMs / 1000)} s`;
     const slow = this.#slow;
-    if (!slow || slow.atMs - slow.sinceMs < SLOW.forMs || this.#clock.now() - slow.atMs > SLOW.expiryMs)
+    if (!slow || slow.atMs - slow.sinceMs < SLOW.forMs || this.#deps.clock.now() - slow.atMs > SLOW.expiryMs)
       return undefined;
     return `${disk} is slow: a sync takes ${(slow.tookMs / 1000).toFixed(1)} s`;
   }
 
   track(kind: 'write' | 'sync', operation: Promise<void>): Promise<void> {
-    const pending = { startedMs: this.#clock.now(), idleMs: this.#clock.idleMs() };
-    this.#pending.add(pending);
+    const { clock, idleMs } = this.#deps;
+    const write = this.writes.begin();
+    const idleBeforeMs = idleMs();
     const end = (): void => {
-      this.#pending.delete(pending);
+      this.writes.end(write);
       if (kind === 'write') return;
-      const atMs = this.#clock.now();
-      const tookMs = atMs - pending.startedMs;
-      const isSlow = tookMs >= SLOW.syncMs && this.#clock.idleMs() - pending.idleMs >= SLOW.idleMs;
+      const atMs = clock.now();
+      const tookMs = atMs - write.startedMs;
+      const isSlow = tookMs >= SLOW.syncMs && idleMs() - idleBeforeMs >= SLOW.idleMs;
       this.#slow = isSlow ? { sinceMs: this.#slow?.sinceMs ?? atMs, atMs, tookMs } : undefined;
     };
     operation.then(end, end);
@@ -68,10 +65,10 @@ export class DiskMonitor {
   /** Innermost first. */
   readonly #directories: readonly DirectoryTimes[];
 
-  constructor(disk: Disk, directories: readonly string[], clock: MonitorClock) {
+  constructor(disk: Disk, directories: readonly string[], deps: MonitorDeps) {
     this.#directories = [...new Set(directories.map((directory) => resolve(directory)))]
       .sort((one, other) => other.length - one.length)
-      .map((directory) => new DirectoryTimes(directory, clock));
+      .map((directory) => new DirectoryTimes(directory, deps));
     this.disk = {
       open: async (path, mode) => timed(await disk.open(path, mode), this.#timesOf(path)),
       syncDirectory: (path) =>
@@ -87,7 +84,7 @@ export class DiskMonitor {
   }
 
   isStalled(path: string): boolean {
-    return (this.#timesOf(path)?.waitedMs ?? 0) >= STALL_MS;
+    return this.#timesOf(path)?.writes.isStalled ?? false;
   }
 
   /** The roles decide whether the node stays ready. */

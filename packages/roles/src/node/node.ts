@@ -248,7 +248,7 @@ async function runOnce(options: RunOptions): Promise<'recoveryRequested' | 'stop
   // Node-local resources: the certificates and the data directory.
   const tls = await loadClusterTls(config);
   const diskMonitor = new DiskMonitor(nodeDisk(), [config.data_path, ...config.journal.data_dirs], {
-    now: () => systemClock.now(),
+    clock: systemClock,
     idleMs: () => performance.nodeTiming.idleTime,
   });
   const { disk } = diskMonitor;

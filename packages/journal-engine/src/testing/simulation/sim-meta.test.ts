@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
+import { readAndWatch } from '@robustmq/meta-raft/internal';
 import { type SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import { createPrng } from '@robustmq/stdx/prng';
-import { MetadataPrefixWatch } from '../../cluster/metadata-prefix-watch.js';
 import { SimMeta } from './sim-meta.js';
 
 it('ignores a dead process, regardless of the next instance of its node', async () => {
@@ -11,15 +11,15 @@ it('ignores a dead process, regardless of the next instance of its node', async 
   const others = meta.memory.connect();
   const client = meta.connect(host);
   const heard: string[] = [];
-  new MetadataPrefixWatch('told/', {
-    meta: client,
-    clock: world.clock(host),
-    prng: createPrng('watch'),
-    changed: (events) => {
-      heard.push(...events.map((event) => (event.type === 'put' ? event.kv.key : event.key)));
+  const options = { clock: world.clock(host), signal: new AbortController().signal };
+  void (async () => {
+    for await (const update of readAndWatch(client, { prefix: 'told/' }, options)) {
+      if (update.kind !== 'watch') continue;
+      heard.push(...update.events.map((event) => (event.type === 'put' ? event.kv.key : event.key)));
       void client.put('done', Buffer.from(`${heard.length}`));
-    },
-  }).start();
+    }
+  })();
+  await world.runUntil(500);
 
   await others.put('told/1', Buffer.alloc(0));
   await world.runUntil(1_000);

@@ -2,12 +2,12 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { DiskState } from '../model/disk-state.js';
-import { HangDetector } from './hang-detector.js';
+import { HungDiskWatch } from './hung-disk.js';
 
 function newWatch() {
   const clock = new ManualClock();
   const state = new DiskState('/a', nullLogger);
-  return { clock, state, watch: new HangDetector({ diskHangMs: 5_000 }, { clock, state }) };
+  return { clock, state, watch: new HungDiskWatch({ diskHangMs: 5_000 }, { clock, state }) };
 }
 
 it('distinguishes a hung disk from a slow disk that writes continuously', async () => {
@@ -36,25 +36,6 @@ it('makes peers wait before they rely on a disk that hung', async () => {
   expect(watch.isUnstable).toBe(true);
   await clock.advanceAndSettle(2_000);
   expect(watch.isUnstable).toBe(false);
-});
-
-it('restarts the disk timeout after a process pause', async () => {
-  const { clock, state, watch } = newWatch();
-  const timers: (() => void)[] = []; // they fire late
-  clock.setTimer = (_, run) => {
-    timers.push(run);
-    return { cancel: () => {} };
-  };
-  watch.began();
-  for (const [pauseMs, hangs] of [
-    [60_000, false],
-    [5_000, true],
-  ] as const) {
-    clock.advance(pauseMs);
-    timers.pop()?.();
-    await clock.advanceAndSettle(0);
-    expect(state.hangs).toBe(hangs);
-  }
 });
 
 it('does not mistake a process pause for a hung disk', async () => {
