@@ -1,5 +1,5 @@
 // Formats numbers, times and names for display.
-import type { ClientSummary, UnreachableNode } from './data/api-types.js';
+import type { ClientSummary } from './data/api-types.js';
 
 /** Unix milliseconds, or a time of the API. */
 type Time = number | string;
@@ -95,9 +95,6 @@ export function describeClientState({
 
 /** The server words a warning for a terminal, in lower case and without a full stop. */
 export const asWarning = (text: string): string => `Warning: ${text}${text.endsWith('.') ? '' : '.'}`;
-
-export const describeUnreachable = (nodes: readonly UnreachableNode[]): string =>
-  nodes.length === 0 ? '' : `No response from ${nodes.map(({ nodeId }) => `node ${nodeId}`).join(', ')}.`;
 
 const UNITS = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB'];
 

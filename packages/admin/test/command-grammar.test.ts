@@ -3,7 +3,6 @@
 import { spawnSync } from 'node:child_process';
 import { expect, it, jest } from '@jest/globals';
 import { GUESSES } from '../src/cli/guesses.js';
-import { withJournalNodes } from '../src/cli/node-list-commands.js';
 import { parseCommand } from '../src/cli-parser/command-table-parser.js';
 import { firstWord, nameOf } from '../src/cli-parser/help-sections.js';
 import { resolveGuesses } from '../src/cli-parser/resolve-guesses.js';
@@ -134,12 +133,4 @@ it('the manual, messages and the dashboard name no earlier command', () => {
   const { stdout } = spawnSync('git', ['grep', '-nE', pattern, '--', ...paths, ...exempt], { cwd, encoding: 'utf8' });
   const isComment = (line: string) => /\.tsx?:\d+: *(\/\/|\/?\*)/.test(line);
   expect((stdout ?? '').split('\n').filter((line) => line !== '' && !isComment(line))).toEqual([]);
-});
-
-it('a stopped node that stores replicas is listed once', () => {
-  const voter = { nodeId: 2, status: 'unreachable' as const, roles: ['meta'] };
-  expect(withJournalNodes([voter], [{ nodeId: 2 }, { nodeId: 1 }])).toMatchObject([
-    { nodeId: 1, roles: ['journal'], message: 'offline' },
-    { nodeId: 2, roles: ['meta', 'journal'] },
-  ]);
 });

@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { Config } from '@robustmq/node-runtime';
-import { ClusterNodes } from '@robustmq/roles';
+import { ClusterNodes, NodeTable } from '@robustmq/roles';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { PeerQueryFanOut } from '../src/peer-queries/peer-query-fan-out.js';
 
@@ -39,14 +39,16 @@ it('an unresponsive node is named while it may still have clients, but a stopped
   }
   closed.close();
   const config = { node_id: 1, grpc: {}, meta: { peers: new Map() } } as unknown as Config; // no other member is read
-  const all = new ClusterNodes({ config, tls: undefined, clock }, own, meta);
+  const table = new NodeTable({ meta, clock });
+  const all = new ClusterNodes({ config, tls: undefined, clock }, own, table);
   const end = new AbortController();
-  const following = all.follow(end.signal);
+  const following = table.follow(end.signal);
   const whoIsMissing = async () => (await clientsOf(all)).missing.map(({ node }) => node);
   await clock.advanceAndSettle(1);
   expect(await whoIsMissing()).toEqual([2, 3]);
 
   await meta.delete({ prefix: 'nodes/' }); // as if their leases had expired
+  await clock.advanceAndSettle(0);
   await clock.advanceAndSettle(14_000);
   expect(await whoIsMissing()).toEqual([2]);
   await clock.advanceAndSettle(7_000);
@@ -61,7 +63,7 @@ it('waits for unavailable metadata only in the first request', async () => {
   const meta = createMemoryMeta({ clock });
   const range = jest.spyOn(meta, 'range').mockRejectedValueOnce(new Error('no leader'));
   const config = { node_id: 1, grpc: {}, meta: { peers: new Map() } } as unknown as Config; // no other member is read
-  const all = new ClusterNodes({ config, tls: undefined, clock }, own, meta);
+  const all = new ClusterNodes({ config, tls: undefined, clock }, own, new NodeTable({ meta, clock }));
   expect((await clientsOf(all)).answers[0]?.total).toBe(7);
   range.mockReturnValue(new Promise(() => {}));
   expect((await clientsOf(all)).answers[0]?.total).toBe(7);

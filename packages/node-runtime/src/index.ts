@@ -43,7 +43,7 @@ export { createLogger, type NodeLogger, type RuntimeLogger } from './logger.js';
 export { memoryLimitBytes } from './memory-limit.js';
 export { createMetrics, type NodeMetrics, type PrometheusMetrics } from './metrics.js';
 export { awaitFreeNodeId } from './node-id-claim.js';
-export { listNodes, NODE_KEY_PREFIX, type NodeRecord } from './node-registration-record.js';
+export { decodeNodeRecord, listNodes, NODE_KEY_PREFIX, type NodeRecord } from './node-registration-record.js';
 export { type NodeRegistration, registerNode } from './register-node.js';
 export { PeerLiveness, type PeerState } from './rpc-peer-liveness.js';
 export { type RpcServer, startRpcServer } from './rpc-server.js';

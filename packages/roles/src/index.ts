@@ -15,13 +15,13 @@ export {
 export { type ClusterAccess, type ProbedNode, probeCluster } from './departure/cluster-probe.js';
 export { type DepartureCheck, tryLockForStop, withDepartureLock } from './departure/departure-lock.js';
 export { memberStateOf, metadataOf } from './departure/member-state.js';
+export { advanceRemoval, type Removal, removalOf } from './departure/node-removal.js';
 export { checkDecommission, checkNodeRemoval, type Obstacle } from './fault-tolerance/departure-check.js';
 export { type ClusterTopology, outagesWithout, quorumOf } from './fault-tolerance/outages.js';
-export { readTopology } from './fault-tolerance/read-topology.js';
 export { offlineVoters, REPLICATION_ADVICE } from './health/cluster-health.js';
 export { healthProblems, NOT_STARTED, ownChecks } from './health/health-problems.js';
 export { askStanding } from './join/cluster-connection.js';
-export { listJoinedNodes, resetJoinedNodes } from './join/joined-nodes.js';
+export { resetJoinedNodes } from './join/joined-nodes.js';
 export { tuneGcForTransfer } from './memory/gc-tuning.js';
 export { describeBacklogs, localBacklogs, mayNameClients, reportBacklogs } from './node/backlog-report.js';
 export { BridgeMetadataStore } from './node/bridge-metadata-store.js';
@@ -29,7 +29,7 @@ export { addressesOf, clientCount, runningBroker } from './node/broker-instance.
 export { watchHttpCertificate } from './node/certificate-files.js';
 export { listenerAddresses, listenersOf } from './node/describe-listeners.js';
 export { localState } from './node/local-state.js';
-export { type AppIdentity, type Node, type Page, runNode, runsRole } from './node/node.js';
+export { type AppIdentity, type Node, nodeHosts, type Page, runNode, runsRole } from './node/node.js';
 export { clusterOrphans, type NodeBridges } from './node/orphaned-bridge-queues.js';
 export { preloadPlugins } from './node/plugin-loader.js';
 export { withAllTakenPorts } from './node/port-conflicts.js';
@@ -60,13 +60,11 @@ export {
   clearDecommission,
   DECOMMISSIONED_NODES,
   readDecommission,
-  recordDecommission,
 } from './node-table/decommission-record.js';
-export {
-  forgetNode,
-  isTrackedNode,
-  type UnreachableNode,
-} from './node-table/node-table.js';
+export { forgetNode } from './node-table/expected-nodes.js';
+export { type NodeHosts, withHosts } from './node-table/node-hosts.js';
+export type { UnreachableNode } from './node-table/node-rows.js';
+export { NodeTable, readNodeRows } from './node-table/node-table.js';
 export { applyRecovery } from './recovery/apply-recovery.js';
 export { checkDataDirectoryEmpty, type EmptyDirectories, fillDataDirectory } from './recovery/fill-data-directory.js';
 export { metaDirectoryError } from './recovery/meta-directory-error.js';

@@ -12,6 +12,7 @@ import type { ClusterTopology } from '../src/fault-tolerance/outages.js';
 import { readTopology } from '../src/fault-tolerance/read-topology.js';
 import { reportedLinks } from '../src/node-state/broken-links.js';
 import type { NodeState } from '../src/node-state/node-state.js';
+import { readNodeRows } from '../src/node-table/node-table.js';
 
 export interface ClusterShape {
   readonly voters: readonly number[];
@@ -142,7 +143,11 @@ export class SimulatedCluster {
 
   async topology(): Promise<ClusterTopology> {
     const voters = [...this.#voters.keys()];
-    const stored = await readTopology(this.meta.memory, voters.length === 0 ? undefined : { voters, learners: [] });
+    const stored = await readTopology(
+      this.meta.memory,
+      await readNodeRows(this.meta.memory),
+      voters.length === 0 ? undefined : { voters, learners: [] },
+    );
     const states = new Map([...this.online].map((node) => [node, this.#stateOf(node)]));
     return withObservation(stored, { states, unresponsive: [], brokenLinks: reportedLinks(states) });
   }

@@ -2,9 +2,10 @@ import type { JSX } from 'preact';
 import type { Backlog, BacklogSummary } from '../data/api-types.js';
 import { link } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
-import { bytes, describeUnreachable, duration, formatInteger, truncateMiddle } from '../format.js';
+import { bytes, duration, formatInteger, truncateMiddle } from '../format.js';
 import { CopyButton } from './copyable-command.js';
 import { type Column, DataTable } from './data-table.js';
+import { describeUnreachable } from './node-name.js';
 
 const about = ({ isEstimated }: Backlog): string => (isEstimated ? 'about ' : '');
 

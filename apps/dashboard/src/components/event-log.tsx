@@ -2,6 +2,7 @@ import type { JSX } from 'preact';
 import type { BrokerEvent, EventList } from '../data/api-types.js';
 import { clockTime } from '../format.js';
 import { nowMs } from './current-time.js';
+import { withHost } from './node-name.js';
 
 export function EventLog({ events }: { events: readonly BrokerEvent[] }): JSX.Element {
   return (
@@ -25,8 +26,8 @@ export function EventsSince({ events }: { events: EventList }): JSX.Element {
   return (
     <p class="dim">
       {isEmpty && (since ? `No events since ${since}. ` : 'No events are recorded. ')}
-      {unreachableNodes.map(({ nodeId }) => `Node ${nodeId} is not responding, so its events are missing. `)}
-      {recentlyStartedNodes.map(({ nodeId, startedAt }) => `Node ${nodeId} started at ${time(startedAt)}. `)}
+      {unreachableNodes.map(({ nodeId }) => `Node ${withHost(nodeId)} is not responding, so its events are missing. `)}
+      {recentlyStartedNodes.map(({ nodeId, startedAt }) => `Node ${withHost(nodeId)} started at ${time(startedAt)}. `)}
       {!isEmpty && since && unreachableNodes.length === 0 && `Complete since ${since}. `}
       {since && 'Earlier events may have been discarded: each node stores up to 20,000, until it restarts.'}
     </p>

@@ -5,6 +5,7 @@ import { Command } from '../components/copyable-command.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
+import { withHost } from '../components/node-name.js';
 import { PolledSection } from '../components/polled-section.js';
 import { dryRun, post } from '../data/api-client.js';
 import type { Backup, BackupList, BackupProgress, BackupRun } from '../data/api-types.js';
@@ -89,7 +90,7 @@ function StoredBackups({ run, onStarted }: { run: BackupRun | undefined; onStart
       {data && (
         <p class="dim after">
           {data.items.length === 0 ? 'There are no backups in' : 'Stored in'} <code>{data.location}</code>
-          {!data.location?.includes('://') && ` on the machine of node ${data.respondingNodeId}`}.{' '}
+          {!data.location?.includes('://') && ` on the machine of node ${withHost(data.respondingNodeId)}`}.{' '}
           {data.warnings.join(' ')}
         </p>
       )}
@@ -117,7 +118,7 @@ function NoLocation({ nodeId }: { nodeId: number }): JSX.Element {
     <>
       <p class="summary">
         To list and start backups here, set a directory or an <code>s3://</code> URL in the configuration file of node{' '}
-        {nodeId}, and restart it:
+        {withHost(nodeId)}, and restart it:
       </p>
       <Command text={'[backup]\nlocation = "/var/backups/robustmq"'} />
     </>

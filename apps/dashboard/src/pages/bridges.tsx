@@ -1,10 +1,11 @@
 import type { JSX } from 'preact';
 import { Command } from '../components/copyable-command.js';
 import { type Column, DataTable } from '../components/data-table.js';
+import { describeUnreachable, withHost } from '../components/node-name.js';
 import { PolledSection } from '../components/polled-section.js';
 import type { Bridge, BridgeList, OrphanedBridgeQueue } from '../data/api-types.js';
 import { useWholeList } from '../data/use-polling.js';
-import { describeUnreachable, duration, formatInteger } from '../format.js';
+import { duration, formatInteger } from '../format.js';
 
 const COLUMNS: readonly Column<Bridge | OrphanedBridgeQueue>[] = [
   { name: 'Bridge', cell: ({ name }) => <b>{name}</b> },
@@ -19,7 +20,7 @@ const COLUMNS: readonly Column<Bridge | OrphanedBridgeQueue>[] = [
     isNumeric: true,
     cell: (row) => 'status' in row && formatInteger(row.rejectedMessagesSinceStart),
   },
-  { name: 'Node', cell: ({ nodeId }) => nodeId },
+  { name: 'Node', cell: ({ nodeId }) => withHost(nodeId) },
 ];
 
 export function Bridges(): JSX.Element {

@@ -7,6 +7,7 @@ import { ErrorText } from '../components/error-text.js';
 import { EventLog, EventsSince } from '../components/event-log.js';
 import { Facts } from '../components/facts-list.js';
 import { MessageList } from '../components/message-list.js';
+import { withHost } from '../components/node-name.js';
 import { RewindForm } from '../components/rewind-form.js';
 import { change, dryRun, post } from '../data/api-client.js';
 import type { Client, EventList, QueuedMessage, Trace } from '../data/api-types.js';
@@ -115,7 +116,7 @@ function ClientFacts({ client }: { client: Client }): JSX.Element {
     <Facts
       rows={[
         connected
-          ? ['Connected', `to node ${client.sessionNodeId}${since && `, for ${since}`}`]
+          ? ['Connected', `to node ${withHost(client.sessionNodeId)}${since && `, for ${since}`}`]
           : ['Offline', since && `for ${since}`],
         ['User', client.username],
         ['Address', client.remoteAddress],

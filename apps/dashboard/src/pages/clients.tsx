@@ -2,6 +2,7 @@ import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { State } from '../components/client-state-badge.js';
 import { closest } from '../components/closest-ancestor.js';
+import { hostOf } from '../components/node-name.js';
 import { SegmentedControl } from '../components/segmented-control.js';
 import { NameLink } from '../components/truncated-name.js';
 import { useVirtualList } from '../components/use-virtual-list.js';
@@ -241,7 +242,9 @@ function Row({ client, classes, index, isChosen }: RowProps): JSX.Element {
       <td class={classes[3]} title={address}>
         {address ?? '–'}
       </td>
-      <td class={classes[4]}>{sessionNodeId}</td>
+      <td class={classes[4]} title={hostOf(sessionNodeId)}>
+        {sessionNodeId}
+      </td>
       <td class={classes[5]}>
         <Rate value={client.publishedPerSecond} />
       </td>

@@ -3,6 +3,7 @@
 import type { JSX } from 'preact';
 import { Confirm } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
+import { NodeName, withHost } from '../components/node-name.js';
 import { PolledSection } from '../components/polled-section.js';
 import { change } from '../data/api-client.js';
 import type {
@@ -48,7 +49,7 @@ export function Members(): JSX.Element {
       <Confirm
         label="Make leader…"
         isPlain
-        question={`Node ${nodeId} will become the metadata leader. Clients stay connected.`}
+        question={`Node ${withHost(nodeId)} will become the metadata leader. Clients stay connected.`}
         verb="Transfer leadership"
         act={() => change('POST', '/cluster/members/transfer-leadership', { nodeId }).finally(refetch)}
       />
@@ -93,7 +94,7 @@ function JournalState({ node: { online, draining, failedDisks } }: { node: Journ
 }
 
 const JOURNAL_COLUMNS: readonly Column<JournalNode>[] = [
-  { name: 'Journal node', cell: ({ nodeId }) => <b>node {nodeId}</b> },
+  { name: 'Journal node', cell: ({ nodeId }) => <NodeName id={nodeId} /> },
   { name: 'State', cell: (node) => <JournalState node={node} /> },
   { name: 'Segment replicas', isNumeric: true, cell: (node) => formatInteger(node.segmentReplicaCount) },
   { name: 'Shards led', isNumeric: true, cell: (node) => formatInteger(node.shardsLedCount) },

@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
 import { Command } from '../components/copyable-command.js';
 import { type Column, DataTable } from '../components/data-table.js';
+import { withHost } from '../components/node-name.js';
 import { PolledSection } from '../components/polled-section.js';
 import type { FaultTolerance } from '../data/api-types.js';
 import { usePolling } from '../data/use-polling.js';
@@ -18,7 +19,7 @@ const COMPONENT_COLUMNS: readonly Column<Component>[] = [
 
 const ZONE_COLUMNS: readonly Column<FaultTolerance['zones'][number]>[] = [
   { name: 'Zone', cell: ({ zone }) => <b>{zone}</b> },
-  { name: 'Nodes', cell: ({ nodeIds }) => nodeIds.join(', ') },
+  { name: 'Nodes', cell: ({ nodeIds }) => nodeIds.map(withHost).join(', ') },
   {
     name: 'Survives its loss',
     cell: ({ survivesLoss }) => (survivesLoss ? <span class="st">yes</span> : <span class="st wait">no</span>),

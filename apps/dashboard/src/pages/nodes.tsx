@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
 import { Confirm } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
+import { NodeName, withHost } from '../components/node-name.js';
 import { NodeState } from '../components/node-state-badge.js';
 import { change } from '../data/api-client.js';
 import type { NodeSummary } from '../data/api-types.js';
@@ -35,7 +36,7 @@ const describeRoles = ({ roles, metadataRole }: NodeSummary): string =>
   roles.map((role) => (role === 'meta' && metadataRole ? `meta (${metadataRole})` : role)).join(', ');
 
 const COLUMNS: readonly Column<NodeSummary>[] = [
-  { name: 'Node', cell: ({ nodeId }) => <b>node {nodeId}</b> },
+  { name: 'Node', cell: ({ nodeId }) => <NodeName id={nodeId} /> },
   { name: 'State', cell: (node) => <StateCell node={node} /> },
   { name: 'Roles', cell: describeRoles },
   { name: 'Clients', isNumeric: true, cell: ({ connectedClients: n }) => (n === undefined ? '–' : formatInteger(n)) },
@@ -57,7 +58,7 @@ function StateCell({ node }: { node: NodeSummary }): JSX.Element {
       <NodeState node={node} />
       {peers.length > 0 && (
         <div class="lost-t">
-          cannot reach {peers.length === 1 ? 'node' : 'nodes'} {peers.join(', ')}
+          cannot reach {peers.length === 1 ? 'node' : 'nodes'} {peers.map(withHost).join(', ')}
         </div>
       )}
       {memoryPressure !== 'normal' && (
@@ -78,7 +79,7 @@ function DrainButton({ row: { nodeId, connectedClients: clients = 0, status } }:
     return (
       <Confirm
         label="Resume…"
-        question={`Node ${nodeId} will accept clients again.`}
+        question={`Node ${withHost(nodeId)} will accept clients again.`}
         verb="Resume"
         act={command('resume')}
       />
@@ -86,7 +87,7 @@ function DrainButton({ row: { nodeId, connectedClients: clients = 0, status } }:
   return (
     <Confirm
       label="Drain…"
-      question={`Node ${nodeId} will stop accepting clients and move its ${plural(clients, 'client')} to the other nodes. They keep their sessions, and no message is lost.`}
+      question={`Node ${withHost(nodeId)} will stop accepting clients and move its ${plural(clients, 'client')} to the other nodes. They keep their sessions, and no message is lost.`}
       verb={`Drain node ${nodeId}`}
       act={command('drain')}
     />

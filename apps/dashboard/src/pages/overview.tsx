@@ -9,6 +9,7 @@ import { type Column, DataTable } from '../components/data-table.js';
 import { DeadLetterNotice } from '../components/dead-letter-notice.js';
 import { EventLog } from '../components/event-log.js';
 import { FlowDiagram, FlowLegend } from '../components/flow-diagram.js';
+import { NodeName } from '../components/node-name.js';
 import { NodeState } from '../components/node-state-badge.js';
 import { SegmentedControl } from '../components/segmented-control.js';
 import type { BrokerEvent, Metrics, MetricsHistory } from '../data/api-types.js';
@@ -302,7 +303,7 @@ function Figure({ kind, state, lengthMs, read }: FigureProps): JSX.Element {
 }
 
 const NODE_COLUMNS: readonly Column<State['nodes'][number]>[] = [
-  { name: 'Node', cell: ({ nodeId }) => <a href={link('nodes')}>node {nodeId}</a> },
+  { name: 'Node', cell: ({ nodeId }) => <NodeName id={nodeId} href={link('nodes')} /> },
   { name: 'State', cell: (node) => <NodeState node={node} /> },
   { name: 'Clients', isNumeric: true, cell: ({ connectedClients: n }) => (n === undefined ? '–' : formatInteger(n)) },
   {

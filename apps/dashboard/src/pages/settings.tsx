@@ -2,6 +2,7 @@ import type { JSX } from 'preact';
 import { Confirm } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
+import { withHost } from '../components/node-name.js';
 import { change, dryRun } from '../data/api-client.js';
 import type { SettingList } from '../data/api-types.js';
 import { usePolling } from '../data/use-polling.js';
@@ -17,7 +18,7 @@ export function Settings(): JSX.Element {
   const { data, error, refetch } = usePolling<SettingList>('/configs');
   return (
     <section>
-      <h2>Settings{data && ` of node ${data.respondingNodeId}`}</h2>
+      <h2>Settings{data && ` of node ${withHost(data.respondingNodeId)}`}</h2>
       <div class="row">
         <Confirm
           label="Reload configuration…"

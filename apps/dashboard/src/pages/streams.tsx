@@ -3,11 +3,12 @@ import { Command } from '../components/copyable-command.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
+import { describeUnreachable, withHost } from '../components/node-name.js';
 import type { PendingStreamChange, Stream, StreamList } from '../data/api-types.js';
 import { hasRole } from '../data/login-state.js';
 import { link, route } from '../data/router.js';
 import { useWholeList } from '../data/use-polling.js';
-import { ago, bytes, describeUnreachable, exactDuration, formatInteger } from '../format.js';
+import { ago, bytes, exactDuration, formatInteger } from '../format.js';
 import { KafkaGroups } from './kafka-groups.js';
 import { StreamBrowser } from './stream-browser.js';
 
@@ -86,7 +87,7 @@ function PendingChanges({ changes }: { changes: readonly PendingStreamChange[] }
           <span class="st wait" />
           <p>
             <b>
-              A change is pending on node {nodeId}
+              A change is pending on node {withHost(nodeId)}
               {list.length > 0 && ` (${list.join(', ')})`}:
             </b>{' '}
             {message}.

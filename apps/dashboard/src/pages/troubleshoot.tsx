@@ -2,6 +2,7 @@ import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { Command, CopyButton } from '../components/copyable-command.js';
 import { EventLog } from '../components/event-log.js';
+import { describeUnreachable } from '../components/node-name.js';
 import { fieldValue } from '../components/submit-form.js';
 import { get } from '../data/api-client.js';
 import type { Diagnosis, DiagnosisCheck, Recommendation } from '../data/api-types.js';
@@ -9,7 +10,7 @@ import { subscribe } from '../data/live-stream.js';
 import { hasRole } from '../data/login-state.js';
 import { recentEvents } from '../data/recent-events-store.js';
 import { link, navigate, route } from '../data/router.js';
-import { clockTime, describeUnreachable } from '../format.js';
+import { clockTime } from '../format.js';
 import { EventTable } from './events.js';
 import { LossTable } from './losses.js';
 

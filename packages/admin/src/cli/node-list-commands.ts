@@ -2,16 +2,11 @@
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import { formatByteSize } from '@robustmq/stdx/byte-size';
-import { systemClock } from '@robustmq/stdx/clock';
-import { waitAtMost } from '@robustmq/stdx/pause';
-import type { JournalNode, NodeSummary } from '../api-schemas/v2/index.js';
+import type { NodeSummary } from '../api-schemas/v2/index.js';
 import type { CommandContext } from './command-context.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { NODE_ARG } from './node-commands.js';
 import { fields, table, timeText } from './text-output.js';
-
-/** The list must also appear while the metadata has no quorum. */
-const JOURNAL_MS_MAX = 2_000;
 
 export const nodeListCommands: readonly AdminCommand[] = [
   serverCommand({
@@ -52,28 +47,8 @@ export const nodeListCommands: readonly AdminCommand[] = [
 ];
 
 async function readNodes({ client }: CommandContext) {
-  const { listJournalNodes } = await import('../operations/journal.js');
   const { listNodes } = await import('../operations/nodes.js');
-  const journal = client.call(listJournalNodes, { limit: 1000 }).then(
-    ({ items }) => items,
-    () => [], // the cluster may use another storage
-  );
-  const list = await client.call(listNodes, { limit: 1000 });
-  const hasJournal = (await waitAtMost(systemClock, JOURNAL_MS_MAX, journal)) === 'done';
-  return { ...list, items: withJournalNodes(list.items, hasJournal ? await journal : []) };
-}
-
-/** A node that was stopped is no longer registered, but is still a part of the cluster if it stores replicas. */
-export function withJournalNodes(
-  nodes: readonly NodeSummary[],
-  journal: readonly Pick<JournalNode, 'nodeId'>[],
-): NodeSummary[] {
-  const byId = new Map(nodes.map((node) => [node.nodeId, node]));
-  for (const { nodeId } of journal) {
-    const node: NodeSummary = byId.get(nodeId) ?? { nodeId, status: 'unreachable', message: 'offline', roles: [] };
-    if (node.status === 'unreachable') byId.set(nodeId, { ...node, roles: [...new Set([...node.roles, 'journal'])] });
-  }
-  return [...byId.values()].sort((a, b) => a.nodeId - b.nodeId);
+  return await client.call(listNodes, { limit: 1000 });
 }
 
 function stateOf({ status, message, unreachableSince, state }: NodeSummary): string {
@@ -89,6 +64,7 @@ function formatNode(node: NodeSummary): string[] {
   const { cpuUsageCores: cores, residentMemoryBytes: bytes, state } = node;
   return fields(`node ${node.nodeId}`, [
     ['State', stateOf(node)],
+    ['Host', node.host],
     ['Address', node.address],
     ['Roles', node.roles.join(', ')],
     ['Metadata', node.metadataRole],

@@ -21,6 +21,7 @@ import {
   type Row,
   rows,
   type ServerStatus,
+  withHosts,
 } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import type { CommandContext } from './command-context.js';
@@ -49,16 +50,17 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
   const count = connections === undefined ? undefined : `${connections} connected`;
   const web = http === undefined ? undefined : `http://${localAddress(http)}`;
   const streams = status.streams === undefined ? [] : describeStreams(status.streams, nowMs, time);
+  const named = (text: string) => withHosts(text, status.hosts);
   const shown: Row[] = [
-    ['Server', `${app} ${version}, node ${node} of ${cluster}, process ${pid}`],
+    ['Server', `${app} ${version}, ${named(`node ${node}`)} of ${cluster}, process ${pid}`],
     ['Data', messages === undefined ? dataPath : ''],
     ['MQTT', listeners.join(', ')],
-    ['Metadata', status.metadata === undefined ? '' : describeMetadata(status.metadata)],
-    ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
-    ['Links', describeLinks(status.brokenLinks ?? [])],
+    ['Metadata', status.metadata === undefined ? '' : describeMetadata(status.metadata, status.hosts)],
+    ['Brokers', brokers === undefined ? '' : named(describeBrokers(brokers))],
+    ['Links', named(describeLinks(status.brokenLinks ?? []))],
     ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs, time)],
-    ['Messages', messages ?? ''],
-    ['Shards', describeShards(status)],
+    ['Messages', named(messages ?? '')],
+    ['Shards', named(describeShards(status))],
     ['Compacted', compactedMs === undefined ? '' : (time ?? localTime)(new Date(compactedMs), nowMs)],
     ...backlogRows(status),
     ...toleranceRows(status),
@@ -69,7 +71,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['Dashboard', web === undefined || !dashboard ? '' : `${web}; \`${app} dashboard\` prints a login URL`],
     ['Metrics', web === undefined ? '' : `${web}/metrics`],
   ];
-  return [headline(status, nowMs, time), ...rows(shown, columns), ...healthRows(status)];
+  return [named(headline(status, nowMs, time)), ...rows(shown, columns), ...healthRows(status).map(named)];
 }
 
 function describeDeadLetters({ app, deadLetters = [] }: ServerStatus): string {
@@ -101,7 +103,7 @@ function backlogRows({ backlogs, node }: ServerStatus): Row[] {
   return missing.length === 0 ? found : [...found, ['', `without the backlogs on node ${missing.join(', ')}`]];
 }
 
-function toleranceRows({ faultTolerance }: ServerStatus): Row[] {
+function toleranceRows({ faultTolerance, hosts }: ServerStatus): Row[] {
   if (faultTolerance === undefined) return [];
   const { message, stale, measuredAt, zones, recommendations } = faultTolerance;
   const names = (some: typeof zones) => some.map(({ zone }) => zone);
@@ -113,7 +115,7 @@ function toleranceRows({ faultTolerance }: ServerStatus): Row[] {
   return [
     ['Failures', `${asLine(message)}${stale ? ` (last read at ${measuredAt})` : ''}`],
     ...recommendations.flatMap(({ message: advice, command = '' }): Row[] => [
-      ['', advice],
+      ['', withHosts(advice, hosts)],
       ['', command, 'whole'],
     ]),
     ['Zones', zones.length === 0 ? '' : ofZones],

@@ -67,7 +67,11 @@ export function answerQueries(node: Node): NonNullable<Node['facts']['ask']> {
 async function clusterOf(node: Node): Promise<PeerQueryFanOut> {
   const fanOut = await import('../peer-queries/peer-query-fan-out.js');
   const nodes = () => node.facts.nodes ?? new ClusterNodes(node, localHandlers(node)); // until the metadata is available
-  return new fanOut.PeerQueryFanOut(node.clock, nodes, async () => (await node.facts.silentNodes?.list()) ?? []);
+  return new fanOut.PeerQueryFanOut(
+    node.clock,
+    nodes,
+    async () => (await node.facts.nodeTable?.refresh())?.unreachable ?? [],
+  );
 }
 
 /**

@@ -9,6 +9,7 @@ import {
   localState,
   mayNameClients,
   type Node,
+  nodeHosts,
   reportBacklogs,
 } from '@robustmq/roles';
 import { waitAtMost } from '@robustmq/stdx/pause';
@@ -30,13 +31,13 @@ export interface Reports {
 
 async function brokersOf(node: Node, cluster: PeerQueryFanOut) {
   const isBridging = node.facts.brokerInstance?.bridges !== undefined;
-  const [all, silent, asked] = await Promise.all([
+  const [all, table, asked] = await Promise.all([
     cluster.query('broker', {}),
-    node.facts.silentNodes?.list() ?? [],
+    node.facts.nodeTable?.refresh(),
     isBridging && cluster.query('bridges', {}),
   ]);
   const hasResponded = new Set(all.answers.map((response) => response.node)); // such a node has only lost the metadata
-  const silentNodes = silent.filter((one) => !hasResponded.has(one.node));
+  const silentNodes = (table?.unreachable ?? []).filter((one) => !hasResponded.has(one.node));
   return { ...all, silentNodes, ...(asked ? { bridges: asked.answers } : {}) };
 }
 
@@ -71,8 +72,7 @@ async function deadLettersOf(node: Node, cluster: () => Promise<PeerQueryFanOut>
 
 async function statusOf(node: Node, cluster: () => Promise<PeerQueryFanOut>): Promise<object> {
   const { app, config, roles, steps, directory, health, facts } = node;
-  const [silentNodes, backup, faultTolerance, deadLetters, backlogs] = await Promise.all([
-    facts.silentNodes?.refresh(),
+  const [backup, faultTolerance, deadLetters, backlogs] = await Promise.all([
     facts.backups?.report(),
     facts.faultTolerance?.report(),
     deadLettersOf(node, cluster),
@@ -105,7 +105,8 @@ async function statusOf(node: Node, cluster: () => Promise<PeerQueryFanOut>): Pr
     processes: serving?.processes?.stats,
     metadata: isSingleNode ? undefined : metadata,
     faultTolerance: facts.faultTolerance?.isSingleNode ? undefined : faultTolerance,
-    silentNodes,
+    silentNodes: facts.nodeTable?.unreachable,
+    hosts: nodeHosts(node),
     backup,
     deadLetters,
     backlogs,

@@ -5,8 +5,10 @@ import {
   describePairs,
   describeUnderReplicated,
   LINK_ADVICE,
+  type NodeHosts,
   quorumOf,
   REPLICATION_ADVICE,
+  withHosts,
 } from '@robustmq/roles';
 import { toTimestamp } from '../api-schemas/v2/common-fields.js';
 import type { Alarm, BackupStatus, NodeSummary } from '../api-schemas/v2/index.js';
@@ -49,6 +51,13 @@ export function alarmsOf(
     ),
     ...dropping.slice(0, DROPPING_CLIENTS_MAX).map(droppingClient),
   ];
+}
+
+/** An alarm about a client is left alone, because it quotes the client's id. */
+export function alarmWithHosts(alarm: Alarm, hosts: NodeHosts): Alarm {
+  if (alarm.clientId !== undefined) return alarm;
+  const { message, details } = alarm;
+  return { ...alarm, message: withHosts(message, hosts), details: details && withHosts(details, hosts) };
 }
 
 /** `problem` describes the stored messages that cannot be read. */

@@ -1,16 +1,16 @@
-// Decommissions a node of any role, running or dead. Each request derives the next step from the state of the cluster,
+// Decommissions a node of any role, running or dead. Each request takes the steps of the removal that are possible now,
 // so it can be repeated from any node, at any time. The re-replication controller moves the data.
 
-import { segmentsToMove, setJournalNodeMode } from '@robustmq/journal-engine/client';
+import { segmentsToMove } from '@robustmq/journal-engine/client';
 import { RuntimeError } from '@robustmq/node-runtime';
 import {
+  advanceRemoval,
   type ClusterTopology,
   checkDecommission,
-  forgetNode,
   type ProbedNode,
   probeCluster,
-  readDecommission,
-  recordDecommission,
+  type Removal,
+  removalOf,
 } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId } from '../api-schemas/v2/common-fields.js';
@@ -18,7 +18,7 @@ import { Decommission, type ProblemDetails } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { clusterAccess, nodeCalls } from './cluster-access.js';
 import { assertSafe, force, type RemovalRequest, withRemovalLock } from './departure-guard.js';
-import { unregisterJournalNode } from './journal.js';
+import { abandonReplicas } from './journal.js';
 import { assertAllowed, removeFromMembers } from './membership.js';
 import { stopNode } from './node-lifecycle.js';
 import { stillRegistered } from './offline-check.js';
@@ -38,12 +38,12 @@ export const decommissionNode = defineOperation({
   output: Decommission,
   preview: async (request, context) => {
     const { nodeId: node } = request;
-    const { isKnown, isMember, running, segments, topology, warnings } = await planDecommission(request, context);
+    const { isKnown, removal, running, segments, topology, warnings } = await planDecommission(request, context);
     if (!isKnown) return { message: `Node ${node} is already decommissioned.`, wouldDelete: {} };
     const sentences = [
       `Node ${node} would be removed for good: its id and its data directory could not be used again.`,
       segments > 0 && `Its replicas of ${plural(segments, 'segment')} would move to other nodes first.`,
-      isMember && 'It would no longer be a metadata member.',
+      removal.isMember && 'It would no longer be a metadata member.',
       running && 'Its process would stop.',
     ];
     return {
@@ -53,22 +53,42 @@ export const decommissionNode = defineOperation({
     };
   },
   run: async (request, context) => {
+    const { nodeId: node } = request;
     const plan = await planDecommission(request, context);
-    if (plan.isKnown && !plan.hasBegun) await begin(request, context);
-    const step = await (plan.running ? retire(plan, plan.running, context) : cleanUp(plan, context));
-    const warnings = [...plan.warnings, ...(step.warnings ?? [])];
-    return { ...step, done: step.phase === 'done', segmentsLeftToMove: plan.segments, warnings };
+    const { removal, running, segments, topology } = plan;
+    const warnings = [...plan.warnings];
+    const phase = await advanceRemoval(removal, {
+      meta: await context.meta(),
+      guard: (check, act) => withRemovalLock(request, context, act, check),
+      removeMember: () => removeFromMembers(node, context),
+      process: running && {
+        drainClients: () => drainClients(running, context),
+        stop: () => requestStop(running, context),
+      },
+      abandonReplicas: async () => void warnings.push(...(await abandonReplicas(node, context))),
+      onStep: async (step) => {
+        if (step === 'drainJournal')
+          await context.audit(`started to decommission node ${node}${request.force ? ', by force' : ''}`);
+        if (step === 'removeMember') await context.audit(`removed node ${node} from the metadata members`);
+      },
+    });
+    if (phase === 'done') warnings.push(...redundancyWarnings(topology, node));
+    return {
+      phase,
+      message: describePhase(phase, plan),
+      done: phase === 'done',
+      segmentsLeftToMove: segments,
+      warnings,
+    };
   },
   audit: (input, { done }) => (done ? `decommissioned node ${input.nodeId}` : undefined),
 });
 
 interface Plan {
-  readonly request: RemovalRequest;
+  readonly removal: Removal;
   readonly topology: ClusterTopology;
   /** False once nothing is left of the node. */
   readonly isKnown: boolean;
-  readonly hasBegun: boolean;
-  readonly isMember: boolean;
   /** Set while the node is registered. */
   readonly running: ProbedNode | undefined;
   readonly segments: number;
@@ -77,16 +97,15 @@ interface Plan {
   readonly warnings: readonly string[];
 }
 
-type Step = Pick<Decommission, 'phase' | 'message' | 'warnings'>;
-
 /** Errors: NOT_FOUND; NODE_STILL_REGISTERED; CONFLICT if the node cannot leave. */
 async function planDecommission(request: RemovalRequest, context: Context<'metadata'>): Promise<Plan> {
   const { nodeId: node } = request;
-  const { topology, registered, membership } = await probeCluster(node, await clusterAccess(context));
+  const cluster = await probeCluster(node, await clusterAccess(context));
+  const { topology, registered, membership } = cluster;
+  const removal = removalOf(node, cluster);
   const disk = topology.journal.disks.find(({ replica }) => replica.node === node);
   const isKnown = disk !== undefined || topology.nodes.some(({ id }) => id === node);
-  const isMarked = (await readDecommission(await context.meta(), node)) !== undefined;
-  if (!isKnown && !isMarked)
+  if (!isKnown && removal.progress === undefined)
     throw notFound(
       `Node ${node} not found; see \`nodes list\`.`,
       'A stopped broker that stores nothing has already left.',
@@ -96,14 +115,13 @@ async function planDecommission(request: RemovalRequest, context: Context<'metad
   const member = membership?.members.find(({ id }) => id === node);
   if (membership && member) assertAllowed(checkRemoval(membership, member)); // even if forced
   const awaited = running && !request.force ? offlineJournalNodes(topology).filter((id) => id !== node) : [];
+  const segments = segmentsToMove(topology.journal, node, awaited);
   return {
-    request,
+    removal: { ...removal, hasReplicasToMove: segments > 0 },
     topology,
     isKnown,
-    hasBegun: isMarked && disk?.mode !== 'serves',
-    isMember: member !== undefined,
     running,
-    segments: segmentsToMove(topology.journal, node, awaited),
+    segments,
     awaited,
     warnings: running?.isStopping ? [] : assertSafe(checkDecommission(topology, node), request),
   };
@@ -116,61 +134,14 @@ function offlineJournalNodes({ journal: { disks } }: ClusterTopology): number[] 
   );
 }
 
-async function begin(request: RemovalRequest, context: Context<'metadata'>): Promise<void> {
-  const { nodeId: node } = request;
-  const meta = await context.meta();
-  const drain = async () => {
-    await recordDecommission(meta, node, 'begun');
-    await setJournalNodeMode(meta, node, 'drains');
-  };
-  await withRemovalLock(request, context, drain, checkDecommission);
-  await context.audit(`started to decommission node ${node}${request.force ? ', by force' : ''}`);
-}
-
-const movingReplicas = (node: number, segments: number, awaited: readonly number[] = []): Step => ({
-  phase: 'movingReplicas',
-  message: [
+function describePhase(phase: Decommission['phase'], { removal: { node }, running, segments, awaited }: Plan): string {
+  if (phase === 'done') return `Node ${node} is decommissioned.`;
+  if (phase === 'stopping') return `Node ${node} is stopping.`;
+  if (phase === 'movingClients') return `Moving the clients of node ${node}: ${running?.clients} left.`;
+  return [
     `Moving the replicas of node ${node}: ${plural(segments, 'segment')} left.`,
     ...awaited.map((id) => `They may need node ${id}, which is offline: start or decommission it.`),
-  ].join(' '),
-});
-
-/** Empties a running node, and then stops it. */
-async function retire(plan: Plan, running: ProbedNode, context: Context<'metadata'>): Promise<Step> {
-  const { nodeId: node, state, clients, isStopping } = running;
-  const stopping = { phase: 'stopping', message: `Node ${node} is stopping.` } as const;
-  if (isStopping || state === undefined) return stopping;
-  if (plan.segments > 0) return movingReplicas(node, plan.segments, plan.awaited);
-  // A shutdown drains the clients, but a removed member exits without doing so.
-  if (plan.isMember && clients > 0 && (await drainClients(running, context)))
-    return { phase: 'movingClients', message: `Moving the clients of node ${node}: ${clients} left.` };
-  await withRemovalLock(plan.request, context, () =>
-    plan.isMember ? removeMember(node, context) : requestStop(running, context),
-  );
-  return stopping;
-}
-
-/** Removes the records of a node that is down. The membership comes first, because a dead voter weakens the quorum. */
-async function cleanUp({ request, topology, isMember, segments }: Plan, context: Context<'metadata'>): Promise<Step> {
-  const { nodeId: node } = request;
-  if (isMember) await withRemovalLock(request, context, () => removeMember(node, context));
-  await recordDecommission(await context.meta(), node, 'removed');
-  if (segments > 0) return movingReplicas(node, segments);
-  const warnings = await unregisterJournalNode(node, context);
-  if (warnings === 'is live') return { phase: 'stopping', message: `Node ${node} is stopping.` };
-  await forgetNode(await context.meta(), node);
-  return {
-    phase: 'done',
-    message: `Node ${node} is decommissioned.`,
-    warnings: [...warnings, ...redundancyWarnings(topology, node)],
-  };
-}
-
-async function removeMember(node: number, context: Context<'metadata'>): Promise<void> {
-  await removeFromMembers(node, context);
-  // This may be the removed node itself. It cannot restart as a member, and the next request repeats the write.
-  await recordDecommission(await context.meta(), node, 'removed').catch(() => {});
-  await context.audit(`removed node ${node} from the metadata members`);
+  ].join(' ');
 }
 
 /** Returns false if the clients cannot move before the node stops, as in active-standby mode. */
@@ -190,7 +161,6 @@ async function drainClients(
 
 async function requestStop({ nodeId: node, addresses }: ProbedNode, context: Context<'metadata'>): Promise<void> {
   const { caller } = context;
-  await recordDecommission(await context.meta(), node, 'removed'); // a service manager may restart it at once
   const input = { operation: `${stopNode.method} ${stopNode.path}`, input: { nodeId: node }, dryRun: false, caller };
   const request = { question: 'command', input, timeoutMs: STOP_MS_MAX };
   const { problem }: { readonly problem?: ProblemDetails } = await (await nodeCalls(context)).ask(

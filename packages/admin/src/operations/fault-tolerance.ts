@@ -1,3 +1,4 @@
+import { nodeHosts, withHosts } from '@robustmq/roles';
 import { FaultTolerance } from '../api-schemas/v2/index.js';
 import { defineOperation } from './operation.js';
 import { unavailable } from './operation-error.js';
@@ -12,6 +13,8 @@ export const getFaultTolerance = defineOperation({
   run: async (_, { node }) => {
     const report = await node.facts.faultTolerance?.report();
     if (report === undefined) throw unavailable('This node has not read the state of the cluster yet.');
-    return report;
+    const hosts = nodeHosts(node);
+    const recommendations = report.recommendations.map((one) => ({ ...one, message: withHosts(one.message, hosts) }));
+    return { ...report, recommendations };
   },
 });

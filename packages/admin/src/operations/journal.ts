@@ -142,8 +142,9 @@ export const removeJournalNode = defineOperation({
   run: async (request, context) => {
     const { nodeId: node } = request;
     const { segments, warnings: forced } = await planRemoval(request, context);
-    const losses = await unregisterJournalNode(node, context);
-    if (losses === 'is live') throw conflict(inService(node));
+    const outcome = await forgetJournalNode(await context.meta(), node);
+    if (outcome === 'is live') throw conflict(inService(node));
+    const losses = outcome === 'has something' ? await abandonReplicas(node, context) : [];
     await forgetNode(await context.meta(), node);
     const warnings = [
       ...forced,
@@ -178,10 +179,8 @@ async function planRemoval(request: RemovalRequest, context: Context<'metadata'>
  * Removes a stopped node from the journal, and gives up the replicas that it still has. Returns a warning if messages
  * were lost with them. Errors: CONFLICT; JournalError.
  */
-export async function unregisterJournalNode(node: number, context: Context<'metadata'>): Promise<string[] | 'is live'> {
+export async function abandonReplicas(node: number, context: Context<'metadata'>): Promise<string[]> {
   const meta = await context.meta();
-  const outcome = await forgetJournalNode(meta, node);
-  if (outcome !== 'has something') return outcome === 'is live' ? outcome : [];
   const survivor = (await listHoldings(meta)).find((other) => other.node !== node && other.standing === 'live')?.node;
   if (survivor === undefined)
     throw unsafe(`No journal node can take over the shards of node ${node}.`, 'Start one first.', 'temporary');

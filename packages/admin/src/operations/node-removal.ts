@@ -1,20 +1,15 @@
-// Removes a lost node from the metadata membership, the journal and the broker list, in that order. Every step is
-// idempotent, so the operation is repeated until the replicas are re-created, and after an error.
+// Removes a lost node. Unlike a decommission, it refuses a running node, and waits for all replicas to be re-created. The
+// operation is repeated until they are, and after an error.
 
-import {
-  listJournalNodes,
-  readReplicaLayout,
-  segmentsToMove,
-  setJournalNodeMode,
-} from '@robustmq/journal-engine/client';
+import { listJournalNodes, readReplicaLayout, segmentsToMove } from '@robustmq/journal-engine/client';
 import { removeMember } from '@robustmq/meta-raft/client';
-import { forgetNode, isTrackedNode, recordDecommission } from '@robustmq/roles';
+import { advanceRemoval, forgetNode, readNodeRows } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId } from '../api-schemas/v2/common-fields.js';
 import { NodeRemoval } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { force, previewRemoval, type RemovalRequest } from './departure-guard.js';
-import { unregisterJournalNode } from './journal.js';
+import { abandonReplicas } from './journal.js';
 import { assertAllowed, membershipWithLeader } from './membership.js';
 import { assertOffline } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
@@ -49,29 +44,37 @@ export const removeNode = defineOperation({
   },
   run: async (request, context) => {
     const { nodeId: node } = request;
-    const { leader, journal, warnings } = await planRemoval(request, context);
+    const { leader, journal, row, warnings } = await planRemoval(request, context);
     const meta = await context.meta();
-    const removedFromMetadata = leader !== undefined && (await removeMember(node, leader, context)) === 'removed';
-    if (removedFromMetadata) await context.audit(`removed node ${node} from the metadata members`);
-    const isPermanent = leader !== undefined || journal !== undefined;
-    if (isPermanent) await recordDecommission(meta, node, 'removed');
+    if (!leader && !journal) {
+      await forgetNode(meta, node);
+      return { message: `Node ${node} is removed.`, done: true, removedFromMetadata: false, warnings };
+    }
     // A forced removal does not wait for the replicas that cannot be re-created.
     const replicasLeftToMove =
       journal &&
       (request.force ? segmentsToMove(await readReplicaLayout(meta), node) : journal.segments + journal.shards);
-    if (journal?.mode === 'serves') {
-      await setJournalNodeMode(meta, node, 'drains');
-      await context.audit(`drained the journal of node ${node}, to remove that node`);
-    }
-    if (replicasLeftToMove) {
-      const message = `Re-replicating the data of node ${node}: ${replicasLeftToMove} replicas remaining.`;
-      return { message, done: false, removedFromMetadata, replicasLeftToMove };
-    }
-    const losses = await unregisterJournalNode(node, context);
-    if (losses === 'is live') throw conflict(`Node ${node} is running in the journal: stop it first.`);
-    await forgetNode(meta, node);
-    const message = `Node ${node} is removed.${isPermanent ? ' Its id cannot be reused.' : ''}`;
-    return { message, done: true, removedFromMetadata, replicasLeftToMove, warnings: [...warnings, ...losses] };
+    const progress = journal?.mode === 'serves' ? undefined : row?.decommission;
+    const removal = { node, progress, isMember: leader !== undefined, hasReplicasToMove: Boolean(replicasLeftToMove) };
+    let removedFromMetadata = false;
+    const phase = await advanceRemoval(removal, {
+      meta,
+      removeMember: async () => {
+        removedFromMetadata = leader !== undefined && (await removeMember(node, leader, context)) === 'removed';
+        if (removedFromMetadata) await context.audit(`removed node ${node} from the metadata members`);
+      },
+      abandonReplicas: async () => void warnings.push(...(await abandonReplicas(node, context))),
+      onStep: async (step) => {
+        if (step === 'drainJournal' && journal?.mode === 'serves')
+          await context.audit(`drained the journal of node ${node}, to remove that node`);
+      },
+    });
+    if (phase === 'stopping') throw conflict(`Node ${node} is running in the journal: stop it first.`);
+    const result = { removedFromMetadata, replicasLeftToMove };
+    if (phase === 'done')
+      return { ...result, message: `Node ${node} is removed. Its id cannot be reused.`, done: true, warnings };
+    const message = `Re-replicating the data of node ${node}: ${replicasLeftToMove} replicas remaining.`;
+    return { ...result, message, done: false };
   },
   audit: (input, { done }) => (done ? `removed node ${input.nodeId}${input.force ? ', by force' : ''}` : undefined),
 });
@@ -87,7 +90,7 @@ async function planRemoval(request: RemovalRequest, context: Context<'metadata'>
   if (membership && member) assertAllowed(checkRemoval(membership.status, member));
   const meta = await context.meta();
   const journal = (await listJournalNodes(meta)).find((one) => one.node === node);
-  if (!member && !journal && !(await isTrackedNode(meta, node)))
-    throw notFound(`Node ${node} not found; see \`nodes list\`.`);
-  return { leader: member && membership?.leader, journal, warnings: await previewRemoval(request, context) };
+  const row = (await readNodeRows(meta)).find(({ id }) => id === node);
+  if (!member && !journal && !row?.expectation) throw notFound(`Node ${node} not found; see \`nodes list\`.`);
+  return { leader: member && membership?.leader, journal, row, warnings: await previewRemoval(request, context) };
 }

@@ -1,15 +1,8 @@
 // The nodes of the cluster, and the clients that they serve.
 
-import { givenSettings, listNodes as listRegisteredNodes, RuntimeError } from '@robustmq/node-runtime';
+import { givenSettings, RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
-import {
-  clearDecommission,
-  isTrackedNode,
-  listJoinedNodes,
-  type Node,
-  forgetNode as untrackNode,
-} from '@robustmq/roles';
-import { waitAtMost } from '@robustmq/stdx/pause';
+import { clearDecommission, nodeHosts, readNodeRows, forgetNode as untrackNode } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
 import { NodeList, NodeSummary, Rebalancing, SettingList } from '../api-schemas/v2/index.js';
@@ -24,25 +17,18 @@ import { pageOf } from './paging.js';
 
 const OfNode = z.strictObject({ nodeId });
 
-/** The nodes must also be listed while the metadata has no quorum. */
-const ADDRESSES_MS_MAX = 1_000;
-
-/** A joined node keeps its record while it is down, which is when an operator needs to find its machine. */
-async function readAddresses({ facts: { meta }, clock }: Node): Promise<ReadonlyMap<number, string | undefined>> {
-  if (meta === undefined) return new Map();
-  const read = Promise.all([listJoinedNodes(meta), listRegisteredNodes(meta)]).then(
-    ([joined, registered]) => [
-      ...joined.map(({ id, address }) => [id, address] as const),
-      ...registered.map((node) => [node.nodeId, node.addresses['grpc']] as const),
-    ],
-    () => [],
-  );
-  return new Map((await waitAtMost(clock, ADDRESSES_MS_MAX, read)) === 'done' ? await read : []);
-}
-
-async function summariesWithAddresses(context: Context<'node'>) {
-  const [list, addresses] = await Promise.all([listNodeSummaries(context), readAddresses(context.node)]);
-  return { ...list, nodes: list.nodes.map((node): NodeSummary => ({ ...node, address: addresses.get(node.nodeId) })) };
+/** A node that was stopped is no longer registered, but is still a part of the cluster if it is in the journal. */
+async function listAllNodes(context: Context<'node'>) {
+  const { nodes, unreachableNodes } = await listNodeSummaries(context);
+  const byId = new Map(nodes.map((node) => [node.nodeId, node]));
+  const hosts = nodeHosts(context.node);
+  for (const { id, isInJournal, roles = [], address } of context.node.facts.nodeTable?.rows ?? []) {
+    const offline = { nodeId: id, host: hosts[id], address, status: 'unreachable', message: 'offline', roles } as const;
+    const node = byId.get(id) ?? offline;
+    if (isInJournal && node.status === 'unreachable')
+      byId.set(id, { ...node, roles: [...new Set([...node.roles, ...roles, 'journal'])] });
+  }
+  return { nodes: [...byId.values()].sort((one, other) => one.nodeId - other.nodeId), unreachableNodes };
 }
 
 export const listNodes = defineOperation({
@@ -54,7 +40,7 @@ export const listNodes = defineOperation({
   input: z.strictObject(PAGE),
   output: NodeList,
   run: async (page, context) => {
-    const { nodes, unreachableNodes } = await summariesWithAddresses(context);
+    const { nodes, unreachableNodes } = await listAllNodes(context);
     return { ...pageOf(nodes, page, (node) => node.nodeId), unreachableNodes };
   },
 });
@@ -68,7 +54,7 @@ const getNode = defineOperation({
   input: OfNode,
   output: NodeSummary,
   run: async (input, context) => {
-    const { nodes } = await summariesWithAddresses(context);
+    const { nodes } = await listAllNodes(context);
     return requireItem(
       nodes.find((node) => node.nodeId === input.nodeId),
       `node ${input.nodeId}`,
@@ -139,7 +125,7 @@ async function sendOrder(node: number, order: BrokerOrder, { cluster, meta }: Co
   await cluster.change(node, order).catch(async (error: unknown) => {
     if (!(error instanceof RuntimeError) || error.code !== 'USAGE') throw error;
     if (!error.message.endsWith('not found')) throw conflict(`Node ${node}: ${error.message}.`);
-    const isKnown = await isTrackedNode(await meta(), node);
+    const isKnown = (await readNodeRows(await meta())).some(({ id, expectation }) => id === node && expectation);
     throw isKnown ? unavailable(`Node ${node} is unreachable.`) : notFound(`Node ${node} not found.`);
   });
 }

@@ -1,7 +1,7 @@
 // Checks that a node is offline. A dead node stays registered until its leases expire.
 
 import { listJournalNodes } from '@robustmq/journal-engine/client';
-import { listNodes } from '@robustmq/node-runtime';
+import { readNodeRows } from '@robustmq/roles';
 import { nodeCalls } from './cluster-access.js';
 import type { Services } from './operation.js';
 import { conflict, OperationError } from './operation-error.js';
@@ -9,7 +9,7 @@ import { conflict, OperationError } from './operation-error.js';
 /** `ifRunning` is the error message for a node that responds. Errors: CONFLICT, NODE_STILL_REGISTERED; MetaError. */
 export async function assertOffline(node: number, services: Services<'metadata'>, ifRunning: string): Promise<void> {
   const meta = await services.meta();
-  const registered = (await listNodes(meta)).find(({ nodeId }) => nodeId === node);
+  const registered = (await readNodeRows(meta)).find(({ id }) => id === node)?.registration;
   const isInJournal = (await listJournalNodes(meta)).some((one) => one.node === node && one.standing === 'live');
   if (registered === undefined && !isInJournal) return;
   const address = registered?.addresses['grpc'];

@@ -8,6 +8,7 @@ import {
   localAddress,
   type Node,
   type NodeState,
+  nodeHosts,
   nodeStateOf,
   offlineVoters,
   runningBroker,
@@ -32,7 +33,7 @@ import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { leadingReport, silenceAlarms } from '../peer-queries/silent-topics.js';
 import { withProgramName } from '../peer-queries/status-descriptions.js';
 import { SPANS, wholeSteps } from '../peer-queries/time-series.js';
-import { alarmsOf, backupAlarms, brokenLinkAlarms, unavailableMessageAlarms } from './alarms.js';
+import { alarmsOf, alarmWithHosts, backupAlarms, brokenLinkAlarms, unavailableMessageAlarms } from './alarms.js';
 import { MassDisconnectDetector } from './mass-disconnect-detector.js';
 import { defineOperation, type Services } from './operation.js';
 import { pageOf } from './paging.js';
@@ -171,10 +172,13 @@ async function currentOverview(services: Services<'node'>): Promise<Overview> {
   const links = facts.peers?.lastingLinks ?? [];
   const isAnyUnreachable = nodes.some(({ status }) => status === 'unreachable');
   const hasQuorum = isAnyUnreachable && (await confirmsQuorum(node));
+  const hosts = nodeHosts(node);
   const alarms = [
-    ...unavailableMessageAlarms(facts.clusterHealth?.lostRedundancy?.unavailableMessages),
-    ...brokenLinkAlarms(links),
-    ...alarmsOf(nodes, answers, facts.clusterHealth?.lostRedundancy?.underReplicatedSegments, { links, hasQuorum }),
+    ...[
+      ...unavailableMessageAlarms(facts.clusterHealth?.lostRedundancy?.unavailableMessages),
+      ...brokenLinkAlarms(links),
+      ...alarmsOf(nodes, answers, facts.clusterHealth?.lostRedundancy?.underReplicatedSegments, { links, hasQuorum }),
+    ].map((alarm) => alarmWithHosts(alarm, hosts)),
     ...(await massDisconnects(answers, services)),
     ...backupAlarms(backup),
     ...silenceAlarms(silence),
@@ -227,10 +231,11 @@ const toBackupStatus = ({ last, failure, problem }: BackupReport): BackupStatus 
 });
 
 /** Returns all nodes, including unreachable ones, and the responses of the others. */
-export async function listNodeSummaries({ cluster, node: { facts } }: Services<'node'>) {
-  const [{ answers, missing }, lost = []] = await Promise.all([
+export async function listNodeSummaries({ cluster, node: local }: Services<'node'>) {
+  const { facts } = local;
+  const [{ answers, missing }, table] = await Promise.all([
     cluster.query('node', {}, 'everybody'),
-    facts.silentNodes?.list(),
+    facts.nodeTable?.refresh(),
   ]);
   if (missing.length > 0) await facts.peers?.refresh(); // or a node that has just died would keep its last state
   const { metadata, lostRedundancy } = facts.clusterHealth ?? {};
@@ -244,7 +249,7 @@ export async function listNodeSummaries({ cluster, node: { facts } }: Services<'
   }
   for (const node of offlineVoters(lostRedundancy?.metadata))
     byId.set(node, { status: 'unreachable', message: 'offline', roles: ['meta'] });
-  for (const { node, since, roles } of lost)
+  for (const { node, since, roles } of table?.unreachable ?? [])
     byId.set(node, { status: 'unreachable', message: 'unreachable', unreachableSince: since, roles: [...roles] });
   for (const {
     node,
@@ -277,10 +282,13 @@ export async function listNodeSummaries({ cluster, node: { facts } }: Services<'
     if (!voters.includes(id) || voters.length + learners.length === 1) return undefined;
     return answers.some(({ node, isLeader }) => node === id && isLeader) ? 'leader' : 'voter';
   };
+  const hosts = nodeHosts(local);
   const nodes = Array.from(
     byId,
     ([nodeId, node]): NodeSummary => ({
       nodeId,
+      host: hosts[nodeId],
+      address: table?.get(nodeId)?.address,
       ...node,
       state: publicState(states.get(nodeId)),
       metadataRole: metadataRoleOf(nodeId),

@@ -2,7 +2,7 @@
 
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
-import { forgetAllNodes, forgetNode } from '../node-table/node-table.js';
+import { forgetAllNodes, forgetNode } from '../node-table/expected-nodes.js';
 import type { HolderAddress } from './active-broker-monitor.js';
 
 export const CLAIM_KEYS = {

@@ -2,7 +2,7 @@
 // registered for some seconds after a crash. Each node in turn probes its links.
 
 import type { MembershipStatus, MetaClient } from '@robustmq/meta-raft/client';
-import { listNodes, type NodeRecord } from '@robustmq/node-runtime';
+import type { NodeRecord } from '@robustmq/node-runtime';
 import type { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import type { Clock } from '@robustmq/stdx/clock';
 import { withObservation } from '../fault-tolerance/observed-topology.js';
@@ -11,6 +11,8 @@ import { readTopology } from '../fault-tolerance/read-topology.js';
 import { reportedLinks } from '../node-state/broken-links.js';
 import { nodeStateOf } from '../node-state/legacy-state.js';
 import type { NodeState } from '../node-state/node-state.js';
+import type { NodeRow } from '../node-table/node-rows.js';
+import { readNodeRows } from '../node-table/node-table.js';
 import { metadataOf } from './member-state.js';
 
 export interface ClusterAccess {
@@ -29,6 +31,7 @@ export interface ProbedNode extends NodeRecord {
 }
 
 export interface ProbedCluster {
+  readonly rows: readonly NodeRow[];
   readonly topology: ClusterTopology;
   readonly registered: readonly ProbedNode[];
   /** Undefined with an external etcd. */
@@ -57,7 +60,9 @@ export async function probeCluster(leaving: number, access: ClusterAccess): Prom
     const isRemoved = node.roles.includes('meta') && members?.includes(node.nodeId) === false;
     return { ...node, state, clients: summary?.clients ?? 0, isStopping: isRemoved || state?.phase === 'stopping' };
   };
-  const registered = await Promise.all((await listNodes(meta)).map(probe));
+  const records = (await readNodeRows(meta)).flatMap(({ registration }) => registration ?? []);
+  const registered = await Promise.all(records.map(probe));
+  const rows = await readNodeRows(meta); // a probe may have taken seconds
   const states = new Map(registered.flatMap(({ nodeId, state }) => (state ? [[nodeId, state]] : [])));
   const silent = registered.filter(({ state }) => !state).map(({ nodeId }) => nodeId);
   const runsElsewhere = (id: number) =>
@@ -68,6 +73,6 @@ export async function probeCluster(leaving: number, access: ClusterAccess): Prom
     unresponsive: silent.filter((id) => id !== leaving),
     brokenLinks: reportedLinks(states).filter(({ toNodeId }) => states.has(toNodeId) || runsElsewhere(toNodeId)),
   };
-  const topology = withObservation({ ...(await readTopology(meta, metadata)), metadata }, observation);
-  return { topology, registered, membership };
+  const topology = withObservation({ ...(await readTopology(meta, rows, metadata)), metadata }, observation);
+  return { rows, topology, registered, membership };
 }

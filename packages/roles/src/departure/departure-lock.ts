@@ -5,7 +5,7 @@ import { hostname } from 'node:os';
 import { LeaseRenewer, unchanged } from '@robustmq/meta-raft/client';
 import { checkStop, type Obstacle } from '../fault-tolerance/departure-check.js';
 import type { ClusterTopology } from '../fault-tolerance/outages.js';
-import { expectRestart } from '../node-table/node-table.js';
+import { expectRestart } from '../node-table/expected-nodes.js';
 import { type ClusterAccess, type ProbedCluster, probeCluster } from './cluster-probe.js';
 
 const LOCK = 'stopping-node';

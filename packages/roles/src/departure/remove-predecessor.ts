@@ -1,12 +1,13 @@
 // Begins the removal of a dead node for its successor, under the checks of an unforced `nodes delete`. The replicas
-// can move only once the successor runs, so start/departed-node-cleanup.ts finishes the removal.
+// can move only once the successor runs, so departed-node-cleanup.ts finishes the removal.
 
-import { type ReplicaLayout, segmentsToMove, setJournalNodeMode } from '@robustmq/journal-engine/client';
+import { type ReplicaLayout, segmentsToMove } from '@robustmq/journal-engine/client';
 import { type MemberEndpoint, removeMember } from '@robustmq/meta-raft/client';
 import { checkNodeRemoval } from '../fault-tolerance/departure-check.js';
-import { recordDecommission } from '../node-table/decommission-record.js';
+import { hostsOf, withHosts } from '../node-table/node-hosts.js';
 import { type ClusterAccess, probeCluster } from './cluster-probe.js';
 import { withDepartureLock } from './departure-lock.js';
+import { advanceRemoval, removalOf } from './node-removal.js';
 
 /** Returns why the node cannot be removed yet. Errors: those of probeCluster(). */
 export async function removePredecessor(
@@ -15,9 +16,9 @@ export async function removePredecessor(
   credentials: Omit<MemberEndpoint, 'address'>,
 ): Promise<string | undefined> {
   const { meta, clock } = access;
-  const { topology, registered, membership } = await probeCluster(id, access);
+  const cluster = await probeCluster(id, access);
+  const { rows, topology, registered, membership } = cluster;
   const member = membership?.members.find((one) => one.id === id);
-  const { disks } = topology.journal;
   if (member?.progress || registered.some(({ nodeId }) => nodeId === id))
     return 'it is still registered. If it is down, that ends within about 10 seconds. If it runs elsewhere, give this node its own address';
   const refilled = nodeBeingReplaced(topology.journal, id);
@@ -26,12 +27,20 @@ export async function removePredecessor(
   if (leader === undefined) return 'the metadata has no leader';
   return await withDepartureLock(id, checkNodeRemoval, access, async (obstacle) => {
     if (obstacle?.needs === 'time') return obstacle.reason;
-    if (obstacle)
-      return `${obstacle.reason} If its data directory still exists, start this node with it. To accept the loss, run \`nodes delete ${id} --force\` on another node`;
-    await recordDecommission(meta, id, 'begun');
-    if (disks.some(({ replica }) => replica.node === id)) await setJournalNodeMode(meta, id, 'drains');
-    if (member) await removeMember(id, { ...credentials, address: leader }, { clock });
-    await recordDecommission(meta, id, 'removed');
+    if (obstacle) {
+      const others = topology.nodes.filter((node) => !node.isOnline && node.id !== id).map((node) => `node ${node.id}`);
+      const remedies = [
+        'If its data directory still exists, start this node with it.',
+        others.length > 0 &&
+          `Otherwise, start ${others.join(' or ')} with its data, and this node continues by itself.`,
+        `To accept the loss, run \`nodes delete ${id} --force\` on another node`,
+      ];
+      return withHosts([obstacle.reason, ...remedies].filter(Boolean).join(' '), hostsOf(rows, new Map()));
+    }
+    await advanceRemoval(
+      { ...removalOf(id, cluster), hasReplicasToMove: true },
+      { meta, removeMember: () => removeMember(id, { ...credentials, address: leader }, { clock }) },
+    );
     return undefined;
   });
 }

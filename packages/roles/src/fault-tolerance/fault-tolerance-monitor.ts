@@ -5,6 +5,7 @@ import { describeWaitForDisks } from '@robustmq/journal-engine/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import type { Observation, PeerMonitor } from '../node-state/peer-monitor.js';
+import type { NodeRow } from '../node-table/node-rows.js';
 import { type FaultTolerance, faultToleranceOf } from './fault-tolerance.js';
 import { withObservation } from './observed-topology.js';
 import { type ClusterTopology, describeOutage, outagesWithout } from './outages.js';
@@ -15,10 +16,10 @@ const CACHE_MS_MIN = 1_000;
 const CACHE_MS_MAX = 60_000;
 /** A large cluster is read less often. */
 const CACHE_MS_PER_SEGMENT = 2;
-/** While nothing changes, polls read the topology at an interval that grows with the cluster. */
+/** While nothing changes, the topology is read at an interval that grows with the cluster. */
 const STEADY_MS_PER_SEGMENT = 20;
 const STEADY_MS_MAX = 600_000;
-/** After a node has come or gone, every poll reads the topology for this long. */
+/** After a change that leaves a node down, every update reads the topology for this long, because shards fail over. */
 const SETTLE_MS = 20_000;
 
 export interface FaultToleranceReport extends FaultTolerance {
@@ -31,7 +32,7 @@ export interface FaultToleranceReport extends FaultTolerance {
 interface MonitorDeps {
   readonly clock: Clock;
   readonly program: string;
-  readonly peers: Pick<PeerMonitor, 'observation' | 'refresh'>;
+  readonly peers: Pick<PeerMonitor, 'observation' | 'refresh' | 'unreachable'>;
   readonly read: () => Promise<ClusterTopology>;
   /** Whether this node is a member, and knows that the metadata has no leader. */
   readonly isLeaderless: () => boolean;
@@ -47,7 +48,10 @@ export class FaultToleranceMonitor {
   #steadyIntervalMs = CACHE_MS_MAX;
   #readAtMs = Number.NEGATIVE_INFINITY;
   #freshUntilMs = Number.NEGATIVE_INFINITY;
-  #polled = { state: '', sinceMs: 0 };
+  /** The states of all nodes at the last update. A change ends the cache. */
+  #states = '';
+  /** The last change that may affect stored messages. */
+  #lastChange = { state: '', sinceMs: 0 };
 
   constructor(deps: MonitorDeps) {
     this.#deps = deps;
@@ -58,10 +62,9 @@ export class FaultToleranceMonitor {
     return this.#last?.topology.nodes.length === 1;
   }
 
-  /** False if that is unknown, because the metadata is unavailable. */
-  isRegistered(node: number): boolean {
-    if (this.#hasFailed || this.#deps.isLeaderless()) return false;
-    return this.#last?.topology.nodes.some(({ id, isOnline }) => id === node && isOnline) ?? false;
+  /** Whether the metadata is available, as far as this node knows. */
+  get hasMetadata(): boolean {
+    return !this.#hasFailed && !this.#deps.isLeaderless();
   }
 
   /** Describes the stored messages that were unreadable at the last read. A full disk has its own health check. */
@@ -83,17 +86,23 @@ export class FaultToleranceMonitor {
     if (!this.#derived || !isDeepStrictEqual(this.#derived.observation, observation))
       this.#derived = { observation, tolerance: faultToleranceOf(withObservation(topology, observation), program) };
     const report = { ...this.#derived.tolerance, measuredAt, stale: isLate };
-    return isLeaderless() || this.#hasFailed ? withoutMetadata(report) : report;
+    return this.hasMetadata ? report : withoutMetadata(report);
   }
 
-  /** Keeps `unavailableMessages` current. `state` is any text that changes when a node comes, goes or stops responding. */
-  onPoll(state: string): void {
-    const nowMs = this.#deps.clock.now();
-    if (state !== this.#polled.state) {
-      this.#polled = { state, sinceMs: nowMs };
-      this.#freshUntilMs = nowMs;
-    }
-    const isSteady = this.#readAtMs - this.#polled.sinceMs > SETTLE_MS && !this.#hasFailed && !this.unavailableMessages;
+  /** Keeps `unavailableMessages` current. To be called after a change of the table, and every few seconds. */
+  update(rows: readonly NodeRow[]): void {
+    const { clock, peers } = this.#deps;
+    const nowMs = clock.now();
+    // No stored message depends on a node that only runs a broker.
+    const journals = rows.filter(({ isInJournal }) => isInJournal);
+    const state = `${journals.map((row) => [row.id, row.state])} ${peers.unreachable}`;
+    if (state !== this.#lastChange.state) this.#lastChange = { state, sinceMs: nowMs };
+    const all = `${state} ${rows.map((row) => [row.id, row.state])}`;
+    if (all !== this.#states) [this.#states, this.#freshUntilMs] = [all, nowMs];
+    const isDown =
+      peers.unreachable.length > 0 || this.#last?.topology.journal.disks.some(({ standing }) => standing !== 'live');
+    const isSettled = this.#readAtMs - this.#lastChange.sinceMs >= (isDown ? SETTLE_MS : 0);
+    const isSteady = isSettled && !this.#hasFailed && !this.unavailableMessages;
     if (!isSteady || nowMs - this.#readAtMs >= this.#steadyIntervalMs) void this.#refresh();
   }
 

@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { reportedLinks } from '../node-state/broken-links.js';
 import type { NodeState } from '../node-state/node-state.js';
+import type { NodeRow } from '../node-table/node-rows.js';
 import { checkDecommission, checkNodeRemoval, checkStop } from './departure-check.js';
 import { faultToleranceOf } from './fault-tolerance.js';
 import { FaultToleranceMonitor } from './fault-tolerance-monitor.js';
@@ -180,7 +181,11 @@ describe('the monitor', () => {
     const monitor = new FaultToleranceMonitor({
       clock,
       program: 'p',
-      peers: { observation: { states: new Map(), unresponsive: [], brokenLinks: [] }, refresh: async () => {} },
+      peers: {
+        observation: { states: new Map(), unresponsive: [], brokenLinks: [] },
+        refresh: async () => {},
+        unreachable: [],
+      },
       read: () => source.read(),
       isLeaderless: () => source.isLeaderless,
     });
@@ -210,7 +215,7 @@ describe('the monitor', () => {
     };
     for (let second = 0; second < 720; second += 5) {
       if (second === 120) reads = 0;
-      monitor.onPoll('unchanged');
+      monitor.update([]);
       await clock.advanceAndSettle(5_000);
     }
     expect(reads).toBe(expected);
@@ -221,7 +226,7 @@ describe('the monitor', () => {
     const found = [];
     for (const down of ['', '3', '']) {
       source.read = async () => cluster({ open: '3', down });
-      monitor.onPoll(down);
+      monitor.update([{ id: 3, state: down ? 'unreachable' : 'active', isInJournal: true } as NodeRow]);
       await clock.advanceAndSettle(30_000);
       found.push(monitor.unavailableMessages);
     }

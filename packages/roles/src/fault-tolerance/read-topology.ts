@@ -1,38 +1,41 @@
-// Reads the voters, replicas and brokers of a cluster from the metadata.
+// Combines the node table with the voters and the replicas of a cluster.
 
 import { readReplicaLayout } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import { listNodes } from '@robustmq/node-runtime';
-import { readExpectedRoles, readZones } from '../node-table/node-table.js';
+import { activeIds, type NodeRow } from '../node-table/node-rows.js';
 import type { ClusterTopology, Members } from './outages.js';
 
 /** A registered node counts as healthy; see withObservation(). Errors: MetaError; JournalError UNAVAILABLE. */
-export async function readTopology(meta: MetaClient, members: Members | undefined): Promise<ClusterTopology> {
+export async function readTopology(
+  meta: MetaClient,
+  rows: readonly NodeRow[],
+  members: Members | undefined,
+): Promise<ClusterTopology> {
   const layout = await readReplicaLayout(meta);
-  const [registered, expected, zones] = await Promise.all([listNodes(meta), readExpectedRoles(meta), readZones(meta)]);
+  const rowOf = new Map(rows.map((row) => [row.id, row]));
   const memberIds = members && [...members.voters, ...members.learners];
+  const online = activeIds(rows);
   // A removed member does not return.
-  const returning = [...expected].filter(([id, had]) => !had.includes('meta') || (memberIds?.includes(id) ?? true));
-  const roles = new Map([...returning, ...registered.map((node) => [node.nodeId, node.roles] as const)]);
-  const online = registered.map(({ nodeId }) => nodeId);
+  const returning = rows.filter(
+    ({ id, state, roles }) => state !== 'stopped' && (!roles?.includes('meta') || (memberIds?.includes(id) ?? true)),
+  );
   // A standalone journal has no liveness record, and no replicated shards. Other nodes may have joined since its start.
   const isStandalone = (node: number) =>
     !layout.disks.some(({ replica, standing }) => replica.node === node && standing === 'live') &&
     !layout.sets.some((set) => set.isMovable && set.replicas.some((replica) => replica.node === node));
   const disks = layout.disks.map((disk) => {
     const { node } = disk.replica;
-    const runsJournal = online.includes(node) && roles.get(node)?.includes('journal');
+    const runsJournal = online.includes(node) && rowOf.get(node)?.roles?.includes('journal');
     const isLive = runsJournal && (disk.standing === 'live' || isStandalone(node));
     return { ...disk, standing: isLive ? ('live' as const) : ('gone' as const) };
   });
   const storing = disks.filter(({ mode }) => mode === 'serves').map(({ replica }) => replica.node);
-  const ids = [...new Set([...roles.keys(), ...storing, ...(memberIds ?? [])])];
+  const ids = [...new Set([...online, ...returning.map(({ id }) => id), ...storing, ...(memberIds ?? [])])];
   ids.sort((one, other) => one - other);
-  // The roles of a stopped node are unknown, but most journal nodes are brokers too.
-  const brokers = ids.filter((id) => roles.get(id)?.includes('broker') ?? storing.includes(id));
+  // The roles of a stopped node may be unknown, but most journal nodes are brokers too.
+  const brokers = ids.filter((id) => rowOf.get(id)?.roles?.includes('broker') ?? storing.includes(id));
   const zoneOf = (id: number) =>
-    (registered.find(({ nodeId }) => nodeId === id) ?? disks.find(({ replica }) => replica.node === id))?.zone ??
-    zones.get(id);
+    (rowOf.get(id)?.registration ?? disks.find(({ replica }) => replica.node === id))?.zone ?? rowOf.get(id)?.lastZone;
   return {
     nodes: ids.map((id) => ({ id, isOnline: online.includes(id), zone: zoneOf(id) })),
     metadata: members && { ...members, healthy: online },

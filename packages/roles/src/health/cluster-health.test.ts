@@ -3,7 +3,8 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { type Config, createMetrics, Health, registerNode } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { registerHealthMetric } from '../node/metrics.js';
-import { forgetNode, UnreachableNodeTracker } from '../node-table/node-table.js';
+import { ExpectedNodes, forgetNode } from '../node-table/expected-nodes.js';
+import { NodeTable } from '../node-table/node-table.js';
 import { describeMetadata } from '../status/status-descriptions.js';
 import { ClusterHealth } from './cluster-health.js';
 
@@ -12,6 +13,7 @@ const REPORTED_WITHIN_MS = 30_000;
 function cluster(members: { voters: number[]; learners: number[] }) {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
+  const timers: (() => void)[] = [];
   const start = async (nodeId: number, roles: Config['roles']) => {
     const connection = meta.connect();
     const stopped = new AbortController();
@@ -19,20 +21,32 @@ function cluster(members: { voters: number[]; learners: number[] }) {
     const warnings: unknown[] = [];
     const log = { info: () => {}, warn: (text: unknown) => void warnings.push(text) };
     const health = new ClusterHealth({ clock, log, members: () => members });
-    const nodes = new UnreachableNodeTracker({
+    const nodes = new ExpectedNodes({
       meta: connection,
       clock,
       log,
       removed: () => [],
       underReplicated: () => journal.underReplicated,
-      onPoll: (poll) => health.update(poll),
     });
     const registration = await registerNode(
       { node: { nodeId, dataDirectoryId: `${nodeId}`, roles: [...roles], addresses: {}, version: '1' } },
-      { meta: connection, clock, onReplaced: () => {}, beforeLeaving: () => nodes.leave({ node_id: nodeId }) },
+      {
+        meta: connection,
+        clock,
+        onReplaced: () => {},
+        beforeLeaving: () => nodes.leave({ nodeId, roles: [...roles] }),
+      },
     );
-    await nodes.expect({ node_id: nodeId, roles });
-    void nodes.follow(stopped.signal);
+    await nodes.expect(registration.record);
+    const table = new NodeTable({ meta: connection, clock });
+    const update = () => {
+      if (stopped.signal.aborted) return;
+      health.update(table.rows);
+      nodes.update(table.rows).catch(() => {});
+    };
+    table.onChange(update);
+    void table.follow(stopped.signal);
+    timers.push(update);
     const problem = () => {
       const result = health.check();
       return result.ok && result.degraded ? result.detail : undefined;
@@ -44,7 +58,10 @@ function cluster(members: { voters: number[]; learners: number[] }) {
     return { health, journal, warnings, problem, kill, stop: () => registration.close().then(kill) };
   };
   const pass = async (ms: number) => {
-    for (let passed = 0; passed < ms; passed += 1_000) await clock.advanceAndSettle(1_000);
+    for (let passed = 0; passed < ms; passed += 1_000) {
+      await clock.advanceAndSettle(1_000);
+      for (const update of timers) update();
+    }
   };
   return { meta, start, pass };
 }

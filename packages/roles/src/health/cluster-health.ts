@@ -5,12 +5,12 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type BrokenLink, describeLinks, LINK_ADVICE } from '../node-state/broken-links.js';
 import type { Observation } from '../node-state/peer-monitor.js';
-import type { ClusterPoll } from '../node-table/node-table.js';
+import { activeIds, type NodeRow, unreachableNodes } from '../node-table/node-rows.js';
 import { describeQuorum, describeUnderReplicated, listOf, type MetadataStatus } from '../status/status-descriptions.js';
 
 /**
  * How long redundancy must be reduced before it is a problem, unless a node has failed. Nodes that start together or
- * restart quickly are back within this time, which spans two polls.
+ * restart quickly are back within this time.
  */
 const GRACE_MS = 9_000;
 
@@ -35,7 +35,8 @@ interface ClusterHealthDeps {
 
 export class ClusterHealth {
   readonly #deps: ClusterHealthDeps;
-  #poll: ClusterPoll | undefined;
+  /** Undefined until the table is loaded. */
+  #rows: readonly NodeRow[] | undefined;
   #reducedSinceMs: number | undefined;
   #lost: Redundancy | undefined;
   #logged = '';
@@ -44,18 +45,20 @@ export class ClusterHealth {
     this.#deps = deps;
   }
 
-  /** The members of the metadata, and which of them were offline at the last poll. */
+  /** The members of the metadata, and which of them are offline. */
   get metadata(): MetadataStatus | undefined {
     const members = this.#deps.members();
     if (members === undefined) return undefined;
-    const offline = [...members.voters, ...members.learners].filter((node) => this.#poll?.online.has(node) === false);
+    const active = this.#rows && activeIds(this.#rows);
+    const offline = [...members.voters, ...members.learners].filter((node) => active?.includes(node) === false);
     const stalled = this.#stalled('meta');
     return { ...members, offline, ...(stalled.length > 0 && { stalled }) };
   }
 
-  /** As of the last poll. */
+  /** As counted by the journal's auditor. */
   get underReplicatedSegments(): number {
-    return this.#poll?.underReplicatedSegments ?? 0;
+    const active = this.#rows?.filter(({ state }) => state === 'active') ?? [];
+    return Math.max(0, ...active.map(({ expectation }) => expectation?.underReplicated ?? 0));
   }
 
   /** Undefined while the cluster has its full redundancy. */
@@ -63,20 +66,21 @@ export class ClusterHealth {
     return this.#lost;
   }
 
-  update(poll: ClusterPoll): void {
+  update(rows: readonly NodeRow[]): void {
     const { clock, log } = this.#deps;
-    this.#poll = poll;
-    const { metadata } = this;
-    const { unreachable, underReplicatedSegments } = poll;
+    this.#rows = rows;
+    const { metadata, underReplicatedSegments } = this;
     const unavailableMessages = this.#deps.unavailableMessages?.();
     const isReduced =
       offlineVoters(metadata).length > 0 || underReplicatedSegments > 0 || unavailableMessages !== undefined;
     this.#reducedSinceMs = isReduced ? (this.#reducedSinceMs ?? clock.now()) : undefined;
     const isLasting = clock.now() - (this.#reducedSinceMs ?? clock.now()) >= GRACE_MS;
-    const isLost = isReduced && (isLasting || unreachable.length > 0);
+    const isLost = isReduced && (isLasting || unreachableNodes(rows).length > 0);
     this.#lost = isLost ? { metadata, underReplicatedSegments, unavailableMessages } : undefined;
     const problem = this.#describe();
-    const state = problem?.replace(/\d+ segments? (is|are)/, '') ?? ''; // the count changes during a repair
+    // The count changes during a repair, which is no news.
+    const uncounted = this.#lost && { ...this.#lost, underReplicatedSegments: Math.min(1, underReplicatedSegments) };
+    const state = this.#describe(uncounted) ?? '';
     if (state === this.#logged) return;
     this.#logged = state;
     if (problem === undefined) log.info('no node is unreachable, and the cluster has its full redundancy');
@@ -91,8 +95,8 @@ export class ClusterHealth {
 
   /** Describes what is wrong now, without a grace period. */
   describeNow({ unresponsive, brokenLinks }: Observation): string | undefined {
-    const { metadata: polled, underReplicatedSegments } = this;
-    const metadata = polled && { ...polled, offline: [...polled.offline, ...unresponsive] };
+    const { metadata: stored, underReplicatedSegments } = this;
+    const metadata = stored && { ...stored, offline: [...stored.offline, ...unresponsive] };
     const unavailableMessages = this.#deps.unavailableMessages?.();
     return this.#describe({ metadata, underReplicatedSegments, unavailableMessages }, brokenLinks, unresponsive);
   }
@@ -110,7 +114,7 @@ export class ClusterHealth {
     unresponsive: readonly number[] = [],
   ): string | undefined {
     const { metadata, underReplicatedSegments = 0, unavailableMessages } = redundancy ?? {};
-    const failed = [...new Set([...(this.#poll?.unreachable.map(({ node }) => node) ?? []), ...unresponsive])];
+    const failed = [...new Set([...unreachableNodes(this.#rows ?? []).map(({ node }) => node), ...unresponsive])];
     const voters = offlineVoters(metadata);
     const stopped = voters.filter((node) => !failed.includes(node));
     const are = (nodes: readonly number[], state: string) =>

@@ -9,19 +9,13 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { MemoryPressure } from '@robustmq/mqtt-broker';
 import type { Health } from '@robustmq/node-runtime';
-import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { pause } from '@robustmq/stdx/pause';
-import { EXPECTED_NODES } from '../node-table/node-table.js';
-import { WatchedRead } from '../node-table/watched-read.js';
-
-export const MEMORY_ALARMS = 'memory-alarms/';
-const POLL_INTERVAL_MS = 1000;
+import { keyOf } from '../node-table/node-keys.js';
+import type { NodeRow } from '../node-table/node-rows.js';
 
 interface MemoryAlarmsDeps {
   readonly nodeId: number;
   readonly meta: MetaClient;
-  readonly clock: Clock;
   readonly log: Pick<Logger, 'warn' | 'info'>;
   readonly health: Pick<Health, 'part'>;
   readonly localPressure: () => MemoryPressure;
@@ -45,38 +39,20 @@ export class MemoryAlarms {
     return local === 'normal' && this.#nodes.length > 0 ? 'high' : local;
   };
 
-  /** Stores this node's alarm and reads those of the others, until the signal aborts. */
-  async follow(signal: AbortSignal): Promise<void> {
-    using stored = new WatchedRead<readonly number[]>([MEMORY_ALARMS, EXPECTED_NODES], this.#deps);
-    while (!signal.aborted) {
-      try {
-        this.#nodes = await stored.get(() => this.#read(signal), signal);
-        await this.#store(signal);
-      } catch {
-        // The health check reports that the metadata is unavailable.
-      }
-      this.#report();
-      await pause(this.#deps.clock, POLL_INTERVAL_MS, signal, 'aligned');
-    }
+  /** Takes the alarms of the other nodes, and reports any change of the pressure. */
+  update(rows: readonly NodeRow[]): void {
+    this.#nodes = rows.flatMap(({ id, isLowOnMemory, expectation }) => (isLowOnMemory && expectation ? id : []));
+    this.#report();
   }
 
-  async #read(signal: AbortSignal): Promise<readonly number[]> {
-    const { meta } = this.#deps;
-    const nodes: number[] = [];
-    for (const { key } of (await meta.range({ prefix: MEMORY_ALARMS }, { signal })).kvs) {
-      const node = Number(key.slice(MEMORY_ALARMS.length));
-      if ((await meta.get(EXPECTED_NODES + node, { signal })) !== undefined) nodes.push(node);
-    }
-    return nodes;
-  }
-
-  async #store(signal: AbortSignal): Promise<void> {
+  /** Stores or deletes this node's alarm, if it has changed. Errors: MetaError. */
+  async store(): Promise<void> {
     const { nodeId, meta, localPressure, isLoading } = this.#deps;
-    const key = MEMORY_ALARMS + nodeId;
+    const key = keyOf('isLowOnMemory', nodeId);
     const isLow = localPressure() !== 'normal';
     if (isLow === this.#nodes.includes(nodeId)) return;
-    if (isLow) await meta.put(key, Buffer.alloc(0), { signal });
-    else if (!isLoading()) await meta.delete({ key }, { signal });
+    if (isLow) await meta.put(key, Buffer.alloc(0));
+    else if (!isLoading()) await meta.delete({ key });
   }
 
   #report(): void {

@@ -4,38 +4,22 @@
 //   join/next-id       the lowest node id that was never issued
 //   join/nodes/<id>    JoinedNode as JSON
 
-import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
 import { type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
-import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
-import { NODE_KEY_PREFIX, RuntimeError } from '@robustmq/node-runtime';
-import { DECOMMISSIONED_NODES } from '../node-table/decommission-record.js';
-import { EXPECTED_NODES } from '../node-table/node-table.js';
+import { RuntimeError } from '@robustmq/node-runtime';
+import { hasNodeKeys, type JoinedNode, NODE_KEYS } from '../node-table/node-keys.js';
 
-export const JOIN_KEYS = { clusterId: 'join/cluster-id', nextId: 'join/next-id', nodes: 'join/nodes/' } as const;
+export type { JoinedNode };
+
+export const JOIN_KEYS = {
+  clusterId: 'join/cluster-id',
+  nextId: 'join/next-id',
+  nodes: NODE_KEYS.joined.prefix,
+} as const;
 
 /** Lower ids are left to the founders and to operators. */
 const FIRST_ASSIGNED_ID = 1001;
 /** A restore skips the ids that the original cluster may have issued after the backup. */
 const IDS_SKIPPED_BY_RESTORE = 100_000;
-
-/** Every node that has ever run has left a key below one of these, unless it was forgotten. */
-const KEYS_BY_NODE = [
-  JOIN_KEYS.nodes,
-  NODE_KEY_PREFIX,
-  EXPECTED_NODES,
-  DECOMMISSIONED_NODES,
-  JOURNAL_KEYS.nodes,
-  BROKER_KEYS.fences,
-];
-
-export interface JoinedNode {
-  readonly directoryId: string;
-  /** The advertised gRPC address. */
-  readonly address: string;
-  /** The host name of the machine, if the address was only detected. */
-  readonly machine?: string | undefined;
-  readonly roles: readonly string[];
-}
 
 export interface StoredNode extends JoinedNode {
   readonly id: number;
@@ -66,10 +50,8 @@ export async function allocateNodeId(meta: MetaClient, node: JoinedNode, members
     const counter = await meta.get(JOIN_KEYS.nextId);
     const earlier = (await listJoinedNodes(meta)).find(({ directoryId }) => directoryId === node.directoryId);
     if (earlier) return earlier.id;
-    const isTaken = async (id: number) =>
-      members.includes(id) || (await Promise.all(KEYS_BY_NODE.map((prefix) => meta.get(prefix + id)))).some(Boolean);
     let id = Number(counter?.value.toString() ?? FIRST_ASSIGNED_ID);
-    while (await isTaken(id)) id++;
+    while (members.includes(id) || (await hasNodeKeys(meta, id))) id++;
     const { succeeded } = await meta.transact({
       when: [unchanged(JOIN_KEYS.nextId, counter)],
       then: [

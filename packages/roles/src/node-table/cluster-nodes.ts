@@ -1,19 +1,10 @@
-// Keeps the addresses of the cluster's nodes, and sends a request to one of them.
+// Sends a request to a node of the table.
 
-import type { MetaClient } from '@robustmq/meta-raft/client';
-import {
-  type Config,
-  limitedSignal,
-  listNodes,
-  NODE_KEY_PREFIX,
-  type NodeRecord,
-  RuntimeError,
-} from '@robustmq/node-runtime';
+import { type Config, type NodeRecord, RuntimeError } from '@robustmq/node-runtime';
 import { type BrokerOrder, type NodeAnswers, NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import type { RpcTls } from '@robustmq/node-runtime/tls';
 import type { Clock } from '@robustmq/stdx/clock';
-import { pause } from '@robustmq/stdx/pause';
-import { WatchedRead } from './watched-read.js';
+import type { NodeTable } from './node-table.js';
 
 export interface MissingNode {
   readonly node: number;
@@ -35,15 +26,16 @@ interface QueryingNode {
 
 type KnownNode = Pick<NodeRecord, 'nodeId' | 'addresses'> & { readonly roles?: NodeRecord['roles'] };
 
-/** The timeout for listing the registered nodes. */
-const LIST_MS_MAX = 1_000;
-/** The poll interval for the registered nodes. */
-const POLL_INTERVAL_MS = 5_000;
+interface Known {
+  readonly node: KnownNode;
+  readonly leftMs?: number;
+}
+
 /**
- * How long a node is still queried after it was last seen. A partitioned node may serve its clients for 15 s after its
- * registration has expired.
+ * How long a node is still queried after its registration has ended. A partitioned node may serve its clients for 15 s
+ * after that.
  */
-const MAY_SERVE_MS = POLL_INTERVAL_MS + 15_000;
+const MAY_SERVE_MS = 20_000;
 const UNKNOWN_ADDRESS =
   'it was not queried, because this node has not yet read the addresses of its peers from the metadata';
 
@@ -51,38 +43,27 @@ export class ClusterNodes {
   /** The id of this node. Undefined in a command, which reaches all nodes over gRPC. */
   readonly local: number | undefined;
   readonly #local: LocalAnswers | undefined;
-  readonly #deps: { readonly meta: MetaClient | undefined; readonly clock: Clock; readonly calls: NodeCalls };
-  /**
-   * The last node list read from the metadata. Initially it has the nodes of meta.peers. It is cached because operators
-   * need it most while the metadata is unavailable.
-   */
-  #registered: readonly KnownNode[];
-  /** Recently registered nodes, by node id. */
-  readonly #seen = new Map<number, { readonly node: KnownNode; readonly atMs: number }>();
+  readonly #clock: Clock;
+  readonly #calls: NodeCalls;
+  readonly #table: NodeTable | undefined;
+  /** The nodes that are registered, or were until `leftMs`. Until the table is loaded, those of meta.peers. */
+  #known: ReadonlyMap<number, Known>;
 
-  /** When listing the nodes last failed. Reset by the next success. */
-  #unavailableMs = Number.NEGATIVE_INFINITY;
-
-  constructor({ config, tls, clock }: QueryingNode, own: LocalAnswers | undefined, meta?: MetaClient) {
+  constructor({ config, tls, clock }: QueryingNode, own: LocalAnswers | undefined, table?: NodeTable) {
     this.local = own && config.node_id;
     this.#local = own;
-    this.#deps = { meta, clock, calls: new NodeCalls({ secret: config.grpc.secret, credentials: tls?.client }) };
-    const known = new Set([config.node_id, ...config.meta.peers.keys()]);
-    this.#registered = Array.from(known, (nodeId) => ({ nodeId, addresses: {} }));
-  }
-
-  /**
-   * Polls the registered nodes until the signal aborts. This way, a node stays known for a while after it becomes
-   * unreachable. Calls `onPoll` after each poll.
-   */
-  async follow(signal: AbortSignal, onPoll: (nodes: readonly KnownNode[]) => void = () => {}): Promise<void> {
-    const { meta, clock } = this.#deps;
-    using stored = meta && new WatchedRead<NodeRecord[]>([NODE_KEY_PREFIX], { meta, clock });
-    while (!signal.aborted) {
-      if (meta) await this.#read(meta, stored);
-      onPoll(this.#registered);
-      await pause(clock, POLL_INTERVAL_MS, signal, 'aligned');
-    }
+    this.#clock = clock;
+    this.#calls = new NodeCalls({ secret: config.grpc.secret, credentials: tls?.client });
+    this.#table = table;
+    const configured = [config.node_id, ...config.meta.peers.keys()];
+    this.#known = new Map(configured.map((nodeId) => [nodeId, { node: { nodeId, addresses: {} } }]));
+    table?.onChange(() => {
+      const previous = this.#current().filter(({ node }) => node.roles !== undefined);
+      this.#known = new Map<number, Known>([
+        ...previous.map(({ node, leftMs = clock.now() }) => [node.nodeId, { node, leftMs }] as const),
+        ...table.rows.flatMap(({ id, registration: node }) => (node ? [[id, { node }] as const] : [])),
+      ]);
+    });
   }
 
   /** Runs a query on a node. The response is not validated. Errors: RuntimeError. */
@@ -93,7 +74,7 @@ export class ClusterNodes {
     timeoutMs?: number,
   ): Promise<object> {
     const own = nodeId === this.local ? this.#local : undefined;
-    const { calls } = this.#deps;
+    const calls = this.#calls;
     const address = (): string => {
       if (grpc === undefined) throw new RuntimeError('NO_ANSWER', UNKNOWN_ADDRESS);
       return grpc;
@@ -113,36 +94,21 @@ export class ClusterNodes {
   async change(node: number, order: BrokerOrder): Promise<void> {
     const address = (await this.list()).find(({ nodeId }) => nodeId === node)?.addresses['grpc'];
     if (address === undefined) throw new RuntimeError('USAGE', `node ${node} not found`);
-    await this.#deps.calls.change(address, order, node);
+    await this.#calls.change(address, order, node);
   }
 
   isRegistered(node: number): boolean {
-    return this.#registered.some(({ nodeId }) => nodeId === node);
+    return this.#current().some((known) => known.node.nodeId === node && known.leftMs === undefined);
   }
 
   /** Returns the nodes that are registered, or were until recently. Never rejects. */
   async list(): Promise<readonly KnownNode[]> {
-    const { meta, clock } = this.#deps;
-    if (meta === undefined) return this.#registered;
-    const listed = this.#read(meta);
-    // While the metadata is unavailable, use the cached list. Otherwise every query of a request would wait for the
-    // timeout.
-    return clock.now() - this.#unavailableMs < POLL_INTERVAL_MS ? this.#registered : await listed;
+    await this.#table?.refresh({ only: 'registration' });
+    return this.#current().map(({ node }) => node);
   }
 
-  /** Never rejects. */
-  async #read(meta: MetaClient, stored?: WatchedRead<NodeRecord[]>): Promise<readonly KnownNode[]> {
-    const { clock } = this.#deps;
-    const limit = limitedSignal({ afterMs: LIST_MS_MAX, clock });
-    const read = () => listNodes(meta, { signal: limit.signal });
-    const nodes = await (stored?.get(read, limit.signal) ?? read()).catch(() => undefined);
-    limit.end();
-    this.#unavailableMs = nodes === undefined ? clock.now() : Number.NEGATIVE_INFINITY;
-    if (nodes === undefined) return this.#registered;
-    this.#registered = nodes;
-    const nowMs = clock.now();
-    for (const node of this.#registered) this.#seen.set(node.nodeId, { node, atMs: nowMs });
-    for (const [id, { atMs }] of this.#seen) if (nowMs - atMs > MAY_SERVE_MS) this.#seen.delete(id);
-    return Array.from(this.#seen.values(), ({ node }) => node);
+  #current(): Known[] {
+    const nowMs = this.#clock.now();
+    return [...this.#known.values()].filter(({ leftMs = nowMs }) => nowMs - leftMs <= MAY_SERVE_MS);
   }
 }

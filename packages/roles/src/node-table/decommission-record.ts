@@ -5,28 +5,29 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { RuntimeError } from '@robustmq/node-runtime';
+import { keyOf, NODE_KEYS } from './node-keys.js';
 
-export const DECOMMISSIONED_NODES = 'decommissioned-nodes/';
+export const DECOMMISSIONED_NODES: string = NODE_KEYS.decommission.prefix;
 
 type Progress = 'begun' | 'removed';
 
 /** Errors: MetaError. */
 export async function readDecommission(meta: MetaClient, node: number): Promise<Progress | undefined> {
-  const found = await meta.get(DECOMMISSIONED_NODES + node);
-  return found && (JSON.parse(found.value.toString()).removed === true ? 'removed' : 'begun');
+  const found = await meta.get(keyOf('decommission', node));
+  return found && NODE_KEYS.decommission.decode(found.value);
 }
 
 /** Errors: MetaError. */
 export async function recordDecommission(meta: MetaClient, node: number, progress: Progress): Promise<void> {
   await meta.put(
-    DECOMMISSIONED_NODES + node,
+    keyOf('decommission', node),
     Buffer.from(JSON.stringify(progress === 'removed' ? { removed: true } : {})),
   );
 }
 
 /** Lets the node id start again. Returns false if there was no record. Errors: MetaError. */
 export async function clearDecommission(meta: MetaClient, node: number): Promise<boolean> {
-  return (await meta.delete({ key: DECOMMISSIONED_NODES + node })).deleted > 0;
+  return (await meta.delete({ key: keyOf('decommission', node) })).deleted > 0;
 }
 
 /** Errors: NODE_DECOMMISSIONED; MetaError. */

@@ -8,8 +8,9 @@
 import type { QueueRecord, QueueRecords, RetainedRecord } from '@robustmq/bridges';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { BRIDGE_QUEUES_PREFIX as QUEUES } from '@robustmq/mqtt-broker/client';
+import { NODE_KEYS } from '../node-table/node-keys.js';
 
-export const BRIDGE_NODES = 'mqtt/bridges/nodes/';
+const BRIDGE_NODES = NODE_KEYS.bridges.prefix;
 const CLUSTER_ID = 'mqtt/bridges-id';
 const ASSIGNED = 'mqtt/bridges/assigned/';
 const RETAINED = 'mqtt/bridges/retained/';

@@ -37,7 +37,8 @@ import { MemoryMonitor } from '../memory/memory-monitor.js';
 import type { NodeState } from '../node-state/node-state.js';
 import type { PeerMonitor } from '../node-state/peer-monitor.js';
 import type { ClusterNodes } from '../node-table/cluster-nodes.js';
-import type { UnreachableNodeTracker } from '../node-table/node-table.js';
+import { hostsOf, type NodeHosts } from '../node-table/node-hosts.js';
+import type { NodeTable } from '../node-table/node-table.js';
 import { applyRecovery } from '../recovery/apply-recovery.js';
 import { repairWithoutLoss } from '../recovery/lossless-repair.js';
 import { RecoveryRequestWatch } from '../recovery/recovery-request.js';
@@ -134,10 +135,10 @@ export interface NodeFacts {
   ask?: (query: string, input: unknown) => Promise<object>;
   /** Reloads the configuration. Rejects with the reason if the reload fails. */
   reload?: Reload;
-  /** The addresses of all nodes, once the metadata is connected. */
+  /** Sends requests to the nodes of the table. */
   nodes?: ClusterNodes;
-  /** Nodes that became unreachable without a graceful shutdown. */
-  silentNodes?: UnreachableNodeTracker;
+  /** Which nodes exist, where, and in which state, once this node is registered. */
+  nodeTable?: NodeTable;
   /** Failed nodes and lost redundancy, once this node is registered. */
   clusterHealth?: ClusterHealth;
   /** How many failures the cluster tolerates, once this node is registered. */
@@ -402,6 +403,9 @@ export function runsRole({ config, roles }: Pick<Node, 'config' | 'roles'>, role
   const usesJournal = config.storage.type === 'journal' || otherStorages(config).has('journal');
   return roles.has(role) && (role !== 'journal' || usesJournal);
 }
+
+export const nodeHosts = ({ config, facts }: Pick<Node, 'config' | 'facts'>): NodeHosts =>
+  hostsOf(facts.nodeTable?.rows ?? [], config.meta.peers);
 
 export const pathOf = (node: Node, name: string): string => join(node.config.data_path, name);
 

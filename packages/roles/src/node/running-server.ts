@@ -31,7 +31,8 @@ import {
 import type { FaultToleranceReport } from '../fault-tolerance/fault-tolerance-monitor.js';
 import type { BrokenLink } from '../node-state/broken-links.js';
 import type { NodeState } from '../node-state/node-state.js';
-import type { UnreachableNode } from '../node-table/node-table.js';
+import type { NodeHosts } from '../node-table/node-hosts.js';
+import type { UnreachableNode } from '../node-table/node-rows.js';
 import { reachable } from '../rpc-clients/bind-to-connect-address.js';
 import type { BackupReport } from '../status/backup-monitor.js';
 import type { MetadataStatus, ServingBrokers } from '../status/status-descriptions.js';
@@ -75,6 +76,8 @@ export interface ServerStatus {
   readonly deadLetters?: readonly { readonly queue: string; readonly count: number }[];
   /** Nodes that became unreachable without a graceful shutdown. */
   readonly silentNodes?: readonly Pick<UnreachableNode, 'node' | 'since'>[];
+  /** The host of each node by its id, unless the nodes only have loopback addresses. */
+  readonly hosts?: NodeHosts;
   /** Descriptions of how messages are stored and who may connect. */
   readonly messages?: string;
   readonly clients?: string;

@@ -8,11 +8,12 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { listNodes, PROGRAM_ORIGIN } from '@robustmq/node-runtime';
 import { pause } from '@robustmq/stdx/pause';
 import { type Node, runsRole } from '../node/node.js';
+import { NODE_KEYS } from '../node-table/node-keys.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { listOf } from '../status/status-descriptions.js';
 import { runsJournal } from './leftover-replicas.js';
 
-export const STORING_BROKERS = 'brokers-with-journal/';
+const STORING_BROKERS = NODE_KEYS.storingBroker.prefix;
 /**
  * How long a broker waits for the nodes of meta.peers to register their roles, since one of them may still be starting
  * its journal. Only a broker that has never stored messages waits.

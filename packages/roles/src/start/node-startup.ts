@@ -12,32 +12,23 @@ import {
   registerNode,
   startRpcServer,
 } from '@robustmq/node-runtime';
-import { NodeProbe } from '@robustmq/node-runtime/rpc-nodes';
 import { pause } from '@robustmq/stdx/pause';
 import { writeServerFile } from '../data-directory/server-address-file.js';
-import { followRemovedNodes } from '../departure/exclude-removed-nodes.js';
-import { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
-import { readTopology } from '../fault-tolerance/read-topology.js';
-import { ClusterHealth } from '../health/cluster-health.js';
-import { MemoryAlarms } from '../health/memory-alarms.js';
 import { readStanding } from '../join/standing.js';
 import { collectBuffersNearLimit } from '../memory/buffer-collection.js';
 import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
 import { releaseIdleMemory } from '../memory/idle-memory-release.js';
 import { addressesOf, clientCount, runningBroker } from '../node/broker-instance.js';
-import { localState } from '../node/local-state.js';
 import { type Node, runsRole } from '../node/node.js';
 import { withAllTakenPorts } from '../node/port-conflicts.js';
-import { AddressConflicts } from '../node/unreachable-address-warnings.js';
-import { PeerMonitor } from '../node-state/peer-monitor.js';
-import { ClusterNodes } from '../node-table/cluster-nodes.js';
-import { type ClusterPoll, UnreachableNodeTracker } from '../node-table/node-table.js';
+import { ExpectedNodes } from '../node-table/expected-nodes.js';
 import { loopbackBindWarning } from '../rpc-clients/loopback-bind.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { servicesOf } from '../rpc-clients/service-list.js';
 import { BackupMonitor } from '../status/backup-monitor.js';
 import { adviceFor, thisMachine } from './choose-process-count.js';
 import { watchCpuSaturation } from './cpu-saturation-warning.js';
+import { followCluster } from './follow-cluster.js';
 import { followJoinedNodes } from './follow-joined-nodes.js';
 import { hasExited } from './identity-conflicts.js';
 import type { JournalRole } from './journal-role.js';
@@ -103,9 +94,11 @@ export async function startRegistration(
 ): Promise<NodeRegistration> {
   const { app, config, context, clock, log, health, directory, steps } = node;
   const removed = () => node.facts.removedMembers?.() ?? [];
-  const onJoinedPoll = await followJoinedNodes(node, meta, signal);
+  const confirmMembership = await followJoinedNodes(node, meta, signal);
+  const underReplicated = () => journal?.underReplicatedSegments() ?? 0;
+  const expected = new ExpectedNodes({ meta, clock, log, removed, underReplicated });
   let clockSteps: { close(): Promise<void> } | undefined;
-  const registration = await registerNode(
+  const registration: NodeRegistration = await registerNode(
     {
       node: {
         nodeId: config.node_id,
@@ -129,7 +122,7 @@ export async function startRegistration(
         await node.facts.backups?.drain();
         await clockSteps?.close();
         const isOrdered = context.stopSignal.reason?.kind === 'signal'; // a graceful shutdown, not a failure
-        await Promise.all([journal?.handOver(removed), isOrdered ? node.facts.silentNodes?.leave(config) : undefined]);
+        await Promise.all([journal?.handOver(removed), isOrdered ? expected.leave(registration.record) : undefined]);
       },
     },
   );
@@ -143,90 +136,9 @@ export async function startRegistration(
   health.bind('registration', () => registration.check());
   node.facts.meta = meta;
   node.facts.backups = new BackupMonitor(config.backup.max_age_ms, { meta, clock });
-  node.facts.nodes = new ClusterNodes(node, localHandlers(node), meta);
-  const peers = peerMonitorOf(node);
-  node.facts.peers = peers;
-  const onClusterPoll = monitorCluster(node, meta, peers);
-  node.facts.silentNodes = new UnreachableNodeTracker({
-    meta,
-    clock,
-    log,
-    removed,
-    underReplicated: () => journal?.underReplicatedSegments() ?? 0,
-    onPoll: (poll) => {
-      onClusterPoll(poll);
-      onJoinedPoll(poll.online);
-    },
-    onAddresses: (addresses, silent) => peers.setPeers(addresses, silent),
-  });
-  await node.facts.silentNodes.expect({ node_id: config.node_id, roles: [...node.roles] }, config.zone);
-  const untilStopped = AbortSignal.any([context.stopSignal, node.recoveryRequested]);
-  const address = new AddressConflicts(config, (text) => log.warn(text));
-  void node.facts.nodes.follow(untilStopped, (nodes) => address.check(nodes));
-  void node.facts.silentNodes.follow(untilStopped);
-  void peers.follow(untilStopped);
-  node.facts.memoryAlarms = memoryAlarmsOf(node, meta);
-  void node.facts.memoryAlarms.follow(untilStopped);
-  if (journal) void followRemovedNodes({ meta, clock, removed }, untilStopped);
+  await expected.expect(registration.record);
+  followCluster(node, meta, { expected, confirmMembership });
   return registration;
-}
-
-function memoryAlarmsOf(node: Node, meta: MetaClient): MemoryAlarms {
-  const { config, clock, log, health, facts, steps } = node;
-  const memory = runsRole(node, 'meta') || runsRole(node, 'broker') ? facts.memory : undefined;
-  return new MemoryAlarms({
-    nodeId: config.node_id,
-    meta,
-    clock,
-    log,
-    health,
-    localPressure: () => memory?.pressure ?? 'normal',
-    isLoading: () =>
-      (steps.activity !== undefined && health.standsBy === undefined) ||
-      (runningBroker(node)?.stats.sessionsAwaitingAdoption ?? 0) > 0,
-  });
-}
-
-function peerMonitorOf(node: Node): PeerMonitor {
-  const { config, clock, tls, facts } = node;
-  return new PeerMonitor({
-    nodeId: config.node_id,
-    clock,
-    connect: (address, id) => new NodeProbe(address, id, { secret: config.grpc.secret, credentials: tls?.client }),
-    localState: () => localState(node),
-    isRegistered: (id) => facts.faultTolerance?.isRegistered(id) ?? false,
-  });
-}
-
-/** Sets up the reports on the whole cluster, and returns the function that updates them. */
-function monitorCluster(
-  { app, clock, log, health, facts }: Node,
-  meta: MetaClient,
-  peers: PeerMonitor,
-): (poll: ClusterPoll) => void {
-  const members = () => facts.members?.();
-  const tolerance = new FaultToleranceMonitor({
-    clock,
-    program: app.name,
-    peers,
-    read: () => readTopology(meta, members()),
-    isLeaderless: () => members()?.leader === null,
-  });
-  const cluster = new ClusterHealth({
-    clock,
-    log,
-    members,
-    unavailableMessages: () => tolerance.unavailableMessages,
-    brokenLinks: () => peers.lastingLinks,
-    states: () => peers.observation.states,
-  });
-  health.bind('cluster', () => cluster.check());
-  facts.clusterHealth = cluster;
-  facts.faultTolerance = tolerance;
-  return (poll) => {
-    tolerance.onPoll(`${[...poll.online]} ${peers.unreachable}`);
-    cluster.update(poll);
-  };
 }
 
 /** Updates the registered addresses. Clients are served while this waits for the metadata. */

@@ -60,9 +60,9 @@ function onlyState(state: NodeState | undefined): BrokerSummary {
   return { state: '', clients: 0, sessions: 0, unheard: [], runs: false, nodeState: state && JSON.stringify(state) };
 }
 
-/** Probes all peers, including those that have registered since the last poll. Never rejects. */
+/** Probes all peers, including those that have just registered. Never rejects. */
 export async function refreshPeers({ facts }: Pick<Node, 'facts'>): Promise<void> {
-  await facts.silentNodes?.list(LIST_MS_MAX);
+  await facts.nodeTable?.refresh({ afterMs: LIST_MS_MAX });
   await facts.peers?.refresh(0);
 }
 

@@ -6,7 +6,8 @@ import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
 import { type Config, enabledListeners } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
 import { quorumOf } from '../fault-tolerance/outages.js';
-import type { UnreachableNode } from '../node-table/node-table.js';
+import type { NodeHosts } from '../node-table/node-hosts.js';
+import type { UnreachableNode } from '../node-table/node-rows.js';
 import type { ReplicaCount, ReplicaStatus } from './actual-replica-count.js';
 import type { BackupReport } from './backup-monitor.js';
 
@@ -92,10 +93,14 @@ export interface MetadataStatus {
 }
 
 /** Without a leader, it is unknown which members are offline. */
-export function describeMetadata({ leader, voters, learners, offline, stalled = [] }: MetadataStatus): string {
+export function describeMetadata(
+  { leader, voters, learners, offline, stalled = [] }: MetadataStatus,
+  hosts: NodeHosts = {},
+): string {
   const nameOf = (node: number) => {
-    if (stalled.includes(node)) return `${node} (stalled)`;
-    return leader !== null && offline.includes(node) ? `${node} (offline)` : node;
+    const problem = stalled.includes(node) ? 'stalled' : leader !== null && offline.includes(node) && 'offline';
+    const details = [hosts[node], problem].filter(Boolean).join(', ');
+    return details === '' ? node : `${node} (${details})`;
   };
   const names = (nodes: readonly number[]) => nodes.map(nameOf).join(', ');
   return [

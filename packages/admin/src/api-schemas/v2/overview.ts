@@ -92,10 +92,13 @@ export const NodeSummary = z.object({
     .optional()
     .describe('As the node reports it, directly or through a peer. Absent if no node can reach it.'),
   unreachableSince: timestamp.optional(),
-  address: z
+  host: z
     .string()
     .optional()
-    .describe('Its gRPC address, if the metadata has it and responds. Absent in the overview.'),
+    .describe(
+      'Its host name or IP address, for display; with the port if nodes share it. Absent if it is unknown, or the loopback address of a node with a configured id.',
+    ),
+  address: z.string().optional().describe('Its gRPC address, if the metadata has it.'),
   roles: z
     .array(z.string())
     .describe('Any of `broker` (serves MQTT), `journal` (stores messages) and `meta` (stores metadata).'),

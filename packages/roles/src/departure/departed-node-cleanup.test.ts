@@ -4,6 +4,8 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { allocateNodeId, resetJoinedNodes } from '../join/joined-nodes.js';
 import { readDecommission, recordDecommission } from '../node-table/decommission-record.js';
+import { NODE_KEYS } from '../node-table/node-keys.js';
+import { readNodeRows } from '../node-table/node-table.js';
 import { DepartedNodeCleanup } from './departed-node-cleanup.js';
 
 function cluster() {
@@ -16,9 +18,9 @@ function cluster() {
       allocateNodeId(meta, { directoryId, address: 'a:1', roles: [role] }, []),
     keys: async () => (await meta.range({ prefix: '' })).kvs.map(({ key }) => key),
     waitAndCleanUp: async (waitMs = 1000) => {
-      await cleanup.run(new Set());
+      await cleanup.run(await readNodeRows(meta));
       await clock.advanceAndSettle(waitMs);
-      await cleanup.run(new Set());
+      await cleanup.run(await readNodeRows(meta));
     },
   };
 }
@@ -62,4 +64,30 @@ it('keeps the record of a decommissioned broker until forget_after', async () =>
   expect(await readDecommission(meta, id)).toBe('removed');
   await waitAndCleanUp(1);
   expect(await keys()).toEqual(['join/next-id']);
+});
+
+it('deletes every key of a removed node with a configured id, except the one that keeps it out', async () => {
+  const { meta, keys, waitAndCleanUp } = cluster();
+  for (const { prefix, deletedBy } of Object.values(NODE_KEYS))
+    if (deletedBy !== 'owner') await meta.put(`${prefix}3`, '1');
+  await waitAndCleanUp();
+  expect(await keys()).toContain('mqtt/bridges/nodes/3');
+  await recordDecommission(meta, 3, 'removed');
+  await waitAndCleanUp();
+  expect(await keys()).toEqual(['decommissioned-nodes/3']);
+});
+
+it('finishes the removal of a joined journal node, and leaves another to its operator', async () => {
+  const { meta, join, keys, waitAndCleanUp } = cluster();
+  for (const id of [3, await join('replaced', 'journal')]) {
+    await meta.put(`journal/nodes/${id}`, JSON.stringify({ incarnation: 'a' }));
+    await recordDecommission(meta, id, 'removed');
+  }
+  await waitAndCleanUp();
+  expect(await keys()).toEqual([
+    'decommissioned-nodes/1001',
+    'decommissioned-nodes/3',
+    'join/next-id',
+    'journal/nodes/3',
+  ]);
 });

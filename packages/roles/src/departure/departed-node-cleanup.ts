@@ -1,0 +1,91 @@
+// Completes what no command waits for: the removal of a replaced node, once its replicas have moved, and the deletion of
+// the keys of a node that is gone for good. That includes a joined broker that stores nothing, and has been offline for
+// a while. It reads the metadata only while something is due.
+
+import { excludeJournalNode } from '@robustmq/journal-engine/client';
+import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import { BROKER_KEYS, decodeInstance } from '@robustmq/mqtt-broker/cluster';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import { keyOf, prefixesDeletedBy } from '../node-table/node-keys.js';
+import type { NodeRow } from '../node-table/node-rows.js';
+import { advanceRemoval } from './node-removal.js';
+
+interface CleanupDeps {
+  readonly meta: MetaClient;
+  /** The Raft group of the sessions; may be `meta`. */
+  readonly sessions: MetaClient;
+  readonly clock: Clock;
+  readonly log: Pick<Logger, 'info'>;
+  readonly forgetAfterMs: number;
+}
+
+export class DepartedNodeCleanup {
+  readonly #deps: CleanupDeps;
+  /** When this process first saw each node offline, or `deleted` once only its decommission record is left. */
+  #offline = new Map<number, number | 'deleted'>();
+  readonly #excluded = new Set<number>();
+
+  constructor(deps: CleanupDeps) {
+    this.#deps = deps;
+  }
+
+  /** Several nodes may run this at once. Errors: MetaError, JournalError. */
+  async run(rows: readonly NodeRow[]): Promise<void> {
+    const { clock, forgetAfterMs } = this.#deps;
+    const offline = rows.filter(({ state }) => state !== 'active');
+    this.#offline = new Map(offline.map(({ id }) => [id, this.#offline.get(id) ?? clock.now()]));
+    for (const row of offline) {
+      const sinceMs = this.#offline.get(row.id);
+      if (typeof sinceMs === 'number' && (await this.#isGone(row, clock.now() - sinceMs >= forgetAfterMs)))
+        await this.#deleteKeys(row);
+    }
+  }
+
+  /**
+   * Makes the journal continue without former members that have stopped. If the remaining nodes are too few for a
+   * quorum, it would keep waiting for their disks. Errors: JournalError.
+   */
+  async excludeFromJournal(removedMembers: readonly number[]): Promise<void> {
+    for (const node of removedMembers)
+      if (!this.#excluded.has(node) && (await excludeJournalNode(this.#deps.meta, node)) === 'left out')
+        this.#excluded.add(node);
+  }
+
+  async #isGone(row: NodeRow, isOverdue: boolean): Promise<boolean> {
+    const { id, joined, decommission, isInJournal } = row;
+    // The record of a joined broker is deleted with its keys, and `nodes delete` needs it to report that it is done.
+    if (isOnlyBroker(row) && !isOverdue) return false;
+    if (decommission !== 'removed')
+      return isOverdue && !isInJournal && joined?.roles.includes('broker') === true && !joined.roles.includes('meta');
+    if (!isInJournal) return true;
+    if (joined === undefined) return false; // it has no successor, so an operator finishes or cancels the removal
+    const removal = { node: id, progress: decommission, isMember: false, hasReplicasToMove: false };
+    return (await advanceRemoval(removal, this.#deps)) === 'done';
+  }
+
+  async #deleteKeys(row: NodeRow): Promise<void> {
+    const { meta, sessions, log } = this.#deps;
+    const { id, entries, joined } = row;
+    const { kvs: instances } = await meta.range({ prefix: BROKER_KEYS.epochs });
+    if (instances.some(({ value }) => decodeInstance(0, value).node === id)) return; // it may still have sessions
+    const when = [
+      unchanged(keyOf('registration', id), undefined),
+      unchanged(keyOf('isInJournal', id), undefined),
+      unchanged(keyOf('joined', id), entries.joined),
+      unchanged(keyOf('decommission', id), entries.decommission),
+    ];
+    if (sessions !== meta) {
+      if (!(await meta.transact({ when, then: [] })).succeeded) return;
+      await sessions.delete({ key: keyOf('fence', id) });
+    }
+    const keys = prefixesDeletedBy('forget', 'removal').map((prefix) => prefix + id);
+    // Any other node must stay out, because its directory has data.
+    if (isOnlyBroker(row)) keys.push(keyOf('decommission', id));
+    if (!(await meta.transact({ when, then: keys.map((key) => ({ delete: { key } })) })).succeeded) return;
+    this.#offline.set(id, 'deleted');
+    if (joined) log.info({ departed: id }, `node ${id} has left the cluster`);
+  }
+}
+
+const isOnlyBroker = ({ joined }: NodeRow): boolean => joined?.roles.join() === 'broker';

@@ -1,0 +1,139 @@
+// Removes a node for good. A command, a successor and the cleanup all run these steps, in this order. The steps follow
+// from the state of the cluster and can be repeated, so any of them can continue what another has begun.
+
+import { forgetJournalNode, setJournalNodeMode } from '@robustmq/journal-engine/client';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { assert, unreachable } from '@robustmq/stdx/assert';
+import { checkDecommission, checkNodeRemoval } from '../fault-tolerance/departure-check.js';
+import { recordDecommission } from '../node-table/decommission-record.js';
+import { forgetNode } from '../node-table/expected-nodes.js';
+import type { NodeRow } from '../node-table/node-rows.js';
+import type { ProbedCluster, ProbedNode } from './cluster-probe.js';
+import type { DepartureCheck } from './departure-lock.js';
+
+export interface Removal {
+  readonly node: number;
+  /** Undefined until it is recorded and the node's journal drains. */
+  readonly progress: NodeRow['decommission'];
+  readonly isMember: boolean;
+  /** Set while the node is registered. */
+  readonly running?: Pick<ProbedNode, 'isStopping' | 'clients'> | undefined;
+  /** Whether to wait for the re-replication controller. */
+  readonly hasReplicasToMove: boolean;
+}
+
+/** What a removal waits for, or `done`. */
+export type RemovalPhase = 'movingReplicas' | 'movingClients' | 'stopping' | 'done';
+
+export type RemovalStep =
+  | 'drainJournal'
+  | 'drainClients'
+  | 'removeMember'
+  | 'stop'
+  | 'excludeNode'
+  | 'unregister'
+  | 'awaitReplicas'
+  | 'awaitStop';
+
+/** What depends on who removes the node. */
+export interface Remover {
+  readonly meta: MetaClient;
+  /** Calls `act` if the check allows it, and throws otherwise. Default: the caller has checked. */
+  readonly guard?: (check: DepartureCheck, act: () => Promise<void>) => Promise<unknown>;
+  /** Needed for a member. */
+  readonly removeMember?: () => Promise<unknown>;
+  /** Needed for a running node. `drainClients` returns false if the clients cannot move before the stop. */
+  readonly process?: { drainClients(): Promise<boolean>; stop(): Promise<void> } | undefined;
+  /** Gives up the replicas that could not move. Default: the removal waits for them. */
+  readonly abandonReplicas?: () => Promise<void>;
+  readonly onStep?: (step: RemovalStep) => Promise<void>;
+}
+
+export function removalOf(node: number, cluster: ProbedCluster): Omit<Removal, 'hasReplicasToMove'> {
+  const { rows, topology, registered, membership } = cluster;
+  const isServing = topology.journal.disks.some(({ replica, mode }) => replica.node === node && mode === 'serves');
+  return {
+    node,
+    progress: isServing ? undefined : rows.find(({ id }) => id === node)?.decommission,
+    isMember: membership?.members.some(({ id }) => id === node) ?? false,
+    running: registered.find(({ nodeId }) => nodeId === node),
+  };
+}
+
+/** The steps that can be taken now. Pure. */
+export function removalSteps({ progress, isMember, running, hasReplicasToMove }: Removal): RemovalStep[] {
+  const steps: RemovalStep[] = progress === undefined ? ['drainJournal'] : [];
+  if (running === undefined) {
+    // The membership comes before the replicas, because a dead voter weakens the quorum.
+    if (isMember) steps.push('removeMember');
+    if (progress !== 'removed') steps.push('excludeNode');
+    return [...steps, hasReplicasToMove ? 'awaitReplicas' : 'unregister'];
+  }
+  if (running.isStopping) return [...steps, 'awaitStop'];
+  if (hasReplicasToMove) return [...steps, 'awaitReplicas'];
+  // A shutdown drains the clients, but a removed member exits without doing so.
+  if (isMember && running.clients > 0) steps.push('drainClients');
+  return [...steps, isMember ? 'removeMember' : 'stop', 'awaitStop'];
+}
+
+/** Takes steps until one has to wait. Errors: MetaError, JournalError, and those of the remover. */
+export async function advanceRemoval(removal: Removal, remover: Remover): Promise<RemovalPhase> {
+  for (const step of removalSteps(removal)) {
+    const waitingFor = await take(step, removal.node, remover);
+    if (waitingFor) return waitingFor;
+    await remover.onStep?.(step);
+  }
+  return 'done';
+}
+
+async function take(step: RemovalStep, node: number, remover: Remover): Promise<RemovalPhase | undefined> {
+  const { meta, guard = (_, act) => act(), abandonReplicas } = remover;
+  const exclude = () => recordDecommission(meta, node, 'removed');
+  switch (step) {
+    case 'drainJournal':
+      await guard(checkDecommission, async () => {
+        await recordDecommission(meta, node, 'begun');
+        await setJournalNodeMode(meta, node, 'drains');
+      });
+      return undefined;
+    case 'drainClients':
+      return (await needed(remover.process).drainClients()) ? 'movingClients' : undefined;
+    case 'removeMember':
+      await guard(checkNodeRemoval, async () => {
+        await needed(remover.removeMember)();
+        // This may be the removed node itself. It cannot restart as a member, and a later step repeats the write.
+        await exclude().catch(() => {});
+      });
+      return undefined;
+    case 'stop':
+      await guard(checkNodeRemoval, async () => {
+        await exclude(); // a service manager may restart it at once
+        await needed(remover.process).stop();
+      });
+      return undefined;
+    case 'excludeNode':
+      await exclude();
+      return undefined;
+    case 'unregister': {
+      const outcome = await forgetJournalNode(meta, node);
+      if (outcome === 'is live') return 'stopping';
+      if (outcome === 'has something') {
+        if (abandonReplicas === undefined) return 'movingReplicas';
+        await abandonReplicas();
+      }
+      await forgetNode(meta, node);
+      return undefined;
+    }
+    case 'awaitReplicas':
+      return 'movingReplicas';
+    case 'awaitStop':
+      return 'stopping';
+    default:
+      return unreachable(step);
+  }
+}
+
+function needed<Action>(action: Action | undefined): Action {
+  assert(action !== undefined, 'the remover can take every step of this removal');
+  return action;
+}

@@ -1,0 +1,103 @@
+// Every metadata key that belongs to one node: a prefix, followed by the node's id. A feature lists its key here, and
+// nowhere else. The node table then follows it, no new node gets an id that has it, and a removal deletes it.
+
+import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
+import { CLOCK_STEP_KEYS, type MetaClient } from '@robustmq/meta-raft/client';
+import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
+import { decodeNodeRecord, NODE_KEY_PREFIX } from '@robustmq/node-runtime';
+import * as z from 'zod';
+
+interface KeyDefinition {
+  readonly prefix: string;
+  /**
+   * `forget`: when the node is no longer expected back. `removal`: when it is gone for good. `owner`: the feature
+   * deletes the key itself.
+   */
+  readonly deletedBy: 'forget' | 'removal' | 'owner';
+  /** Makes the value a field of the node's row. Returns undefined for a malformed value. */
+  readonly decode?: (value: Buffer) => unknown;
+}
+
+const Expectation = z.object({
+  roles: z.array(z.string()),
+  /** The advertised gRPC address. Earlier versions omit it. */
+  address: z.string().optional(),
+  /** When a peer noticed that the node is not registered. */
+  silentSince: z.int().optional(),
+  /** The journal's auditor counts the segments here, so that the other nodes need not read them. */
+  underReplicated: z.number().optional(),
+});
+export type Expectation = z.infer<typeof Expectation>;
+
+const JoinedNode = z.object({
+  directoryId: z.string(),
+  /** The advertised gRPC address. */
+  address: z.string(),
+  /** The host name of the machine, if the address was only detected. */
+  machine: z.string().optional(),
+  roles: z.array(z.string()).readonly(),
+});
+export type JoinedNode = z.infer<typeof JoinedNode>;
+
+const Decommission = z
+  .object({ removed: z.boolean().optional() })
+  .transform(({ removed }) => (removed ? ('removed' as const) : ('begun' as const)));
+
+const json =
+  <Value>(schema: z.ZodType<Value>) =>
+  (value: Buffer): Value | undefined => {
+    try {
+      return schema.parse(JSON.parse(value.toString()));
+    } catch {
+      return undefined;
+    }
+  };
+
+const exists = (): true => true;
+
+export const NODE_KEYS = {
+  /** Exists while the node runs, under a lease. */
+  registration: { prefix: NODE_KEY_PREFIX, deletedBy: 'owner', decode: decodeNodeRecord },
+  /** Exists from a node's start until its graceful shutdown (expected-nodes.ts). */
+  expectation: { prefix: 'expected-nodes/', deletedBy: 'forget', decode: json(Expectation) },
+  /** Written before a safe stop, under a lease. The next stop then waits even for a broker that stores nothing. */
+  restart: { prefix: 'restarting-nodes/', deletedBy: 'forget', decode: json(Expectation) },
+  /** Keeps a node in its zone while it is down. It outlasts the graceful shutdown of a metadata member. */
+  lastZone: { prefix: 'node-zones/', deletedBy: 'forget', decode: (value: Buffer): string => value.toString() },
+  /** A node that was started with `join`. */
+  joined: { prefix: 'join/nodes/', deletedBy: 'removal', decode: json(JoinedNode) },
+  /** See decommission-record.ts. */
+  decommission: { prefix: 'decommissioned-nodes/', deletedBy: 'owner', decode: json(Decommission) },
+  isInJournal: { prefix: JOURNAL_KEYS.nodes, deletedBy: 'owner', decode: exists },
+  isLowOnMemory: { prefix: 'memory-alarms/', deletedBy: 'removal', decode: exists },
+  bridges: { prefix: 'mqtt/bridges/nodes/', deletedBy: 'removal' },
+  storingBroker: { prefix: 'brokers-with-journal/', deletedBy: 'removal' },
+  clockSteps: { prefix: CLOCK_STEP_KEYS, deletedBy: 'removal' },
+  /** A write needs the exact epoch in the fence, so a missing fence admits none. */
+  fence: { prefix: BROKER_KEYS.fences, deletedBy: 'removal' },
+} as const satisfies Record<string, KeyDefinition>;
+
+type Keys = typeof NODE_KEYS;
+
+/** The decoded keys of one node. */
+export type NodeValues = {
+  readonly [Name in keyof Keys as Keys[Name] extends { decode: unknown } ? Name : never]?: Keys[Name] extends {
+    decode: (value: Buffer) => infer Value;
+  }
+    ? Value
+    : never;
+};
+
+export const FOLLOWED_KEYS = Object.entries(NODE_KEYS).flatMap(([name, key]) =>
+  'decode' in key ? (name as keyof NodeValues) : [],
+);
+
+export const keyOf = (name: keyof Keys, node: number): string => NODE_KEYS[name].prefix + node;
+
+export const prefixesDeletedBy = (...events: readonly KeyDefinition['deletedBy'][]): string[] =>
+  Object.values(NODE_KEYS).flatMap(({ prefix, deletedBy }) => (events.includes(deletedBy) ? prefix : []));
+
+/** Whether a node has or had this id. Errors: MetaError. */
+export async function hasNodeKeys(meta: MetaClient, node: number): Promise<boolean> {
+  return (await Promise.all(Object.values(NODE_KEYS).map(({ prefix }) => meta.get(prefix + node)))).some(Boolean);
+}

@@ -1,0 +1,173 @@
+// Connects the node table of a registered node to everything that depends on it.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { RuntimeError } from '@robustmq/node-runtime';
+import { NodeProbe } from '@robustmq/node-runtime/rpc-nodes';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { pause } from '@robustmq/stdx/pause';
+import { DepartedNodeCleanup } from '../departure/departed-node-cleanup.js';
+import { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
+import { readTopology } from '../fault-tolerance/read-topology.js';
+import { ClusterHealth } from '../health/cluster-health.js';
+import { MemoryAlarms } from '../health/memory-alarms.js';
+import { runningBroker } from '../node/broker-instance.js';
+import { localState } from '../node/local-state.js';
+import { type Node, runsRole } from '../node/node.js';
+import { AddressConflicts } from '../node/unreachable-address-warnings.js';
+import { PeerMonitor } from '../node-state/peer-monitor.js';
+import { ClusterNodes } from '../node-table/cluster-nodes.js';
+import type { ExpectedNodes } from '../node-table/expected-nodes.js';
+import { activeIds } from '../node-table/node-rows.js';
+import { NodeTable, readNodeRows } from '../node-table/node-table.js';
+import { localHandlers } from './peer-request-handlers.js';
+
+/** Ticks notice what the table does not have, end grace periods, and repeat failed writes. They usually do no I/O. */
+const TICK_MS = 1_000;
+const TICKS_PER_REVIEW = 5;
+
+interface FollowClusterOptions {
+  readonly expected: ExpectedNodes;
+  /** Throws a RuntimeError if this node no longer belongs to the cluster. */
+  readonly confirmMembership: () => Promise<void>;
+}
+
+/** Runs in the background until the node stops. */
+export function followCluster(
+  node: Node,
+  meta: MetaClient,
+  { expected, confirmMembership }: FollowClusterOptions,
+): void {
+  const { config, clock, log, context, facts } = node;
+  const signal = AbortSignal.any([context.stopSignal, node.recoveryRequested]);
+  const table = new NodeTable({ meta, clock });
+  facts.nodeTable = table;
+  facts.nodes = new ClusterNodes(node, localHandlers(node), table);
+  const alarms = memoryAlarmsOf(node, meta);
+  facts.memoryAlarms = alarms;
+  const updateHealth = monitorHealth(node, meta, table, signal);
+  const addresses = new AddressConflicts(config, (text) => log.warn(text));
+  const forgetAfterMs = config.mqtt.cluster.forget_after_ms;
+  const cleanup = new DepartedNodeCleanup({ meta, sessions: facts.sessionMeta ?? meta, clock, log, forgetAfterMs });
+
+  const background = (name: string, task: () => Promise<void>) =>
+    coalesced(async () => {
+      if (signal.aborted) return;
+      await task().catch((error: unknown) => {
+        if (error instanceof RuntimeError && !signal.aborted) context.fail(error);
+        else log.debug(`${name} failed, and will be repeated: ${errorMessage(error)}`);
+      });
+    });
+  const updateExpected = background('recording the unreachable nodes', () => expected.update(table.rows));
+  const storeAlarm = background('storing the memory alarm', () => alarms.store());
+  const exclude = background('excluding removed members', () =>
+    cleanup.excludeFromJournal(facts.removedMembers?.() ?? []),
+  );
+  let confirmed = table.rows;
+  const cleanUp = background('the cleanup of departed nodes', async () => {
+    const { rows } = table;
+    if (rows !== confirmed) await confirmMembership();
+    confirmed = rows;
+    if (activeIds(rows)[0] === config.node_id) await cleanup.run(rows);
+  });
+
+  table.onChange(() => {
+    if (signal.aborted) return;
+    updateExpected();
+    alarms.update(table.rows);
+    updateHealth();
+  });
+  const tick = async (): Promise<void> => {
+    for (let ticks = 1; !signal.aborted; ticks++) {
+      alarms.update(table.rows);
+      storeAlarm();
+      if (runsRole(node, 'journal')) exclude();
+      if (ticks % TICKS_PER_REVIEW === 0) {
+        updateExpected();
+        updateHealth();
+        addresses.check(table.rows.flatMap(({ registration }) => registration ?? []));
+        cleanUp();
+      }
+      await pause(clock, TICK_MS, signal, 'aligned');
+    }
+  };
+  void table.follow(signal);
+  void tick();
+}
+
+/** Returns a function that starts the task. Calls during a run cause one further run. */
+function coalesced(task: () => Promise<void>): () => void {
+  let state: 'idle' | 'running' | 'due' = 'idle';
+  const run = async (): Promise<void> => {
+    while (state === 'due') {
+      state = 'running';
+      await task();
+    }
+    state = 'idle';
+  };
+  return () => {
+    const wasIdle = state === 'idle';
+    state = 'due';
+    if (wasIdle) void run();
+  };
+}
+
+function memoryAlarmsOf(node: Node, meta: MetaClient): MemoryAlarms {
+  const { config, log, health, facts, steps } = node;
+  const memory = runsRole(node, 'meta') || runsRole(node, 'broker') ? facts.memory : undefined;
+  return new MemoryAlarms({
+    nodeId: config.node_id,
+    meta,
+    log,
+    health,
+    localPressure: () => memory?.pressure ?? 'normal',
+    isLoading: () =>
+      (steps.activity !== undefined && health.standsBy === undefined) ||
+      (runningBroker(node)?.stats.sessionsAwaitingAdoption ?? 0) > 0,
+  });
+}
+
+/** Sets up the probes and the reports on the whole cluster, and returns the function that updates them. */
+function monitorHealth(node: Node, meta: MetaClient, table: NodeTable, signal: AbortSignal): () => void {
+  const { app, config, clock, log, health, tls, facts } = node;
+  const members = () => facts.members?.();
+  const peers: PeerMonitor = new PeerMonitor({
+    nodeId: config.node_id,
+    clock,
+    connect: (address, id) => new NodeProbe(address, id, { secret: config.grpc.secret, credentials: tls?.client }),
+    localState: () => localState(node),
+    isRegistered: (id) => tolerance.hasMetadata && table.get(id)?.state === 'active',
+  });
+  const tolerance = new FaultToleranceMonitor({
+    clock,
+    program: app.name,
+    peers,
+    read: async () => await readTopology(meta, table.isLoaded ? table.rows : await readNodeRows(meta), members()),
+    isLeaderless: () => members()?.leader === null,
+  });
+  const cluster = new ClusterHealth({
+    clock,
+    log,
+    members,
+    unavailableMessages: () => tolerance.unavailableMessages,
+    brokenLinks: () => peers.lastingLinks,
+    states: () => peers.observation.states,
+  });
+  health.bind('cluster', () => cluster.check());
+  facts.peers = peers;
+  facts.faultTolerance = tolerance;
+  facts.clusterHealth = cluster;
+  void peers.follow(signal);
+  return () => {
+    if (!table.isLoaded) return;
+    const { rows } = table;
+    const active = rows.flatMap(({ id, state, address }) =>
+      state === 'active' && address ? [[id, address] as const] : [],
+    );
+    peers.setPeers(
+      new Map(active),
+      rows.flatMap(({ id, state }) => (state === 'unreachable' ? id : [])),
+    );
+    tolerance.update(rows);
+    cluster.update(rows);
+  };
+}
