@@ -16,7 +16,7 @@ const CACHE_MS_MIN = 1_000;
 const CACHE_MS_MAX = 60_000;
 /** A large cluster is read less often. */
 const CACHE_MS_PER_SEGMENT = 2;
-/** While nothing changes, the topology is read at an interval that grows with the cluster. */
+/** While a node stays down, the topology is read at an interval that grows with the cluster; otherwise at the maximum. */
 const STEADY_MS_PER_SEGMENT = 20;
 const STEADY_MS_MAX = 600_000;
 /** After a change that leaves a node down, every update reads the topology for this long, because shards fail over. */
@@ -95,7 +95,9 @@ export class FaultToleranceMonitor {
     const nowMs = clock.now();
     // No stored message depends on a node that only runs a broker.
     const journals = rows.filter(({ isInJournal }) => isInJournal);
-    const state = `${journals.map((row) => [row.id, row.state])} ${peers.unreachable}`;
+    const { states } = peers.observation;
+    const failedDisks = (id: number) => states.get(id)?.disks.filter(({ status }) => status === 'failed').length ?? 0;
+    const state = `${journals.map((row) => [row.id, row.state, failedDisks(row.id)])} ${peers.unreachable}`;
     if (state !== this.#lastChange.state) this.#lastChange = { state, sinceMs: nowMs };
     const all = `${state} ${rows.map((row) => [row.id, row.state])}`;
     if (all !== this.#states) [this.#states, this.#freshUntilMs] = [all, nowMs];
@@ -103,7 +105,8 @@ export class FaultToleranceMonitor {
       peers.unreachable.length > 0 || this.#last?.topology.journal.disks.some(({ standing }) => standing !== 'live');
     const isSettled = this.#readAtMs - this.#lastChange.sinceMs >= (isDown ? SETTLE_MS : 0);
     const isSteady = isSettled && !this.#hasFailed && !this.unavailableMessages;
-    if (!isSteady || nowMs - this.#readAtMs >= this.#steadyIntervalMs) void this.#refresh();
+    const intervalMs = isDown ? this.#steadyIntervalMs : STEADY_MS_MAX;
+    if (!isSteady || nowMs - this.#readAtMs >= intervalMs) void this.#refresh();
   }
 
   async #refresh(): Promise<void> {

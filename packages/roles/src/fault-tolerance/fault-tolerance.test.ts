@@ -204,14 +204,15 @@ describe('the monitor', () => {
   });
 
   it.each([
-    [1, 10],
-    [50_000, 1],
-  ])('with %i segments per set, reads %i times in ten quiet minutes', async (segments, expected) => {
+    [1, '', 1],
+    [1, '3', 10],
+    [50_000, '3', 1],
+  ])('with %i segments per set and the nodes %j down, reads %i times in ten minutes', async (segments, down, expected) => {
     const { clock, source, monitor } = monitored();
     let reads = 0;
     source.read = async () => {
       reads++;
-      return cluster({ segments });
+      return cluster({ segments, down });
     };
     for (let second = 0; second < 720; second += 5) {
       if (second === 120) reads = 0;

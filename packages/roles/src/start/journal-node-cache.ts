@@ -1,7 +1,8 @@
 import { JOURNAL_KEYS, type JournalNode } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import { listNodes } from '@robustmq/node-runtime';
+import { listNodes, type NodeRecord } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
+import type { NodeTable } from '../node-table/node-table.js';
 
 /** How long the node list is cached, because a thousand shards may fail over at once. */
 const CACHE_MS = 250;
@@ -16,10 +17,13 @@ export class JournalNodeCache {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
   readonly #wanted: Wanted;
+  readonly #table: NodeTable | undefined;
   #finding: Promise<readonly JournalNode[]> | undefined;
   #foundMs = Number.NEGATIVE_INFINITY;
 
-  constructor(meta: MetaClient, clock: Clock, wanted: Wanted = 'registered') {
+  /** With a `table`, only the liveness keys are read, because an idle broker looks for the live nodes every second. */
+  constructor(meta: MetaClient, clock: Clock, wanted: Wanted = 'registered', table?: NodeTable) {
+    this.#table = table;
     this.#meta = meta;
     this.#clock = clock;
     this.#wanted = wanted;
@@ -37,18 +41,24 @@ export class JournalNodeCache {
   }
 
   async #find(): Promise<readonly JournalNode[]> {
-    const nodes = await listNodes(this.#meta);
+    const { kvs = [] } = this.#wanted === 'alive' ? await this.#meta.range({ prefix: JOURNAL_KEYS.live }) : {};
+    const live = new Set(kvs.map(({ key }) => key));
+    const nodes = this.#registrationsOf(live) ?? (await listNodes(this.#meta));
     const found = nodes.flatMap(({ nodeId: node, roles, addresses: { grpc: address } }) =>
       roles.includes('journal') && address !== undefined ? [{ node, address }] : [],
     );
-    if (this.#wanted === 'registered') return found;
-    const { kvs } = await this.#meta.range({ prefix: JOURNAL_KEYS.live });
-    const live = new Set(kvs.map(({ key }) => key));
     // A single-node journal writes no liveness key.
     if (live.size === 0) return found;
     // It still has none after other journal nodes have joined. But it is the only metadata node, and has just responded.
     const [first, second] = nodes.filter(({ roles }) => roles.includes('meta'));
     if (first && !second) live.add(JOURNAL_KEYS.liveNode(first.nodeId));
     return found.filter(({ node }) => live.has(JOURNAL_KEYS.liveNode(node)));
+  }
+
+  /** Returns undefined if the table may lack a node that has just started. */
+  #registrationsOf(live: ReadonlySet<string>): NodeRecord[] | undefined {
+    const nodes = this.#table?.rows.flatMap(({ registration }) => registration ?? []) ?? [];
+    const known = nodes.filter(({ nodeId }) => live.has(JOURNAL_KEYS.liveNode(nodeId)));
+    return live.size > 0 && known.length === live.size ? nodes : undefined;
   }
 }

@@ -180,13 +180,13 @@ async function openStorage(
 }
 
 function openRemoteJournal(
-  { config, clock, tls, log, steps }: Node,
+  { config, clock, tls, log, steps, facts }: Node,
   { prng, metrics }: BrokerInstance,
   { client: meta, clientOf }: StorageRoleDeps['meta'],
   local: StorageRoleDeps['local'],
 ): Promise<RemoteShardStorage> {
   // Use only live nodes. A call to a stalled node would hang, even though its shards have already failed over.
-  const nodes = new JournalNodeCache(meta, clock, 'alive');
+  const nodes = new JournalNodeCache(meta, clock, 'alive', facts.nodeTable);
   const findNodes = () => nodes.find();
   return RemoteShardStorage.open(
     {
