@@ -207,20 +207,23 @@ describe('the monitor', () => {
     [1, '', 1],
     [1, '3', 10],
     [50_000, '3', 1],
-  ])('with %i segments per set and the nodes %j down, reads %i times in ten minutes', async (segments, down, expected) => {
-    const { clock, source, monitor } = monitored();
-    let reads = 0;
-    source.read = async () => {
-      reads++;
-      return cluster({ segments, down });
-    };
-    for (let second = 0; second < 720; second += 5) {
-      if (second === 120) reads = 0;
-      monitor.update([]);
-      await clock.advanceAndSettle(5_000);
-    }
-    expect(reads).toBe(expected);
-  });
+  ])(
+    'with %i segments per set and the nodes %j down, reads %i times in ten minutes',
+    async (segments, down, expected) => {
+      const { clock, source, monitor } = monitored();
+      let reads = 0;
+      source.read = async () => {
+        reads++;
+        return cluster({ segments, down });
+      };
+      for (let second = 0; second < 720; second += 5) {
+        if (second === 120) reads = 0;
+        monitor.update([]);
+        await clock.advanceAndSettle(5_000);
+      }
+      expect(reads).toBe(expected);
+    },
+  );
 
   it('finds unavailable messages when a node leaves, without being asked', async () => {
     const { clock, source, monitor } = monitored();
