@@ -8,6 +8,7 @@
 //   - The auditor is the node that holds a leased key. If two nodes both believe that they hold the key, they only
 //     duplicate work, because every change is a transaction.
 
+import { setMaxListeners } from 'node:events';
 import { condition, LeaseRenewer, type MetaClient, type WatchEvent } from '@robustmq/meta-raft/client';
 import { readAndWatch } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
@@ -149,6 +150,7 @@ export class NodeHeartbeat {
   #watch(): void {
     const { meta, clock } = this.#deps;
     const { nodeId } = this.#options;
+    setMaxListeners(0, this.#ended.signal); // one for each prefix
     const follow = async (prefix: string, onEvents: (events: readonly WatchEvent[]) => void): Promise<void> => {
       for await (const update of readAndWatch(meta, { prefix }, { clock, signal: this.#ended.signal })) {
         if (update.kind === 'watch') onEvents(update.events);

@@ -1,6 +1,7 @@
 // The table of nodes: which exist, where, and in which state. It follows the keys of node-keys.ts, so an idle cluster
 // reads nothing. While the metadata is unavailable, it keeps its rows, because operators need them most then.
 
+import { setMaxListeners } from 'node:events';
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
 import { applyEvents, readAndWatch } from '@robustmq/meta-raft/internal';
 import { limitedSignal } from '@robustmq/node-runtime';
@@ -63,6 +64,7 @@ export class NodeTable {
 
   /** Keeps the rows up to date until the signal aborts. */
   async follow(signal: AbortSignal): Promise<void> {
+    setMaxListeners(0, signal); // one for each prefix
     await Promise.all(FOLLOWED_KEYS.map((name) => this.#follow(name, signal)));
   }
 
@@ -78,6 +80,7 @@ export class NodeTable {
 
   async #read(names: readonly Name[], afterMs: number): Promise<void> {
     const { signal, end } = limitedSignal({ afterMs, clock: this.#clock });
+    setMaxListeners(0, signal);
     const read = async (name: Name) => ({
       name,
       ...(await this.#meta.range({ prefix: NODE_KEYS[name].prefix }, { signal })),
