@@ -6,7 +6,7 @@
 
 import { type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { RuntimeError } from '@robustmq/node-runtime';
-import { hasNodeKeys, type JoinedNode, NODE_KEYS } from '../node-table/node-keys.js';
+import { type JoinedNode, keysOfNode, NODE_KEYS } from '../node-table/node-keys.js';
 
 export type { JoinedNode };
 
@@ -51,7 +51,7 @@ export async function allocateNodeId(meta: MetaClient, node: JoinedNode, members
     const earlier = (await listJoinedNodes(meta)).find(({ directoryId }) => directoryId === node.directoryId);
     if (earlier) return earlier.id;
     let id = Number(counter?.value.toString() ?? FIRST_ASSIGNED_ID);
-    while (members.includes(id) || (await hasNodeKeys(meta, id))) id++;
+    while (members.includes(id) || (await keysOfNode(meta, id)).length > 0) id++;
     const { succeeded } = await meta.transact({
       when: [unchanged(JOIN_KEYS.nextId, counter)],
       then: [
@@ -65,8 +65,7 @@ export async function allocateNodeId(meta: MetaClient, node: JoinedNode, members
 
 /** Whether a node has started with this id. Errors: MetaError. */
 export async function hasRun(meta: MetaClient, id: number): Promise<boolean> {
-  const prefixes = KEYS_BY_NODE.filter((prefix) => prefix !== JOIN_KEYS.nodes);
-  return (await Promise.all(prefixes.map((prefix) => meta.get(prefix + id)))).some(Boolean);
+  return (await keysOfNode(meta, id)).some((key) => key !== JOIN_KEYS.nodes + id);
 }
 
 /** Errors: MetaError. */

@@ -1,5 +1,6 @@
 // Every metadata key that belongs to one node: a prefix, followed by the node's id. A feature lists its key here, and
 // nowhere else. The node table then follows it, no new node gets an id that has it, and a removal deletes it.
+// A key under a lease need not be listed, because it expires with its node.
 
 import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
 import { CLOCK_STEP_KEYS, type MetaClient } from '@robustmq/meta-raft/client';
@@ -97,7 +98,8 @@ export const keyOf = (name: keyof Keys, node: number): string => NODE_KEYS[name]
 export const prefixesDeletedBy = (...events: readonly KeyDefinition['deletedBy'][]): string[] =>
   Object.values(NODE_KEYS).flatMap(({ prefix, deletedBy }) => (events.includes(deletedBy) ? prefix : []));
 
-/** Whether a node has or had this id. Errors: MetaError. */
-export async function hasNodeKeys(meta: MetaClient, node: number): Promise<boolean> {
-  return (await Promise.all(Object.values(NODE_KEYS).map(({ prefix }) => meta.get(prefix + node)))).some(Boolean);
+/** The keys that exist for this id. Errors: MetaError. */
+export async function keysOfNode(meta: MetaClient, node: number): Promise<string[]> {
+  const found = await Promise.all(Object.values(NODE_KEYS).map(({ prefix }) => meta.get(prefix + node)));
+  return found.flatMap((entry) => entry?.key ?? []);
 }

@@ -27,9 +27,9 @@ import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { servicesOf } from '../rpc-clients/service-list.js';
 import { BackupMonitor } from '../status/backup-monitor.js';
 import { adviceFor, thisMachine } from './choose-process-count.js';
+import { confirmJoinedNode } from './confirm-membership.js';
 import { watchCpuSaturation } from './cpu-saturation-warning.js';
 import { followCluster } from './follow-cluster.js';
-import { followJoinedNodes } from './follow-joined-nodes.js';
 import { hasExited } from './identity-conflicts.js';
 import type { JournalRole } from './journal-role.js';
 import { explainUnreachable } from './meta-role.js';
@@ -94,7 +94,7 @@ export async function startRegistration(
 ): Promise<NodeRegistration> {
   const { app, config, context, clock, log, health, directory, steps } = node;
   const removed = () => node.facts.removedMembers?.() ?? [];
-  const confirmMembership = await followJoinedNodes(node, meta, signal);
+  const confirmMembership = await confirmJoinedNode(node, meta, signal);
   const underReplicated = () => journal?.underReplicatedSegments() ?? 0;
   const expected = new ExpectedNodes({ meta, clock, log, removed, underReplicated });
   let clockSteps: { close(): Promise<void> } | undefined;

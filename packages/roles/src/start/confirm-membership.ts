@@ -10,7 +10,7 @@ import { assertNotDecommissioned } from '../node-table/decommission-record.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 
 /** Returns the function that repeats the check. Errors: DATA_PATH_MISMATCH, the signal's reason. */
-export async function followJoinedNodes(
+export async function confirmJoinedNode(
   node: Node,
   meta: MetaClient,
   signal: AbortSignal,
