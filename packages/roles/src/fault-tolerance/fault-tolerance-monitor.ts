@@ -19,7 +19,7 @@ const CACHE_MS_PER_SEGMENT = 2;
 /** While a node stays down, the topology is read at an interval that grows with the cluster; otherwise at the maximum. */
 const STEADY_MS_PER_SEGMENT = 20;
 const STEADY_MS_MAX = 600_000;
-/** After a change that leaves a node down, every update reads the topology for this long, because shards fail over. */
+/** After a change, every update reads the topology for this long if shards may be failing over, or being created. */
 const SETTLE_MS = 20_000;
 
 export interface FaultToleranceReport extends FaultTolerance {
@@ -48,9 +48,6 @@ export class FaultToleranceMonitor {
   #steadyIntervalMs = CACHE_MS_MAX;
   #readAtMs = Number.NEGATIVE_INFINITY;
   #freshUntilMs = Number.NEGATIVE_INFINITY;
-  /** The states of all nodes at the last update. A change ends the cache. */
-  #states = '';
-  /** The last change that may affect stored messages. */
   #lastChange = { state: '', sinceMs: 0 };
 
   constructor(deps: MonitorDeps) {
@@ -93,17 +90,16 @@ export class FaultToleranceMonitor {
   update(rows: readonly NodeRow[]): void {
     const { clock, peers } = this.#deps;
     const nowMs = clock.now();
-    // No stored message depends on a node that only runs a broker.
-    const journals = rows.filter(({ isInJournal }) => isInJournal);
     const { states } = peers.observation;
     const failedDisks = (id: number) => states.get(id)?.disks.filter(({ status }) => status === 'failed').length ?? 0;
-    const state = `${journals.map((row) => [row.id, row.state, failedDisks(row.id)])} ${peers.unreachable}`;
-    if (state !== this.#lastChange.state) this.#lastChange = { state, sinceMs: nowMs };
-    const all = `${state} ${rows.map((row) => [row.id, row.state])}`;
-    if (all !== this.#states) [this.#states, this.#freshUntilMs] = [all, nowMs];
-    const isDown =
-      peers.unreachable.length > 0 || this.#last?.topology.journal.disks.some(({ standing }) => standing !== 'live');
-    const isSettled = this.#readAtMs - this.#lastChange.sinceMs >= (isDown ? SETTLE_MS : 0);
+    const state = `${rows.map((row) => [row.id, row.state, failedDisks(row.id)])} ${peers.unreachable}`;
+    if (state !== this.#lastChange.state) {
+      this.#lastChange = { state, sinceMs: nowMs };
+      this.#freshUntilMs = nowMs;
+    }
+    const { disks = [], sets = [] } = this.#last?.topology.journal ?? {};
+    const isDown = peers.unreachable.length > 0 || disks.some(({ standing }) => standing !== 'live');
+    const isSettled = this.#readAtMs - this.#lastChange.sinceMs >= (isDown || sets.length === 0 ? SETTLE_MS : 0);
     const isSteady = isSettled && !this.#hasFailed && !this.unavailableMessages;
     const intervalMs = isDown ? this.#steadyIntervalMs : STEADY_MS_MAX;
     if (!isSteady || nowMs - this.#readAtMs >= intervalMs) void this.#refresh();
