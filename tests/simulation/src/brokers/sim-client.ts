@@ -39,6 +39,8 @@ export interface ClientPlan {
   readonly stayMs: number;
   readonly awayMs: number;
   readonly receiveMaximum: number;
+  /** Each of its messages has one of these. Default: any. */
+  readonly qos?: readonly QoS[];
 }
 
 export interface SimClientDeps {
@@ -433,7 +435,7 @@ export class SimClient {
     const { history, world } = this.#deps;
     const { clientId: publisher, topics } = this.plan;
     const topic = prng.pick(topics);
-    const qos = prng.pick([0, 1, 1, 2, 2] as const);
+    const qos = prng.pick(this.plan.qos ?? ([0, 1, 1, 2, 2] as const));
     const delaySeconds = topic.startsWith('later/') ? prng.between(1, 4) : 0;
     const retain = qos > 0 && delaySeconds === 0 && prng.chance(0.2);
     const expirySeconds = !retain && prng.chance(0.05) ? prng.between(1, 5) : 0;

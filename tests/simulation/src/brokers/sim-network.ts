@@ -2,7 +2,7 @@
 
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import type { Prng } from '@robustmq/stdx/prng';
-import { CLIENTS, type Path, SimSocket } from './sim-socket.js';
+import { CLIENTS, SimSocket } from './sim-socket.js';
 
 /** Services that are not simulated as machines, but are reached over the same network. */
 export const STORAGE = -1;
@@ -21,12 +21,15 @@ export interface Route {
   readonly port: number;
 }
 
+/** Whether packets from one machine to another are lost. `route` is that of their connection, if they have one. */
+export type Cut = (from: number, to: number, route?: Route) => boolean;
+
 /** The packet delay without faults. */
 export const SLOWNESS_MS = 0.3;
 /** The retry interval for connecting to a partitioned machine. */
 const REPEAT_MS = 500;
 
-export class SimNetwork implements Path {
+export class SimNetwork {
   readonly #world: SimWorld;
   readonly #prng: Prng;
   readonly #listeners = new Map<string, Listener>();
@@ -34,7 +37,7 @@ export class SimNetwork implements Path {
   readonly #sockets = new Map<string, SimSocket[]>();
   /** Machines without power. */
   readonly #down = new Set<number>();
-  #cut: (from: number, to: number) => boolean = () => false;
+  #cut: Cut = () => false;
   /** The mean packet delay above the minimum. */
   slownessMs = SLOWNESS_MS;
 
@@ -47,12 +50,12 @@ export class SimNetwork implements Path {
     return 0.1 - Math.log(1 - this.#prng.next()) * this.slownessMs;
   }
 
-  isCut(from: number, to: number): boolean {
-    return this.#down.has(from) || this.#down.has(to) || this.#cut(from, to);
+  isCut(from: number, to: number, route?: Route): boolean {
+    return this.#down.has(from) || this.#down.has(to) || this.#cut(from, to, route);
   }
 
   /** Replaces the current partitions. */
-  cut(cut: (from: number, to: number) => boolean): void {
+  cut(cut: Cut): void {
     this.#cut = cut;
   }
 
@@ -60,21 +63,35 @@ export class SimNetwork implements Path {
     this.#listeners.set(`${host.id}:${port}`, { host, life: host.life, accept });
   }
 
+  isListening({ id }: SimHost, port: number): boolean {
+    const listener = this.#listeners.get(`${id}:${port}`);
+    return listener !== undefined && listener.life === listener.host.life;
+  }
+
+  stopListening({ id }: SimHost, port: number): void {
+    this.#listeners.delete(`${id}:${port}`);
+  }
+
   /**
    * Resolves with `refused` if nothing listens on the port. Rejects if the machine does not respond within `untilMs`.
    */
-  async dial({ from, to, port }: Route, untilMs = 2_000): Promise<SimSocket | 'refused'> {
+  async dial(route: Route, untilMs = 2_000): Promise<SimSocket | 'refused'> {
+    const { from, to, port } = route;
     const asking = from ? { host: from, life: from.life } : {};
     const place = from?.id ?? CLIENTS;
     for (let waitedMs = 0; ; waitedMs += REPEAT_MS) {
       await this.#world.passed(this.delayMs() * 2, { ...asking, source: 'wire' });
-      if (!this.isCut(place, to) && !this.isCut(to, place)) break;
+      if (!this.isCut(place, to, route) && !this.isCut(to, place, route)) break;
       if (waitedMs >= untilMs) throw new Error(`machine ${to} does not answer`);
       await this.#world.passed(REPEAT_MS, { ...asking, source: 'wire' });
     }
     const listener = this.#listeners.get(`${to}:${port}`);
     if (!listener || listener.life !== listener.host.life) return 'refused';
-    const { near, far } = SimSocket.pair(this.#world, this, { from, to: listener.host });
+    const path = {
+      delayMs: () => this.delayMs(),
+      isCut: (one: number, other: number) => this.isCut(one, other, route),
+    };
+    const { near, far } = SimSocket.pair(this.#world, path, { from, to: listener.host });
     for (const [host, socket] of [
       [from, near],
       [listener.host, far],

@@ -41,6 +41,7 @@ export interface ToldConnect {
   /** Checked before CONNECT is sent, because dialing can outlast the broker's process. */
   readonly isAbandoned?: () => boolean;
   readonly username?: string;
+  readonly password?: string;
   readonly receiveMaximum?: number;
   /** Takes over the acknowledgement of QoS 1 and 2 messages. */
   readonly onMessage?: (payload: string, acknowledge: (reason: ReasonCode) => void, packet: PublishPacket) => void;
@@ -102,7 +103,7 @@ export class ToldClient {
           properties: undefined,
         },
         username: connect.username,
-        password: undefined,
+        password: connect.password === undefined ? undefined : Buffer.from(connect.password),
         properties: { sessionExpiryInterval: expirySeconds, ...(receiveMaximum && { receiveMaximum }) },
       }),
     );
