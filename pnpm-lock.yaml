@@ -1181,9 +1181,6 @@ importers:
 
   tests/simulation:
     dependencies:
-      '@robustmq/backup':
-        specifier: workspace:*
-        version: link:../../packages/backup
       '@robustmq/journal-engine':
         specifier: workspace:*
         version: link:../../packages/journal-engine

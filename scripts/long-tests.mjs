@@ -93,7 +93,7 @@ const MOSTLY_LONG = {
   },
   'packages/roles': {
     short: ['config-check', 'startup-banner'],
-    longest: ['fault-tolerance-simulation', 'shared-claim'],
+    longest: ['shared-claim'],
   },
   'tests/acceptance': {
     short: ['rejected-clients'],
@@ -109,7 +109,6 @@ const MOSTLY_LONG = {
       'archive',
       'platforms',
       'damaged-files',
-      'network-partitions',
       'partial-partition',
       'cluster-recovery',
       'split-roles',
@@ -127,14 +126,19 @@ const MOSTLY_LONG = {
       'damaged-member',
       'upgrade-from-active-standby',
       'rolling-upgrade',
-      'single-node-faults',
       'kill-cycles',
       'libraries',
     ],
   },
   'tests/simulation': {
-    short: ['sim-socket', 'session-ownership', 'planted-fault-sources'],
-    longest: ['active-active-simulation', 'journal-simulation', 'ledger-simulation', 'simulation'],
+    short: ['sim-socket', 'node-fs', 'session-ownership', 'planted-fault-sources'],
+    longest: [
+      'cluster-simulation',
+      'active-active-simulation',
+      'journal-simulation',
+      'ledger-simulation',
+      'simulation',
+    ],
   },
 };
 

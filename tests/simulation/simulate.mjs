@@ -1,7 +1,5 @@
 #!/usr/bin/env node
-// pnpm simulate [--journal | --one-broker | --brokers | --many-brokers | --bridges | --backups | --ledger | --order |
-// --silence | --join] [--seeds N | --minutes M] [--from SEED] [--seconds S] [--jobs J] [--plant FAULT] [--until violation] [--json FILE]
-// [--programs FOLDER] [--story] [--timings T,T,…]
+// pnpm simulate [--cluster | --journal | …] [--seeds N | --minutes M] [--from SEED] …; README.md has all options.
 //
 // Runs a simulation for a range of seeds, in J processes. Prints each seed with its trace hash, and a summary line. On
 // a violation, prints the command that replays it and exits with 1. FOLDER caches the bundles for other runs of the
@@ -12,6 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { bundle, faultNamesOf } from './src/bundle.mjs';
+import { builtReleases, plantedRelease, releaseAt } from './src/releases.mjs';
 import { secondsOf, startSimulator } from './src/simulator.mjs';
 
 const { values } = parseArgs({
@@ -28,6 +27,10 @@ const { values } = parseArgs({
     order: { type: 'boolean', default: false },
     minutes: { type: 'string' },
     join: { type: 'boolean', default: false },
+    cluster: { type: 'boolean', default: false },
+    release: { type: 'string' },
+    faults: { type: 'string' },
+    scenario: { type: 'string' },
     silence: { type: 'boolean', default: false },
     story: { type: 'boolean', default: false },
     seconds: { type: 'string' },
@@ -40,10 +43,26 @@ const { values } = parseArgs({
   },
 });
 
-const simulation =
-  ['journal', 'one-broker', 'brokers', 'many-brokers', 'bridges', 'backups', 'ledger', 'order', 'silence', 'join'].find(
-    (name) => values[name],
-  ) ?? 'meta';
+const SIMULATIONS = [
+  'cluster',
+  'journal',
+  'one-broker',
+  'brokers',
+  'many-brokers',
+  'bridges',
+  'ledger',
+  'order',
+  'silence',
+];
+/** These options select a scenario of the whole nodes. */
+const SCENARIOS = {
+  join: 'formation',
+  backups: 'backup-of-one-node',
+  ...(values.cluster && { ledger: 'ledger', order: 'order' }),
+};
+values.scenario ??= Object.entries(SCENARIOS).find(([option]) => values[option])?.[1];
+values.cluster ||= [values.scenario, values.faults, values.release].some(Boolean);
+const simulation = SIMULATIONS.find((name) => values[name]) ?? 'meta';
 values.seconds ??= secondsOf(simulation);
 
 values.seeds ??= values.minutes === undefined ? '20' : undefined;
@@ -72,6 +91,7 @@ if (planted && !['none', ...faultNamesOf(simulation)].includes(values.plant)) {
 
 const folder = values.programs ?? mkdtempSync(join(tmpdir(), 'robustmq-simulation-'));
 const program = await bundle(simulation, { folder, planted });
+const cluster = simulation === 'cluster' ? await clusterJob() : undefined;
 const total = { seeds: 0, simulatedMs: 0, faults: 0, violations: 0 };
 /** Additional counters of each simulation. */
 const counts = {};
@@ -81,6 +101,13 @@ const elapsedSeconds = () => Number(process.hrtime.bigint() - started) / 1e9;
 const simulators = Array.from({ length: Math.min(jobs, seeds) }, () =>
   startSimulator(program, { stacks: values.story }),
 );
+
+async function clusterJob() {
+  const job = { scenario: values.scenario, faults: values.faults === 'all' ? 'all' : values.faults?.split(',') };
+  if (values.release) return { ...job, release: releaseAt(values.release) };
+  if (planted) return { ...job, release: await plantedRelease(folder) };
+  return { ...job, ...builtReleases(folder, { rebuilds: true }) };
+}
 
 function take(report) {
   if (values.json) appendFileSync(values.json, `${JSON.stringify(report)}\n`);
@@ -97,22 +124,40 @@ function take(report) {
   }
   total.violations++;
   if (values.until === 'violation') for (const simulator of simulators) simulator.stop();
-  const plant = (simulation === 'meta' ? '' : ` --${simulation}`) + (values.plant ? ` --plant ${values.plant}` : '');
-  const timing = report.timing > 0 ? ` --timings ${report.timing}` : '';
-  process.stdout.write(
-    `seed ${report.seed} ${hash} VIOLATION: ${report.violation}\n  replay: pnpm simulate --seeds 1 --from ${report.seed} --seconds ${seconds}${timing}${plant}\n`,
+  const given = ['scenario', 'faults', 'release', 'plant'].flatMap((name) =>
+    values[name] ? `--${name} '${values[name]}'` : [],
   );
+  const replay = [
+    `--seeds 1 --from ${report.seed} --seconds ${seconds}`,
+    ...(report.timing > 0 ? [`--timings ${report.timing}`] : []),
+    ...(simulation === 'meta' ? [] : [`--${simulation}`]),
+    ...given.map((option) => option.replace(/'([\w,.-]+)'/, '$1')),
+  ];
+  const lines = [...(report.story ?? []), `replay: pnpm simulate ${replay.join(' ')}`].map((line) => `  ${line}\n`);
+  process.stdout.write(`seed ${report.seed} ${hash} VIOLATION: ${report.violation}\n${lines.join('')}`);
 }
 
 /** Runs every J-th seed. */
 async function run(simulator, job) {
   const { plant, until, story } = values;
-  for (let seed = from + job; seed < from + seeds && elapsedSeconds() < minutes * 60; seed += jobs) {
-    if (until === 'violation' && total.violations > 0) break;
-    for await (const report of simulator.run({ from: seed, seeds: 1, seconds, timings, plant, until, story }))
-      take(report);
+  try {
+    for (let seed = from + job; seed < from + seeds && elapsedSeconds() < minutes * 60; seed += jobs) {
+      if (until === 'violation' && total.violations > 0) break;
+      for await (const report of simulator.run({
+        from: seed,
+        seeds: 1,
+        seconds,
+        timings,
+        plant,
+        until,
+        story,
+        cluster,
+      }))
+        take(report);
+    }
+  } finally {
+    simulator.stop();
   }
-  simulator.stop();
 }
 
 const failures = (await Promise.allSettled(simulators.map(run))).flatMap(({ reason }) => reason?.message ?? []);

@@ -5,13 +5,12 @@ const file = 'packages/backup/src/backups/create-backup.ts';
 
 const BEFORE_METADATA = 'const createdMs = Math.floor(clock.wallTime());';
 const AFTER_METADATA = 'const { metadata } = sessions;';
-const BEFORE_SHARDS = 'const copied = [...logs];';
 const copy = (kind) => `for (const shard of ofKind('${kind}')) copied.push(await copier.copyCaughtUp(shard));`;
 
 export const BACKUP_PLANTED_FAULTS = [
   {
     name: 'ends-before-metadata',
-    from: 5,
+    from: 3,
     what: 'the log ends are read before the metadata',
     file,
     changes: [
@@ -22,23 +21,8 @@ export const BACKUP_PLANTED_FAULTS = [
         for (const id of await live.listShards())
           if (kindOf(id) === 'messages') ends.set(id, { end: (await live.describeShard(id)).end });
         const describeShard = async (id) => ({ ...(await live.describeShard(id)), ...ends.get(id) });
-        deps = { ...deps, storage: { ...live, describeShard } };
+        deps = { ...deps, storage: { describeShard, listShards: live.listShards.bind(live), read: live.read.bind(live) } };
         ${BEFORE_METADATA}`,
-      ],
-    ],
-  },
-  {
-    name: 'compacted-first',
-    from: 14,
-    timing: 7,
-    what: 'the retained messages are read first, up to the end that their shard has at the start',
-    file,
-    changes: [
-      [copy('retained'), ''],
-      [
-        BEFORE_SHARDS,
-        `${BEFORE_SHARDS}
-        for (const id of ofKind('retained')) copied.push(await copier.copyToEnd(await copier.describe(id), []));`,
       ],
     ],
   },
@@ -52,13 +36,13 @@ export const BACKUP_PLANTED_FAULTS = [
         `${AFTER_METADATA}
         const none = { keys: 0, sessions: 0, users: 0, rules: 0, messages: 0, retained: 0 };
         const early = { name, version, cluster, createdMs, counts: none, metadata, settings, shards: [] };
+        await store.delete(name + '.json.tmp');
         await store.put(name + '.json', [encodeManifest(early)]);`,
       ],
     ],
   },
   {
     name: 'delayed-last',
-    from: 32,
     what: 'the delayed messages are read after the log, so one that becomes due in between is in neither',
     file,
     changes: [
@@ -68,18 +52,9 @@ export const BACKUP_PLANTED_FAULTS = [
   },
   {
     name: 'stale-packet-ids',
-    from: 11,
-    timing: 10,
+    from: 6,
     what: 'a packet id from before the restore suppresses messages like any other',
     file: 'packages/mqtt-broker/src/session/incoming-packets.ts',
     changes: [['predatesRestore ? !(dup && isSame) : !(dup || isSame)', '!(dup || isSame)']],
-  },
-  {
-    name: 'session-logs-only-first',
-    from: 620,
-    timing: 5,
-    what: 'the session logs are not read again, so released packet ids stay reserved',
-    file,
-    changes: [[copy('session-log'), '']],
   },
 ];

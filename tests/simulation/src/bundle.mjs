@@ -5,6 +5,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { BUNDLED, lazyBuiltins } from '../../../scripts/bundling.mjs';
+import { nativeIn } from '../../../scripts/native-addons.mjs';
 import { BACKUP_PLANTED_FAULTS } from './backup-planted-faults.mjs';
 import { BRIDGE_PLANTED_FAULTS } from './bridge-planted-faults.mjs';
 import { BROKER_PLANTED_FAULTS } from './broker-planted-faults.mjs';
@@ -28,10 +30,9 @@ const SIMULATIONS = {
   journal: { program: 'run-journal-seeds.ts', faults: JOURNAL_PLANTED_FAULTS },
   brokers: { program: 'run-broker-seeds.ts', faults: BROKER_PLANTED_FAULTS },
   'one-broker': { program: 'run-one-broker-seeds.ts', faults: ONE_BROKER_PLANTED_FAULTS },
-  backups: { program: 'run-backup-seeds.ts', faults: BACKUP_PLANTED_FAULTS },
   ledger: { program: 'run-ledger-seeds.ts', faults: LEDGER_PLANTED_FAULTS },
   order: { program: 'run-order-seeds.ts', faults: ORDER_PLANTED_FAULTS },
-  join: { program: 'run-join-seeds.ts', faults: JOIN_PLANTED_FAULTS },
+  cluster: { program: 'run-cluster-seeds.ts', faults: [...JOIN_PLANTED_FAULTS, ...BACKUP_PLANTED_FAULTS] },
   bridges: { program: 'run-bridge-seeds.ts', faults: BRIDGE_PLANTED_FAULTS },
   silence: { program: 'run-silence-seeds.ts', faults: SILENCE_PLANTED_FAULTS },
   'many-brokers': { program: 'run-side-by-side-seeds.ts', faults: SIDE_BY_SIDE_PLANTED_FAULTS },
@@ -57,7 +58,29 @@ export async function bundle(simulation, { folder, planted }) {
     conditions: ['@robustmq/source'],
     banner: { js: banner },
     logLevel: 'error',
-    plugins: planted ? [planting(faults)] : [],
+    plugins: planted && simulation !== 'cluster' ? [planting(faults)] : [],
+  });
+  return outfile;
+}
+
+/** Returns the path of a server with the planted faults of the whole nodes. Its global `plantedFault` selects one. */
+export async function bundlePlantedServer({ folder, version }) {
+  const outfile = join(folder, 'robust-server-planted.mjs');
+  if (existsSync(outfile)) return outfile;
+  const selection = {
+    name: 'select-fault',
+    setup: (builder) =>
+      builder.onLoad({ filter: /fault-switch\.ts$/ }, () => ({
+        contents: 'export const listeners = { push: (select) => select(globalThis.plantedFault) };',
+      })),
+  };
+  await build({
+    ...BUNDLED,
+    entryPoints: [join(root, 'apps/robust-server/src/main.ts')],
+    outfile,
+    define: { ...BUNDLED.define, __ROBUSTMQ_VERSION__: JSON.stringify(version), __ROBUSTMQ_PAGES__: '[]' },
+    external: [...BUNDLED.external, '@robustmq/bridges', '@robustmq/kafka-server'],
+    plugins: [nativeIn('native'), lazyBuiltins, selection, planting(SIMULATIONS.cluster.faults)],
   });
   return outfile;
 }

@@ -5,21 +5,21 @@ const JOIN = 'packages/roles/src/join';
 export const JOIN_PLANTED_FAULTS = [
   {
     name: 'founds-alone',
-    from: 1,
+    scenario: 'emptied-voters',
     what: 'a wiped node with a list of one founds a second cluster',
     file: `${JOIN}/founding-decision.ts`,
     changes: [['probes.length === 1 && !bootstrap', 'false']],
   },
   {
     name: 'repeats-id',
-    from: 1,
+    scenario: 'formation',
     what: 'two nodes that join at once get the same id',
     file: `${JOIN}/joined-nodes.ts`,
     changes: [['when: [unchanged(JOIN_KEYS.nextId, counter)]', 'when: []']],
   },
   {
     name: 'founds-without-answer',
-    from: 2,
+    scenario: 'emptied-voters',
     what: "a wiped founder takes its old id while it cannot reach the cluster's members",
     file: `${JOIN}/founding-decision.ts`,
     changes: [

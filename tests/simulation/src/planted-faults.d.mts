@@ -9,6 +9,8 @@ export interface PlantedFault {
   readonly timing?: number;
   /** Of chaos per seed, where less than usual shows it: in what clients do when all has healed. */
   readonly seconds?: number;
+  /** The scenario of the whole nodes that exposes it. */
+  readonly scenario?: string;
   /** From the root of the repository. */
   readonly file: string;
   /** What stands there exactly once, and what takes its place; in another file when that is named. */

@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import { plant } from './fault-switch.js';
 import type { Job, SeedReport } from './simulator.mjs';
 
-interface SeedOptions {
+export interface SeedOptions extends Pick<Job, 'cluster' | 'plant'> {
   readonly seed: number;
   readonly seconds: number;
   /** Values above 0 vary the packet delays. */
@@ -15,21 +15,21 @@ interface SeedOptions {
 type Simulate = (options: SeedOptions) => Promise<SeedReport>;
 
 /** Runs the jobs of the parent process (simulator.mjs), and responds to each with its reports and then `done`. */
-export async function runSeeds(simulate: Simulate): Promise<never> {
+export async function runSeeds(simulate: Simulate, { handlesRejections = false } = {}): Promise<never> {
   for (;;) {
     const [job] = await once(process, 'message');
-    await runJob(simulate, job);
+    await runJob(handlesRejections ? simulate : (options) => runSeed(simulate, options), job);
     process.send?.('done');
   }
 }
 
 async function runJob(simulate: Simulate, job: Job): Promise<void> {
-  const { from = 1, seeds, seconds, timings = [0], until, story } = job;
+  const { from = 1, seeds, timings = [0], until, story, ...given } = job;
   const telling = story ? { story: (line: string) => void process.stderr.write(`${line}\n`) } : {};
   plant(job.plant);
   for (let seed = from; seed < from + seeds; seed++)
     for (const timing of timings) {
-      const report = await runSeed(simulate, { seed, seconds, timing, ...telling });
+      const report = await simulate({ ...given, seed, timing, ...telling });
       process.send?.({ ...report, timing });
       if (report.violation !== undefined && until === 'violation') return;
     }

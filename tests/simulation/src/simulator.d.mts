@@ -1,3 +1,22 @@
+/** A built server. */
+export interface Release {
+  readonly version: string;
+  /** False for the sources. */
+  readonly isEarlier: boolean;
+  /** The path of its robust-server.mjs. */
+  readonly bundle: string;
+}
+
+export interface ClusterJob {
+  readonly release: Release;
+  /** Runs beside it in some seeds. */
+  readonly previous?: Release;
+  /** The faults to choose from. Default: those that are switched on. */
+  readonly faults?: 'all' | readonly string[];
+  /** Replaces the random faults. */
+  readonly scenario?: string;
+}
+
 export interface Job {
   /** The first seed. Default: 1. */
   readonly from?: number;
@@ -11,6 +30,8 @@ export interface Job {
   readonly until?: 'violation' | 'end';
   /** Logs every event to stderr. */
   readonly story?: boolean;
+  /** For the simulation of whole nodes. */
+  readonly cluster?: ClusterJob;
 }
 
 /** The fields that every simulation reports for a seed. */

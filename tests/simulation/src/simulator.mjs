@@ -14,7 +14,7 @@ const RUNTIME = [
 
 /** Seconds of chaos per seed. Journal faults are short, so more seeds find more bugs than longer runs do. */
 export const secondsOf = (simulation) =>
-  ({ meta: 60, journal: 5, bridges: 1, backups: 8, ledger: 20, order: 15 })[simulation] ?? 30;
+  ({ meta: 60, cluster: 60, journal: 5, bridges: 1, ledger: 20, order: 15 })[simulation] ?? 30;
 
 /** `program` is a bundle. Its errors record a stack trace only with `stacks`. */
 export function startSimulator(program, { stacks = false } = {}) {

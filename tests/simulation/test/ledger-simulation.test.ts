@@ -8,7 +8,6 @@ import { sharedSimulator, violationsOf } from './run-simulation.js';
 const SEEDS = 26;
 /** What the seeds must reach, or it is not tested. */
 const EXERCISED = [
-  'restore',
   'downtime',
   'uptime',
   'clock unset',
@@ -43,7 +42,6 @@ describe('brokers with random features and an operator', () => {
   });
 
   it.each([
-    ['deleted messages that a group held in memory during a backup', 1_000_004],
     ['expired messages in a stream whose retention is lowered', 1_000_005],
     ['expired messages that a session skipped before a restart', 1_000_046],
     ['QoS 2 messages of a group that retention deletes from a member', 1_000_074],

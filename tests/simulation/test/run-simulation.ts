@@ -9,7 +9,7 @@ import { type Job, type SeedReport, type Simulator, secondsOf, startSimulator } 
 
 const PROGRAM = fileURLToPath(new URL('../simulate.mjs', import.meta.url));
 /** The bundle cache of this test file. */
-const folder = mkdtempSync(join(tmpdir(), 'robustmq-simulation-'));
+export const folder = mkdtempSync(join(tmpdir(), 'robustmq-simulation-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 /** Resolves with a report per seed and timing. */

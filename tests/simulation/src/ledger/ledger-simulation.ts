@@ -5,14 +5,14 @@
 //   verdict  each queue is balanced against the records of discards (ledger.ts)
 
 import { SimWorld } from '@robustmq/meta-raft/testing';
-import { DeletionStore } from '@robustmq/mqtt-broker/internal';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { Serving } from '../brokers/broker-program.js';
 import { type BrokerSimulationOptions, type BrokerSimulationReport, describe } from '../brokers/broker-simulation.js';
 import { SimNetwork } from '../brokers/sim-network.js';
-import { Deployment } from './deployment.js';
+import type { Deployment } from './deployment.js';
 import { drawFeatures, type Feature, PARALLEL_FEATURES, type Run } from './features.js';
 import { Ledger, RECORDED_MS } from './ledger.js';
+import { ModelDeployment } from './model-deployment.js';
 import { Operator } from './operator.js';
 import { Workload } from './workload.js';
 
@@ -35,25 +35,26 @@ const STUCK_FACTOR = 30;
 export type RunOptions = Omit<BrokerSimulationOptions, 'serving'>;
 
 /** What a run does with its machines. */
-export interface Scenario {
+export interface Script {
   readonly drawFeatures: typeof drawFeatures;
   readonly play: typeof play;
 }
 
-export const simulateLedger = (options: RunOptions): Promise<LedgerReport> =>
-  simulateDeployment(options, { drawFeatures, play });
+export const LEDGER: Script = { drawFeatures, play };
 
-/** Resolves with the report whatever happened. Never run two at once in a process. */
+export const simulateLedger = (options: RunOptions): Promise<LedgerReport> => simulateDeployment(options, LEDGER);
+
+/** Runs on the model of the machines. Resolves with the report whatever happened. Never run two at once in a process. */
 export async function simulateDeployment(
   { seed, seconds, timing, story }: RunOptions,
-  scenario: Scenario,
+  script: Script,
 ): Promise<LedgerReport> {
   const prng = createPrng(seed);
   const world = new SimWorld();
   const isParallel = seed >= PARALLEL_FROM_SEED;
   const serving = isParallel ? 'together' : prng.fork('serving').pick(SERVINGS);
   const features = new Set([
-    ...scenario.drawFeatures(prng.fork('features'), serving),
+    ...script.drawFeatures(prng.fork('features'), serving),
     ...(isParallel ? PARALLEL_FEATURES : []),
   ]);
   const calls: Record<string, number> = {};
@@ -75,9 +76,9 @@ export async function simulateDeployment(
   };
   run.say('seed', `${serving}: ${[...features].join(', ')}`);
   const ledger = new Ledger({ hasPeers: serving === 'together' });
-  const deployment = new Deployment(run, ledger, prng.fork('deployment'));
+  const deployment = new ModelDeployment({ run, ledger, prng: prng.fork('deployment') });
   let isOver = false;
-  void scenario.play({ ...run, deployment, ledger }, prng, seconds).then(() => (isOver = true), run.violate);
+  void script.play({ ...run, deployment, ledger }, prng, seconds).then(() => (isOver = true), run.violate);
   while (!isOver && violation === undefined) {
     await world.runUntil(world.nowMs + 500).catch(run.violate);
     if (world.nowMs > STUCK_FACTOR * Math.max(SETTLED_MS, seconds * 1000))
@@ -118,6 +119,5 @@ async function play(
   await workload.drain();
   await pause(SETTLED_MS);
 
-  for (const violation of ledger.check(await new DeletionStore(deployment.machines.meta.memory).list('all')))
-    violate(violation);
+  for (const violation of ledger.check(await deployment.deletions())) violate(violation);
 }

@@ -1,14 +1,9 @@
 // What happens to the deployment as a whole: restarts, reloads, backups, and the passage of time.
 
-import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { DiscardCause } from '@robustmq/mqtt-broker';
-import { BACKUP_KEYS } from '@robustmq/roles';
 import { assert } from '@robustmq/stdx/assert';
-import { type ShardStorage, StorageError } from '@robustmq/storage-adapter';
-import { type BackupSource, SimBackup } from '../backups/sim-backup.js';
-import { newHost, RESTART_MS } from '../brokers/sim-node.js';
+import { RESTART_MS } from '../brokers/sim-node.js';
 import type { Account, Period } from './account.js';
-import type { Deployment } from './deployment.js';
 import { type Action, DAY_MS, enabled } from './features.js';
 import type { QueueDeps } from './queue-clients.js';
 import { LONG_KEEP_MS, SESSION_EXPIRY_MS_MAX, STREAM_ROOT } from './settings.js';
@@ -21,6 +16,8 @@ interface OperatorDeps extends QueueDeps {
 const SHARDS_MAX = 4;
 /** A backup that takes longer than the time between two faults would never finish. */
 const FAULTY_BACKUPS_MAX = 2;
+/** A restore skips as many offsets as the time since the last one allows. A small gap would count as messages. */
+const RESTORES_APART_MS = 5_000;
 const DEAD_LETTER_KEEP_MS = 30 * DAY_MS;
 
 export class Operator {
@@ -31,14 +28,14 @@ export class Operator {
     {
       name: 'restart',
       needs: ['restarts'],
-      run: async ({ prng, deployment }) => prng.pick(deployment.machines.brokers).stop(),
+      run: async ({ prng, deployment }) => prng.pick(deployment.brokers).stop(),
     },
     { name: 'restart of all', needs: ['restarts'], run: () => this.#whileOff(() => {}) },
     {
       name: 'kill',
       needs: ['kills'],
       run: async ({ prng, deployment }) =>
-        prng.pick(deployment.machines.brokers).end(prng.pick(['process', 'power']), RESTART_MS),
+        prng.pick(deployment.brokers).end(prng.pick(['process', 'power']), RESTART_MS),
     },
     { name: 'memory pressure', needs: ['memory pressure'], run: applyMemoryPressure },
     { name: 'raise shards', needs: ['more shards'], run: raiseShards },
@@ -49,7 +46,7 @@ export class Operator {
       run: ({ deployment }) => this.#whileOff(() => (deployment.settings.memoryStreamStore = 'strict')),
     },
     { name: 'lower keep', needs: ['streams', 'lower retention'], run: () => this.#lowerKeep() },
-    { name: 'restore', needs: ['backups', 'journal'], run: () => this.#backUpAndRestore() },
+    { name: 'restore', needs: ['backups'], run: () => this.#backUpAndRestore() },
     {
       name: 'downtime',
       needs: ['downtime'],
@@ -71,8 +68,8 @@ export class Operator {
 
   /** The time that the actions themselves take is additional. */
   async run(forMs: number): Promise<void> {
-    const { prng, pause, say, count } = this.#deps;
-    const actions = enabled(this.#actions, this.#deps);
+    const { deployment, prng, pause, say, count } = this.#deps;
+    const actions = enabled(this.#actions, this.#deps).filter(({ name }) => name !== 'restore' || deployment.backups);
     for (let leftMs = forMs; leftMs > 0; ) {
       const pauseMs = prng.between(500, 8_000);
       leftMs -= pauseMs;
@@ -85,9 +82,9 @@ export class Operator {
     }
   }
 
-  async #whileOff(act: () => unknown): Promise<void> {
+  async #whileOff(act: () => unknown, how?: 'power'): Promise<void> {
     const { deployment, features, prng, pause } = this.#deps;
-    await deployment.switchOff(features.has('kills') && prng.chance(0.5) ? 'power' : 'shutdown');
+    await deployment.switchOff(how ?? (features.has('kills') && prng.chance(0.5) ? 'power' : 'shutdown'));
     await act();
     deployment.switchOn();
     while (deployment.serving.length === 0) await pause(100);
@@ -156,55 +153,30 @@ export class Operator {
   }
 
   async #backUpAndRestore(): Promise<void> {
-    const { deployment, ledger, workload, world, prng, pause, say } = this.#deps;
-    const host = { ...newHost(0), wallOffsetMs: deployment.calendarOffsetMs };
-    const backup = new SimBackup(deployment.machines, {
-      world,
-      host,
-      prng,
-      storage: backupSourceOf(deployment),
-      stepMs: prng.pick([1, 10]),
-      say: (text) => say('backup', text),
-    });
-    const { memory } = deployment.machines.meta;
-    await memory.put(BACKUP_KEYS.running, Buffer.from('{}'));
+    const { deployment, ledger, workload, world, prng, pause } = this.#deps;
+    const { backups } = deployment;
+    assert(backups !== undefined, 'the machines can be backed up');
     let [fromMs, recordedUntilMs] = [0, 0];
     let attempts = 0;
     do {
       if (++attempts > FAULTY_BACKUPS_MAX) deployment.stopFaults();
       await pause(RESTART_MS);
       [fromMs, recordedUntilMs] = [world.nowMs, deployment.recordedUntilMs];
-    } while ((await backup.create()) === 'failed');
-    await memory.delete({ key: BACKUP_KEYS.running });
+    } while (!(await backups.create()));
     await pause(prng.pick([0, 2_000]));
+    const held = await backups.heldAfterRetention();
     await this.#whileOff(async () => {
       this.#skipDowntime(prng.pick([0, 0, 10]));
-      host.wallOffsetMs = deployment.calendarOffsetMs;
-      const held = await heldAfterRetention(memory);
-      deployment.replaceMachines();
-      const { meta, journal } = deployment.machines;
-      assert(journal !== undefined, 'a backup needs the journal');
-      await backup.restoreJournal(meta.memory, journal);
-      // These entries stand for records, and are newer than the backup.
-      const restored = await heldAfterRetention(meta.memory);
-      for (const [queue, count] of held) {
-        const discard = { queue, messages: Math.max(0, count - (restored.get(queue) ?? 0)), isExact: false };
-        ledger.onDiscard({ discard, process: 'original', atMs: world.nowMs });
-      }
+      await backups.restore();
+      // These entries stand for records, and may be newer than the backup.
+      for (const [queue, messages] of held)
+        ledger.onDiscard({ discard: { queue, messages, isExact: false }, process: 'original', atMs: world.nowMs });
       ledger.onRestore({ fromMs, toMs: world.nowMs }, recordedUntilMs);
       // Until a queue is declared again, its worker forms an ordinary group.
       for (const { causes } of workload.distrust(fromMs)) causes.add('sessionEnded').add('rejected');
-    });
+    }, 'power');
+    await pause(RESTORES_APART_MS);
   }
-}
-
-/** Counts by queue the deleted messages that only a broker's memory held, and that the next broker would record. */
-async function heldAfterRetention(meta: MetaClient): Promise<Map<string, number>> {
-  const held = new Map<string, number>();
-  for (const { value } of (await meta.range({ prefix: 'mqtt/default/retention/' })).kvs)
-    for (const { queue, from, to, isHeld } of JSON.parse(value.toString()))
-      if (isHeld) held.set(queue, (held.get(queue) ?? 0) + to - from);
-  return held;
 }
 
 async function applyMemoryPressure({ deployment, prng, pause }: OperatorDeps): Promise<void> {
@@ -225,21 +197,4 @@ function changeStreams({ deployment, features, prng }: OperatorDeps): Promise<vo
   settings.stream = name === undefined ? undefined : { name, keepMs: LONG_KEEP_MS };
   if (features.has('dead letters')) settings.deadLetterStream = prng.pick(['letters', undefined]);
   return deployment.reload();
-}
-
-/** Reads from whichever process runs the journal. */
-function backupSourceOf(deployment: Deployment): BackupSource {
-  const call = async <T>(act: (storage: ShardStorage) => Promise<T>): Promise<T> => {
-    const process = deployment.journalProcess;
-    const storage = process?.journal?.storage;
-    const result =
-      storage?.state === 'open' && (await deployment.response(act(storage), () => process?.hasEnded === true));
-    if (!result) throw new StorageError('UNAVAILABLE', 'the journal is down');
-    return result;
-  };
-  return {
-    listShards: (prefix) => call((storage) => storage.listShards(prefix)),
-    describeShard: (shard) => call((storage) => storage.describeShard(shard)),
-    read: (shard, options) => call((storage) => storage.read(shard, options)),
-  };
 }

@@ -31,7 +31,7 @@ export async function withPreview(
   );
   await change();
   await pause(QUIET_MS);
-  const isStable = serving.length === deployment.machines.brokers.length || deps.serving === 'one at a time';
+  const isStable = serving.length === deployment.brokers.length || deps.serving === 'one at a time';
   if (isImpaired || deployment.isImpaired || !isStable || serving.length === 0) return;
   const messages = previews.reduce((sum, one) => sum + (one?.messages ?? 0), 0);
   const [toMs, isExact] = [world.nowMs, previews.every((one) => one?.isExact !== false)];

@@ -1,6 +1,6 @@
 // The configuration that all machines share. The operator edits it, and a broker reads it at a start or a reload.
 
-import type { BrokerHooks, BrokerOptions, RunningBroker } from '@robustmq/mqtt-broker';
+import type { BrokerHooks, BrokerOptions, RunningBroker, StreamPolicy } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
 import { DAY_MS, type Run } from './features.js';
 
@@ -48,6 +48,29 @@ export class Settings {
     };
   }
 
+  /** The same settings in the file of a server. */
+  get file(): Readonly<Record<string, string | number | boolean | readonly string[]>> {
+    const features = this.#features;
+    const { deliveriesMax, retryDelayMs } = DELIVERY_LIMIT;
+    const streams = this.#streams.flatMap(({ name, topicFilter, retentionMs, store }) => [
+      [`streams.${name}.filter`, topicFilter],
+      ...(retentionMs ? [[`streams.${name}.retention`, `${retentionMs}ms`]] : []),
+      ...(store ? [[`streams.${name}.store`, store]] : []),
+    ]);
+    return {
+      ...Object.fromEntries(streams),
+      ...(features.has('dead letters') && {
+        'queues.limited.max_deliveries': deliveriesMax,
+        'queues.limited.retry_delay': `${retryDelayMs}ms`,
+      }),
+      'mqtt.acl.rules': this.#rules,
+      'mqtt.cluster.message_shards': this.shards,
+      'mqtt.presence.enabled': features.has('presence'),
+      'journal.retention': `${this.retentionMs}ms`,
+      'journal.retention_total_size': `${features.has('size limit') ? SIZE_LIMIT_BYTES : 0}B`,
+    };
+  }
+
   async applyTo(broker: RunningBroker): Promise<void> {
     await broker.reconfigure({ rules: this.#rules, limits: {} });
     await broker.streams.set(this.#streams);
@@ -58,15 +81,17 @@ export class Settings {
     return [...Array.from(this.deniedFilters, (filter) => `deny subscribe ${filter}`), ...ALLOW_ALL];
   }
 
-  get #streams(): string[] {
-    const { stream, deadLetterStream } = this;
+  get #streams(): StreamPolicy[] {
+    const { stream, deadLetterStream, memoryStreamStore: store } = this;
     return [
-      ...(stream ? [`${stream.name} keep=${stream.keepMs / 1000}s ${STREAM_ROOT}/#`] : []),
-      ...(this.#features.has('memory stream') ? [`volatile store=${this.memoryStreamStore} ${MEMORY_ROOT}/#`] : []),
-      ...(this.#features.has('private streams') ? PRIVATE_QUEUES : []).map(
-        (name) => `only-${name} keep=${LONG_KEEP_MS / 1000}s ${PRIVATE_ROOT}/${name}/#`,
-      ),
-      ...(deadLetterStream ? [`${deadLetterStream} keep=90d $refused/#`] : []),
+      ...(stream ? [{ name: stream.name, retentionMs: stream.keepMs, topicFilter: `${STREAM_ROOT}/#` }] : []),
+      ...(this.#features.has('memory stream') ? [{ name: 'volatile', store, topicFilter: `${MEMORY_ROOT}/#` }] : []),
+      ...(this.#features.has('private streams') ? PRIVATE_QUEUES : []).map((name) => ({
+        name: `only-${name}`,
+        retentionMs: LONG_KEEP_MS,
+        topicFilter: `${PRIVATE_ROOT}/${name}/#`,
+      })),
+      ...(deadLetterStream ? [{ name: deadLetterStream, retentionMs: 90 * DAY_MS, topicFilter: '$refused/#' }] : []),
     ];
   }
 }

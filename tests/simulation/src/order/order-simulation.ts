@@ -4,7 +4,7 @@
 import type { Prng } from '@robustmq/stdx/prng';
 import { RESTART_MS } from '../brokers/sim-node.js';
 import { drawFeatures, type Feature } from '../ledger/features.js';
-import { type LedgerReport, type RunOptions, simulateDeployment } from '../ledger/ledger-simulation.js';
+import { type LedgerReport, type RunOptions, type Script, simulateDeployment } from '../ledger/ledger-simulation.js';
 import type { QueueDeps } from '../ledger/queue-clients.js';
 import { KeyedJobs } from './keyed-jobs.js';
 import { checkNewSubscriptions } from './new-subscriptions.js';
@@ -20,16 +20,17 @@ const FEATURES: readonly Feature[] = [
   'faults',
 ];
 
-export const simulateOrder = (options: RunOptions): Promise<LedgerReport> =>
-  simulateDeployment(options, {
-    drawFeatures: (prng, serving) => new Set([...drawFeatures(prng, serving)].filter((one) => FEATURES.includes(one))),
-    play,
-  });
+export const ORDER: Script = {
+  drawFeatures: (prng, serving) => new Set([...drawFeatures(prng, serving)].filter((one) => FEATURES.includes(one))),
+  play,
+};
+
+export const simulateOrder = (options: RunOptions): Promise<LedgerReport> => simulateDeployment(options, ORDER);
 
 async function play(deps: Omit<QueueDeps, 'prng'>, prng: Prng, seconds: number): Promise<void> {
   const { deployment, features, world, pause, count } = deps;
   if (features.has('more shards')) deployment.settings.shards = 3;
-  deployment.machines.storage.feedLagMs = prng.pick([0, 5, 50, 100]);
+  deployment.delayFeeds(prng.pick([0, 5, 50, 100]));
   deployment.switchOn();
   const jobs = new KeyedJobs({ ...deps, prng: prng.fork('jobs') });
   await jobs.start();
@@ -39,7 +40,7 @@ async function play(deps: Omit<QueueDeps, 'prng'>, prng: Prng, seconds: number):
     deployment.startFaults();
     while (!isOver()) {
       await pause(prng.between(1_000, 6_000));
-      const [node, how] = [prng.pick(deployment.machines.brokers), prng.pick(['stop', 'process', 'power'] as const)];
+      const [node, how] = [prng.pick(deployment.brokers), prng.pick(['stop', 'process', 'power'] as const)];
       count(how === 'stop' ? 'restarts' : 'kills');
       if (how === 'stop') node.stop();
       else node.end(how, RESTART_MS);

@@ -1,0 +1,135 @@
+// The nodes of a run, and their settings.
+
+import { at } from '@robustmq/stdx/at';
+import type { Release } from '../simulator.mjs';
+import { ClusterNode, type FaultTolerance, type Role, type Settings } from './cluster-node.js';
+import type { Run } from './run.js';
+
+export interface Layout {
+  /** The roles of each node. */
+  readonly nodes: readonly (readonly Role[])[];
+  /** `explicit`: with `node_id` and `meta.peers`. */
+  readonly ids: 'join' | 'explicit';
+  /** Each start of a node picks one of these. */
+  readonly releases: readonly Release[];
+  readonly settings?: Settings;
+}
+
+interface Shard {
+  readonly name: string;
+  readonly writerNodeId: number;
+  readonly replicaNodeIds: readonly number[];
+}
+
+export const ALL_ROLES: readonly Role[] = ['meta', 'journal', 'broker'];
+export const times = (count: number, ...roles: Role[]): (readonly Role[])[] => Array(count).fill(roles);
+export const IDENTICAL = times(3, ...ALL_ROLES);
+export const SPLIT = [...times(3, 'meta'), ...times(3, 'journal'), ...times(2, 'broker')];
+export const DENIED_FILTER = 'secret/#';
+const ACCESS_RULES = [`deny subscribe ${DENIED_FILTER}`, 'allow all #'];
+export const GRPC_PORT = 1228;
+export const BROKER_PORT = 1229;
+
+export class Cluster {
+  readonly run: Run;
+  readonly layout: Layout;
+  /** The machines that are in use. */
+  readonly nodes: ClusterNode[] = [];
+  /** The nodes that the list names. */
+  readonly voters: ClusterNode[];
+  /** The content of the configuration file. */
+  shared: Settings;
+  activeFaults = 0;
+  readonly #explicitIds = new Map<ClusterNode, number>();
+  #addresses = 0;
+
+  constructor(run: Run, layout: Layout) {
+    this.run = run;
+    this.layout = layout;
+    this.shared = { 'mqtt.auth.anonymous': 'everywhere', 'mqtt.acl.rules': ACCESS_RULES, ...layout.settings };
+    for (const roles of layout.nodes) this.add(roles);
+    this.voters = this.with('meta');
+  }
+
+  with(role: Role): ClusterNode[] {
+    return this.nodes.filter((node) => node.has(role));
+  }
+
+  /** Returns the node with this position in the layout, from 1 on. */
+  node(position: number): ClusterNode {
+    return at(this.nodes, position - 1);
+  }
+
+  othersThan(...nodes: readonly ClusterNode[]): ClusterNode[] {
+    return this.nodes.filter((node) => !nodes.includes(node));
+  }
+
+  newAddress(): number {
+    return ++this.#addresses;
+  }
+
+  /** Installs a machine, and does not start it. */
+  add(roles: readonly Role[]): ClusterNode {
+    const number = this.#explicitIds.size + 1;
+    const name = `${roles.length === 1 ? roles[0] : 'node'}${number}`;
+    const prng = this.run.prng.fork(`releases of ${name}`);
+    const program = () => prng.pick(this.layout.releases).bundle;
+    const deps = { run: this.run, settingsOf: this.#settingsOf, activeFaults: () => this.activeFaults };
+    const node = new ClusterNode(deps, { name, address: this.newAddress(), roles, program });
+    this.#explicitIds.set(node, number);
+    this.nodes.push(node);
+    return node;
+  }
+
+  /** Switches a machine off for good. */
+  remove(node: ClusterNode): void {
+    node.hold('power cut');
+    if (this.nodes.includes(node)) this.nodes.splice(this.nodes.indexOf(node), 1);
+  }
+
+  /** Returns the status of the first node that knows the fault tolerance. */
+  async faultTolerance(): Promise<FaultTolerance> {
+    for (const node of this.nodes) {
+      const found = node.server?.isPaused ? undefined : (await node.status())?.faultTolerance;
+      if (found) return found;
+    }
+    return { toleratedNodeFailures: 0, message: 'No node reports the fault tolerance.' };
+  }
+
+  async metadataLeader(): Promise<ClusterNode | undefined> {
+    const leader = (await this.node(1).status())?.metadata?.leader;
+    return this.nodes.find(({ id }) => id === leader);
+  }
+
+  /** Returns the journal nodes that store the newest messages of the first shard, beginning with its writer. */
+  async replicas(): Promise<ClusterNode[]> {
+    const shards = await this.node(1).list<Shard>('journal shards');
+    const shard = shards.find(({ name }) => name.includes('/messages/'));
+    const ids = new Set(shard ? [shard.writerNodeId, ...shard.replicaNodeIds] : []);
+    return [...ids].flatMap((replica) => this.nodes.filter(({ id }) => id === replica));
+  }
+
+  readonly #settingsOf = (node: ClusterNode): { readonly own: Settings; readonly shared: Settings } => {
+    const peers = this.voters.map((voter) => [
+      `meta.peers.${this.#explicitIds.get(voter)}`,
+      `${voter.name}:${GRPC_PORT}`,
+    ]);
+    const identity =
+      this.layout.ids === 'join'
+        ? { join: this.voters.map(({ name }) => name), 'grpc.tls.from_secret': false }
+        : {
+            ...Object.fromEntries(peers),
+            ...{ node_id: this.#explicitIds.get(node), advertise_host: node.name, 'grpc.bind': `0.0.0.0:${GRPC_PORT}` },
+          };
+    const own = {
+      ...{
+        ...identity,
+        roles: node.roles,
+        data_path: '/data',
+        'grpc.secret': 'a-secret-of-this-simulation-0123456789',
+      },
+      ...{ 'mqtt.listeners.ws.bind': 'off', 'meta.disk_reserve_size': '1MiB', 'journal.disk_reserve_size': '1MiB' },
+    };
+    return { own, shared: this.shared };
+  };
+}

@@ -1,0 +1,241 @@
+// The faults of machines, disks, networks, names and clocks, and the actions and mistakes of an operator.
+
+import { at } from '@robustmq/stdx/at';
+import { type Cut, SLOWNESS_MS } from '../brokers/sim-network.js';
+import { CLIENTS } from '../brokers/sim-socket.js';
+import { BROKER_PORT, type Cluster, GRPC_PORT } from './cluster.js';
+import { type ClusterNode, DATA_PATH } from './cluster-node.js';
+import type { End, Fault, Site } from './fault.js';
+import * as operator from './operator.js';
+import { DISK_BYTES, type FileSystem, filesIn } from './runtime/file-system.js';
+import { LOOKUP_MS } from './runtime/machine.js';
+
+const HOUR_MS = 3_600_000;
+const SLOW_LOOKUP_MS = 5_000;
+
+const always = () => true;
+/** The cluster forgets a broker that stores nothing. */
+const storesData = (node: ClusterNode) => node.has('meta') || node.has('journal');
+
+/** Sets properties until the result is called. */
+function change<Target extends object>(target: Target, values: Partial<Target>): () => void {
+  const before = Object.fromEntries(Object.keys(values).map((key) => [key, Reflect.get(target, key)]));
+  Object.assign(target, values);
+  return () => void Object.assign(target, before);
+}
+
+/** Drops packets between nodes until the result is called. Clients keep their connections. */
+export function cut({ run }: Cluster, isCut: Cut): () => void {
+  const added: Cut = (from, to, route) => from !== CLIENTS && to !== CLIENTS && isCut(from, to, route);
+  run.runtime.cuts.add(added);
+  return () => void run.runtime.cuts.delete(added);
+}
+
+const isolating =
+  (port?: number): Fault['begin'] =>
+  ({ cluster, node: { machine } }) =>
+    cut(
+      cluster,
+      (from, to, route) => [from, to].includes(machine.address) && (port === undefined || port === route?.port),
+    );
+
+const cuttingLink =
+  (directions: 1 | 2): Fault['begin'] =>
+  ({ cluster, node, prng }) => {
+    const [one, other] = [node.machine, prng.pick(cluster.othersThan(node)).machine];
+    cluster.run.tell(node.name, `cannot send to ${other.name}`);
+    const isFrom = (from: number, to: number) => from === one.address && to === other.address;
+    return cut(cluster, (from, to) => isFrom(from, to) || (directions === 2 && isFrom(to, from)));
+  };
+
+const damaging =
+  (damage: (disk: FileSystem, site: Site) => void): Fault['begin'] =>
+  (site) => {
+    const start = site.node.hold('power cut');
+    damage(site.node.machine.disk, site);
+    return start;
+  };
+
+const removing = (path: string) => damaging((disk) => disk.put(DATA_PATH + path, undefined));
+
+/** The fault begins while the node restarts. */
+const atStart =
+  (begin: (site: Site) => End): Fault['begin'] =>
+  (site) => {
+    const end = begin(site);
+    site.node.restart('power cut');
+    return end;
+  };
+
+const clockError = (ms: number) => (site: Site) => change(site.node.machine, { wallOffsetMs: ms });
+const slowLookups = ({ node }: Site) => change(node.machine, { lookups: { ms: SLOW_LOOKUP_MS } });
+
+export const FAULTS = {
+  // Machines
+  crash: { kind: 'outage', isReported: storesData, begin: ({ node }) => node.hold('SIGKILL') },
+  'power cut': { kind: 'outage', isReported: storesData, begin: ({ node }) => node.hold('power cut') },
+  shutdown: { kind: 'outage', isReported: storesData, begin: ({ node }) => node.hold('SIGTERM') },
+  pause: { kind: 'outage', isReported: storesData, begin: ({ node, ms }) => void node.server?.pause(ms) },
+  'power cut during startup': {
+    kind: 'failure',
+    async begin({ cluster, node, prng }) {
+      node.restart('SIGKILL');
+      await cluster.run.pause(prng.between(100, 1_500));
+      return node.hold('power cut');
+    },
+  },
+  'power cut of all': {
+    kind: 'other',
+    begin({ cluster: { nodes, run }, prng }) {
+      const starts = nodes.map((node) => node.hold('power cut'));
+      return () => Promise.all(starts.map((start) => run.pause(prng.pick([0, 1_000, 15_000])).then(start)));
+    },
+  },
+
+  // Disks
+  'hung disk': {
+    kind: 'outage',
+    isReported: storesData,
+    begin: ({ node }) => change(node.machine.disk, { isHung: true }),
+  },
+  'slow disk': {
+    kind: 'failure',
+    begin: ({ node, prng }) => change(node.machine.disk, { syncMs: prng.pick([200, 1_500]) }),
+  },
+  'full disk': {
+    kind: 'failure',
+    isReported: (node) => node.has('journal'),
+    begin({
+      node: {
+        machine: { disk },
+      },
+    }) {
+      disk.capacityBytes = disk.usedBytes;
+      return () => (disk.capacityBytes = DISK_BYTES);
+    },
+  },
+  'lost disk': {
+    kind: 'failure',
+    weight: 3,
+    needsJoin: true,
+    failsUpTo: '0.7.0',
+    begin: removing(''),
+  },
+  'lost write-ahead log': { kind: 'failure', weight: 3, role: 'journal', begin: removing('/journal/wal') },
+  'lost segments': { kind: 'failure', role: 'journal', begin: removing('/journal/segments') },
+  'short segments': {
+    kind: 'failure',
+    role: 'journal',
+    begin: damaging((disk, { prng }) => {
+      for (const { content } of filesIn(disk.find(`${DATA_PATH}/journal/segments`)))
+        content.truncate(prng.between(0, content.bytes));
+    }),
+  },
+  'reverted machine': {
+    kind: 'failure',
+    weight: 3,
+    prepare: operator.takeDetectableImage,
+    begin: damaging((disk, { node }) => disk.put(DATA_PATH, operator.imageOf(node))),
+  },
+  'two lost disks': {
+    kind: 'alone',
+    role: 'journal',
+    needsJoin: true,
+    failsUpTo: '0.7.0',
+    begin: operator.loseTwoDisks,
+  },
+
+  // Networks
+  isolation: { kind: 'outage', isReported: storesData, begin: isolating() },
+  'blocked gRPC port': { kind: 'failure', isReported: storesData, begin: isolating(GRPC_PORT) },
+  'blocked broker port': { kind: 'failure', role: 'broker', isReported: always, begin: isolating(BROKER_PORT) },
+  'rejecting firewall': {
+    kind: 'failure',
+    isReported: storesData,
+    begin({ cluster: { run }, node: { machine } }) {
+      run.runtime.rejecting.add(machine.address);
+      return () => run.runtime.rejecting.delete(machine.address);
+    },
+  },
+  'broken link': { kind: 'failure', begin: cuttingLink(2) },
+  'one-way link': { kind: 'failure', begin: cuttingLink(1) },
+  'slow network': {
+    kind: 'failure',
+    begin: ({ cluster, prng }) =>
+      change(cluster.run.runtime.network, { slownessMs: SLOWNESS_MS * prng.pick([30, 200]) }),
+  },
+
+  // Names
+  'slow lookups': { kind: 'failure', begin: slowLookups },
+  'slow lookups at a start': {
+    kind: 'other',
+    failsUpTo: '0.7.0',
+    begin: operator.startWithSlowLookups(slowLookups),
+  },
+  'failing lookups': {
+    kind: 'failure',
+    begin: atStart(({ node }) => change(node.machine, { lookups: { ms: LOOKUP_MS, fail: true } })),
+  },
+
+  // Clocks
+  'clock ahead': { kind: 'failure', isReported: always, begin: clockError(HOUR_MS) },
+  'clock behind': { kind: 'failure', isReported: always, begin: clockError(-HOUR_MS) },
+  'clock unset at boot': { kind: 'failure', begin: atStart(clockError(-Date.UTC(2025, 11, 31))) },
+
+  // The commands of the manual
+  'stop --when-safe': { kind: 'other', begin: operator.stopWhenSafe },
+  'added broker': { kind: 'other', begin: ({ cluster }) => operator.addBroker(cluster, { hasFile: true }) },
+  'replaced journal node': { kind: 'other', role: 'journal', begin: operator.replaceJournalNode },
+  rebalancing: {
+    kind: 'other',
+    begin: ({ node, prng }) => void node.command(prng.pick(['nodes balance', 'journal rebalance'])),
+  },
+
+  // Mistakes
+  'cloned machine': {
+    kind: 'other',
+    failsUpTo: '0.7.0',
+    prepare: operator.takeImage,
+    begin: operator.startClone,
+  },
+  'image from before the join': {
+    kind: 'other',
+    role: 'journal',
+    needsJoin: true,
+    failsUpTo: '0.7.0',
+    install: operator.takeEarlyImage,
+    begin: operator.startClone,
+  },
+  'stale name record': {
+    kind: 'alone',
+    role: 'meta',
+    failsUpTo: '0.7.0',
+    begin: operator.swapAddresses,
+  },
+  'short list': {
+    kind: 'other',
+    role: 'meta',
+    needsJoin: true,
+    failsUpTo: '0.7.0',
+    install({ cluster }) {
+      for (const node of cluster.othersThan(...cluster.voters)) node.settings = { join: at(cluster.voters, 0).name };
+    },
+    begin: operator.startEmptyWithOwnName,
+  },
+  'move to new addresses': { kind: 'alone', failsUpTo: '0.7.0', begin: operator.moveCluster },
+  'restore beside running nodes': {
+    kind: 'alone',
+    role: 'meta',
+    needsJoin: true,
+    failsUpTo: '0.7.0',
+    begin: operator.restoreBesideRunningNodes,
+  },
+  'broker without its file': {
+    kind: 'other',
+    needsJoin: true,
+    isOff: 'such a broker ignores the access rules of the other brokers',
+    begin: ({ cluster }) => operator.addBroker(cluster, { hasFile: false }),
+  },
+} as const satisfies Readonly<Record<string, Fault>>;
+
+export type FaultName = keyof typeof FAULTS;

@@ -1,0 +1,84 @@
+// Injects faults, and checks what the cluster says about them.
+//
+// Invariants:
+//   - If the cluster says that it tolerates a failure, it serves during any one.
+//   - A fault that lasts 30 s is a problem in the health checks, which `status` shows.
+
+import type { Cluster } from './cluster.js';
+import type { ClusterNode } from './cluster-node.js';
+import type { Fault, Site } from './fault.js';
+import { FAULTS, type FaultName } from './faults.js';
+import type { Traffic } from './traffic.js';
+
+/** The cluster has noticed and bypassed any fault within this time. */
+export const NOTICED_MS = 30_000;
+/** A client tries for this long. */
+const SERVED_MS = 10_000;
+
+export class Nemesis {
+  readonly #cluster: Cluster;
+  readonly #traffic: Traffic;
+  /** When each fault began. */
+  readonly #beginnings: number[] = [];
+
+  constructor(cluster: Cluster, traffic: Traffic) {
+    this.#cluster = cluster;
+    this.#traffic = traffic;
+  }
+
+  siteOf(name: FaultName, node: ClusterNode, ms: number): Site {
+    const [cluster, traffic] = [this.#cluster, this.#traffic];
+    const prng = cluster.run.prng.fork(`${name} ${cluster.run.faults[name] ?? 0}`);
+    const expectService = (because: string) => this.#isAlone && void this.#checkService(because);
+    return { cluster, traffic, node, prng, ms, expectService };
+  }
+
+  /** Resolves when the fault has ended. `during` can extend it. */
+  async inject(name: FaultName, node: ClusterNode, ms: number, during?: () => Promise<unknown>): Promise<void> {
+    const cluster = this.#cluster;
+    const { run } = cluster;
+    const { kind, begin, isReported }: Fault = FAULTS[name];
+    const isChecked = ms > NOTICED_MS && (kind === 'outage' || kind === 'failure');
+    const isTolerated = isChecked && (await cluster.faultTolerance()).toleratedNodeFailures > 0;
+    const site = this.siteOf(name, node, ms);
+    const position = this.#beginnings.push(run.nowMs);
+    const isPromised = isTolerated && this.#isAlone;
+    run.faults[name] = (run.faults[name] ?? 0) + 1;
+    run.tell(node.name, `${name}${ms > 0 ? ` for ${ms / 1000} s` : ''}`);
+    cluster.activeFaults++;
+    const end = await begin(site);
+    const check = async () => {
+      await run.pause(NOTICED_MS);
+      if (position !== this.#beginnings.length) return;
+      if (isReported?.(node)) await this.#checkReport(`${name} of ${node.name}`);
+      if (isPromised) await this.#checkService(`the cluster tolerated a failure before the ${name} of ${node.name}`);
+    };
+    await Promise.all([run.pause(ms), isChecked && check(), during?.()]);
+    await this.#traffic.checkAccess();
+    await end?.();
+    cluster.activeFaults--;
+    run.tell(node.name, `${name} has ended`);
+  }
+
+  /** Whether the cluster had noticed all earlier faults when the latest began. */
+  get #isAlone(): boolean {
+    const [latestMs = 0, earlierMs = Number.NEGATIVE_INFINITY] = this.#beginnings.toReversed();
+    return latestMs - earlierMs >= NOTICED_MS;
+  }
+
+  async #checkService(because: string): Promise<void> {
+    const [{ run }, faults] = [this.#cluster, this.#beginnings.length];
+    const isServed = await run.until(() => this.#traffic.isServed(), SERVED_MS);
+    run.count('checks of the service');
+    if (!isServed && faults === this.#beginnings.length) run.violate(`${because}, but it does not serve`);
+  }
+
+  async #checkReport(fault: string): Promise<void> {
+    const { nodes, run } = this.#cluster;
+    const reports = await Promise.all(nodes.map((node) => (node.server?.isPaused ? undefined : node.health())));
+    const checks = reports.flatMap((health) => Object.values(health?.checks ?? {}));
+    run.count('checks of the health');
+    if (checks.length > 0 && checks.every(({ ok, degraded }) => ok && !degraded))
+      run.violate(`no node reports a problem 30 s after the ${fault}`);
+  }
+}

@@ -1,0 +1,121 @@
+// Runs the plan of a seed under traffic. The cluster must heal after each episode. In the end, one more node fails for
+// good, and the clients must get all their messages without it.
+
+import { at } from '@robustmq/stdx/at';
+import type { ClusterJob, Release } from '../simulator.mjs';
+import { Cluster } from './cluster.js';
+import type { ClusterNode } from './cluster-node.js';
+import type { Fault } from './fault.js';
+import { FAULTS, type FaultName } from './faults.js';
+import { form, heal } from './healing.js';
+import { Nemesis, NOTICED_MS } from './nemesis.js';
+import { drawPlan, type Episode, type Step } from './plan.js';
+import type { Run } from './run.js';
+import { CLIENTS, Traffic } from './traffic.js';
+
+const FIRST_WITH_JOIN = '0.7.0';
+
+const isBefore = (version: string, other: string): boolean => version.localeCompare(other, 'en', { numeric: true }) < 0;
+
+export async function playRandomFaults(run: Run, job: ClusterJob, seconds: number): Promise<void> {
+  const plan = drawPlan(run.prng.fork('plan'), seconds, job.faults === 'all' ? undefined : job.faults?.map(faultNamed));
+  const releases = plan.releases === 'two' && job.previous ? [job.release, job.previous] : [job.release];
+  const ids = isBefore(job.release.version, FIRST_WITH_JOIN) ? 'explicit' : plan.ids;
+  const settings = {
+    'mqtt.cluster.message_shards': plan.messageShards,
+    ...(ids === 'explicit' && { 'journal.replication_factor': 3 }),
+  };
+  const cluster = new Cluster(run, { nodes: plan.nodes, ids, releases, settings });
+  run.tell(
+    'cluster',
+    `${plan.nodes.length} nodes, ids: ${ids}, ${releases.map(({ isEarlier, version }) => (isEarlier ? version : 'the sources')).join(' and ')}`,
+  );
+  const episodes = plan.episodes.filter(({ main: { fault } }) => {
+    const reason = whyLeftOut(FAULTS[fault], cluster, job);
+    if (reason !== undefined) run.tell('cluster', `${fault} is left out: ${reason}`);
+    return reason === undefined;
+  });
+  const installed = new Map<Episode, ClusterNode>();
+  for (const episode of episodes) {
+    const { install }: Fault = FAULTS[episode.main.fault];
+    if (install === undefined) continue;
+    const node = await targetOf(cluster, { ...episode.main, target: 'any' }, []);
+    installed.set(episode, node);
+    await install({ cluster, node });
+  }
+
+  await form(cluster);
+  const traffic = new Traffic(cluster, { restores: episodes.some(({ main }) => main.fault.startsWith('restore')) });
+  const nemesis = new Nemesis(cluster, traffic);
+  // Up to 0.7.0, QoS 2 messages overtake QoS 1 messages when a session moves.
+  const hasEarlierRelease = releases.some(({ isEarlier, version }) => isEarlier && !isBefore('0.7.0', version));
+  const clients = hasEarlierRelease ? CLIENTS.map((client) => ({ ...client, qos: [0, 2, 2] as const })) : CLIENTS;
+  await Promise.all([traffic.start(clients), traffic.addIntruder()]);
+  for (const episode of episodes) {
+    await run.pause(3_000);
+    await playEpisode({ cluster, nemesis, episode, node: installed.get(episode) });
+    await heal(cluster);
+  }
+
+  const node = at(cluster.nodes, plan.lastChoice % cluster.nodes.length);
+  run.tell(node.name, 'fails for good');
+  node.hold('power cut');
+  await run.expect(`the cluster serves without ${node.name}`, () => traffic.isServed(), NOTICED_MS);
+  await traffic.finish();
+}
+
+function faultNamed(name: string): FaultName {
+  const found = Object.keys(FAULTS).find((known) => known.replaceAll(/[ -]+/g, '-') === name.replaceAll(/[ -]+/g, '-'));
+  if (found === undefined)
+    throw new Error(`there is no fault "${name}". Choose from: ${Object.keys(FAULTS).join(', ')}`);
+  return found as FaultName; // its own key
+}
+
+function whyLeftOut({ needsJoin, failsUpTo, isOff }: Fault, { layout }: Cluster, job: ClusterJob): string | undefined {
+  const fails = (release: Release) => release === job.previous && failsUpTo && !isBefore(failsUpTo, release.version);
+  if (needsJoin && layout.ids === 'explicit') return 'it needs `join`';
+  if (layout.releases.some(fails)) return `it fails in ${failsUpTo}`;
+  return job.faults === undefined ? isOff : undefined;
+}
+
+async function playEpisode(given: {
+  readonly cluster: Cluster;
+  readonly nemesis: Nemesis;
+  readonly episode: Episode;
+  readonly node: ClusterNode | undefined;
+}): Promise<void> {
+  const { cluster, nemesis } = given;
+  const { main, before, after, overlapMs } = given.episode;
+  const fault: Fault = FAULTS[main.fault];
+  const hit = [given.node && cluster.nodes.includes(given.node) ? given.node : await targetOf(cluster, main, [])];
+  const node = at(hit, 0);
+  await fault.prepare?.(nemesis.siteOf(main.fault, node, main.ms));
+  const leadMs = before?.ms ?? 0;
+  const injectOutages = async () => {
+    if (before === undefined) await cluster.run.pause(overlapMs);
+    for (const step of [before && { ...before, ms: leadMs + overlapMs }, after]) {
+      if (step === undefined) continue;
+      hit.push(await targetOf(cluster, step, hit, fault.role ?? node.roles[0]));
+      await nemesis.inject(step.fault, at(hit, hit.length - 1), Math.round(step.ms));
+    }
+  };
+  await Promise.all([injectOutages(), cluster.run.pause(leadMs).then(() => nemesis.inject(main.fault, node, main.ms))]);
+}
+
+/** Prefers a node that the episode has not hit. */
+async function targetOf(
+  cluster: Cluster,
+  step: Step,
+  hit: readonly ClusterNode[],
+  peerRole?: Fault['role'],
+): Promise<ClusterNode> {
+  const { role = step.target === 'peer' ? peerRole : undefined }: Fault = FAULTS[step.fault];
+  const possible = role === undefined ? cluster.nodes : cluster.with(role);
+  const aimed =
+    (step.target === 'metadata leader' && (await cluster.metadataLeader())) ||
+    (step.target === 'journal writer' && (await cluster.replicas())[0]);
+  if (aimed && possible.includes(aimed)) return aimed;
+  const spared = possible.filter((node) => !hit.includes(node));
+  const candidates = spared.length > 0 ? spared : possible;
+  return at(candidates, step.choice % candidates.length);
+}

@@ -1,0 +1,20 @@
+import { BACKUP } from './backup.js';
+import { DATA_LOSS } from './data-loss.js';
+import { FAULT_TOLERANCE } from './fault-tolerance.js';
+import { JOINING } from './joining.js';
+import { LEDGERS } from './ledger.js';
+import { NODE_FAULTS } from './node-faults.js';
+import { PARTITIONS } from './partitions.js';
+import { PAUSED_BROKER } from './paused-broker.js';
+import type { Scenario } from './stage.js';
+
+export const SCENARIOS: Readonly<Record<string, Scenario>> = {
+  ...JOINING,
+  ...PARTITIONS,
+  ...PAUSED_BROKER,
+  ...NODE_FAULTS,
+  ...DATA_LOSS,
+  ...FAULT_TOLERANCE,
+  ...BACKUP,
+  ...LEDGERS,
+};

@@ -1,0 +1,121 @@
+// Three identical nodes under each kind of link failure. A client that moves during one ends up with one connection.
+
+import { at } from '@robustmq/stdx/at';
+import { SLOWNESS_MS } from '../../brokers/sim-network.js';
+import { GRPC_PORT } from '../cluster.js';
+import type { ClusterNode } from '../cluster-node.js';
+import { cut } from '../faults.js';
+import { heal } from '../healing.js';
+import { type Parts, type Scenario, type Stage, WAIT_MS_MAX } from './stage.js';
+
+const TAKEN_OVER = /a broker has stopped or is partitioned: its sessions are taken over/;
+const GIVES_UP = /its peers have taken over from this broker/;
+const SERVES_AGAIN = /this node serves clients again/;
+const SESSION_SECONDS = 3_600;
+
+/** The peers take over from the node and keep their clients, and the node serves again after the repair. */
+async function cutOff(stage: Stage, parts: Parts, node: ClusterNode, begin: () => () => unknown): Promise<void> {
+  const { run } = stage;
+  const others = parts.cluster.othersThan(node);
+  const staying = await Promise.all(others.map((other) => stage.connect(parts, other, `client of ${other.name}`)));
+  const older = await stage.connect(parts, node, 'traveller', SESSION_SECONDS);
+  const repair = begin();
+  const [newer] = await Promise.all([
+    stage.connect(parts, at(others, 0), 'traveller', SESSION_SECONDS),
+    stage.logs(others, TAKEN_OVER),
+    stage.logs([node], GIVES_UP),
+  ]);
+  await stage.serves(parts, others);
+  repair();
+  await stage.logs([node], SERVES_AGAIN);
+  await heal(parts.cluster);
+  await run.expect('the clients of the other nodes stay connected', () => staying.every(({ isOpen }) => isOpen));
+  await run.expect('the client that has moved has one connection', () => newer.isOpen && !older.isOpen);
+}
+
+/** No broker is replaced, and no client is disconnected. */
+async function outlast(stage: Stage, parts: Parts, fault: () => Promise<unknown>): Promise<void> {
+  const { nodes } = parts.cluster;
+  const staying = await Promise.all(nodes.map((node) => stage.connect(parts, node, `client of ${node.name}`)));
+  const older = await stage.connect(parts, at(nodes, 2), 'traveller', SESSION_SECONDS);
+  const [, newer] = await Promise.all([fault(), stage.connect(parts, at(nodes, 0), 'traveller', SESSION_SECONDS)]);
+  await stage.serves(parts);
+  await stage.run.expect('the client that has moved has one connection', () => newer.isOpen && !older.isOpen, 1_000);
+  await stage.run.expect('all clients stay connected', () => staying.every(({ isOpen }) => isOpen));
+  const lines = nodes.flatMap(({ server }) => server?.lines ?? []);
+  await stage.run.expect('there is no failover', () => !lines.some((line) => TAKEN_OVER.test(line)));
+}
+
+export const PARTITIONS: Readonly<Record<string, Scenario>> = {
+  'unreachable-node': async (stage) => {
+    const parts = await stage.start();
+    const { cluster } = parts;
+    const { rejecting } = stage.run.runtime;
+    // Only the connections to the node fail, in one direction or in both.
+    const failures: Record<string, (address: number) => () => unknown> = {
+      'its responses are lost': (address) =>
+        cut(cluster, (from, _, route) => route?.to === address && from === address),
+      'requests to it are lost': (address) => cut(cluster, (_, to, route) => route?.to === address && to === address),
+      'both are lost': (address) => cut(cluster, (_from, _to, route) => route?.to === address),
+      'its firewall rejects connections': (address) => {
+        rejecting.add(address);
+        return () => rejecting.delete(address);
+      },
+    };
+    // A broker connects to the older ones, and the one that was cut off returns as the youngest.
+    for (const node of [cluster.node(2), cluster.node(3)]) await makeYoungest(stage, parts, node);
+    for (const [index, [name, begin]] of Object.entries(failures).entries()) {
+      const oldest = cluster.node((index % 3) + 1);
+      stage.run.tell(oldest.name, name);
+      await cutOff(stage, parts, oldest, () => begin(oldest.machine.address));
+    }
+    await parts.traffic.finish();
+  },
+
+  'partial-partitions': async (stage) => {
+    const parts = await stage.start();
+    const { cluster } = parts;
+    const [second, third] = [cluster.node(2), cluster.node(3)];
+    await makeYoungest(stage, parts, third);
+    const pair = [second.machine.address, third.machine.address];
+    stage.run.tell(third.name, `cannot reach ${second.name}, and is younger`);
+    await cutOff(stage, parts, third, () => cut(cluster, (from, to) => pair.includes(from) && pair.includes(to)));
+    stage.run.tell(second.name, 'reaches the brokers, but not the metadata');
+    await cutOff(stage, parts, second, () =>
+      cut(cluster, (from, to, route) => route?.port === GRPC_PORT && [from, to].includes(second.machine.address)),
+    );
+    await parts.traffic.finish();
+  },
+
+  'brief-faults': async (stage) => {
+    const parts = await stage.start();
+    const { network } = stage.run.runtime;
+    await outlast(stage, parts, async () => {
+      network.slownessMs = 100;
+      await stage.run.pause(10_000);
+      network.slownessMs = SLOWNESS_MS;
+    });
+    await outlast(stage, parts, () => parts.nemesis.inject('pause', parts.cluster.node(3), 5_000));
+    await parts.traffic.finish();
+  },
+
+  'two-nodes-die': async (stage) => {
+    const parts = await stage.start();
+    const { cluster, traffic } = parts;
+    const { run } = stage;
+    const [startFirst] = [cluster.node(1).hold('SIGKILL'), cluster.node(2).hold('SIGKILL')];
+    const diedMs = run.nowMs;
+    await stage.logs([cluster.node(3)], GIVES_UP);
+    await run.expect('the third stops serving after about 15 s', () => Math.abs(run.nowMs - diedMs - 15_000) < 5_000);
+    startFirst();
+    await stage.logs([cluster.node(3)], SERVES_AGAIN);
+    await traffic.finish();
+  },
+};
+
+async function makeYoungest(stage: Stage, { cluster }: Parts, node: ClusterNode): Promise<void> {
+  const { server } = node;
+  node.restart('SIGTERM');
+  await stage.run.expect(`${node.name} restarts`, () => node.server !== server, WAIT_MS_MAX);
+  await heal(cluster);
+}

@@ -1,0 +1,47 @@
+// The built servers that the simulation of whole nodes runs.
+
+import { execFileSync, spawnSync } from 'node:child_process';
+import { copyFileSync, existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { bundlePlantedServer } from './bundle.mjs';
+
+const root = fileURLToPath(new URL('../../..', import.meta.url));
+const NOT_AVAILABLE = 77;
+const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+
+/**
+ * Returns the built server, with the last release as the previous one. It is copied to `folder` unless it is there,
+ * because a build may replace it during a long run.
+ */
+export function builtReleases(folder, { rebuilds }) {
+  const bundle = join(folder, 'robust-server.mjs');
+  if (!existsSync(bundle)) {
+    if (rebuilds)
+      execFileSync(process.execPath, [join(root, 'scripts/bootstrap.mjs'), 'build'], { stdio: ['ignore', 2, 2] });
+    copyFileSync(join(root, 'apps/robust-server/dist/robust-server.mjs'), bundle);
+  }
+  const previous = earlier(readFileSync(join(root, 'tests/e2e/last-release.txt'), 'utf8').trim());
+  if (previous === undefined) process.stderr.write('skipped: nodes of the last release\n');
+  return { release: { version, isEarlier: false, bundle }, previous };
+}
+
+export async function plantedRelease(folder) {
+  return { version, isEarlier: false, bundle: await bundlePlantedServer({ folder, version }) };
+}
+
+export function releaseAt(commit) {
+  const release = earlier(commit);
+  if (release === undefined) throw new Error(`the server of ${commit} cannot be built`);
+  return release;
+}
+
+function earlier(commit) {
+  const stdio = ['ignore', 'pipe', 'inherit'];
+  const built = spawnSync(process.execPath, [join(root, 'tests/e2e/build-earlier.mjs'), commit], { stdio });
+  if (built.status === NOT_AVAILABLE) return undefined;
+  if (built.status !== 0) throw new Error(`the server of ${commit} was not built`);
+  const bundle = join(String(built.stdout).trim(), '../../robust-server.mjs');
+  const [version] = /\d+\.\d+\.\d+/.exec(execFileSync(process.execPath, [bundle, '--version'], { encoding: 'utf8' }));
+  return { version, isEarlier: true, bundle };
+}
