@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// node tests/conformance/chaos.mjs [--minutes N] [--seed S] [--faults a,b,c] [--damage | --split | --hung-disks split|identical]
+// node tests/conformance/chaos.mjs [--minutes N] [--seed S] [--faults a,b,c] [--damage | --split]
 //
 // Tests three metadata nodes, or with --split a cluster with split roles, which must not be rebuilt meanwhile.
 // Repeats runs of about a minute with consecutive seeds, and prints one line per run. On a violation, prints the
@@ -18,7 +18,6 @@ const { values } = parseArgs({
     faults: { type: 'string' },
     damage: { type: 'boolean', default: false },
     split: { type: 'boolean', default: false },
-    'hung-disks': { type: 'string' },
     verbose: { type: 'boolean', default: false },
   },
 });
@@ -45,12 +44,7 @@ const load = async (name) => {
   return await import(pathToFileURL(outfile).href);
 };
 const { runChaos, canMount } = await load('chaos');
-const layout = values['hung-disks'];
-const run = layout
-  ? (await load('hung-disks')).runHungDisks
-  : values.split
-    ? (await load('split-chaos')).runSplitChaos
-    : runChaos;
+const run = values.split ? (await load('split-chaos')).runSplitChaos : runChaos;
 // A build may replace the artefact while this runs.
 cpSync(join(here, '../../apps/meta-only/dist'), join(bundles, 'dist'), { recursive: true });
 const launcher = join(bundles, 'dist/bin/meta-only');
@@ -59,16 +53,15 @@ const end = Date.now() + Number(values.minutes) * 60_000;
 const totals = { runs: 0, operations: 0, unknown: 0, watched: 0, faults: 0, violations: 0 };
 for (let seed = Number(values.seed); totals.runs === 0 || Date.now() < end; seed++) {
   const directory = mkdtempSync(join(tmpdir(), 'robustmq-chaos-'));
-  const small = !values.split && !layout && canMount(directory);
+  const small = !values.split && canMount(directory);
   const runEnd = Math.min(end, Date.now() + 60_000);
-  const replay = `node tests/conformance/chaos.mjs --minutes 1 --seed ${seed}${values.damage ? ' --damage' : ''}${values.split ? ' --split' : ''}${layout ? ` --hung-disks ${layout}` : ''}`;
+  const replay = `node tests/conformance/chaos.mjs --minutes 1 --seed ${seed}${values.damage ? ' --damage' : ''}${values.split ? ' --split' : ''}`;
   totals.runs++;
   try {
     const report = await run({
       directory,
       seed,
       launcher,
-      layout,
       ...(values.faults ? { faults: values.faults.split(',') } : {}),
       until: () => Date.now() > runEnd,
       ...(small ? { smallDiskMebibytes: 12 } : {}),

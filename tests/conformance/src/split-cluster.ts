@@ -1,15 +1,14 @@
-// Three metadata nodes, three journal nodes and two brokers with two message shards, as built servers.
+// Three metadata nodes, three journal nodes and two brokers with two message shards, as built servers with TLS.
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { eventually } from '@robustmq/e2e/eventually';
 import { freePort, runCommand, ServerProcess } from '@robustmq/e2e/server-process';
-import { connectMeta, type MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Prng } from '@robustmq/stdx/prng';
 
-export const META_NODES: readonly number[] = [1, 2, 3];
-export const STORAGE_NODES: readonly number[] = [4, 5, 6];
+const META_NODES: readonly number[] = [1, 2, 3];
+const STORAGE_NODES: readonly number[] = [4, 5, 6];
 export const BROKER_NODES: readonly number[] = [7, 8];
 export const ALL_NODES: readonly number[] = [...META_NODES, ...STORAGE_NODES, ...BROKER_NODES];
 
@@ -18,11 +17,9 @@ type Settings = Readonly<Record<string, string>>;
 
 export interface SplitClusterOptions {
   readonly directory: string;
-  readonly environmentOf?: (node: number) => Settings;
 }
 
 export class SplitCluster implements AsyncDisposable {
-  readonly meta: MetaClient;
   readonly running = new Map<number, ServerProcess>();
   readonly #options: SplitClusterOptions;
   readonly #ports: ReadonlyMap<string, number>;
@@ -34,7 +31,6 @@ export class SplitCluster implements AsyncDisposable {
   private constructor(options: SplitClusterOptions, ports: ReadonlyMap<string, number>) {
     this.#options = options;
     this.#ports = ports;
-    this.meta = connectMeta({ endpoints: META_NODES.map((node) => this.addressOf(node, 'grpc')) });
     process.once('exit', this.#onExit);
   }
 
@@ -57,15 +53,10 @@ export class SplitCluster implements AsyncDisposable {
     return `127.0.0.1:${this.#ports.get(`${node} ${listener}`)}`;
   }
 
-  dataPath(node: number): string {
-    return join(this.#options.directory, `node-${node}`);
-  }
-
   /** Resolves when the nodes are ready. */
   async start(nodes: readonly number[]): Promise<void> {
     for (const node of nodes) {
-      const env = this.#options.environmentOf?.(node) ?? {};
-      this.running.set(node, new ServerProcess({ app: appOf(node), set: this.#settingsOf(node), env }));
+      this.running.set(node, new ServerProcess({ app: appOf(node), set: this.#settingsOf(node) }));
     }
     await Promise.all(nodes.map((node) => this.running.get(node)?.ready()));
   }
@@ -97,7 +88,6 @@ export class SplitCluster implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.meta.close();
     await this.stop(ALL_NODES);
     process.off('exit', this.#onExit);
     await rm(this.#options.directory, { recursive: true, force: true });
@@ -109,9 +99,11 @@ export class SplitCluster implements AsyncDisposable {
       ...(STORAGE_NODES.includes(node) && { roles: 'journal' }),
       ...(BROKER_NODES.includes(node) && { roles: 'broker' }),
       node_id: String(node),
-      data_path: this.dataPath(node),
+      data_path: join(this.#options.directory, `node-${node}`),
       advertise_host: '127.0.0.1',
       'grpc.bind': this.addressOf(node, 'grpc'),
+      'grpc.secret': 'the secret of a cluster under chaos',
+      'grpc.tls.from_secret': 'true',
       'http.bind': this.addressOf(node, 'http'),
       'journal.replication_factor': '3',
       'mqtt.listeners.tcp.bind': this.addressOf(node, 'mqtt'),

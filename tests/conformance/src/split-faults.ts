@@ -1,16 +1,24 @@
 // The faults of a cluster with split roles. When a fault returns, all nodes run again.
 
 import { ALL_NODES, type SplitSite } from './split-cluster.js';
-import { DATA_LOSS_FAULTS } from './split-data-loss.js';
 
 export type SplitFaultName = keyof typeof SPLIT_FAULTS;
 
-export const SPLIT_FAULTS = {
-  ...DATA_LOSS_FAULTS,
-  kill: async ({ cluster, prng, progress }) => {
+const restartAfter =
+  (signal: NodeJS.Signals) =>
+  async ({ cluster, prng, progress }: SplitSite): Promise<void> => {
     const victim = prng.pick(ALL_NODES);
-    await cluster.stop([victim]);
+    await cluster.stop([victim], signal);
     await progress();
     await cluster.start([victim]);
+  };
+
+export const SPLIT_FAULTS = {
+  kill: restartAfter('SIGKILL'),
+  shutdown: restartAfter('SIGTERM'),
+  pause: async ({ cluster, prng, progress }) => {
+    const victim = cluster.running.get(prng.pick(ALL_NODES));
+    victim?.signal('SIGSTOP');
+    await progress().finally(() => victim?.signal('SIGCONT'));
   },
 } as const satisfies Readonly<Record<string, (site: SplitSite) => Promise<void>>>;

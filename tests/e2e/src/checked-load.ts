@@ -135,8 +135,6 @@ export class CheckedLoad implements AsyncDisposable {
   readonly #subscribers: Subscriber[] = [];
   readonly #faults: string[] = [];
   readonly #reconnects = new Map<string, number>();
-  /** Keyed by the address to which they first connected. */
-  readonly #clientsAt = new Map<string, string[]>();
 
   private constructor(addresses: readonly string[], seed: number, options: LoadOptions) {
     this.#addresses = addresses;
@@ -177,11 +175,6 @@ export class CheckedLoad implements AsyncDisposable {
   /** The number of reconnects of each client. */
   get reconnects(): ReadonlyMap<string, number> {
     return new Map(this.#reconnects);
-  }
-
-  /** Returns the reconnect counts of the clients that first connected to this address. */
-  reconnectsFrom(address: string): readonly number[] {
-    return (this.#clientsAt.get(address) ?? []).map((clientId) => this.#reconnects.get(clientId) ?? 0);
   }
 
   /** Resolves when both subscribers have received a message that each publisher sent after this call. */
@@ -232,8 +225,6 @@ export class CheckedLoad implements AsyncDisposable {
     });
     this.#clients.push(client);
     this.#reconnects.set(clientId, 0);
-    const [first = ''] = addresses;
-    this.#clientsAt.set(first, [...(this.#clientsAt.get(first) ?? []), clientId]);
     client.on('connect', ({ sessionPresent }) => {
       this.#reconnects.set(clientId, (this.#reconnects.get(clientId) ?? 0) + 1);
       if (!sessionPresent) this.#faults.push(`${clientId} came back to a session that was gone`);

@@ -1,7 +1,7 @@
-// Dedicated file systems: in-memory ones that can be filled, and file-backed ones that can be frozen. Requires root.
+// In-memory file systems that can be filled. Requires root.
 
 import { spawnSync } from 'node:child_process';
-import { appendFileSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -32,22 +32,4 @@ export function fill(file: string): void {
       if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error; // a file system error
     }
   }
-}
-
-/** Mounts a disk that can be frozen. Its image is stored next to the mount point. */
-export function mountFreezable(path: string): void {
-  const image = `${path}.image`;
-  writeFileSync(image, '');
-  truncateSync(image, 512 * 2 ** 20);
-  const isMounted = run('mkfs.ext4', '-q', '-F', image) && run('mount', '-o', 'loop', image, path);
-  if (!isMounted) throw new Error(`${path} is no disk`);
-}
-
-/** Blocks all writes and syncs until the disk is thawed. A blocked process cannot be killed. */
-export function freeze(path: string): void {
-  if (!run('fsfreeze', '--freeze', path)) throw new Error(`${path} cannot be frozen`);
-}
-
-export function thaw(path: string): void {
-  run('fsfreeze', '--unfreeze', path);
 }

@@ -2,9 +2,6 @@
 
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { Transform, type TransformCallback } from 'node:stream';
-import { systemClock } from '@robustmq/stdx/clock';
-import { pause } from '@robustmq/stdx/pause';
 import { freePort } from './server-process.js';
 
 /**
@@ -12,21 +9,12 @@ import { freePort } from './server-process.js';
  *   - `open`: bytes pass.
  *   - `refused`: connections are closed, and new ones are refused.
  *   - `silent`: no bytes pass, as with an unplugged cable.
- *   - `unanswered`: bytes pass only to the target.
- *   - `unheard`: bytes pass only from the target.
- *   - `slow`: bytes are delayed by SLOW_MS.
  */
-export type WireState = 'open' | 'refused' | 'silent' | 'unanswered' | 'unheard' | 'slow';
-
-const SLOW_MS = 200;
-/** The buffer limit of a slow proxy in each direction. Beyond it, the sender is blocked. */
-const HELD_BYTES_MAX = 1024 * 1024;
+export type WireState = 'open' | 'refused' | 'silent';
 
 interface Pair {
   readonly near: Socket;
   readonly far: Socket;
-  readonly there: Delay;
-  readonly back: Delay;
 }
 
 export class TcpProxy {
@@ -81,9 +69,7 @@ export class TcpProxy {
       return;
     }
     const far = connect(this.#target, '127.0.0.1');
-    const pair = { near, far, there: new Delay(), back: new Delay() };
-    pair.there.pipe(far);
-    pair.back.pipe(near);
+    const pair = { near, far };
     this.#pairs.add(pair);
     for (const socket of [near, far]) {
       socket.setNoDelay(true);
@@ -98,35 +84,7 @@ export class TcpProxy {
   }
 }
 
-/** Preserves byte order, even if the delay changes while bytes are buffered. */
-class Delay extends Transform {
-  delayMs = 0;
-  #heldBytes = 0;
-  #last: Promise<void> = Promise.resolve();
-
-  override _transform(chunk: Buffer, _encoding: BufferEncoding, onTaken: TransformCallback): void {
-    if (this.delayMs === 0 && this.#heldBytes === 0) {
-      onTaken(null, chunk);
-      return;
-    }
-    this.#heldBytes += chunk.length;
-    const isOver = pause(systemClock, this.delayMs);
-    this.#last = Promise.all([this.#last, isOver]).then(() => {
-      this.#heldBytes -= chunk.length;
-      this.push(chunk);
-    });
-    if (this.#heldBytes < HELD_BYTES_MAX) onTaken();
-    else void this.#last.then(() => onTaken());
-  }
-
-  override _flush(onFlushed: TransformCallback): void {
-    void this.#last.then(() => onFlushed());
-  }
-}
-
-function pass({ near, far, there, back }: Pair, state: Exclude<WireState, 'refused'>): void {
+function pass({ near, far }: Pair, state: Exclude<WireState, 'refused'>): void {
   for (const socket of [near, far]) socket.unpipe().pause();
-  for (const delay of [there, back]) delay.delayMs = state === 'slow' ? SLOW_MS : 0;
-  if (state !== 'silent' && state !== 'unheard') near.pipe(there);
-  if (state !== 'silent' && state !== 'unanswered') far.pipe(back);
+  if (state === 'open') near.pipe(far).pipe(near);
 }
