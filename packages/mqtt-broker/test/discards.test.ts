@@ -223,6 +223,36 @@ it.each([0, 2])(
   },
 );
 
+it.each([
+  ['unknown', undefined, 0],
+  ['low', { bytes: 0, freeBytes: 0 }, 0],
+  ['unknown', undefined, 1],
+])(
+  'a trim before the last checkpoint could be read is no retention, if the free space is %s [alone: mocks the stores]',
+  async (_, space, lost) => {
+    await start({ engine: { trimIntervalMs: 1_000 } });
+    await offline('c', 'a');
+    await publish(3, ['a']);
+    await pass(2);
+    jest.spyOn(test.storage, 'describeSpace').mockResolvedValue(space);
+    const range = test.meta.range.bind(test.meta);
+    const outage = jest.spyOn(test.meta, 'range').mockImplementation(async (request) => {
+      if ('prefix' in request && request.prefix.includes('/retention/'))
+        throw new MetaError('UNAVAILABLE', 'no leader');
+      return await range(request);
+    });
+    await restartAfter('1s', () => test.storage.trim('mqtt/default/messages/0', lost));
+    expect(await respond(await resume('c'))).toBe(3 - lost);
+    await pass(3);
+    // A mark would hide what retention has deleted, so that trim waits.
+    expect(await test.storage.describeShard('mqtt/default/messages/0')).toMatchObject({ logStart: lost || 3 });
+    await test.close();
+    outage.mockRestore();
+    await test.restart();
+    expect(await recorded()).toEqual(lost === 0 ? [] : ['c ~1 retention!']);
+  },
+);
+
 describe('The end of a session', () => {
   it('is counted exactly among other queues, is reported to the application, and survives a crash', async () => {
     await start({ engine: { sessionExpirySecondsMax: 4 } });

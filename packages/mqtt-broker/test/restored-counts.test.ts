@@ -24,6 +24,7 @@ it.each([
   ['runs', 0],
   ['is down', 3],
   ['has yet to start', 3],
+  ['has yet to start after two restores', 3],
 ])(
   'Retention across a restore, while the broker %s, records %i messages [alone: counts records]',
   async (when, queued) => {
@@ -40,9 +41,11 @@ it.each([
     for (let n = 0; n < queued; n++) await publish();
     await broker.close();
     addGaps(broker.storage);
-    if (when === 'has yet to start') {
-      const gaps = { 'mqtt/default/streams/0-logs': { from: 1 + queued, to: RESTORED_END } };
-      await broker.meta.put('mqtt/default/restore-gaps', JSON.stringify(gaps));
+    if (when.startsWith('has yet to start')) {
+      // The gap of a restore that followed another within seconds is too short for a search.
+      const earlier = when.endsWith('two restores') ? [{ from: 1 + queued, to: 2_683_984 }] : [];
+      const gap = { from: earlier[0]?.to ?? 1 + queued, to: RESTORED_END, earlier };
+      await broker.meta.put('mqtt/default/restore-gaps', JSON.stringify({ 'mqtt/default/streams/0-logs': gap }));
     } else {
       await broker.restart();
       await pass();

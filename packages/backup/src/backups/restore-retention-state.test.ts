@@ -12,3 +12,11 @@ it('cuts a retention checkpoint to the restored records and those held in memory
   expect(await read('retention/2')).toEqual([held, { shard: 'a', from: 7 }]);
   expect(await read('restore-gaps')).toEqual({ a: gap });
 });
+
+it('keeps the gaps of earlier restores that the log still has', async () => {
+  const meta = createMemoryMeta();
+  const gaps = [10, 30, 50].map((from) => ({ from, to: from + 10 }));
+  for (const gap of gaps) await restoreRetentionState(meta, [{ shard: 'a', logStart: gap.from - 25, gap }]);
+  const stored = JSON.parse(String((await meta.get('mqtt/default/restore-gaps'))?.value));
+  expect(stored).toEqual({ a: { ...gaps[2], earlier: [gaps[1]] } });
+});

@@ -10,6 +10,15 @@ interface Span {
   readonly isHeld?: boolean;
 }
 
+interface Gap {
+  readonly from: number;
+  readonly to: number;
+  readonly earlier?: readonly Gap[];
+}
+
+const GAPS_KEY = 'mqtt/default/restore-gaps';
+const EARLIER_GAPS_MAX = 8;
+
 /** Errors: MetaError. */
 export async function restoreRetentionState(
   meta: MetaClient,
@@ -25,6 +34,13 @@ export async function restoreRetentionState(
   };
   for (const { key, value } of (await meta.range({ prefix: 'mqtt/default/retention/' })).kvs)
     await meta.put(key, JSON.stringify(JSON.parse(value.toString()).flatMap(restore)));
-  const gaps = Object.fromEntries(extents.map(({ shard, gap }) => [shard, gap]));
-  await meta.put('mqtt/default/restore-gaps', JSON.stringify(gaps));
+  // A broker cannot find the gap of a restore that followed another within seconds, because it is too short.
+  const before: Record<string, Gap> = JSON.parse((await meta.get(GAPS_KEY))?.value.toString() ?? '{}');
+  const gaps = extents.map(({ shard, logStart, gap }) => {
+    const last = before[shard];
+    const all = last === undefined ? [] : [...(last.earlier ?? []), { from: last.from, to: last.to }];
+    const earlier = all.filter(({ to }) => to > logStart && to <= gap.from).slice(-EARLIER_GAPS_MAX);
+    return [shard, earlier.length > 0 ? { ...gap, earlier } : gap];
+  });
+  await meta.put(GAPS_KEY, JSON.stringify(Object.fromEntries(gaps)));
 }

@@ -7,7 +7,7 @@
 //   - What a session has lost before it arrives is recorded by its previous broker, or from that broker's checkpoint
 //     (losses/retention-checkpoints.ts).
 //   - Each trim is marked, so that an outdated checkpoint does not blame retention for it. The checkpoints of stopped
-//     brokers are evaluated first, because the mark would hide their losses.
+//     brokers are evaluated first if retention has passed the last mark, because the next one would hide their losses.
 
 import { MetaError } from '@robustmq/meta-raft/internal';
 import { at } from '@robustmq/stdx/at';
@@ -117,12 +117,12 @@ export class RetentionMonitor {
     if (cause === 'retention') this.#deps.limitReporter.report('retention', { consumer, records });
   }
 
-  /** Only the gaps of the last restore are stored. Others must be found while their neighbors exist. Errors: MetaError. */
+  /** Only the gaps of restores are stored. Others must be found while their neighbors exist. Errors: MetaError. */
   async #locateGaps(): Promise<void> {
     const { counter, ends, ids } = this.#deps.log;
-    const restored = this.#hasRestoreGaps ? {} : await this.#deps.checkpoints.restoreGaps();
+    const restored = this.#hasRestoreGaps ? undefined : await this.#deps.checkpoints.restoreGaps();
     this.#hasRestoreGaps = true;
-    for (const [shard, id] of ids.entries()) if (restored[id]) counter.addGap(shard, restored[id]);
+    for (const [shard, id] of ids.entries()) for (const gap of restored?.get(id) ?? []) counter.addGap(shard, gap);
     const { logStarts } = this.#deps.reader;
     await Promise.all(ends().map((to, shard) => counter.locateGaps(shard, { from: at(logStarts, shard), to })));
   }
@@ -168,10 +168,12 @@ export class RetentionMonitor {
   async trim(offsets: readonly number[], run: () => Promise<void>): Promise<void> {
     const { trimMarks, reader } = this.#deps;
     const mark = async () =>
-      this.#evaluatedFor === this.#listed ? trimMarks.commit(offsets, reader.logStarts) : 'blocked';
+      this.#evaluatedFor === this.#listed || (await trimMarks.coverDeletions())
+        ? trimMarks.commit(offsets, reader.logStarts)
+        : 'blocked';
     const outcome = await mark();
     // A storage that does not report its space shows by its error whether it is full.
-    if (outcome !== 'marked' && outcome !== 'full' && (await this.#hasAmpleSpace(outcome === 'failed'))) return;
+    if (outcome !== 'marked' && outcome !== 'full' && (await this.#hasAmpleSpace(true))) return;
     await run();
     if (outcome !== 'marked') await mark();
   }

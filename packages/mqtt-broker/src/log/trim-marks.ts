@@ -23,6 +23,18 @@ export class TrimMarks {
     return new Map((await this.#storage.committedOffsets(this.#group)).map(({ shard, offset }) => [shard, offset]));
   }
 
+  /** Returns whether only marked trims have deleted messages. False if storage fails. */
+  async coverDeletions(): Promise<boolean> {
+    const ids = this.#shards.ids.filter((_, shard) => this.#shards.trimmed.has(shard));
+    try {
+      const described = await Promise.all(ids.map((id) => this.#storage.describeShard(id)));
+      const marks = await this.read();
+      return described.every(({ shard, logStart }) => logStart <= (marks.get(shard) ?? 0));
+    } catch {
+      return false;
+    }
+  }
+
   /** Writes only an advance. A peer may have marked the log start already. Never rejects. */
   async commit(offsets: readonly number[], logStarts: readonly number[]): Promise<'marked' | 'full' | 'failed'> {
     const { ids, starts, trimmed } = this.#shards;

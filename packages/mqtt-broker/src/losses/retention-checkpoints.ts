@@ -4,7 +4,8 @@
 //   mqtt/<tenant>/retention/<broker epoch>    [{"shard":"<id>","queue":"billing","cause":"retention","from":12,"to":90}, …]
 //   mqtt/<tenant>/restore-gaps                {"<shard id>":{"from":90,"to":1798761600000000}, …}    written by a restore
 //
-// An entry without `to` stands for all other queues of its shard, and for messages after the checkpoint.
+// An entry without `to` stands for all other queues of its shard, and for messages after the checkpoint. A gap lists
+// those of previous restores as `earlier`.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { unchanged } from '@robustmq/meta-raft/internal';
@@ -43,9 +44,11 @@ export class RetentionCheckpoints {
     this.#gapsKey = `mqtt/${tenant}/restore-gaps`;
   }
 
-  /** Returns the offsets that the last restore has skipped, by shard id. */
-  async restoreGaps(): Promise<Record<string, Gap>> {
-    return JSON.parse((await this.#meta.get(this.#gapsKey))?.value.toString() ?? '{}');
+  /** Returns the offsets that restores have skipped, by shard id. */
+  async restoreGaps(): Promise<ReadonlyMap<string, readonly Gap[]>> {
+    const text = (await this.#meta.get(this.#gapsKey))?.value.toString() ?? '{}';
+    const stored: Record<string, Gap & { readonly earlier?: readonly Gap[] }> = JSON.parse(text);
+    return new Map(Object.entries(stored).map(([id, { earlier = [], ...gap }]) => [id, [...earlier, gap]]));
   }
 
   /** Writes only a change. */
