@@ -106,7 +106,66 @@ it('keeps a running job and its key through two handovers', async () => {
   expect(started()).toBe('a1 b1');
 });
 
-it('aborts the running jobs of a failed coordinator before they run again, and keeps the attempts', async () => {
+it('repeats no running job when the coordinator crashes, and counts its result', async () => {
+  for (const life of [two, three]) await work(life);
+  await publish('abc');
+  cluster.kill(one);
+  await passSeconds(5);
+  expect([started(), runs.some(({ signal }) => signal.aborted)]).toEqual(['a1 b1 c1', false]);
+  for (const run of runs) run.end(run.payload === 'b' ? new Error('failed') : undefined);
+  await passSeconds(3);
+  expect([started(), (await statusOn(two)).backlog]).toEqual(['a1 b1 b2 c1', 1]);
+});
+
+it.each([
+  ['queue', 'crashes'],
+  ['share group', 'crashes'],
+  ['share group', 'stops'],
+])('the key of a %s waits for the MQTT worker that holds its job when the coordinator %s', async (kind, how) => {
+  if (kind === 'share group') {
+    await cluster.close();
+    [cluster, one, two, three] = await threeBrokers({ shareStrategy: 'hash_topic' });
+  } else
+    await cluster.during(one.engine.admin.shareGroups.declare({ group: 'q', filter: 'q/#', strategy: 'hash_topic' }));
+  const slow = await cluster.connect(three, { clientId: 'slow', acks: 'manual', receiveMaximum: 1 });
+  slow.subscribe('$share/q/q/#');
+  await passSeconds(1);
+  await publish('ab');
+  const fast = await cluster.connect(two, { clientId: 'fast' });
+  fast.subscribe('$share/q/q/#');
+  await passSeconds(1);
+  slow.unsubscribe('$share/q/q/#');
+  await passSeconds(1);
+  if (how === 'crashes') cluster.kill(one);
+  else await cluster.stop(one);
+  await passSeconds(5);
+  expect([slow.payloads, fast.payloads]).toEqual([['a'], []]);
+  slow.link.onPuback(at(slow.received, 0).packetId, 0);
+  await passSeconds(1);
+  expect(fast.payloads).toEqual(['b']);
+});
+
+it('repeats a held job after an earlier one of its key that a crash repeats, but not before it has ended', async () => {
+  await work(three, { strategy: 'hash_topic' });
+  await publish('abc');
+  one.storage.kill(); // the cursor stays before the first job
+  one.meta.kill();
+  at(runs, 0).end();
+  await cluster.pass(10);
+  cluster.kill(one);
+  await passSeconds(5);
+  const order = () => runs.map(({ payload }) => payload).join('');
+  expect(order()).toBe('ab');
+  for (let n = 1; n < 5; n++) {
+    at(runs, n).end();
+    await passSeconds(1);
+  }
+  expect([order(), (await statusOn(two)).backlog]).toEqual(['ababc', 0]);
+});
+
+it('beside release 0.7, aborts the running jobs of a failed coordinator first, and keeps the attempts', async () => {
+  for (const life of [one, two, three])
+    jest.spyOn(life.cluster, 'allSupport').mockImplementation((feature) => feature !== 'heldJobs');
   for (const life of [two, three]) await work(life, { retryDelayMs: 20_000 });
   await publish('abc');
   at(runs, 0).end(new Error('failed'));
@@ -135,7 +194,7 @@ it('keeps the job of an MQTT worker through a handover, with its id and attempt'
 
 it('neither stores nor hands over jobs while an earlier release is listed', async () => {
   for (const life of [one, two, three])
-    jest.spyOn(life.cluster, 'allSupport').mockImplementation((feature) => feature !== 'jobState');
+    jest.spyOn(life.cluster, 'allSupport').mockImplementation((feature) => !['jobState', 'heldJobs'].includes(feature));
   await work(three);
   await publish('a');
   at(runs, 0).end(new Error('failed'));

@@ -154,3 +154,13 @@ it('advises the option for a busy queue with one dispatcher', async () => {
   await declare({});
   expect(shareGroups.dispatcherAdvice()).toBeUndefined();
 });
+
+it('a job that a delegate gives up keeps its id as a dead letter, and when that is retried', async () => {
+  const worker = await start({ deliveriesMax: 1 });
+  await publish();
+  const failed = describe(await answer(worker, ReasonCode.unspecifiedError), 'job-id');
+  await passSeconds(6);
+  await cluster.during(at(lives, 0).engine.admin.shareGroups.resend('$share/q/t/#'));
+  await passSeconds(2);
+  expect([failed.length, describe(await answer(worker), 'job-id')]).toEqual([DEVICES.length, failed]);
+});

@@ -1,14 +1,14 @@
-// Gives a declared queue those of its dead letters that exist only in a stream: the ones from release 0.5, and from the
-// time when it was an ordinary group. The stream keeps them, for replays and for a downgrade.
+// Gives a declared queue those of its dead letters that exist only in a stream: the ones from its delegates, from
+// release 0.5, and from the time when it was an ordinary group. The stream keeps them, for replays and for a downgrade.
 //
-// The checkpoint is written after each page. A page that is repeated after a crash replaces itself, because the id of
-// such a dead letter is derived from its position.
+// The checkpoint is written after each page. A page that is repeated after a crash replaces itself, because a dead
+// letter has its job's id, or else one that is derived from its position.
 
 import { ALL } from '../backlog/backlog.js';
 import type { DeadLetterIndex } from '../backlog/dead-letter-index.js';
 import type { DeadLetterResender } from '../dead-letters/dead-letter-resender.js';
 import type { DeadLetterShard } from '../dead-letters/dead-letter-shard.js';
-import { isCopy, subscriptionOf } from '../dead-letters/group-dead-letter.js';
+import { isCopy, jobIdOf, subscriptionOf } from '../dead-letters/group-dead-letter.js';
 import { shareName } from '../delivery/subscriber-queue.js';
 import { inspectRecords, type LogInspectionDeps } from '../log/message-inspection.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
@@ -55,7 +55,7 @@ async function importPage(name: GroupName, range: UnreadRange, deps: DeadLetterI
   const resendTo = await resender.requestedUpTo(name, shard);
   const letters = records.flatMap(({ offset, message: letter }) =>
     letter && isGroupDeadLetter(letter.topicName) && !isCopy(letter) && subscriptionOf(letter) === shareName(name)
-      ? { id: jobIds.of(letter, { shard, offset }), letter, isRequested: offset < resendTo }
+      ? { id: jobIdOf(letter) ?? jobIds.of(letter, { shard, offset }), letter, isRequested: offset < resendTo }
       : [],
   );
   await target.add(name.group, letters);

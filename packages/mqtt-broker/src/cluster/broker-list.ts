@@ -23,7 +23,7 @@ export const BROKER_KEYS = {
 } as const;
 
 /** The level that this broker reports. A release that adds frames or stored formats raises it by one. */
-export const FEATURE_LEVEL = 4;
+export const FEATURE_LEVEL = 5;
 
 /** A feature starts once all brokers report its level. Release 0.4 reports 1, and earlier releases report none. */
 const REQUIRED_LEVELS = {
@@ -32,6 +32,7 @@ const REQUIRED_LEVELS = {
   delegatedQueues: 4,
   deliveryDetails: 2,
   feedPatterns: 4,
+  heldJobs: 5,
   jobState: 3,
   loginPermissions: 1,
   messageShards: 1,

@@ -10,7 +10,8 @@
 //   24 assignmentOutcome   u32 number, u8 outcome; optionally u8 1 if the member is excluded, and JSON: OutcomeDetails
 //   32 handover            JSON: HandedOverJobs[]; from a stopping coordinator (shared-subscriptions/inherited-job.ts)
 //   33 runningJob          like 23, but to the next coordinator; the details name the queue, and the sender chooses a
-//                          number above ASSIGNMENT_NUMBER_MAX. Both need the feature `jobState`
+//                          number above ASSIGNMENT_NUMBER_MAX. Both need the feature `jobState`. After a crash, 33
+//                          needs `heldJobs`
 //
 // Flags: 0x03 the member's QoS, 0x04 Retain As Published, 0x08 has a subscription identifier, 0x10 the message is
 // stored in a message shard, 0x20 monitored, 0x40 a suspect, 0x80 has details. A monitored message has u32

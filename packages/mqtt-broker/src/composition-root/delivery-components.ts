@@ -159,6 +159,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     logger,
     cluster,
     sharePolicies,
+    options,
     shares,
     jobIds,
     jobStore,

@@ -18,12 +18,12 @@ import type { PublishPath } from '../publish/publish-path.js';
 import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
 import type { DeadLetterShard } from './dead-letter-shard.js';
 import {
-  asCopy,
   type DeadLetterMessage,
   type FailedMessage,
   GROUP_DEAD_LETTERS,
   subscriptionOf,
   toDeadLetter,
+  withJobId,
 } from './group-dead-letter.js';
 
 export interface DeadLetterStoreDeps {
@@ -91,14 +91,15 @@ export class DeadLetterStore {
   }
 
   async #publish(failed: FailedMessage, progress: { isAdded: boolean }): Promise<void> {
-    const { publishPath, discards } = this.#deps;
-    const { jobId } = failed;
+    const { publishPath, discards, sharePolicies } = this.#deps;
+    const { jobId, name } = failed;
     let letter = toDeadLetter(failed, 'whole');
     try {
       progress.isAdded ||= await this.#addToQueue(failed, letter);
       // A queue without a delivery limit may have no stream.
       if (!progress.isAdded || this.#hasLimit(failed)) this.#checkStream();
-      await publishPath.publishLocal(progress.isAdded && jobId ? asCopy(letter, jobId) : letter);
+      const isJob = jobId !== undefined && (progress.isAdded || sharePolicies.isQueue(name));
+      await publishPath.publishLocal(isJob ? withJobId(letter, jobId, progress.isAdded ? 'queue' : 'stream') : letter);
     } catch (error) {
       if (!(error instanceof StorageError && error.code === 'RECORD_TOO_LARGE')) throw error;
       this.#checkStream();
@@ -107,7 +108,7 @@ export class DeadLetterStore {
     }
     // A truncated dead letter cannot be resent.
     if (!progress.isAdded && subscriptionOf(letter) === '')
-      discards.record({ queue: shareName(failed.name), cause: 'tooLarge', details: TRUNCATED });
+      discards.record({ queue: shareName(name), cause: 'tooLarge', details: TRUNCATED });
   }
 
   #hasLimit({ name }: FailedMessage): boolean {

@@ -83,11 +83,16 @@ export function toDeadLetter(failed: FailedMessage, size: 'whole' | 'truncated')
 export const subscriptionOf = ({ properties }: DeadLetterMessage): string =>
   splitRejection(properties?.userProperties ?? []).before.at(-3)?.[1] ?? '';
 
-/** Returns the dead letter as the stream gets it, when its queue keeps the original. */
-export function asCopy(letter: DeadLetterMessage, jobId: string): DeadLetterMessage {
-  const userProperties = [...(letter.properties?.userProperties ?? []), [JOB_ID, jobId] as const];
+/** Returns a queue's dead letter as the stream gets it. `storedIn` tells whether the queue has the original. */
+export function withJobId(letter: DeadLetterMessage, jobId: string, storedIn: 'queue' | 'stream'): DeadLetterMessage {
+  const added = [[JOB_ID, jobId] as const, ...(storedIn === 'stream' ? [['stored-in', storedIn] as const] : [])];
+  const userProperties = [...(letter.properties?.userProperties ?? []), ...added];
   return { ...letter, properties: { ...letter.properties, userProperties } };
 }
+
+/** Returns undefined for a dead letter of a group that was no declared queue, or from a release up to 0.7. */
+export const jobIdOf = ({ properties }: DeadLetterMessage): string | undefined =>
+  splitRejection(properties?.userProperties ?? []).after.find(([name]) => name === JOB_ID)?.[1];
 
 export const isCopy = ({ topicName, properties }: DeadLetterMessage): boolean =>
   isGroupDeadLetter(topicName) && properties?.userProperties?.at(-1)?.[0] === JOB_ID;

@@ -81,7 +81,10 @@ export interface Monitoring {
   readonly jobId?: string | undefined;
   /** Whether the member gets the id and the attempt as user properties. */
   readonly addsProperties?: true | undefined;
-  /** Set at QoS 2 if the group has dead letters, which a persistent session stores itself. */
+  /**
+   * Set for a declared queue or a group with keys, whose next coordinator must learn of the message. Also set at QoS 2 if
+   * the group has dead letters, which a persistent session stores itself.
+   */
   readonly group?: { readonly group: string; readonly filter: string } | undefined;
 }
 
@@ -123,7 +126,7 @@ export interface Assignment {
   /** Whether another client can get the message if this one is excluded. If not, it is settled. */
   readonly isShared?: boolean;
   readonly monitoring?: Monitoring | undefined;
-  /** Set on the dispatching broker for a job of a declared queue. */
+  /** Set on the dispatching broker for a message that it hands over when it stops. */
   readonly queue?: { readonly group: string; readonly filter: string } | undefined;
 }
 

@@ -6,8 +6,9 @@
 //   attempts      groups only: the number of failed deliveries
 //   accepted-at   when the local broker accepted the message, in Unix milliseconds; omitted if unknown
 //   reason        why the message was rejected
-//   job-id        declared queues only: marks the copy of a dead letter that its queue keeps. It comes last, because
-//                 release 0.5 finds the others by their distance from `reason`
+//   job-id        declared queues only. It follows `reason`, because release 0.5 finds the others by their distance
+//                 from that. As the last property, it marks the copy of a dead letter that its queue keeps
+//   stored-in     `stream` if the queue has yet to import the dead letter
 //
 // They are read from the end, so a publisher's own properties cannot pass for them.
 

@@ -46,8 +46,10 @@ interface OpenAssignment {
   readonly job: Omit<RunningJob, 'queue'>;
   /** Reports to the broker that is now responsible for the message. */
   answer: Answer;
+  /** Set if its successor must learn of the message. A broker of release 0.7 names it only when it stops. */
+  queue: GroupName | undefined;
   /** Set once that broker has announced its stop. The outcome is then kept for its successor too. */
-  handover: { readonly queue: GroupName; outcome?: ForwardOutcome } | undefined;
+  handover: { outcome?: ForwardOutcome } | undefined;
 }
 
 const RETRY_MS = 500;
@@ -83,7 +85,8 @@ export class ForwardedMessageDelivery {
       return;
     }
     const qos = lowerQoS(message.qos, terms.qos);
-    const open: OpenAssignment = { consumer, job: { message, terms, at, monitoring }, answer, handover: undefined };
+    const job = { message, terms, at, monitoring };
+    const open: OpenAssignment = { consumer, job, answer, queue: monitoring?.group, handover: undefined };
     if (monitoring !== undefined && qos === 1) this.#track(open, from, number);
     const owner = this.#ownerFor(session?.durable, qos, (outcome) => open.answer(outcome), monitoring !== undefined);
     inbox.add({ owner, message, terms, at, onDetach: 'return', isBurst: false, isShared: true, monitoring });
@@ -94,17 +97,17 @@ export class ForwardedMessageDelivery {
     for (const { numbers, ...queue } of decodeHandover(content))
       for (const number of numbers) {
         const open = this.#open.get(from.epoch)?.get(number);
-        if (open !== undefined) open.handover = { queue };
+        if (open !== undefined) Object.assign(open, { queue, handover: {} });
       }
   }
 
-  /** Aborts the jobs that a stopped broker has not handed over, because its successor assigns them again. */
+  /** Aborts the jobs of a stopped broker that its successor cannot adopt, and therefore assigns again. */
   onBrokersChanged(): void {
     const { cluster } = this.#deps;
     for (const [epoch, assignments] of this.#open) {
       if (cluster.isListed(epoch)) continue;
-      for (const [number, { consumer, handover }] of assignments) {
-        if (handover !== undefined && cluster.allSupport('jobState')) continue;
+      for (const [number, { consumer, queue, handover }] of assignments) {
+        if (queue !== undefined && cluster.allSupport(handover === undefined ? 'heldJobs' : 'jobState')) continue;
         assignments.delete(number);
         if (consumer.worker !== undefined) consumer.evict('broker', 'the node that dispatched its jobs has failed');
       }
@@ -112,7 +115,7 @@ export class ForwardedMessageDelivery {
     }
   }
 
-  /** Reports the jobs that were handed over to the peer that has become the coordinator. */
+  /** Reports the jobs of stopped brokers to the peer that has become the coordinator. */
   reportRunning(to: PeerConnection): void {
     let number = ASSIGNMENT_NUMBER_MAX;
     this.#redirect((open, group) => {
@@ -148,13 +151,13 @@ export class ForwardedMessageDelivery {
     return members.inherit(number, clientId, { message, terms, at, monitoring, queue: monitoring.group });
   }
 
-  /** Lets `connect` replace the `answer` of each job that was handed over, and repeats its outcome. */
+  /** Lets `connect` replace the `answer` of each job of a stopped broker, and repeats its outcome. */
   #redirect(connect: (open: OpenAssignment, queue: GroupName) => void): void {
     for (const [epoch, assignments] of [...this.#open]) {
       if (this.#deps.cluster.isListed(epoch)) continue;
       this.#open.delete(epoch);
       for (const open of assignments.values()) {
-        const { queue, outcome } = open.handover ?? {};
+        const [queue, outcome] = [open.queue, open.handover?.outcome];
         // A resent dead letter that has failed may be a dead letter again, which leaves no trace in the queue.
         if (queue === undefined || (open.job.at === undefined && (outcome ?? 'done') !== 'done')) continue;
         open.handover = undefined;

@@ -455,7 +455,7 @@ export class GroupCoordinator {
       while (cluster.isSettling && !signal.aborted) await pause(clock, RETRY_MS, signal);
       signal.throwIfAborted();
       await queues.load(); // a lagging watch could miss a queue, whose cursor would then be deleted
-      while (jobs.hasQueues && this.#awaitsReports && !signal.aborted) await pause(clock, RETRY_MS, signal);
+      while (jobs.expectsReports && this.#awaitsReports && !signal.aborted) await pause(clock, RETRY_MS, signal);
       await catchUp(); // advance past all group cursors
       await Promise.all([this.#readHandover(), this.#deps.checkpoints.loadStopped()]);
       signal.throwIfAborted();

@@ -31,6 +31,7 @@ import type { QoS } from '../protocol/packets.js';
 import { NEW_QUEUE_DEFAULTS, type ShareGroupPolicy } from '../routing/share-group-policy.js';
 import type { ShareMessage } from '../routing/share-strategy.js';
 import type { SharedGroup, SharedSubscription } from '../routing/shared-group.js';
+import { type AdoptedJob, AdoptedJobs } from './adopted-jobs.js';
 import type { CrashGuard, GuardedQueue } from './crash-guard.js';
 import {
   backoffMs,
@@ -175,8 +176,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   readonly #held = { messages: 0, bytes: 0 };
   /** The resent dead letters in any state, each with the callback of its resend(). */
   #resends: Map<GroupMessage, (isSettled: boolean) => void> | undefined;
-  /** The inherited jobs that offer() or retryLetter() will bring a second time, by id. An entry is removed at that call. */
-  #adopted: Map<string, GroupMessage> | undefined;
+  /** Set by resume(). They are not assigned, because the backlog still has them. */
+  #adopted: AdoptedJobs | undefined;
 
   // The progress of dispatching.
 
@@ -300,7 +301,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 
   /** Returns whether an unread job of the shard has a record or is running, which a delegate would not know. */
   hasKnownJobsIn(shard: number, isUnread: (offset: number) => boolean): boolean {
-    for (const ids of [this.#adopted?.keys(), this.history.records?.keys()])
+    for (const ids of [this.#adopted?.ids, this.history.records?.keys()])
       for (const id of ids ?? []) {
         const at = this.#deps.jobIds.positionOf(id);
         if (at?.shard === shard && isUnread(at.offset)) return true;
@@ -362,7 +363,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     this.#policy = policy;
     this.#eligibility.needsAcknowledgements = this.#isDeclared;
     this.history.isStored = this.#isDeclared && !this.#source.isDelegate;
-    this.#monitoring = isMonitored ? { timeoutMs: ackTimeoutMs ?? 0 } : undefined;
+    const group = this.#isDeclared || keyOf !== undefined ? this.#source.name : undefined;
+    this.#monitoring = isMonitored ? { timeoutMs: ackTimeoutMs ?? 0, group } : undefined;
     if (keyOf !== this.#keyOf) this.#orderBy(keyOf);
     this.#updateKeys();
   }
@@ -394,8 +396,6 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   /** Offers the next QoS 1 or 2 message. A message that is dropped counts as taken. */
   offer(message: OutgoingMessage, at: StoredAt | undefined): 'taken' | 'refused' {
     if (this.#node.isPaused || this.#isClosed || this.#returned.length > 0) return 'refused';
-    if (at !== undefined && this.#adopted?.size && this.#adopted.delete(this.#deps.jobIds.of(message, at)))
-      return 'taken';
     const outcome = this.#admits(at) ? this.#take(new GroupMessage(message, at, this.#sequence++, this)) : 'refused';
     if (this.hasDelayed && (outcome === 'taken' || this.hasCapacity)) {
       this.#isRetryTurn = true;
@@ -454,41 +454,79 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   }
 
   /**
-   * Takes over the running jobs and the waiting retries of the previous coordinator, without reading the log. A retry
-   * with a key is left to the reader, because an earlier job of that key may have to be repeated first.
+   * Takes over the running jobs and the waiting retries of the previous coordinator, without reading the log. Those
+   * with a key are left to the reader, because an earlier job of that key may have to be repeated first.
    */
   resume(inherited: readonly InheritedJob[]): void {
     const isUnsettled = this.#source.unsettledPositions();
-    const running = inherited.flatMap((job) => {
-      const item = this.#adopt(job, isUnsettled);
-      return item === undefined ? [] : { job, item, id: this.history.idOf(item) };
-    });
-    this.#adopted = new Map(running.map(({ id, item }) => [id, item]));
+    const adopted = new AdoptedJobs();
+    this.#adopted = adopted;
+    for (const job of inherited) {
+      const item = this.#occupy(job);
+      // Otherwise the previous coordinator has already handled the outcome.
+      const isOpen = item.history.failures <= (job.assignment.monitoring?.failures ?? 0);
+      if (isOpen && (item.at === undefined || isUnsettled(item.at)))
+        adopted.add({ id: this.history.idOf(item), key: this.#keyOf?.(item.message), item, job });
+    }
+    if (this.#keys !== undefined) return;
     const known: { id: string; at: StoredAt; record?: JobRecord }[] = [];
-    for (const { id, item } of running) if (item.at !== undefined) known.push({ id, at: item.at });
-    for (const [id, record] of (this.#keys === undefined && this.history.records) || []) {
+    for (const { id, item } of adopted.all) if (item.at !== undefined) known.push({ id, at: item.at });
+    for (const [id, record] of this.history.records ?? []) {
       const at = this.#deps.jobIds.positionOf(id);
       const isDelayed = record.status.state === 'waiting' && record.status.delayMs > 0 && !record.isUnlogged;
-      if (at !== undefined && isDelayed && !this.#adopted.has(id)) known.push({ id, at, record });
+      if (at !== undefined && isDelayed && !adopted.has(id)) known.push({ id, at, record });
     }
     for (const { id, at, record } of this.#source.claim(known))
-      if (record === undefined) this.#adopted.delete(id);
+      if (record === undefined) this.#confirm(adopted.take(id));
       else this.#restoreRetry(Object.assign(new GroupMessage(undefined, at, this.#sequence++, this), { id }), record);
-    for (const { job, item } of running) job.bind(item);
   }
 
-  /** Returns undefined if the previous coordinator has already handled the job's outcome. */
-  #adopt({ assignment, member }: InheritedJob, isUnsettled: (at: StoredAt) => boolean): GroupMessage | undefined {
-    const { message, at, monitoring } = assignment;
+  /** Counts an inherited job against its member and its key, for as long as the member holds it. */
+  #occupy(job: InheritedJob): GroupMessage {
+    const { message, at, monitoring } = job.assignment;
     const item = new GroupMessage(message, at, this.#sequence++, this);
     item.id = monitoring?.jobId;
     item.history = this.history.find(item)?.history ?? NO_FAILURES;
-    if ((at !== undefined && !isUnsettled(at)) || item.history.failures > (monitoring?.failures ?? 0)) return undefined;
-    this.#source.assign(at);
+    this.#acquire(item, job.member);
+    if (job.member.worker !== undefined) this.#deps.crashGuard.adopt(item, this);
+    job.onEnded(() => {
+      this.#move(item, 'available');
+      this.#keys?.settled(item);
+      this.#wakeSoon();
+    });
+    return item;
+  }
+
+  #acquire(item: GroupMessage, member: GroupMember): void {
     this.#move(item, 'acquired', member);
     this.#keys?.acquired(item, member);
-    if (member.worker !== undefined) this.#deps.crashGuard.adopt(item, this);
-    return item;
+  }
+
+  /** Lets the outcome of an adopted job count, even if it has arrived already. */
+  #confirm(adopted: AdoptedJob | undefined): void {
+    if (adopted === undefined) return;
+    const { item, job } = adopted;
+    this.#source.assign(item.at);
+    if (job.hasEnded) this.#acquire(item, job.member);
+    job.bind(item);
+  }
+
+  /** Called for each message that the reader reaches. Returns whether it is an adopted job, which needs no offer(). */
+  confirmAdopted(message: OutgoingMessage, at: StoredAt): boolean {
+    if (!this.#adopted?.size) return false;
+    const adopted = this.#adopted.take(this.#deps.jobIds.of(message, at));
+    if (adopted === undefined) this.#repeatAdopted(message, ({ item }) => item.at !== undefined);
+    this.#confirm(adopted);
+    return adopted !== undefined;
+  }
+
+  /** The message is repeated, so the adopted jobs that follow it in its key must run again. It waits for their end. */
+  #repeatAdopted(message: ShareMessage, follows: (adopted: AdoptedJob) => boolean): void {
+    if (this.#keyOf === undefined) return;
+    for (const { id, item } of this.#adopted?.ofKey(this.#keyOf(message)).filter(follows) ?? []) {
+      this.#adopted?.take(id);
+      this.#keys?.delayed(item);
+    }
   }
 
   #restoreRetry(item: GroupMessage, record: JobRecord | undefined, key?: string): void {
@@ -533,17 +571,18 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 
   /** Like resend(), but reads the message only when it is its turn. */
   retryLetter(letter: StoredLetter): Promise<boolean> {
-    const adopted = this.#adopted?.get(letter.id);
-    this.#adopted?.delete(letter.id);
-    const item = adopted ?? new GroupMessage(undefined, undefined, this.#sequence++, this);
-    if (item.state === 'settled') return Promise.resolve(true);
+    const adopted = this.#adopted?.take(letter.id);
+    const item = adopted?.item ?? new GroupMessage(undefined, undefined, this.#sequence++, this);
     item.id = letter.id;
     item.letter = letter;
+    const outcome = this.#outcomeOf(item);
     if (adopted === undefined) {
+      this.#repeatAdopted(letter, () => true);
       this.history.onResent(item);
       this.#restoreRetry(item, this.history.find(item), this.#keyOf?.(letter));
     }
-    return this.#outcomeOf(item);
+    this.#confirm(adopted);
+    return outcome;
   }
 
   #outcomeOf(item: GroupMessage): Promise<boolean> {
@@ -757,7 +796,6 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     this.#move(item, 'archiving');
     this.history.save(item, { state: 'dead', failure });
     this.#schedule.onEnded(item);
-    this.#adopted?.delete(item.id ?? ''); // a later retryLetter() is a new delivery
     if (this.#keys?.settled(item)) this.#wakeSoon();
     this.#archiving++;
     this.#hold(item, 1);
@@ -887,7 +925,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
       isBurst,
       isShared: true,
       monitoring: this.#monitoringOf(item, sentQoS),
-      queue: this.#isDeclared && (at !== undefined || !this.unlogged.has(message)) ? this.#source.name : undefined,
+      queue: at !== undefined || !this.unlogged.has(message) ? this.#monitoring?.group : undefined,
     });
     if (outcome !== 'taken') this.#move(item, 'available');
     else if (sentQoS === 0) this.#finish(item);
@@ -906,7 +944,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     const monitoring = { ...this.#monitoring, failures, jobId, addsProperties };
     const isGuarded = item.member?.worker !== undefined && crashBatchMax(history) === batchMax;
     if (isGuarded || this.#policy?.deliveriesMax === undefined) return monitoring;
-    return { ...monitoring, batchMax, group: qos === 2 ? this.#source.name : undefined };
+    return { ...monitoring, batchMax, group: qos === 2 ? this.#source.name : monitoring.group };
   }
 
   #memberFor(message: OutgoingMessage): GroupMember | undefined {

@@ -1,9 +1,11 @@
-// A job that a consumer got from the previous coordinator, and keeps through an orderly handover:
+// A job that a consumer got from the previous coordinator, and still holds when that has stopped or crashed:
 //
-//   1. The stopping coordinator tells each peer which of its assignments are jobs of declared queues.
-//   2. The peer keeps those jobs, and any outcome that it has reported since.
-//   3. It reports them to the successor, after its members and before the update `all`.
-//   4. The successor waits for the report or the removal of each peer, and adopts the jobs before it dispatches.
+//   1. Each assignment of a declared queue, or of a group with keys, names its group.
+//   2. The consumer's broker reports those that are open to the successor, after its members and before the update `all`.
+//      A coordinator that stops announces it, and the broker then also reports the outcomes that it has sent since.
+//   3. The successor waits for the report or the removal of each peer, and adopts the jobs before it dispatches.
+//   4. An adopted job occupies its member and its key at once. Its outcome counts when the successor's reader reaches
+//      it, unless an earlier job of its key is repeated. It must then run again, after that job.
 
 import type {
   Assignment,
@@ -18,16 +20,28 @@ import type { GroupName } from './share-groups.js';
 
 export type RunningJob = Pick<Assignment, 'message' | 'terms' | 'at' | 'monitoring'> & { readonly queue: GroupName };
 
-/** Holds back the job's outcome until its queue has resumed. */
+/** Holds back the job's outcome until bind(). */
 export class InheritedJob implements AssignmentOwner {
   readonly member: GroupMember;
   readonly assignment: Assignment & RunningJob;
   #owner: AssignmentOwner | undefined;
   #outcome: ((owner: AssignmentOwner) => void) | undefined;
 
+  #onEnded: (() => void) | undefined;
+
   constructor(member: GroupMember, job: RunningJob) {
     this.member = member;
     this.assignment = { ...job, owner: this, onDetach: 'return', isShared: true };
+  }
+
+  get hasEnded(): boolean {
+    return this.#outcome !== undefined;
+  }
+
+  /** Calls the listener if the job ends before bind(). */
+  onEnded(listener: () => void): void {
+    this.#onEnded = listener;
+    if (this.hasEnded) listener();
   }
 
   bind(owner: AssignmentOwner): void {
@@ -48,7 +62,10 @@ export class InheritedJob implements AssignmentOwner {
   }
 
   #report(outcome: (owner: AssignmentOwner) => void): void {
-    if (this.#owner === undefined) this.#outcome = outcome;
-    else outcome(this.#owner);
+    if (this.#owner !== undefined) outcome(this.#owner);
+    else {
+      this.#outcome = outcome;
+      this.#onEnded?.();
+    }
   }
 }

@@ -3,7 +3,9 @@
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
+import { shareName } from '../delivery/subscriber-queue.js';
 import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
+import type { ShareStrategyName } from '../routing/share-strategy.js';
 import type { CrashGuard } from './crash-guard.js';
 import { judgeFailure } from './delivery-failures.js';
 import type { InheritedJob } from './inherited-job.js';
@@ -18,6 +20,7 @@ interface JobRecoveryDeps {
   readonly logger: Logger;
   readonly cluster: Pick<ClusterFacade, 'peerOf'>;
   readonly sharePolicies: ShareGroupPolicies;
+  readonly options: { readonly shareStrategy: ShareStrategyName };
   readonly shares: ShareDispatcher;
   readonly jobIds: JobIds;
   readonly jobStore: JobStore;
@@ -35,7 +38,7 @@ const LOGGED_JOBS_MAX = 4;
 
 export class JobRecovery {
   readonly #deps: JobRecoveryDeps;
-  /** The running jobs whose queue has not resumed yet, by queue name. */
+  /** The running jobs whose group has not resumed yet, by its shareName(). */
   readonly #inherited = new Map<string, InheritedJob[]>();
   #loadedMs = 0;
   #sweptMs = 0;
@@ -49,15 +52,22 @@ export class JobRecovery {
     return sharePolicies.all.some(({ group }) => sharePolicies.queueFilterOf(group) !== undefined);
   }
 
+  /** Whether peers may report running jobs: those of a declared queue, or of a group with a hash strategy. */
+  get expectsReports(): boolean {
+    const { sharePolicies, options } = this.#deps;
+    const strategies = [options.shareStrategy, ...sharePolicies.all.map(({ strategy }) => strategy)];
+    return this.hasQueues || strategies.some((one) => one === 'hash_client' || one === 'hash_topic');
+  }
+
   /** Call before a worker of this process joins. Only the coordinator may write. */
   async prepareForWorker(): Promise<void> {
     if (this.#deps.shares.isCoordinator) await this.#deps.crashGuard.prepare();
   }
 
   inherit(job: InheritedJob): void {
-    const { group } = job.assignment.queue;
-    const jobs = this.#inherited.get(group) ?? [];
-    this.#inherited.set(group, jobs);
+    const name = shareName(job.assignment.queue);
+    const jobs = this.#inherited.get(name) ?? [];
+    this.#inherited.set(name, jobs);
     jobs.push(job);
   }
 
@@ -75,12 +85,10 @@ export class JobRecovery {
 
   /** Call when a group has got its stored cursor, before it dispatches. */
   resume(backlog: ShareBacklog): void {
-    const { name, queue } = backlog;
-    if (!this.#deps.sharePolicies.isQueue(name)) return;
-    const jobs = this.#inherited.get(name.group) ?? [];
-    this.#inherited.delete(name.group);
-    queue.resume(jobs.filter(({ assignment }) => assignment.queue.filter === name.filter));
-    this.#deps.letters().resume(backlog);
+    const jobs = this.#inherited.get(backlog.shareName) ?? [];
+    this.#inherited.delete(backlog.shareName);
+    backlog.queue.resume(jobs);
+    if (this.#deps.sharePolicies.isQueue(backlog.name)) this.#deps.letters().resume(backlog);
   }
 
   review(groups: { readonly hasAllCursors: boolean }): void {

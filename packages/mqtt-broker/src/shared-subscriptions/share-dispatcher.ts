@@ -277,6 +277,7 @@ export class ShareDispatcher {
       offer: (message, at, nowMs) => {
         if (!backlog.isQueued(message, at)) return 'taken';
         if (this.#node.isPaused) return 'refused'; // the final cursor may not include an expiry
+        if (backlog.queue.confirmAdopted(message, at)) return 'taken';
         if (checkExpiry(message, nowMs, this.#deps.stats, backlog.shareName)) return backlog.queue.offer(message, at);
         backlog.moved(at.shard); // no acknowledgement may follow
         return 'taken';

@@ -1,0 +1,50 @@
+import type { GroupMessage } from './group-message.js';
+import type { InheritedJob } from './inherited-job.js';
+
+export interface AdoptedJob {
+  readonly id: string;
+  readonly key: string | undefined;
+  readonly item: GroupMessage;
+  readonly job: InheritedJob;
+}
+
+/** The inherited jobs of one group that its reader, or the retry of their dead letters, has yet to reach. */
+export class AdoptedJobs {
+  readonly #byId = new Map<string, AdoptedJob>();
+  readonly #byKey = new Map<string | undefined, Set<AdoptedJob>>();
+
+  get size(): number {
+    return this.#byId.size;
+  }
+
+  get ids(): Iterable<string> {
+    return this.#byId.keys();
+  }
+
+  get all(): AdoptedJob[] {
+    return [...this.#byId.values()];
+  }
+
+  has(id: string): boolean {
+    return this.#byId.has(id);
+  }
+
+  ofKey(key: string): AdoptedJob[] {
+    return [...(this.#byKey.get(key) ?? [])];
+  }
+
+  add(adopted: AdoptedJob): void {
+    this.take(adopted.id);
+    this.#byId.set(adopted.id, adopted);
+    this.#byKey.set(adopted.key, (this.#byKey.get(adopted.key) ?? new Set()).add(adopted));
+  }
+
+  take(id: string): AdoptedJob | undefined {
+    const adopted = this.#byId.get(id);
+    if (adopted === undefined) return undefined;
+    this.#byId.delete(id);
+    const siblings = this.#byKey.get(adopted.key);
+    if (siblings?.delete(adopted) && siblings.size === 0) this.#byKey.delete(adopted.key);
+    return adopted;
+  }
+}
