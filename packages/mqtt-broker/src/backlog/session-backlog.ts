@@ -7,7 +7,7 @@ import { topicMatches } from '../protocol/topic-filter.js';
 import type { Subscription } from '../routing/subscription.js';
 import { TopicTrie } from '../routing/topic-trie.js';
 import { rangeAt } from '../session/imported-queue.js';
-import { type ActiveSubscription, grantAt, type Session } from '../session/session.js';
+import { type ActiveSubscription, grantedQoS, type Session } from '../session/session.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { Backlog, Claim, Droppable, Includes, Owed, Selection } from './backlog.js';
 import { claimsAt, selected } from './claims.js';
@@ -96,7 +96,14 @@ export class SessionBacklog implements Backlog {
     });
     const matches = (some: ActiveSubscription[], topic: string) =>
       some.some((one) => topicMatches(one.target.filter, topic));
-    return { ...owed, unlogged: owed.unlogged.filter((topic) => matches(ended, topic) && !matches(kept(), topic)) };
+    // The client may subscribe again before the undispatched messages are counted.
+    const isLost: Includes = (message, at) =>
+      owed.later?.includes?.(message, at) === true && !session.grantFor(message, at, this.#deps.index)?.qos;
+    return {
+      claims: owed.claims,
+      unlogged: owed.unlogged.filter((topic) => matches(ended, topic) && !matches(kept(), topic)),
+      later: owed.later && { ...owed.later, includes: isLost },
+    };
   }
 
   #unsent(subscriptions: readonly ActiveSubscription[], isQueued: Includes): Owed {
@@ -124,30 +131,28 @@ export class SessionBacklog implements Backlog {
     let start = shard === 0 && this.#session.imported ? 0 : Number.POSITIVE_INFINITY;
     for (const one of subscriptions)
       if (isPlain(one) && (trimmed.has(shard) || streams.mayHold(shard, [one.target.filter])))
-        start = Math.min(start, one.record.earlier ? 0 : (one.record.since.get(shard) ?? 0));
+        for (const { since } of [one.record, ...(one.record.earlier?.filter(({ until }) => until.has(shard)) ?? [])])
+          start = Math.min(start, since.get(shard) ?? 0);
     return start;
   }
 
   /** Unlike Session.grantFor(), the result does not follow later changes of the session. */
   #queuedBy(subscriptions: readonly ActiveSubscription[]): Includes {
-    const { clientId, imported } = this.#session;
+    const { imported } = this.#session;
     const plain = subscriptions.filter(isPlain).flatMap(({ target: { filter } }) => {
       const subscription = this.#deps.index.subscribersOf(filter)?.of(this.#session);
       return subscription === undefined ? [] : { filter, subscription };
     });
     const trie = plain.length > SCANNED_FILTERS_MAX ? new TopicTrie<Subscription<Session>>() : undefined;
     for (const { filter, subscription } of plain) trie?.set(filter, subscription);
-    return ({ topicName, qos, publisherId }, at) => {
+    return (message, at) => {
+      const { topicName, qos } = message;
       if (imported && at.shard === 0 && at.offset < imported.end) return rangeAt(imported, at.offset) !== undefined;
       if (qos === 0) return false;
       const found: Subscription<Session>[] = [];
       if (trie !== undefined) trie.collect(topicName, found);
       else for (const { filter, subscription } of plain) if (topicMatches(filter, topicName)) found.push(subscription);
-      return found.some((subscription) => {
-        const grant = grantAt(subscription, at);
-        const isOwn = subscription.noLocal && publisherId === clientId;
-        return !isOwn && grant.qos > 0 && at.offset >= (grant.since?.get(at.shard) ?? 0);
-      });
+      return found.some((subscription) => (grantedQoS(subscription, message, at) ?? 0) > 0);
     };
   }
 }

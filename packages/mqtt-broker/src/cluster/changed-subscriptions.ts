@@ -7,7 +7,7 @@
 //
 //   raised from QoS 0   the log applies from the log end known at the time of the change
 //   lowered to QoS 0    the log applies until the client disconnects; peers are notified only then
-//   unsubscribed        the log applies up to the log end known then, for other matching QoS 0 subscriptions
+//   unsubscribed        its path applies up to the log end known then, for other matching subscriptions
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
@@ -86,16 +86,16 @@ export class ChangedSubscriptions {
     if (kind === 'live') {
       if (qos > 0 && session.lifetime === 'durable') this.#remember(session, before, 'direct');
     } else if (qos > 0) {
-      if (this.isLowered(session, filter)) this.ended(session, before);
+      if (this.isLowered(session, filter)) this.ended(session, before, 'log');
     } else if (!this.isLowered(session, filter)) {
       const filters = this.#lowered.get(session) ?? new Map<string, Offsets>();
       this.#lowered.set(session, filters.set(filter, before.record.since));
     }
   }
 
-  /** Records the end of a subscription that read from the log. */
-  ended(session: Session, held: ActiveSubscription): void {
-    this.#remember(session, held, 'log');
+  /** Records the end of a subscription that used this path. */
+  ended(session: Session, held: ActiveSubscription, way: DeliveryPath): void {
+    this.#remember(session, held, way);
     this.#forgetLowered(session, held.target.filter);
   }
 
@@ -106,6 +106,13 @@ export class ChangedSubscriptions {
   releaseLive(filter: string): void {
     const { clock, announcer } = this.#deps;
     clock.setTimer(SENT_MS_MAX, () => announcer.release(filter, 'live'));
+  }
+
+  /** Returns whether a QoS 0 subscription to the topic has just been raised or ended. */
+  wasDirect(session: Session, topicName: string): boolean {
+    return (
+      this.#former.get(session)?.some(({ way, filter }) => way === 'direct' && topicMatches(filter, topicName)) === true
+    );
   }
 
   /** Returns the delivery path of a stored message for former subscriptions, or undefined if none matches. */

@@ -63,6 +63,7 @@ export function createConnectComponents(
     cursors,
     replays,
     retainedOnSubscribe,
+    subscriptions,
     hasAbandonedAppend,
   });
   // Takes over the sessions of stopped brokers.

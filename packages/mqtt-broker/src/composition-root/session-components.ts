@@ -91,6 +91,7 @@ export function createSessionComponents(
     retained,
     retainedReader,
     retainedOnSubscribe,
+    knownEnds: () => dispatched.knownEnds(),
     pendingStarts: new PendingStarts({ clock, storage, cluster, shards, dispatched }),
     sinceFor: (session, requests) => startOffsetsFor(session, requests, { shards, cursors, dispatched }),
     groups,
@@ -210,6 +211,7 @@ export function createSessionComponents(
     pendingRetained,
     cursors,
     shares,
+    replays,
     onCapacity: (session) => routing.onCapacity(session),
     onFenced: (session) => lifecycle.fenced(session),
   });

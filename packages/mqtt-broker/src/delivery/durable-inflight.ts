@@ -64,6 +64,8 @@ export interface Inflight {
   deadLetter?: Promise<void>;
   /** Whether it is recorded as discarded. It keeps its packet id, because the client may still acknowledge it. */
   isDropped?: boolean;
+  /** Set from its restoration until its first resend. Earlier messages may be unread until then. */
+  isRestored?: boolean;
   /** unsent → sent → releasing → released; `unsent` and `releasing` wait for the session log. */
   stage: 'unsent' | 'sent' | 'releasing' | 'released';
   /**
@@ -139,7 +141,7 @@ export class DurableInflight {
       const { source, at } = fromLoggedPosition(logged);
       const unknown = { message: undefined, terms: undefined, assignment: undefined, attempt: 'first' } as const;
       const stage = at === undefined ? 'released' : noted; // release it if it cannot be resent
-      this.#entries.set(packetId, { packetId, qos, source, at, ...unknown, stage, step: 'fine' });
+      this.#entries.set(packetId, { packetId, qos, source, at, ...unknown, stage, step: 'fine', isRestored: true });
       if (source === 'own' && at !== undefined) this.#restored.add(at);
     }
   }
@@ -155,6 +157,23 @@ export class DurableInflight {
 
   values(): IterableIterator<Inflight> {
     return this.#entries.values();
+  }
+
+  /** Returns the entries in the order of their resends. Whatever this broker has sent precedes the restored ones. */
+  inResendOrder(): Inflight[] {
+    const all = [...this.#entries.values()];
+    return [...all.filter((entry) => !awaitsResend(entry)), ...all.filter(awaitsResend)];
+  }
+
+  onResent(entry: Inflight): void {
+    if (!entry.isRestored) return;
+    entry.isRestored = false;
+    this.#moveToEnd(entry);
+  }
+
+  #moveToEnd(entry: Inflight): void {
+    this.#entries.delete(entry.packetId);
+    this.#entries.set(entry.packetId, entry);
   }
 
   get(packetId: number): Inflight | undefined {
@@ -225,8 +244,7 @@ export class DurableInflight {
   release(entry: Inflight): void {
     assert(entry.qos === 2 && entry.stage === 'sent', 'PUBREC requires a sent QoS 2 PUBLISH');
     entry.stage = 'releasing';
-    this.#entries.delete(entry.packetId); // move to the end: PUBRELs are resent in PUBREC order [MQTT-4.6.0-4]
-    this.#entries.set(entry.packetId, entry);
+    this.#moveToEnd(entry); // PUBRELs are resent in PUBREC order [MQTT-4.6.0-4]
     this.logStage(entry);
     this.#rememberDone(entry);
   }
@@ -374,7 +392,7 @@ export class DurableInflight {
 
   /** Yields the QoS 2 deliveries for a session log snapshot. */
   *qos2Snapshot(): Generator<QoS2SnapshotEntry> {
-    for (const entry of this.#entries.values()) {
+    for (const entry of this.inResendOrder()) {
       if (entry.qos !== 2) continue;
       const isReleased = entry.stage === 'released' || entry.stage === 'releasing';
       yield { kind: isReleased ? 'released' : 'sent', packetId: entry.packetId, at: toLoggedPosition(entry) };
@@ -441,6 +459,8 @@ export class DurableInflight {
     }
   }
 }
+
+export const awaitsResend = ({ isRestored, stage }: Inflight): boolean => isRestored === true && stage === 'sent';
 
 function leasedBytesOf({ monitored, assignment = monitored }: Inflight): number {
   return assignment === undefined ? 0 : assignment.message.heldBytes;

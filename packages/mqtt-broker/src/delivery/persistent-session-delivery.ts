@@ -10,6 +10,8 @@
 //     or unread offset.
 //   - After a reconnect, all in-flight messages are resent before any new message, in their original order
 //     [MQTT-4.6.0-1], PUBREL before PUBLISH. [MQTT-4.4.0-1]
+//   - A migration or a restart keeps only QoS 2 messages in flight, and makes those at QoS 1 unread. A restored message
+//     is therefore resent when its reader, the session or a replay, has reached it. Nothing else is sent until then.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -38,7 +40,7 @@ import {
 } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import type { RestoredDelivery } from './durable-inflight.js';
-import { DurableInflight, type DurableInflightDeps, type Inflight } from './durable-inflight.js';
+import { awaitsResend, DurableInflight, type DurableInflightDeps, type Inflight } from './durable-inflight.js';
 import { recordExpiry } from './message-expiry.js';
 import { oldestPublishTime } from './oldest-queued-message.js';
 import { PacketIdState } from './packet-id-table.js';
@@ -79,6 +81,8 @@ export interface PersistentSessionDeliveryDeps {
   readonly mayRead: (client: ClientIdentity, topicName: string) => boolean;
   /** Returns true if the broker crashed while the client was connected, and may have sent this message. */
   readonly mayHaveBeenSent: (at: StoredAt) => boolean;
+  /** Returns whether a replay has yet to read the messages before one that was restored as in flight. */
+  readonly isReplayBefore: (at: StoredAt) => boolean;
   readonly onCapacity: () => void;
   /** Called when a message outside the message shards (a retained message) is acknowledged. */
   readonly onRetainedTaken: () => void;
@@ -117,6 +121,7 @@ const RANGES_MOVED_MAX = 256;
 const WINDOWS_DONE_MAX = 64;
 /** Discarded messages count toward that limit, but must not cause a disconnect. */
 const WINDOWS_DISCARDED_MAX = WINDOWS_DONE_MAX / 2;
+const PACKET_IDS = 65_535;
 /** Below this send quota, a read waits for the remaining acks of the current event-loop iteration. */
 const IMMEDIATE_READ_QUOTA = 64;
 
@@ -157,7 +162,7 @@ export class PersistentSessionDelivery
 
   #begin(from: Pick<DeliveryOrigin, 'deliveries' | 'done'>): Flight {
     const logStep: DurableInflightDeps['logStep'] = (step, outcome) => this.#deps.logStep(step, outcome);
-    const onPacketIdStored = (entry: Inflight) => this.#onPacketIdStored(entry);
+    const onPacketIdStored = () => this.#onPacketIdStored();
     const onReleased = (entry: Inflight) => this.#onReleased(entry);
     const inflight = new DurableInflight({ logStep, onPacketIdStored, onReleased }, from);
     const window = new SendWindow(this.#deps.options.inflightMax, this.#deps.stats);
@@ -186,14 +191,46 @@ export class PersistentSessionDelivery
   }
 
   get capacity(): number {
-    if (this.#link === undefined || this.#resend.length > 0 || this.#link.port.congested) return 0;
-    return this.#window.quota;
+    return this.#resend.length > 0 ? 0 : this.#quota;
+  }
+
+  get #quota(): number {
+    return this.#link === undefined || this.#link.port.congested ? 0 : this.#window.quota;
   }
 
   get assignmentCapacity(): number {
+    return this.#resend.length > 0 ? 0 : this.#assignmentQuota;
+  }
+
+  get #assignmentQuota(): number {
     if (this.#link?.port.writeBuffer.awaitsMemory) return 0;
-    const { capacity } = this;
-    return capacity > 0 && this.#inflight.assignedBytes > this.#deps.options.queuedBytesMax ? 0 : capacity;
+    const quota = this.#quota;
+    return quota > 0 && this.#inflight.assignedBytes > this.#deps.options.queuedBytesMax ? 0 : quota;
+  }
+
+  /** Like `assignmentCapacity`, for a replay's message, which may precede a resend. */
+  replayCapacity(at: StoredAt): number {
+    return this.#resend.length === 0 || this.#precedesResend(at, 'group') ? this.#assignmentQuota : 0;
+  }
+
+  /** Returns the position of the next resend, if it waits for the reader of this source. */
+  #awaitedResend(source: 'own' | 'group'): StoredAt | undefined {
+    const [first] = this.#resend;
+    if (first?.at === undefined || first.source !== source || !awaitsResend(first)) return undefined;
+    if (this.#window.ids.inUse === PACKET_IDS || this.isDeferred) return undefined; // the reader could not send
+    if (source === 'group') return this.#deps.isReplayBefore(first.at) ? first.at : undefined;
+    return this.#positions.isOffline || this.#positions.nextUpTo(first.at) ? first.at : undefined;
+  }
+
+  #precedesResend({ shard, offset }: StoredAt, source: 'own' | 'group'): boolean {
+    const next = this.#awaitedResend(source);
+    if (next === undefined) return false;
+    return shard === next.shard ? offset < next.offset : this.#deps.log.order.precedes(shard, next.shard);
+  }
+
+  /** Called when a replay has advanced or ended, for which a resend may have waited. */
+  onReplayMoved(): void {
+    if (this.#resend.length > 0) this.#maybeRead();
   }
 
   get inflight(): number {
@@ -368,7 +405,7 @@ export class PersistentSessionDelivery
     window.open(link.port.receiveMaximum);
     assert(window.ids.inUse === inflight.size, 'each in-flight message must have a packet id');
     this.#resend = [];
-    for (const entry of [...inflight.values()]) {
+    for (const entry of inflight.inResendOrder()) {
       if (entry.stage === 'released') sendPubrel(link, entry.packetId); // PUBREL before PUBLISH
       if (entry.deadLetter) void this.#completeRejected(link, entry);
       if (entry.stage === 'released' || entry.stage === 'releasing' || entry.deadLetter)
@@ -441,8 +478,9 @@ export class PersistentSessionDelivery
 
   deliverAssigned(assignment: Assignment): OfferOutcome {
     const link = this.#link;
-    if (link === undefined || this.assignmentCapacity === 0) return 'refused';
-    const { message, terms, at } = assignment;
+    const { message, terms, at, isShared } = assignment;
+    if (link === undefined || (at && !isShared ? this.replayCapacity(at) : this.assignmentCapacity) === 0)
+      return 'refused';
     if (at !== undefined && !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
     message.own(); // may be reassigned later
     return outcomeOf(assignment, this.#send(link, { message, terms, at, assignment }));
@@ -532,17 +570,21 @@ export class PersistentSessionDelivery
 
   onWritable(): void {
     this.#maybeRead();
-    if (this.capacity > 0) this.#deps.onCapacity();
+    this.#offerCapacity();
   }
 
-  #onPacketIdStored(entry: Inflight): void {
+  #offerCapacity(): void {
+    if (this.capacity > 0 || this.#awaitedResend('group')) this.#deps.onCapacity();
+  }
+
+  #onPacketIdStored(): void {
     const link = this.#link;
     if (link !== undefined) {
       for (const next of this.#inflight.takeOutgoing()) write(link, next.entry, next.frame);
       if (!this.#inflight.hasOutgoing) link.port.lineUp = undefined;
     }
     if (link === undefined) this.#flight?.inflight.endMonitoring();
-    if (this.#resend[0] === entry) this.#maybeRead();
+    if (this.#resend.length > 0) this.#maybeRead();
   }
 
   #onReleased({ packetId }: Inflight): void {
@@ -569,7 +611,10 @@ export class PersistentSessionDelivery
   }
 
   beginHandshake({ message, terms, at, assignment }: DurableSending, qos: 1 | 2, frame: PublishFrame): number {
-    assert(this.#resend.length === 0, 'resends must precede new messages [MQTT-4.6.0-1]');
+    assert(
+      this.#resend[0]?.isRestored ?? this.#resend.length === 0,
+      'resends must precede new messages [MQTT-4.6.0-1]',
+    );
     const packetId = this.#window.begin(qos);
     const source = sourceOf(at, assignment);
     const stage = qos === 1 ? 'sent' : 'unsent';
@@ -622,20 +667,29 @@ export class PersistentSessionDelivery
   /** Returns whether there is something to resend or read, and the client can accept it. */
   #canRead(): boolean {
     if (this.#link === undefined || this.#link.port.congested || this.#link.port.writeBuffer.awaitsMemory) return false;
-    const [first] = this.#resend;
-    // An `unsent` message cannot be sent until its packet id is stored in the session log.
-    const hasWork = first === undefined ? this.#positions.hasUnread && !this.isDeferred : first.stage !== 'unsent';
+    const hasWork = this.#resend.length === 0 ? this.#positions.hasUnread && !this.isDeferred : this.#canResend();
     return hasWork && this.#window.quota > 0;
+  }
+
+  /** Returns whether the next resend can be sent, or the messages before it can be read. */
+  #canResend(): boolean {
+    const awaited = this.#awaitedResend('own');
+    if (awaited !== undefined && this.#positions.nextUpTo(awaited) === undefined) return false; // the backlog scan
+    // A message cannot be sent until its packet id is stored in the session log, nor pass one that waits for that.
+    return this.#resend[0]?.stage !== 'unsent' && !this.#inflight.hasOutgoing && !this.#awaitedResend('group');
   }
 
   beforeReading(): Promise<void> | undefined {
     const [first] = this.#resend;
     if (first === undefined || this.#link === undefined || !this.#canRead()) return undefined;
-    return this.#resendOne(this.#link, first);
+    return this.#awaitedResend('own') ? undefined : this.#readAndResend(this.#link, first);
   }
 
   next(): UnreadRange | undefined {
-    return this.#resend.length === 0 && this.#canRead() ? this.#positions.next() : undefined;
+    if (!this.#canRead()) return undefined;
+    if (this.#resend.length === 0) return this.#positions.next();
+    const awaited = this.#awaitedResend('own');
+    return awaited && this.#positions.nextUpTo(awaited);
   }
 
   endOfRange(range: UnreadRange): number | undefined {
@@ -651,7 +705,7 @@ export class PersistentSessionDelivery
   onIdle(): void {
     if (this.#canRead())
       this.#maybeRead(); // the client reconnected during the read
-    else if (this.capacity > 0) this.#deps.onCapacity();
+    else this.#offerCapacity();
   }
 
   #mayRead({ port }: DeliveryLink, { topicName }: OutgoingMessage): boolean {
@@ -660,14 +714,19 @@ export class PersistentSessionDelivery
     return isAllowed;
   }
 
-  async #resendOne(link: DeliveryLink, entry: Inflight): Promise<void> {
+  async #readAndResend(link: DeliveryLink, entry: Inflight): Promise<void> {
+    const read = entry.message ?? (entry.at && (await this.#deps.reader.readAt(entry.at, this.consumer)));
+    if (this.#link === link && this.#resend[0] === entry) this.#resendFirst(link, entry, read); // else disconnected
+  }
+
+  /** The entry stays first in the list if the socket has no memory for it. */
+  #resendFirst(link: DeliveryLink, entry: Inflight, read: OutgoingMessage | 'deleted' | undefined): void {
     const { at, packetId, qos } = entry;
-    const read = entry.message ?? (at && (await this.#deps.reader.readAt(at, this.consumer)));
     const found = read === 'deleted' ? undefined : read;
-    if (this.#link !== link || this.#resend[0] !== entry) return; // disconnected meanwhile
     if (found !== undefined && !link.port.writeBuffer.admitsStored(found, at)) return;
     this.#resend.shift();
     if (this.#inflight.get(packetId) !== entry || entry.stage !== 'sent') return; // acknowledged meanwhile
+    this.#inflight.onResent(entry);
     if (read === 'deleted' && at && !entry.isDropped)
       this.#deps.reader.onSkipped(this.queue, { ...at, to: at.offset + 1 });
     const mayRead =
@@ -752,15 +811,21 @@ export class PersistentSessionDelivery
    * broker never authorized a SUBSCRIBE for it.
    */
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {
+    const link = this.#link;
+    const [first] = this.#resend;
+    if (link && first?.source === 'own' && first.at?.shard === at.shard && first.at.offset === at.offset) {
+      if (this.#canRead()) this.#resendFirst(link, first, message);
+      return this.#resend[0] === first ? 'refused' : 'taken';
+    }
     const terms = this.#queuedGrant(message, at);
     if (terms === undefined) return 'taken';
-    const link = this.#link;
     if (message.isExpiredAt(nowMs)) {
       recordExpiry(message, this.#deps.stats, { client: this.queue, isExact: this.#discard(at) });
       return 'taken';
     }
     message.ageTo(nowMs);
-    if (link === undefined || this.capacity === 0 || !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
+    const capacity = this.#precedesResend(at, 'own') ? this.#quota : this.capacity;
+    if (link === undefined || capacity === 0 || !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
     if (this.#isImported(at) && !this.#mayRead(link, message)) return 'taken';
     const outcome = this.#send(link, { message, terms, at, assignment: undefined });
     if (outcome !== 'sent') this.#discard(at);

@@ -14,7 +14,7 @@ import {
   warnOfShadowed,
 } from '../protocol/config-entry-parser.js';
 import { checkOption, MqttError } from '../protocol/errors.js';
-import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
+import { overlaps, parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
 
 export interface StorageRule {
   /** The name of an additional storage passed to the broker, or `default`. */
@@ -80,6 +80,12 @@ export class StorageRules {
 
   constructor(rules: readonly StorageRule[]) {
     this.#rules = rules;
+  }
+
+  /** Returns the shards to which rules may route the topics of a filter. */
+  overlapping(filter: string): number[] {
+    const rules = this.#rules.filter(({ topicFilter }) => overlaps(topicFilter, filter));
+    return rules.flatMap(({ storage }) => this.shards.get(storage) ?? []);
   }
 
   /** Returns the topic's shard, or undefined if the topic uses the hashed shards of the default storage. */

@@ -7,6 +7,7 @@
 //   - A list of offsets that predates a shard has no entry for it, and the reader starts at the beginning of that shard.
 
 import { assert } from '@robustmq/stdx/assert';
+import { highestOffsets } from './compact-offsets.js';
 import type { StoredAt } from './message-position.js';
 import { type OffsetRange, OffsetRanges } from './offset-ranges.js';
 import type { RecordCounter } from './record-counter.js';
@@ -119,7 +120,7 @@ export class UnreadOffsetTracker {
    * that are dispatched after the reader goes offline.
    */
   readBelow(offsets: ReadonlyMap<number, number>): void {
-    this.#readTo = new Map([...(this.#readTo ?? []), ...offsets]);
+    this.#readTo = highestOffsets(this.#readTo, offsets);
     this.#continueReading();
   }
 
@@ -234,6 +235,14 @@ export class UnreadOffsetTracker {
         if (other < shard && (order.generationOf(other) ?? 1) === 1) shard = other;
     for (const other of this.#unread.keys()) if (order.precedes(other, shard)) shard = other;
     return this.#firstIn(shard);
+  }
+
+  /** Like next(), but only for a range that must be read to reach this position. */
+  nextUpTo(at: StoredAt): UnreadRange | undefined {
+    let { shard } = at;
+    for (const other of this.#unread?.keys() ?? []) if (this.#deps.order.precedes(other, shard)) shard = other;
+    const range = this.#unread?.has(shard) ? this.#firstIn(shard) : undefined;
+    return range && (shard !== at.shard || range.offset <= at.offset) ? range : undefined;
   }
 
   /** Returns the end of the range that starts at this position, or undefined if the reader has moved since. */

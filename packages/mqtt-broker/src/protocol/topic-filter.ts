@@ -162,6 +162,19 @@ export function overlaps(one: string, other: string): boolean {
   return levelsMeet(one, other);
 }
 
+/** Returns the filter for the topics that match both filters, or undefined if there are none. */
+export function intersectionOf(one: string, other: string): string | undefined {
+  if (!overlaps(one, other)) return undefined;
+  const [a, b] = [one.split('/'), other.split('/')];
+  const levels: string[] = [];
+  for (const [i, level] of a.entries()) {
+    if (level === '#') return [...levels, ...b.slice(i)].join('/');
+    if (b[i] === '#') return [...levels, ...a.slice(i)].join('/');
+    levels.push(level === '+' ? (b[i] ?? level) : level);
+  }
+  return levels.join('/');
+}
+
 /** Like `overlaps()`, but a first-level wildcard also matches a level that starts with `$`. */
 export function levelsMeet(one: string, other: string): boolean {
   let a = 0;

@@ -237,9 +237,24 @@ export class Dispatcher {
     }
     const qos = lowerQoS(message.qos, terms.qos);
     if (qos === 0) this.#deliverQoS0(message, terms);
-    else if (at === undefined) session.delivery.deliver(message, terms);
+    else if (at === undefined) this.#deliverUnstored(message, terms);
     else if (!session.mayStartAfter(at) || this.#pathOf(message, receiver, at))
       session.delivery.deliverStored(message, terms, at);
+  }
+
+  /**
+   * If a persistent session had subscribed at QoS 1 or 2 when the message arrived, the message would be stored. So only
+   * a QoS 0 subscription can owe it.
+   */
+  #deliverUnstored(message: OutgoingMessage, terms: SubscriptionGrant & Pick<Receiver<Session>, 'session'>): void {
+    const { session } = terms;
+    if (session.lifetime === 'transient') session.delivery.deliver(message, terms);
+    else if (this.#hasQoS0Subscription(session, message.topicName)) this.#deliverQoS0(message, { ...terms, qos: 0 });
+  }
+
+  #hasQoS0Subscription(session: Session, topicName: string): boolean {
+    if (this.#changedSubscriptions.wasDirect(session, topicName)) return true;
+    return this.#index.filtersOf(topicName).some((subscribers) => subscribers.of(session)?.qos === 0);
   }
 
   /** Delivers a message read from the log, with the subscription options that apply at its position. */

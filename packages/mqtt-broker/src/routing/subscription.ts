@@ -11,14 +11,18 @@ export interface Subscriber extends ShareMember {
 export const NO_SLOT = -1;
 
 /**
- * The grant that a subscription had before its QoS became 0. It applies to the offsets [`since`, `until`) of each
- * message shard.
+ * The grant that a subscription had before its QoS became 0, or has inherited from an overlapping one that has ended.
+ * It applies to the offsets [`since`, `until`) of each message shard.
  */
 export interface EarlierGrant {
   readonly qos: QoS;
   readonly since: ReadonlyMap<number, number>;
   /** The end of the grant. Only shards that had queued messages are listed. */
   readonly until: ReadonlyMap<number, number>;
+  /** Set for an inherited grant: the topics that both subscriptions match. */
+  readonly filter?: string | undefined;
+  /** Set if the ended subscription had No Local. */
+  readonly noLocal?: true | undefined;
 }
 
 /** One session's subscription to one filter, as granted. */

@@ -33,6 +33,7 @@ import type { SessionToWrite } from '../session/session-record-writer.js';
 import type { SessionStore } from '../session/session-store.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
+import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import type { Qos2SessionTracker } from './qos2-session-tracker.js';
 
 /** The broker components that sessions depend on. */
@@ -53,6 +54,7 @@ export interface SessionFactoryDeps {
   readonly pendingRetained: UndeliveredRetainedTracker;
   readonly cursors: CursorCommitter;
   readonly shares: Pick<ShareDispatcher, 'deadLetterWriter'>;
+  readonly replays: Pick<ReplaySubscriptions, 'isBefore'>;
   readonly onCapacity: (session: Session) => void;
   /** Called when a peer has taken ownership of the session. */
   readonly onFenced: (session: SessionToWrite) => void;
@@ -126,6 +128,10 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
 
   mayHaveBeenSent(at: StoredAt): boolean {
     return this.session.mayHaveBeenSent(at);
+  }
+
+  isReplayBefore(at: StoredAt): boolean {
+    return this.#broker.replays.isBefore(this.session, at);
   }
 
   onCapacity(): void {

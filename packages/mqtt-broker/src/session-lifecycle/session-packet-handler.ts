@@ -43,6 +43,7 @@ import type { DuplicateQos2Publish } from '../publish/duplicate-qos2-publish.js'
 import type { PublishPath } from '../publish/publish-path.js';
 import { contentOf } from '../session/incoming-packets.js';
 import type { LinkToClient, Session } from '../session/session.js';
+import type { StartOutcome } from '../subscribe/pending-starts.js';
 import type { SubscribeHandler } from '../subscribe/subscribe-handler.js';
 import type { WillPublisher } from '../will/will-publisher.js';
 import type { Qos2SessionTracker } from './qos2-session-tracker.js';
@@ -298,10 +299,10 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   }
 
   /** A client that replaces one filter by another must not be without both. */
-  async #unsubscribeAfter(started: Promise<unknown>, packet: UnsubscribePacket): Promise<void> {
+  async #unsubscribeAfter(started: Promise<StartOutcome>, packet: UnsubscribePacket): Promise<void> {
     this.holdReading('subscription');
-    await started;
-    const unsubscribed = this.#state !== 'retired' && this.#deps.subscriptions.unsubscribe(this, packet);
+    const isStarted = (await started) === 'started';
+    const unsubscribed = isStarted && this.#state !== 'retired' && this.#deps.subscriptions.unsubscribe(this, packet);
     this.releaseReading('subscription');
     await unsubscribed;
   }

@@ -22,6 +22,7 @@ import type { PausablePublisher } from '../limits/backlog.js';
 import { highestOffsets } from '../log/compact-offsets.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import type { QoS } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { type SubscriptionTarget, topicMatches } from '../protocol/topic-filter.js';
 import type { FilterSubscribers } from '../routing/filter-subscribers.js';
@@ -259,9 +260,13 @@ export class Session implements Consumer {
     if (before?.number !== record.number) this.#takeNumber(record.number);
     // Many clients resubscribe on every connect, so unchanged subscriptions are not written.
     if (before === undefined || !isSameSubscription(before, record)) this.#markUnsaved(record.number, record);
+    this.#onGrantsChanged(record);
+  }
+
+  #onGrantsChanged({ since, earlier = [] }: SubscriptionRecord): void {
     this.#grants = undefined;
-    this.#recordChange(record.since);
-    for (const { until } of record.earlier ?? []) {
+    this.#recordChange(since);
+    for (const { until } of earlier) {
       this.#recordChange(until);
       this.durable?.readBelow(until);
     }
@@ -318,6 +323,10 @@ export class Session implements Consumer {
     if (this.lifetime === 'transient') return; // never stored
     this.#unsaved ??= new Map();
     this.#unsaved.set(number, record);
+  }
+
+  get hasUnsaved(): boolean {
+    return this.#unsaved !== undefined;
   }
 
   /** Returns the subscription changes since the last call. The caller must write them. */
@@ -477,13 +486,17 @@ export class Session implements Consumer {
     return (this.#lastSince?.get(shard) ?? 0) > offset;
   }
 
-  /** Sets the start offsets of a subscription that is not in effect yet. Its SUBSCRIBE knows the record by identity. */
-  moveStart(record: Mutable<SubscriptionRecord>, since: SubscriptionRecord['since']): void {
-    this.#grants = undefined;
-    if ([...since].every(([shard, offset]) => record.since.get(shard) === offset)) return;
-    record.since = since;
+  /** Changes which offsets a subscription covers. The record keeps its identity, by which its SUBSCRIBE knows it. */
+  amend(record: Mutable<SubscriptionRecord>, change: Partial<Pick<SubscriptionRecord, 'since' | 'earlier'>>): void {
+    Object.assign(record, change);
     this.#markUnsaved(record.number, record);
-    this.#recordChange(since);
+    this.#onGrantsChanged(record);
+  }
+
+  /** Sets the start offsets of a subscription that is not in effect yet. */
+  moveStart(record: SubscriptionRecord, since: SubscriptionRecord['since']): void {
+    this.#grants = undefined;
+    if ([...since].some(([shard, offset]) => record.since.get(shard) !== offset)) this.amend(record, { since });
   }
 
   /**
@@ -539,13 +552,10 @@ export class Session implements Consumer {
   #findGrant(message: OutgoingMessage, at: StoredAt, index: FilterIndex): SubscriptionGrant | undefined {
     let found: Mutable<SubscriptionGrant> | undefined;
     let identifiers: number[] | undefined;
-    const own = message.publisherId === this.clientId;
     for (const subscribers of index.filtersOf(message.topicName)) {
       const subscription = subscribers.of(this);
-      if (subscription === undefined) continue;
-      if (own && subscription.noLocal) continue; // [MQTT-3.8.3-3]
-      const { qos, since } = grantAt(subscription, at);
-      if ((since?.get(at.shard) ?? 0) > at.offset) continue; // published before the client subscribed
+      const qos = subscription && grantedQoS(subscription, message, at);
+      if (subscription === undefined || qos === undefined) continue;
       found ??= { qos: 0, retainAsPublished: false, subscriptionIdentifiers: undefined };
       if (qos > found.qos) found.qos = qos;
       found.retainAsPublished ||= subscription.retainAsPublished;
@@ -558,12 +568,23 @@ export class Session implements Consumer {
   }
 }
 
-/** Returns the grant that applied to the subscription when the message was dispatched. */
-export function grantAt(
-  subscription: Subscription<Session>,
+/**
+ * Decides whether a subscription owes a stored message that matches its filter, for sending and for counting alike.
+ * Returns the QoS that applied at the message's position, or undefined if the subscription does not cover it.
+ */
+export function grantedQoS(
+  { session, qos, noLocal, since, earlier }: Subscription<Session>,
+  { topicName, publisherId }: OutgoingMessage,
   { shard, offset }: StoredAt,
-): Pick<Subscription<Session>, 'qos' | 'since'> {
-  return subscription.earlier?.find(({ until }) => offset < (until.get(shard) ?? 0)) ?? subscription;
+): QoS | undefined {
+  const isOwn = publisherId === session.clientId;
+  if (isOwn && noLocal) return undefined; // [MQTT-3.8.3-3]
+  for (const grant of earlier ?? []) {
+    if (offset < (grant.since.get(shard) ?? 0) || offset >= (grant.until.get(shard) ?? 0)) continue;
+    if (grant.filter === undefined || (topicMatches(grant.filter, topicName) && !(isOwn && grant.noLocal)))
+      return grant.qos;
+  }
+  return offset < (since?.get(shard) ?? 0) ? undefined : qos;
 }
 
 const countAtQoS0 = (record: SubscriptionRecord | undefined): number => (record?.qos === 0 ? 1 : 0);

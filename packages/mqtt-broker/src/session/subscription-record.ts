@@ -5,7 +5,8 @@
 //   {"v":1,"born":1764000000000,"filter":"a/+","qos":1,"nl":0,"rap":0,"rh":0,"id":7,"since":{"3":120},"owed":1}
 //
 // `earlier` is present if messages were queued when the QoS was downgraded to 0:
-// [{"qos":1,"since":{},"until":{"3":140}}].
+// [{"qos":1,"since":{},"until":{"3":140}}]. An inherited entry also has `filter`, and may have `nl`. Releases up to 0.7
+// ignore both, and so deliver more of the earlier messages, but never fewer.
 //
 // `requested` is present if a plug-in has replaced the filter that the client sent.
 //
@@ -32,7 +33,7 @@ export interface SubscriptionRecord {
    * are listed only if the session's cursor was below their log end.
    */
   readonly since: ReadonlyMap<number, number>;
-  /** Earlier grants, which preserve the messages that were queued when the QoS was downgraded to 0. [MQTT-3.8.4-4] */
+  /** Earlier grants, which preserve the messages that were queued before a downgrade to QoS 0 [MQTT-3.8.4-4] or an UNSUBSCRIBE. */
   readonly earlier: readonly EarlierGrant[] | undefined;
   /**
    * `owed` until the client has acknowledged all retained messages for this subscription
@@ -67,10 +68,12 @@ export function encodeSubscription(born: number, subscription: SubscriptionRecor
       rh: subscription.retainHandling,
       id: subscription.identifier,
       since: subscription.since.size === 0 ? undefined : Object.fromEntries(subscription.since),
-      earlier: subscription.earlier?.map(({ qos, since, until }) => ({
+      earlier: subscription.earlier?.map(({ qos, since, until, filter, noLocal }) => ({
         qos,
         since: Object.fromEntries(since),
         until: Object.fromEntries(until),
+        filter,
+        nl: noLocal && 1,
       })),
       owed: subscription.retained === 'owed' ? 1 : undefined,
       shard: subscription.shard,
@@ -111,11 +114,13 @@ export function decodeSubscriptionFields(written: unknown, number: number): Subs
 }
 
 function decodeEarlier(written: unknown): EarlierGrant {
-  const { qos, since, until } = object(written, 'earlier');
+  const { qos, since, until, filter, nl } = object(written, 'earlier');
   return {
     qos: wholeNumber(qos, 'qos', 2) as QoS, // 0 to 2
     since: decodeSince(object(since, 'since')),
     until: decodeSince(object(until, 'until')),
+    ...(filter !== undefined && { filter: text(filter, 'filter') }),
+    ...(nl === 1 && { noLocal: true }),
   };
 }
 

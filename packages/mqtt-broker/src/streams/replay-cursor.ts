@@ -127,6 +127,12 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
     if (!isBridge(this.session.clientId)) this.resumesAt[shard] = Math.max(this.resumesAt[shard] ?? 0, offset);
   }
 
+  /** Returns whether it has yet to read the messages before one that the session resends for it. */
+  isBefore({ shard, offset }: StoredAt): boolean {
+    if (shard !== this.shard || !this.#resentOffsets[shard]?.has(offset)) return false;
+    return (this.position ?? offset) < Math.min(offset, this.leavesAt ?? offset);
+  }
+
   wants(message: OutgoingMessage, offset: number): boolean {
     if (this.until !== undefined && offset >= this.until) return false;
     if (this.#resentOffsets[this.shard]?.has(offset) && this.#isTheOnlyOne(message)) return false;

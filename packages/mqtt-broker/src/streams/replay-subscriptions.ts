@@ -149,6 +149,12 @@ export class ReplaySubscriptions {
     return [...(this.#bySession.get(session)?.values() ?? [])];
   }
 
+  /** Returns whether a resend must wait for a replay of the session. A bridge orders its replays itself. */
+  isBefore(session: Session, at: StoredAt): boolean {
+    if (isBridge(session.clientId) || at.offset > this.#deps.endOf(at.shard)) return false;
+    return this.allOf(session).some((replay) => replay.isBefore(at));
+  }
+
   of(session: Session, topicFilter: string): ReplayCursor | undefined {
     return this.#bySession.get(session)?.get(topicFilter);
   }
@@ -327,6 +333,7 @@ export class ReplaySubscriptions {
       const { shard } = this.#deps.streams.covering(replay.filter) ?? replay;
       if (shard !== replay.shard) replay.resumeAtLeast({ shard, offset: at(this.#deps.reader.logStarts, shard) });
       this.#selectStream(replay);
+      replay.session.durable?.onReplayMoved();
     }
   }
 
@@ -370,6 +377,7 @@ export class ReplaySubscriptions {
         if (session.lifetime === 'durable') this.#deps.cursors.moved(replay, replay.shard);
         if (replay.until !== undefined && !replay.isUnreadRange) this.#onRangesChanged(session);
         if (replay.leavesAt !== undefined) this.#selectStream(replay);
+        session.durable?.onReplayMoved();
       },
     });
     this.#enter(replay);
@@ -406,6 +414,7 @@ export class ReplaySubscriptions {
     this.#size--;
     assert(this.#size >= 0, 'the replay count must not be negative');
     if (replay.until !== undefined) this.#onRangesChanged(session);
+    session.durable?.onReplayMoved();
   }
 
   /**
@@ -566,9 +575,10 @@ export class ReplaySubscriptions {
  * Returns whether the client can accept a message, so that reading a page is worthwhile. A restarted replay sends
  * nothing until it is confirmed.
  */
-function canTake({ session, terms, before, isDropped }: ReplayCursor): boolean {
+function canTake({ session, terms, before, isDropped, shard, position: offset = 0 }: ReplayCursor): boolean {
   if (before !== undefined || isDropped) return false;
-  if (terms.qos > 0) return session.delivery.assignmentCapacity > 0;
+  if (terms.qos > 0)
+    return (session.durable?.replayCapacity({ shard, offset }) ?? session.delivery.assignmentCapacity) > 0;
   const port = session.openPort;
   return port !== undefined && !port.congested && !port.writeBuffer.awaitsMemory;
 }

@@ -5,8 +5,7 @@
 // while the subscription is stored and announced, and it enters the subscription index when they arrive.
 
 import { at } from '@robustmq/stdx/at';
-import type { Clock } from '@robustmq/stdx/clock';
-import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
@@ -16,42 +15,55 @@ import type { Session } from '../session/session.js';
 interface PendingStartsDeps {
   readonly clock: Clock;
   readonly storage: Pick<ShardStorage, 'describeShard'>;
-  readonly cluster: Pick<ClusterFacade, 'peers'>;
-  readonly shards: Pick<MessageShards, 'ids' | 'trimmed' | 'streams'>;
+  readonly cluster: Pick<ClusterFacade, 'peers' | 'isSettled' | 'admitsPeers'>;
+  readonly shards: Pick<MessageShards, 'ids' | 'trimmed' | 'streams' | 'rules' | 'generationOf'>;
   readonly dispatched: DispatchedOffsets;
 }
 
-/** One request for log ends, which the subscriptions of an event-loop iteration share. */
+/** `timedOut`: storage has not named the log ends within SUBACK_MS_MAX. */
+export type StartOutcome = 'started' | 'timedOut';
+
+/** The subscriptions of one event-loop iteration, which share their requests. */
 interface Round {
+  /** The shards whose ends are still unknown. */
   readonly shards: Set<number>;
-  readonly starts: (() => void)[];
-  readonly done: Promise<void>;
+  readonly listeners: ((outcome: StartOutcome) => void)[];
+  readonly done: Promise<StartOutcome>;
+  readonly deadlineMs: number;
 }
 
-/** If storage takes longer, a subscription starts at the known ends, which may be too early but never too late. */
-const WAIT_MS_MAX = 2_000;
+/** Long enough to replace an unreachable broker or journal writer. */
+export const SUBACK_MS_MAX = 25_000;
+const RETRY_MS = 1_000;
 
 export class PendingStarts {
   readonly #deps: PendingStartsDeps;
   /** By session and filter. No inner map is empty. */
   readonly #pending = new Map<Session, Map<string, Round>>();
   #nextRound: Round | undefined;
+  /** The rounds that wait for storage, oldest first, each with the number of its first request. */
+  readonly #asked = new Map<Round, number>();
+  #requests = 0;
+  #retry: Timer | undefined;
 
   constructor(deps: PendingStartsDeps) {
     this.#deps = deps;
   }
 
-  /** Calls `start` later, unless the subscription is removed first. Does nothing on a broker without peers. */
-  add(session: Session, filter: string, start: () => void): void {
+  /**
+   * Calls `onOutcome` later, unless the subscription is removed first. It must call remove(). Does nothing on a broker
+   * without peers.
+   */
+  add(session: Session, filter: string, onOutcome: (outcome: StartOutcome) => void): void {
     const { cluster, shards } = this.#deps;
-    if (cluster.peers.length === 0) return;
+    // A peer that has just stopped may have appended messages that this broker has not seen.
+    if (!cluster.admitsPeers || (cluster.peers.length === 0 && cluster.isSettled)) return;
     this.#nextRound ??= this.#newRound();
     const round = this.#nextRound;
     for (const { shard } of shards.streams.overlapping(filter)) round.shards.add(shard);
+    for (const shard of shards.rules.overlapping(filter)) round.shards.add(shard);
     this.#pending.set(session, (this.#pending.get(session) ?? new Map()).set(filter, round));
-    round.starts.push(
-      () => this.#pending.get(session)?.get(filter) === round && this.remove(session, filter) && start(),
-    );
+    round.listeners.push((outcome) => this.#pending.get(session)?.get(filter) === round && onOutcome(outcome));
   }
 
   has(session: Session, filter: string): boolean {
@@ -66,22 +78,65 @@ export class PendingStarts {
     return wasPending;
   }
 
-  /** Resolves when the session's subscriptions have started. Returns undefined if none is pending. */
-  started(session: Session): Promise<unknown> | undefined {
+  /** Resolves when no current subscription of the session is pending. Returns undefined if none is. */
+  started(session: Session): Promise<StartOutcome> | undefined {
     const rounds = this.#pending.get(session);
-    return rounds && Promise.all(Array.from(new Set(rounds.values()), ({ done }) => done));
+    if (rounds === undefined) return undefined;
+    const outcomes = Promise.all(Array.from(new Set(rounds.values()), ({ done }) => done));
+    return outcomes.then((all) => (all.includes('timedOut') ? 'timedOut' : 'started'));
   }
 
   #newRound(): Round {
-    const { clock, storage, shards, dispatched } = this.#deps;
-    const refresh = async (shard: number): Promise<void> =>
-      dispatched.recordEnd({ shard, offset: (await storage.describeShard(at(shards.ids, shard))).end });
-    const done = nextTurn(clock).then(async () => {
+    const { clock, shards } = this.#deps;
+    const listeners: Round['listeners'] = [];
+    const round: Round = {
+      // The outage of another storage must delay only the subscriptions to its topics.
+      shards: new Set([...shards.trimmed].filter((shard) => shards.generationOf(shard) !== undefined)),
+      listeners,
+      done: new Promise((resolve) => listeners.push(resolve)),
+      deadlineMs: clock.now() + SUBACK_MS_MAX,
+    };
+    clock.setImmediate(() => {
       this.#nextRound = undefined;
-      await waitAtMost(clock, WAIT_MS_MAX, Promise.allSettled(Array.from(round.shards, refresh)));
-      for (const start of round.starts) start();
+      this.#asked.set(round, this.#requests + 1);
+      this.#ask(round.shards);
     });
-    const round: Round = { shards: new Set(shards.trimmed), starts: [], done };
     return round;
+  }
+
+  #ask(wanted: ReadonlySet<number>): void {
+    const { clock, storage, shards } = this.#deps;
+    const request = ++this.#requests;
+    for (const shard of wanted)
+      storage.describeShard(at(shards.ids, shard)).then(
+        ({ end }) => this.#onEnd(request, shard, end),
+        () => {}, // asked again
+      );
+    this.#retry ??= clock.setTimer(RETRY_MS, () => this.#askAgain());
+  }
+
+  /** An answer serves all rounds that began before its request, however late it comes. */
+  #onEnd(request: number, shard: number, end: number): void {
+    this.#deps.dispatched.recordEnd({ shard, offset: end });
+    for (const [round, first] of this.#asked) {
+      if (first > request) break;
+      if (round.shards.delete(shard) && round.shards.size === 0) this.#finish(round, 'started');
+    }
+  }
+
+  #askAgain(): void {
+    const nowMs = this.#deps.clock.now();
+    this.#retry = undefined;
+    for (const round of this.#asked.keys()) if (nowMs >= round.deadlineMs) this.#finish(round, 'timedOut');
+    if (this.#asked.size > 0) this.#ask(new Set([...this.#asked.keys()].flatMap(({ shards }) => [...shards])));
+  }
+
+  #finish(round: Round, outcome: StartOutcome): void {
+    this.#asked.delete(round);
+    if (this.#asked.size === 0) {
+      this.#retry?.cancel();
+      this.#retry = undefined;
+    }
+    for (const listener of round.listeners) listener(outcome);
   }
 }

@@ -39,14 +39,12 @@ import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator
 import type { ReplayCursor } from '../streams/replay-cursor.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import { isExclusive, subscriptionInEitherForm } from './exclusive-prefix.js';
-import type { PendingStarts } from './pending-starts.js';
+import { inheritGrants, isInherited } from './inherited-grants.js';
+import { type PendingStarts, type StartOutcome, SUBACK_MS_MAX } from './pending-starts.js';
 import type { RetainedOnSubscribe } from './retained-on-subscribe.js';
 
 /** Limit on the downgrades remembered per subscription. */
 const EARLIER_MAX = 8;
-
-/** Long enough to remove an unreachable broker from the broker list and take over its shared subscriptions. */
-const SUBACK_MS_MAX = 25_000;
 
 export interface SubscribeHandlerDeps {
   readonly options: ResolvedEngineOptions;
@@ -65,6 +63,8 @@ export interface SubscribeHandlerDeps {
   readonly onRestarted: (replay: ReplayCursor) => void;
   /** Returns the start offsets of a new subscription: the log ends of its streams and of lagging shards. */
   readonly sinceFor: (session: Session, requests: readonly SubscriptionRequest[]) => ReadonlyMap<number, number>;
+  /** Returns the highest log end known to this broker, by message shard. */
+  readonly knownEnds: () => readonly number[];
   readonly pendingStarts: PendingStarts;
   readonly groups: Pick<GroupCoordinator, 'register' | 'joined' | 'left'>;
   readonly queues: Pick<DeclaredQueues, 'grantedQoS'>;
@@ -151,8 +151,13 @@ export class SubscribeHandler {
     const started = this.started(session);
     const catchUp = withRetained.length > 0 ? this.#deps.retained.beginCatchUp(started) : undefined;
     const kept = granted.length === 0 || (await this.#persist(session, 'a subscription', granted)) === 'kept';
-    if (started !== undefined) await started;
-    if (!kept) for (const one of granted.reverse()) await this.#rollBack(session, one);
+    const isTimedOut = started !== undefined && (await started) === 'timedOut';
+    if (!kept || isTimedOut) for (const one of granted.reverse()) await this.#rollBack(session, one);
+    // A migration stores the changes itself (session-sender.ts).
+    const isOwner = session.phase === 'connected' || session.phase === 'offline';
+    if (started !== undefined && (kept || isTimedOut) && isOwner)
+      void session.writeChanges(this.#deps.logger, 'subscriptions');
+    if (isTimedOut) return;
     const reasonCodes = kept ? codes : codes.map((code) => (code < 0x80 ? ReasonCode.unspecifiedError : code));
     if (packet.packetId === NO_PACKET) {
       if (reasonCodes.some(isFailure)) this.#logRefusedAutomatic(session, packet, reasonCodes);
@@ -166,13 +171,12 @@ export class SubscribeHandler {
     }
     link.port.observer?.onSubscribed(packet.subscriptions, reasonCodes);
     if (!kept) return;
-    if (started !== undefined && session.link === link) void session.writeChanges(this.#deps.logger, 'subscriptions');
     this.#begin(session, granted);
     await this.#deps.retainedOnSubscribe.send(session, withRetained, catchUp);
   }
 
   /** Resolves when the session's new subscriptions have taken effect. Returns undefined if they have. */
-  started(session: Session): Promise<unknown> | undefined {
+  started(session: Session): Promise<StartOutcome> | undefined {
     return this.#deps.pendingStarts.started(session);
   }
 
@@ -222,6 +226,7 @@ export class SubscribeHandler {
     const { session } = link;
     assert(session.link === link, 'the unsubscriber must own the session');
     const topicFilters = this.#effectiveFilters(session, packet);
+    this.#passOnBacklog(session, new Set(topicFilters));
     this.#beforeEnd(session, topicFilters, 'unsubscribed');
     const reasonCodes: ReasonCode[] = topicFilters.map((topicFilter) =>
       this.#withdraw(session, topicFilter) ? ReasonCode.success : ReasonCode.noSubscriptionExisted,
@@ -237,6 +242,26 @@ export class SubscribeHandler {
     }
     if (packet.packetId !== NO_PACKET) sendUnsuback(link, packet, codes);
     link.port.observer?.onUnsubscribed(topicFilters);
+  }
+
+  /** Lets the remaining subscriptions keep what they share with those that are about to end. */
+  #passOnBacklog(session: Session, topicFilters: ReadonlySet<string>): void {
+    const { index, pendingStarts, knownEnds } = this.#deps;
+    const { durable, subscriptions, subscriptionsAtQoS0 } = session;
+    if (durable === undefined || isBridge(session.clientId)) return;
+    const [cursors, ends] = [durable.cursors(), new Map(knownEnds().entries())];
+    const isBehind = (offset: number, shard: number) =>
+      subscriptionsAtQoS0 > 0 ? offset < (ends.get(shard) ?? 0) : session.mayStartAfter({ shard, offset });
+    if (!cursors.some(isBehind)) return;
+    const readers = [...subscriptions.values()].filter(
+      ({ target: { kind, filter } }) => kind !== 'shared' && kind !== 'replay' && !pendingStarts.has(session, filter),
+    );
+    const ended = readers.filter(({ record }) => topicFilters.has(record.topicFilter));
+    const remaining = readers.filter(({ record }) => !topicFilters.has(record.topicFilter));
+    for (const [{ record, target }, grants] of inheritGrants({ ended, remaining, cursors, ends })) {
+      session.amend(record, { earlier: grants.length > 0 ? grants : undefined });
+      index.add(target.filter, indexEntryOf(session, record));
+    }
   }
 
   #beforeEnd(session: Session, topicFilters: readonly string[], cause: DiscardCause): void {
@@ -435,9 +460,17 @@ export class SubscribeHandler {
     const { pendingStarts, sinceFor, index } = this.#deps;
     const isPlain = target.kind === 'plain' || target.kind === 'exclusive';
     if (!isPlain || record.qos === 0 || session.lifetime !== 'durable' || isBridge(session.clientId)) return;
-    pendingStarts.add(session, target.filter, () => {
+    pendingStarts.add(session, target.filter, (outcome) => {
       const current = subscriptionInEitherForm(session, record.topicFilter, target)?.record;
       assert(current !== undefined, 'a pending subscription must be held');
+      if (outcome === 'timedOut') {
+        this.#withdraw(session, current.topicFilter);
+        // Clients reconnect after a closed connection, but they do not repeat a refused SUBSCRIBE.
+        const why = `storage has not told within ${SUBACK_MS_MAX / 1000} s where a new subscription starts`;
+        session.link?.port.disconnect(ReasonCode.implementationSpecificError, 'broker', why);
+        return;
+      }
+      pendingStarts.remove(session, target.filter);
       session.moveStart(current, sinceFor(session, [current]));
       index.add(target.filter, indexEntryOf(session, current));
     });
@@ -616,7 +649,8 @@ export class SubscribeHandler {
         assert(this.#deps.index.remove(target.filter, session), 'an active subscription must be in the index');
       const kind = this.#kindOf(session, held);
       this.#deps.announcer.release(target.filter, kind);
-      if (kind === 'kept') this.#deps.changedSubscriptions.ended(session, held);
+      if (session.lifetime === 'durable')
+        this.#deps.changedSubscriptions.ended(session, held, kind === 'kept' ? 'log' : 'direct');
       this.#deps.retainedReader.stop(session, target.filter); // [MQTT-3.10.4-2]
     }
     if (session.subscriptionCount === 0) this.#deps.index.dismiss(session);
@@ -635,11 +669,14 @@ export class SubscribeHandler {
     const fields = { clientId: session.clientId, topicFilter: before?.record.topicFilter };
     const isLost = before?.target.kind === 'exclusive' && this.#isHeldByAnother(before.target.filter, session);
     if (isLost) this.#deps.logger.warn(fields, 'a subscription has ended: another client now holds it exclusively');
+    const hasInherited = taken.earlier?.some(isInherited) && session.phase !== 'ended';
     if (before === undefined || isLost || session.phase === 'ended') {
+      if (hasInherited) this.#beforeEnd(session, [taken.topicFilter], 'unsubscribed');
       this.#withdraw(session, taken.topicFilter);
       return;
     }
     const { record, target } = before;
+    if (hasInherited) session.amend(record, { earlier: taken.earlier });
     try {
       const activated = this.#activate(session, { ...before, replay: 'resume' });
       if (target.kind === 'exclusive') void this.#reacquire(session, record.topicFilter, target.filter);
@@ -727,12 +764,13 @@ function earlierOf(
   if (durable === undefined || (!isLowered && known?.earlier === undefined)) return undefined;
   const until = durable.waitingBelow(ends);
   if (until.size === 0) return undefined;
-  const earlier = known?.earlier ?? [];
-  if (!isLowered) return earlier;
+  const all = known?.earlier ?? [];
+  if (!isLowered) return all;
+  const earlier = all.filter((grant) => !isInherited(grant));
   // At the limit, the last remembered grant is extended to the current log end. It then also covers a period in which
   // the subscription had QoS 0. Messages from that period may be delivered twice, but none is lost.
   const since = earlier.length < EARLIER_MAX ? known.since : at(earlier, EARLIER_MAX - 1).since;
-  return [...earlier.slice(0, EARLIER_MAX - 1), { qos: known.qos, since, until }];
+  return [...all.filter(isInherited), ...earlier.slice(0, EARLIER_MAX - 1), { qos: known.qos, since, until }];
 }
 
 /** Sends an MQTT 3.1 SUBACK. It has no failure code, so it reports a QoS even for a rejected filter (§3.8). */

@@ -13,6 +13,7 @@ import type { Session } from '../../session/session.js';
 import { isFenced } from '../../session/session-record-writer.js';
 import type { ReplaySubscriptions } from '../../streams/replay-subscriptions.js';
 import type { RetainedOnSubscribe } from '../../subscribe/retained-on-subscribe.js';
+import type { SubscribeHandler } from '../../subscribe/subscribe-handler.js';
 import type { WillPublisher } from '../../will/will-publisher.js';
 import type { SessionLifecycle, TransferOutcome } from '../session-lifecycle.js';
 import { ownerOf, type SessionOwners } from '../session-owner.js';
@@ -27,6 +28,7 @@ interface PackDeps {
   readonly cursors: Pick<CursorCommitter, 'suspend'>;
   readonly replays: Pick<ReplaySubscriptions, 'commit'>;
   readonly retainedOnSubscribe: Pick<RetainedOnSubscribe, 'recordForHandover'>;
+  readonly subscriptions: Pick<SubscribeHandler, 'started'>;
   /** Returns whether an append was abandoned with an unknown outcome. */
   readonly hasAbandonedAppend: () => boolean;
 }
@@ -101,7 +103,7 @@ export class SessionSender {
  */
 export async function pack(
   session: Session,
-  { clock, dispatched, cursors, replays, retainedOnSubscribe, hasAbandonedAppend }: PackDeps,
+  { clock, dispatched, cursors, replays, retainedOnSubscribe, subscriptions, hasAbandonedAppend }: PackDeps,
 ): Promise<TransferredSession> {
   const { durable, incoming, writer } = session;
   assert(durable, 'a migrating session must be persistent');
@@ -109,12 +111,14 @@ export async function pack(
     Array.from(incoming.entries()).some(([, { kind }]) => kind === 'storing' || kind === 'releasing');
   await waitUntil(clock, () => !isStoring(), 'messages of the client are still being stored');
   await waitUntil(clock, () => !durable.holdsReplays, 'the session log does not have all messages for the client yet');
+  await waitUntil(clock, () => !subscriptions.started(session), 'storage has not told where a new subscription starts');
   await replays.commit(session); // the peer reads the replay cursors from storage
   if (hasAbandonedAppend())
     throw new MqttError(
       'SESSION_ELSEWHERE',
       'this broker is stopping, and only its log shows which messages are stored',
     );
+  if (session.hasUnsaved) await session.saveSubscriptions(); // the peer takes them as stored
   await writer.whenIdle();
   if (writer.revision === undefined) await writer.save(); // the peer needs a revision to replace
   cursors.suspend(durable);
