@@ -5,7 +5,15 @@ import { eachIsFound } from './planted-faults.js';
 import { sharedSimulator, violationsOf } from './run-simulation.js';
 
 const SEEDS = 8;
-const EXERCISED = ['kills', 'restarts', 'last values', 'retried dead letters', 'undisturbed subscriptions'];
+const EXERCISED = [
+  'kills',
+  'restarts',
+  'last values',
+  'retried dead letters',
+  'undisturbed subscriptions',
+  'replaced filters',
+  'dead letter ids',
+];
 
 const simulate = sharedSimulator<LedgerReport>('order');
 

@@ -195,7 +195,8 @@ class BrokerSimulation {
     const ordered = serving === 'together' ? 'connection' : 'publisher';
     const heardAgainMs = (atMs: number) => (serving === 'together' ? this.#nemesis.heardAgainMs(atMs) : atMs);
     const hasEnded = (process: string) => find(process) === undefined;
-    const judging = { calmSinceMs, willsWaitUntilMs, heardAgainMs, hasEnded, ordered, hasStreams } as const;
+    const streams = { hasStreams, changesStreams: hasStreams && seed < REWINDS_FROM_SEED };
+    const judging = { calmSinceMs, willsWaitUntilMs, heardAgainMs, hasEnded, ordered, ...streams } as const;
     const isRewound = (arrival: Arrival) => this.#rewinder?.arrived(arrival) === true;
     this.#history = new History({
       nowMs: () => world.nowMs,

@@ -4,11 +4,12 @@
 //     and every live subscription whose connection lasted to the end. A message that a partitioned broker acknowledged
 //     exists only on that broker, and is lost with it. A live subscription created during a partition receives the
 //     messages sent after it heals.
-//   - A message that was acknowledged before another of the same QoS was sent arrives first. With several message shards,
-//     that holds only for the same publisher.
+//   - A message that was acknowledged before another was sent arrives first, unless one has QoS 0. With several message
+//     shards, that holds only for the same publisher.
 //   - A QoS 2 message arrives once.
-//   - The messages of a publisher arrive in order, across topics, for each QoS. The exception is a rejected message
-//     whose response was lost with the connection: the publisher resends it after later messages.
+//   - The messages of a publisher arrive in order, across topics and across QoS 1 and 2. The exception is a rejected
+//     message whose response was lost with the connection: the publisher resends it after later messages. With streams,
+//     order holds per topic, and not at all while they change.
 //   - If each connection of a publisher may reach a different broker, order at QoS 0, and both order and exactly-once
 //     for live clients, hold only per connection. Messages without a persistent subscriber are not stored.
 //   - A message for a share group reaches at least one member.
@@ -107,6 +108,8 @@ export interface HistoryDeps {
   readonly ordered: 'publisher' | 'connection';
   /** Whether topics are in different shards, between which there is no order. */
   readonly hasStreams?: boolean;
+  /** Whether topics move between shards. */
+  readonly changesStreams?: boolean;
   /** Whether publishers are in different shards. */
   readonly hasShards?: boolean;
   /** Called for each delivery. Returns true if the client is rewound, and so may receive a message again. */
@@ -119,7 +122,7 @@ export class History {
   readonly wills = new Map<string, WillOfConnection>();
   /** The delivery count of each message, by client. */
   readonly #arrived = new Map<string, Map<string, number>>();
-  /** The highest number received, by client, publisher and QoS. */
+  /** The highest number received, by client, publisher and scope of the order. */
   readonly #last = new Map<string, number>();
   readonly #nowMs: () => number;
   readonly #deps: HistoryDeps;
@@ -127,7 +130,7 @@ export class History {
   /** In the order in which the publishers received the acknowledgements. */
   readonly #acknowledged: Message[] = [];
   /**
-   * By client and QoS, the length of the prefix of #acknowledged that was received, or not needed, before a later
+   * By client, the length of the prefix of #acknowledged that was received, or not needed, before a later
    * message.
    */
   readonly #wasDelivered = new Map<string, number>();
@@ -186,19 +189,19 @@ export class History {
     }
     message.arrivedMs ??= this.#nowMs();
     this.#checkTimes(message, arrival);
-    if (before > 0 || group || message.delaySeconds > 0 || this.#deps.hasStreams) return;
+    if (before > 0 || group || message.delaySeconds > 0 || this.#deps.changesStreams) return;
     this.#checkOrder(message, arrival);
-    if (qos > 0) this.#checkEarlier(message, arrival);
+    if (qos > 0 && !this.#deps.hasStreams) this.#checkEarlier(message, arrival);
   }
 
   /**
    * Checks that no message that was acknowledged before this one was sent arrives after it, regardless of the
    * publisher if there is one shard.
    */
-  #checkEarlier({ publisher, payload, sentMs }: Message, { client, qos }: Arrival): void {
+  #checkEarlier({ publisher, payload, sentMs }: Message, { client }: Arrival): void {
     const subscriptions = this.subscriptions.filter((one) => one.client === client && !one.isOver);
     const { hasShards } = this.#deps;
-    const key = `${client} ${qos} ${hasShards ? publisher : ''}`;
+    const key = `${client} ${hasShards ? publisher : ''}`;
     let had = this.#wasDelivered.get(key) ?? 0;
     for (; had < this.#acknowledged.length; had++) {
       const earlier = at(this.#acknowledged, had);
@@ -207,9 +210,7 @@ export class History {
       if (hasShards && earlier.publisher !== publisher) continue;
       if (delaySeconds > 0 || this.#arrived.get(client)?.has(earlier.payload)) continue;
       const isOwed = (one: Subscription) =>
-        Math.min(earlier.qos, one.qos) === qos &&
-        this.#isOwed(one, earlier) &&
-        (one.kind === 'kept' || this.#deps.heardAgainMs(ackedMs) === ackedMs);
+        this.#isOwed(one, earlier) && (one.kind === 'kept' || this.#deps.heardAgainMs(ackedMs) === ackedMs);
       if (subscriptions.some(isOwed))
         this.#violate(`${client} got ${payload}, and had not got what was acknowledged before: ${describe([earlier])}`);
     }
@@ -229,7 +230,7 @@ export class History {
       this.#violate(`${client} got ${payload}, which had expired`);
   }
 
-  #checkOrder(message: Message, { client, qos }: Arrival): void {
+  #checkOrder(message: Message, { client, topic, qos }: Arrival): void {
     const { publisher, connection, number, payload, sentMs, lastSentMs, times, expirySeconds, wasRefused } = message;
     const since = this.subscriptions.findLast((one) => one.client === client && !one.isOver)?.acknowledgedMs;
     if (since === undefined || sentMs <= since) return; // its publisher may have resent it after a lost response
@@ -240,7 +241,7 @@ export class History {
     const isOfConnection = this.#isOfConnection(client, qos);
     if (times > 1 && isOfConnection) return; // on any of its connections
     const own = isOfConnection ? `/${connection}` : '';
-    const key = `${client} ${publisher}${own} ${qos}`;
+    const key = `${client} ${publisher}${own} ${Math.min(qos, 1)} ${this.#deps.hasStreams ? topic : ''}`;
     const last = this.#last.get(key) ?? -1;
     if (number < last) this.#violate(`${client} got ${payload} after ${publisher}:${last}, at QoS ${qos}`);
     this.#last.set(key, Math.max(last, number));

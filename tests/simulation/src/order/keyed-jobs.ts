@@ -1,17 +1,32 @@
 // A declared queue with a hash strategy. Some jobs fail once, some run long and hold back the cursor, and all jobs of
 // some keys become dead letters, which an operator retries.
 //
-// Invariant: the last job of a key that succeeds is the last one published.
+// Invariants, for MQTT workers and for work():
+//   - The last job of a key to finish is the last one published.
+//   - Two jobs of a key never run at once. A job runs until it is acknowledged or aborted, or its connection closes.
+//     During a fault, a broker may have been replaced without knowing it, and the jobs of its workers are exempt.
+//   - A job keeps its id, also as a dead letter.
 
+import type { RunningBroker, WorkContext } from '@robustmq/mqtt-broker';
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import { assert } from '@robustmq/stdx/assert';
-import type { ToldConnect } from '../brokers/told-client.js';
-import { connectToAny, type QueueDeps } from '../ledger/queue-clients.js';
+import { CodedError } from '@robustmq/stdx/coded-error';
+import { RESTART_MS } from '../brokers/sim-node.js';
+import type { Process } from '../ledger/deployment.js';
+import type { QueueDeps } from '../ledger/queue-clients.js';
+import { jobIdOf, stayInGroup } from './mqtt-worker.js';
 import { numberOf, quiet, Series } from './series.js';
 
 /** A hash strategy overrides `parallelDispatch`. */
-const QUEUE = { filter: 'jobs/#', deliveriesMax: 4, retryDelayMs: 100, parallelDispatch: true };
+const QUEUE = { filter: 'jobs/#', deliveriesMax: 4, retryDelayMs: 100, parallelDispatch: true, jobProperties: true };
+/** Outlasts a failover. */
 const LONG_JOB_MS = 4_000;
+
+interface Run {
+  readonly payload: string;
+  readonly id: string;
+  readonly isLost: () => boolean;
+}
 
 export class KeyedJobs {
   readonly #deps: QueueDeps;
@@ -19,6 +34,11 @@ export class KeyedJobs {
   /** The keys whose jobs all fail. */
   readonly #broken = new Set<Series>();
   readonly #failedOnce = new Set<string>();
+  readonly #ids = new Map<string, string>();
+  /** The run of each key that has started last. */
+  readonly #latest = new Map<Series, Run>();
+  /** The keys that had a job on a broker that may have been replaced. */
+  readonly #exempt = new Set<Series>();
   #deliveries = 0;
 
   constructor(deps: QueueDeps) {
@@ -29,7 +49,10 @@ export class KeyedJobs {
     const { deployment, prng, violate } = this.#deps;
     const strategy = prng.pick(['hash_topic', 'hash_client'] as const);
     await deployment.command(({ queues }) => queues.add('workers', { ...QUEUE, strategy }));
-    for (const clientId of ['worker1', 'worker2']) this.#work(clientId).catch(violate);
+    for (const clientId of ['worker1', 'worker2']) this.#workOverMqtt(clientId).catch(violate);
+    if (prng.chance(0.5)) return;
+    deployment.onServing.add((process, broker) => this.#work(process, broker));
+    for (const process of deployment.serving) if (process.broker) this.#work(process, process.broker);
   }
 
   async publish(isOver: () => boolean): Promise<void> {
@@ -49,7 +72,8 @@ export class KeyedJobs {
   async check(): Promise<void> {
     await quiet(this.#deps, () => this.#deliveries);
     for (const series of this.#series.values())
-      if ((await this.#deadLettersOf(series)).length === 0) series.checkLastValue(this.#deps);
+      if (!this.#exempt.has(series) && (await this.#deadLettersOf(series)).length === 0)
+        series.checkLastValue(this.#deps);
   }
 
   async #retryDeadLetters(series: Series): Promise<void> {
@@ -69,28 +93,59 @@ export class KeyedJobs {
     let ids: string[] = [];
     await this.#deps.deployment.command(async ({ queues }) => {
       const { items } = await queues.deadLetters('workers', { topicFilter });
+      for (const { id, payload } of items) this.#checkId(String(payload), id);
       ids = items.toSorted((a, b) => Buffer.compare(a.payload, b.payload)).map(({ id }) => id);
     });
     return ids;
   }
 
-  async #work(clientId: string): Promise<void> {
-    const { prng, pause } = this.#deps;
-    const onMessage: ToldConnect['onMessage'] = (payload, acknowledge, { topicName }) => {
-      const series = this.#series.get(topicName);
-      assert(series !== undefined, 'a job must have been published');
-      this.#deliveries++;
-      if (this.#fails(series, payload)) return acknowledge(ReasonCode.unspecifiedError);
-      series.seen.push(numberOf(payload));
-      void pause(prng.chance(0.05) ? LONG_JOB_MS : prng.between(1, 30)).then(() => acknowledge(ReasonCode.success));
+  #workOverMqtt(clientId: string): Promise<never> {
+    const member = { clientId, filter: `$share/workers/${QUEUE.filter}` };
+    return stayInGroup(this.#deps, member, async ({ payload, packet, isLost, end }) => {
+      const outcome = await this.#run({ payload, id: jobIdOf(packet), isLost });
+      end(outcome === 'failed' ? ReasonCode.unspecifiedError : ReasonCode.success);
+    });
+  }
+
+  #work(process: Process, broker: RunningBroker): void {
+    const handler = async ({ payload }: { readonly payload: Buffer }, { jobId: id, signal }: WorkContext) => {
+      const isLost = () => signal.aborted || process.hasEnded;
+      const outcome = await this.#run({ payload: String(payload), id, isLost });
+      await new Promise<void>((resolve) => process.clock.setImmediate(resolve)); // never, if the process has ended
+      if (outcome === 'failed') throw new Error('the job fails');
     };
-    for (;;) {
-      const { client, succeeds, isLost } = await connectToAny(this.#deps, { clientId, onMessage });
-      const isSubscribed = await succeeds(client.subscribe(`$share/workers/${QUEUE.filter}`, 1));
-      do await pause(100);
-      while (isSubscribed && !isLost());
-      client.leave();
-    }
+    const work = () =>
+      broker
+        .work('workers', QUEUE.filter, handler, { concurrency: 4 })
+        .catch((error: unknown) =>
+          error instanceof CodedError ? process.clock.setTimer(RESTART_MS, work) : this.#deps.violate(error),
+        );
+    process.clock.setImmediate(work);
+  }
+
+  async #run(run: Run): Promise<'failed' | 'ended'> {
+    const { prng, deployment, features, pause, violate } = this.#deps;
+    const { payload, id, isLost } = run;
+    const series = this.#series.get(payload.split(' ')[0] ?? '');
+    assert(series !== undefined, 'a job must have been published');
+    this.#deliveries++;
+    this.#checkId(payload, id);
+    this.#latest.set(series, run);
+    if (this.#fails(series, payload)) return 'failed';
+    await pause(prng.chance(0.15) ? LONG_JOB_MS : prng.between(1, 30));
+    if (isLost()) return 'ended';
+    series.seen.push(numberOf(payload));
+    const latest = this.#latest.get(series);
+    if (latest === run) return 'ended';
+    if (features.has('faults') && deployment.isImpaired) this.#exempt.add(series);
+    else violate(`${latest?.payload} started while ${payload} was running`);
+    return 'ended';
+  }
+
+  #checkId(payload: string, id: string): void {
+    const first = this.#ids.get(payload) ?? id;
+    this.#ids.set(payload, first);
+    if (id !== first) this.#deps.violate(`the id of the job ${payload} changed from ${first} to ${id}`);
   }
 
   #fails(series: Series, payload: string): boolean {

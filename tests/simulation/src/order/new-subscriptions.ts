@@ -1,8 +1,9 @@
-// Persistent sessions subscribe to a topic while its values are published, or just afterwards.
+// Sessions subscribe to a topic while its values are published, or just afterwards.
 //
 // Invariants:
-//   - The last value that a subscriber sees is the last one published. It sees one if the values are retained.
-//   - It gets no live value that was acknowledged before its SUBSCRIBE, unless its broker was impaired or lost then.
+//   - The last value that a persistent session sees is the last one published. It sees one if the values are retained.
+//   - It gets no live value that was acknowledged before its SUBSCRIBE, unless its broker was lost before it could
+//     store the subscription's start. Neither does a clean session, unless its broker was impaired.
 
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { ToldConnect } from '../brokers/told-client.js';
@@ -40,7 +41,8 @@ async function subscribeDuring(series: Series, deps: QueueDeps): Promise<() => P
     if (!packet.retain) live.push(numberOf(payload));
     acknowledge(ReasonCode.success);
   };
-  const connect = () => connectToAny(deps, { clientId: `subscriber of ${series.topic}`, ...SESSION, onMessage });
+  const session = prng.chance(0.8) && SESSION;
+  const connect = () => connectToAny(deps, { clientId: `subscriber of ${series.topic}`, ...session, onMessage });
   const { client, succeeds, isLost } = await connect();
   let subscribed = Promise.resolve(false);
   const onAcknowledged = () => {
@@ -50,14 +52,18 @@ async function subscribeDuring(series: Series, deps: QueueDeps): Promise<() => P
   const isSubscribed = await subscribed;
   await pause(STAY_MS);
   const isUndisturbed = !isLost() && !deployment.isImpaired;
+  const checkStart = () => {
+    if (live.some((value) => value < earlier))
+      violate(`a subscription to ${series.topic} after value ${earlier - 1} received the live values [${live}]`);
+  };
+  if (session || isUndisturbed) checkStart();
   client.leave();
   return async () => {
-    if (!isSubscribed) return;
+    if (!isSubscribed || !session) return;
     await connect();
     await quiet(deps, () => series.seen.length);
     if (isUndisturbed) count('undisturbed subscriptions');
-    if (isUndisturbed && live.some((value) => value < earlier))
-      violate(`a subscription to ${series.topic} after value ${earlier - 1} received the live values [${live}]`);
+    if (isUndisturbed) checkStart();
     if (series.seen.length > 0 || (retain && isUndisturbed)) series.checkLastValue(deps);
   };
 }

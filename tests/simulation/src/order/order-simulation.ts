@@ -1,4 +1,4 @@
-// Checks that the last value that a subscriber sees on a topic is the last one published. It runs on the machines of
+// Checks the order in which subscribers get messages and workers finish jobs. It runs on the machines of
 // the ledger, with lagging feeds, restarts and faults, but without anything that discards messages.
 
 import type { Prng } from '@robustmq/stdx/prng';
@@ -6,8 +6,10 @@ import { RESTART_MS } from '../brokers/sim-node.js';
 import { drawFeatures, type Feature } from '../ledger/features.js';
 import { type LedgerReport, type RunOptions, type Script, simulateDeployment } from '../ledger/ledger-simulation.js';
 import type { QueueDeps } from '../ledger/queue-clients.js';
+import { checkDeadLetterIds } from './dead-letter-ids.js';
 import { KeyedJobs } from './keyed-jobs.js';
 import { checkNewSubscriptions } from './new-subscriptions.js';
+import { checkReplacedFilters } from './replaced-filters.js';
 
 const FEATURES: readonly Feature[] = [
   'journal',
@@ -51,6 +53,8 @@ async function play(deps: Omit<QueueDeps, 'prng'>, prng: Prng, seconds: number):
     interrupt(),
     jobs.publish(isOver),
     checkNewSubscriptions({ ...deps, prng: prng.fork('subscriptions') }, isOver),
+    checkReplacedFilters({ ...deps, prng: prng.fork('filters') }, isOver),
+    checkDeadLetterIds({ ...deps, prng: prng.fork('ids') }, isOver),
   ]);
   await jobs.check();
 }

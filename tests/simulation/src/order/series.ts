@@ -24,11 +24,12 @@ export class Series {
   }
 
   /** Calls `onAcknowledged` after each value. */
-  async publish(deps: QueueDeps, { retain = false, onAcknowledged = () => {} } = {}): Promise<void> {
+  async publish(deps: QueueDeps, { retain = false, mixesQoS = false, onAcknowledged = () => {} } = {}): Promise<void> {
     const { topic } = this;
     const { client, succeeds } = await connectToAny(deps, { clientId: `publisher of ${topic}` });
     while (!this.isComplete) {
-      if (!(await succeeds(client.publish({ topic, payload: `${topic} ${this.acknowledged}`, qos: 1, retain })))) break;
+      const qos = mixesQoS && deps.prng.chance(0.5) ? 2 : 1;
+      if (!(await succeeds(client.publish({ topic, payload: `${topic} ${this.acknowledged}`, qos, retain })))) break;
       this.acknowledged++;
       onAcknowledged();
     }
