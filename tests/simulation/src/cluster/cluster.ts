@@ -128,7 +128,7 @@ export class Cluster {
         data_path: '/data',
         'grpc.secret': 'a-secret-of-this-simulation-0123456789',
       },
-      ...{ 'mqtt.listeners.ws.bind': 'off', 'meta.disk_reserve_size': '1MiB', 'journal.disk_reserve_size': '1MiB' },
+      'mqtt.listeners.ws.bind': 'off',
     };
     return { own, shared: this.shared };
   };

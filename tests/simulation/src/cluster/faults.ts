@@ -139,6 +139,7 @@ export const FAULTS = {
   },
   'two lost disks': {
     kind: 'alone',
+    weight: 2,
     role: 'journal',
     needsJoin: true,
     failsUpTo: '0.7.0',
@@ -169,6 +170,8 @@ export const FAULTS = {
   'slow lookups': { kind: 'failure', begin: slowLookups },
   'slow lookups at a start': {
     kind: 'other',
+    weight: 2,
+    role: 'broker',
     failsUpTo: '0.7.0',
     begin: operator.startWithSlowLookups(slowLookups),
   },
@@ -194,12 +197,14 @@ export const FAULTS = {
   // Mistakes
   'cloned machine': {
     kind: 'other',
+    weight: 2,
     failsUpTo: '0.7.0',
     prepare: operator.takeImage,
     begin: operator.startClone,
   },
   'image from before the join': {
     kind: 'other',
+    weight: 3,
     role: 'journal',
     needsJoin: true,
     failsUpTo: '0.7.0',
@@ -208,12 +213,14 @@ export const FAULTS = {
   },
   'stale name record': {
     kind: 'alone',
+    weight: 3,
     role: 'meta',
     failsUpTo: '0.7.0',
     begin: operator.swapAddresses,
   },
   'short list': {
     kind: 'other',
+    weight: 2,
     role: 'meta',
     needsJoin: true,
     failsUpTo: '0.7.0',
@@ -222,9 +229,10 @@ export const FAULTS = {
     },
     begin: operator.startEmptyWithOwnName,
   },
-  'move to new addresses': { kind: 'alone', failsUpTo: '0.7.0', begin: operator.moveCluster },
+  'move to new addresses': { kind: 'alone', weight: 3, failsUpTo: '0.7.0', begin: operator.moveCluster },
   'restore beside running nodes': {
     kind: 'alone',
+    weight: 3,
     role: 'meta',
     needsJoin: true,
     failsUpTo: '0.7.0',
@@ -232,6 +240,7 @@ export const FAULTS = {
   },
   'broker without its file': {
     kind: 'other',
+    weight: 3,
     needsJoin: true,
     isOff: 'such a broker ignores the access rules of the other brokers',
     begin: ({ cluster }) => operator.addBroker(cluster, { hasFile: false }),
