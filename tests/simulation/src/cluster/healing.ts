@@ -32,13 +32,14 @@ async function problemOf(cluster: Cluster, tolerated: number): Promise<string | 
 }
 
 /** Resolves with what is still wrong after the wait. */
-export async function untilHealthy(cluster: Cluster, tolerated = 1): Promise<string | undefined> {
+async function untilHealthy(cluster: Cluster, tolerated: number, withinMs = PATIENCE_MS): Promise<string | undefined> {
   let problem: string | undefined;
   const isHealthy = async () => {
+    replaceRefusedDirectories(cluster);
     problem = await problemOf(cluster, tolerated);
     return problem === undefined;
   };
-  await cluster.run.until(isHealthy, PATIENCE_MS, POLL_MS);
+  await cluster.run.until(isHealthy, withinMs, POLL_MS);
   return problem;
 }
 
@@ -48,30 +49,31 @@ export async function form(cluster: Cluster, tolerated = 1): Promise<void> {
   if (problem !== undefined) throw new Error(`the cluster has not formed: ${problem}`);
 }
 
-export async function heal(cluster: Cluster, tolerated = 1): Promise<void> {
+/** An operator who knows that data is lost does not wait before following the advice. */
+export async function heal(cluster: Cluster, tolerated = 1, { isUrgent = false } = {}): Promise<void> {
   const tried = new Set<string>();
-  for (let left = REMEDIES_MAX; ; left--) {
-    await replaceRefusedDirectories(cluster);
-    const problem = await untilHealthy(cluster, tolerated);
+  for (let isHurried = isUrgent; ; ) {
+    const problem = await untilHealthy(cluster, tolerated, isHurried ? POLL_MS : PATIENCE_MS);
     if (problem === undefined) break;
-    const hasRemedy = left > 0 && ((await replaceRefusedDirectories(cluster)) || (await followAdvice(cluster, tried)));
-    if (!hasRemedy) throw new Error(`the cluster does not heal, and names no remedy that works: ${problem}`);
+    if (tried.size < REMEDIES_MAX && (await followAdvice(cluster, tried))) continue;
+    if (!isHurried) throw new Error(`the cluster does not heal, and names no remedy that works: ${problem}`);
+    isHurried = false;
   }
   await checkMembers(cluster);
   for (const node of cluster.nodes) node.mayBeRefused = false;
   cluster.run.tell('cluster', 'is healthy');
 }
 
-async function replaceRefusedDirectories({ nodes, run }: Cluster): Promise<boolean> {
+function replaceRefusedDirectories({ nodes, run }: Cluster): void {
   const refused = nodes.filter(
     (node) => node.mayBeRefused && !node.isRunning && EMPTY_DIRECTORY.test(lastWords(node.server)),
   );
   for (const node of refused) {
     run.tell(node.name, 'gets an empty data directory, as its error advises');
     node.machine.disk.put(DATA_PATH, undefined);
+    node.mayBeRefused = false;
     node.start();
   }
-  return refused.length > 0;
 }
 
 /** Runs the first new command that `status` or a log names. */

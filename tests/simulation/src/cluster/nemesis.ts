@@ -40,6 +40,7 @@ export class Nemesis {
     const { kind, begin, isReported }: Fault = FAULTS[name];
     const isChecked = ms > NOTICED_MS && (kind === 'outage' || kind === 'failure');
     const isTolerated = isChecked && (await cluster.faultTolerance()).toleratedNodeFailures > 0;
+    const mustBeReported = isChecked && isReported?.(node) && (await node.isReady());
     const site = this.siteOf(name, node, ms);
     const position = this.#beginnings.push(run.nowMs);
     const isPromised = isTolerated && this.#isAlone;
@@ -50,7 +51,7 @@ export class Nemesis {
     const check = async () => {
       await run.pause(NOTICED_MS);
       if (position !== this.#beginnings.length) return;
-      if (isReported?.(node)) await this.#checkReport(`${name} of ${node.name}`);
+      if (mustBeReported && cluster.nodes.includes(node)) await this.#checkReport(`${name} of ${node.name}`);
       if (isPromised) await this.#checkService(`the cluster tolerated a failure before the ${name} of ${node.name}`);
     };
     await Promise.all([run.pause(ms), isChecked && check(), during?.()]);

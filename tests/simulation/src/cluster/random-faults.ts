@@ -54,7 +54,7 @@ export async function playRandomFaults(run: Run, job: ClusterJob, seconds: numbe
   for (const episode of episodes) {
     await run.pause(3_000);
     await playEpisode({ cluster, nemesis, episode, node: installed.get(episode) });
-    await heal(cluster);
+    await heal(cluster, 1, { isUrgent: traffic.mayLoseData });
   }
 
   const node = at(cluster.nodes, plan.lastChoice % cluster.nodes.length);
@@ -115,7 +115,7 @@ async function targetOf(
     (step.target === 'metadata leader' && (await cluster.metadataLeader())) ||
     (step.target === 'journal writer' && (await cluster.replicas())[0]);
   if (aimed && possible.includes(aimed)) return aimed;
-  const spared = possible.filter((node) => !hit.includes(node));
+  const spared = possible.filter((node) => !hit.includes(node) && !node.mayBeRefused);
   const candidates = spared.length > 0 ? spared : possible;
   return at(candidates, step.choice % candidates.length);
 }

@@ -16,8 +16,6 @@ interface OperatorDeps extends QueueDeps {
 const SHARDS_MAX = 4;
 /** A backup that takes longer than the time between two faults would never finish. */
 const FAULTY_BACKUPS_MAX = 2;
-/** A restore skips as many offsets as the time since the last one allows. A small gap would count as messages. */
-const RESTORES_APART_MS = 5_000;
 const DEAD_LETTER_KEEP_MS = 30 * DAY_MS;
 
 export class Operator {
@@ -175,7 +173,6 @@ export class Operator {
       // Until a queue is declared again, its worker forms an ordinary group.
       for (const { causes } of workload.distrust(fromMs)) causes.add('sessionEnded').add('rejected');
     }, 'power');
-    await pause(RESTORES_APART_MS);
   }
 }
 
