@@ -9,7 +9,7 @@ import { type Column, DataTable } from '../components/data-table.js';
 import { DeadLetterNotice } from '../components/dead-letter-notice.js';
 import { EventLog } from '../components/event-log.js';
 import { FlowDiagram, FlowLegend } from '../components/flow-diagram.js';
-import { NodeName } from '../components/node-name.js';
+import { NodeName, withHost } from '../components/node-name.js';
 import { NodeState } from '../components/node-state-badge.js';
 import { SegmentedControl } from '../components/segmented-control.js';
 import type { BrokerEvent, Metrics, MetricsHistory } from '../data/api-types.js';
@@ -235,7 +235,7 @@ function historyNote({ history, nodes }: State, lengthMs: number): string {
   const last = late.toSorted((one, other) => Date.parse(other.startedAt) - Date.parse(one.startedAt))[0];
   if (!last) return '';
   const since = clockTime(last.startedAt, nowMs.value);
-  return nodes.length === 1 ? `Data since ${since}` : `Complete since ${since}, when node ${last.nodeId} started`;
+  return nodes.length === 1 ? `Data since ${since}` : `Complete since ${since}, when node ${withHost(last.nodeId)} started`;
 }
 
 function Trends({ state, lengthMs }: { state: State; lengthMs: number }): JSX.Element {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
+import fc from 'fast-check';
 import { reportedLinks } from '../node-state/broken-links.js';
 import type { NodeState } from '../node-state/node-state.js';
 import type { NodeRow } from '../node-table/node-rows.js';
@@ -7,7 +8,7 @@ import { checkDecommission, checkNodeRemoval, checkStop } from './departure-chec
 import { faultToleranceOf } from './fault-tolerance.js';
 import { FaultToleranceMonitor } from './fault-tolerance-monitor.js';
 import { withObservation } from './observed-topology.js';
-import type { ClusterTopology } from './outages.js';
+import { type ClusterTopology, outagesWithout } from './outages.js';
 
 /** Lists of nodes are strings of digits. `open` and `closed` are the replicas of two segments. */
 type Shape = Partial<
@@ -236,4 +237,30 @@ describe('the monitor', () => {
     }
     expect(found).toEqual([undefined, expect.stringContaining('1 shard'), undefined]);
   });
+});
+
+it('tolerates one failure less than the smallest set of nodes that causes an outage', () => {
+  const all = [...'12345'];
+  const some = (minLength: number, maxLength = 5) =>
+    fc.subarray(all, { minLength, maxLength }).map((ids) => ids.join(''));
+  const shapes = fc.record({
+    voters: some(1),
+    journal: fc.constant('12345'),
+    brokers: some(1),
+    open: some(1),
+    closed: some(1),
+    down: some(0, 1),
+    full: some(0, 1),
+  });
+  fc.assert(
+    fc.property(shapes, (shape) => {
+      const topology = cluster(shape);
+      const fatal = Array.from({ length: 32 }, (_, bits) =>
+        [1, 2, 3, 4, 5].filter((id) => bits & (1 << (id - 1))),
+      ).filter((nodes) => outagesWithout(topology, { nodes, kind: 'failure' }).length > 0);
+      const smallest = Math.min(...fatal.map(({ length }) => length));
+      expect(faultToleranceOf(topology).toleratedNodeFailures).toBe(Math.max(0, smallest - 1));
+    }),
+    { numRuns: 300 },
+  );
 });

@@ -10,9 +10,10 @@ it('prefers a name to a detected address, and adds the port on a shared host', (
     { id: 4, address: '[::1]:7002', joined: {} },
     { id: 5, address: '10.0.0.5:1228' },
     { id: 7 },
+    { id: 8, address: 'stopped:1228' },
   ] as NodeRow[];
   const hosts = hostsOf(rows, new Map([[6, { host: 'stopped', port: 1228 }]]));
-  expect(hosts).toEqual({ 2: 'web-2', 3: '[::1]:7001', 4: '[::1]:7002', 5: '10.0.0.5', 6: 'stopped' });
+  expect(hosts).toEqual({ 2: 'web-2', 3: '[::1]:7001', 4: '[::1]:7002', 5: '10.0.0.5', 6: 'stopped', 8: 'stopped' });
 });
 
 it.each([

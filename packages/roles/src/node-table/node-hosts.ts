@@ -1,7 +1,7 @@
 // Shows people the host of a node beside its id, because with `join` nobody chose that number. Pure.
 
 import { isIP } from 'node:net';
-import { formatAddress, isLoopback, parseAddress } from '@robustmq/node-runtime';
+import { type Address, formatAddress, isLoopback, parseAddress } from '@robustmq/node-runtime';
 import type { NodeRow } from './node-rows.js';
 
 /** By node id. */
@@ -11,20 +11,18 @@ export type NodeHosts = Readonly<Record<number, string>>;
  * `peers` has the addresses of the members, which may be stopped. Nodes that share a host also get their port. A
  * loopback address says nothing about a node whose id an operator chose, so it is omitted.
  */
-export function hostsOf(
-  rows: readonly NodeRow[],
-  peers: ReadonlyMap<number, { host: string; port: number }>,
-): NodeHosts {
+export function hostsOf(rows: readonly NodeRow[], peers: ReadonlyMap<number, Address>): NodeHosts {
   const addresses = new Map([...peers].filter(([, { host }]) => !isLoopback(host)));
   for (const { id, address: text = '', joined } of rows) {
     const address = parseAddress(text);
     if (address === undefined || (joined === undefined && isLoopback(address.host))) continue;
     addresses.set(id, { ...address, host: (isIP(address.host) !== 0 && joined?.machine) || address.host });
   }
-  const hosts = Array.from(addresses.values(), ({ host }) => host);
-  const isShared = (host: string) => hosts.indexOf(host) !== hosts.lastIndexOf(host);
+  // A successor has the same address as its predecessor, so the port would not tell them apart.
+  const isShared = ({ host, port }: Address) =>
+    [...addresses.values()].some((other) => other.host === host && other.port !== port);
   return Object.fromEntries(
-    Array.from(addresses, ([id, address]) => [id, isShared(address.host) ? formatAddress(address) : address.host]),
+    Array.from(addresses, ([id, address]) => [id, isShared(address) ? formatAddress(address) : address.host]),
   );
 }
 
