@@ -60,8 +60,8 @@ const HEADERS_MAX = 64;
 const HEADER_BYTES_MAX = 256 * 1024;
 /** A client that takes longer to send its request is disconnected. */
 const REQUEST_MS_MAX = 5000;
-/** The interval at which Node.js checks that timeout. */
-const TIMEOUT_CHECK_MS = 1000;
+/** The interval at which Node.js checks that timeout. Each check wakes an idle process. */
+const TIMEOUT_CHECK_MS = 2500;
 /** The limit on queued requests per connection. Few clients pipeline requests, and those send only a few. */
 const PIPELINED_MAX = 256;
 /** A client that does not read its response for this long is disconnected. */

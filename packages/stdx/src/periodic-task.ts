@@ -26,9 +26,7 @@ export class PeriodicTask {
 
   start(): void {
     if (this.isStopped) return;
-    this.#timer = this.#clock.setTimer(this.#intervalMs, () => {
-      void this.runOnce().then(() => this.start());
-    });
+    this.#timer = this.#clock.setTimer(this.#intervalMs, () => void this.runOnce().then(() => this.start()), 'aligned');
   }
 
   /** Runs a round, or the given `work` instead, as soon as the current round has finished. */

@@ -12,7 +12,6 @@ import { writeJsonFile } from '../data-directory/atomic-json-write.js';
 
 const FORMAT = 1;
 const FILE = 'recover.json';
-/** The interval at which a running node checks for a request. */
 /** Each check wakes the thread pool of an idle node, and a recovery is rare. */
 const POLL_INTERVAL_MS = 4_000;
 
