@@ -235,7 +235,9 @@ function historyNote({ history, nodes }: State, lengthMs: number): string {
   const last = late.toSorted((one, other) => Date.parse(other.startedAt) - Date.parse(one.startedAt))[0];
   if (!last) return '';
   const since = clockTime(last.startedAt, nowMs.value);
-  return nodes.length === 1 ? `Data since ${since}` : `Complete since ${since}, when node ${withHost(last.nodeId)} started`;
+  return nodes.length === 1
+    ? `Data since ${since}`
+    : `Complete since ${since}, when node ${withHost(last.nodeId)} started`;
 }
 
 function Trends({ state, lengthMs }: { state: State; lengthMs: number }): JSX.Element {
