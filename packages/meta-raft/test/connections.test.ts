@@ -2,11 +2,15 @@
 
 import dns from 'node:dns';
 import { createServer, type Server } from 'node:net';
+import { promisify } from 'node:util';
+import { credentials, Server as RpcServer, ServerCredentials, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { connectMeta } from '../src/client/connect-meta.js';
 import type { ConnectMetaOptions } from '../src/client/connect-options.js';
+import { CHANNEL_OPTIONS } from '../src/client/endpoint-connections.js';
 import type { KnownMembers } from '../src/client/member-discovery.js';
+import { ClusterClient } from '../src/gen/etcdserverpb/rpc.js';
 import { MemoryStateAccess } from '../src/memory/memory-state-access.js';
 import { type ProposalServer, startProposalServer } from './proposal-server.js';
 
@@ -94,6 +98,24 @@ describe('a connection to a node', () => {
     expect(await clientOf(`node-2.cluster.test:${port}`).put('k', Buffer.from('v'))).toMatchObject({ revision: 2 });
     expect(looked).toBeGreaterThan(1);
   });
+
+  it('follows a name from a server that keeps its connection but refuses every call', async () => {
+    const [right] = await startCluster('7', 1);
+    const port = right?.address.split(':')[1];
+    const wrong = new RpcServer();
+    open.push(() => wrong.forceShutdown());
+    await promisify(wrong.bindAsync.bind(wrong))(`127.0.0.2:${port}`, ServerCredentials.createInsecure());
+    const lookup = jest.spyOn(dns.promises, 'lookup').mockResolvedValue([{ address: '127.0.0.2', family: 4 }] as never); // one of its several shapes
+    const client = new ClusterClient(`node-4.cluster.test:${port}`, credentials.createInsecure(), CHANNEL_OPTIONS);
+    open.push(() => client.close());
+    const failure = () =>
+      new Promise((resolve) => client.memberList({ linearizable: false }, (error) => resolve(error?.code)));
+    expect(await failure()).toBe(status.UNIMPLEMENTED);
+    lookup.mockResolvedValue([{ address: '127.0.0.1', family: 4 }] as never); // as above
+    let code = await failure();
+    while (code === status.UNIMPLEMENTED) code = await failure();
+    expect(code).toBeUndefined();
+  }, 30_000);
 
   it('uses the address that another connection has found while lookups hang', async () => {
     const { port } = await startNode();

@@ -19,7 +19,40 @@ const RESOLVE_INTERVAL_MS = 1_000;
 export function createPeerChannel(address: string, credentials: ChannelCredentials, options: ChannelOptions): Channel {
   if (hostNameOf(address) === undefined) return new Channel(address, credentials, options);
   experimental.registerResolver(SCHEME, PeerResolver);
-  return new Channel(`${SCHEME}:${address}`, credentials, options);
+  return new NamedChannel(address, credentials, options);
+}
+
+/** The resolvers of the open channels. */
+const resolvers = new Set<PeerResolver>();
+const NOT_REFUSED: readonly status[] = [status.OK, status.CANCELLED, status.DEADLINE_EXCEEDED];
+
+/**
+ * Resolves the name again after a refused call. grpc-js does that only when a connection fails, but an outdated name may
+ * lead to another node, which keeps the connection open and refuses every call.
+ */
+class NamedChannel extends Channel {
+  readonly #address: string;
+
+  constructor(address: string, credentials: ChannelCredentials, options: ChannelOptions) {
+    super(`${SCHEME}:${address}`, credentials, options);
+    this.#address = address;
+  }
+
+  override createCall(...args: Parameters<Channel['createCall']>): ReturnType<Channel['createCall']> {
+    const call = super.createCall(...args);
+    const start = call.start.bind(call);
+    call.start = (metadata, listener) =>
+      start(metadata, {
+        onReceiveMetadata: (received) => listener.onReceiveMetadata(received),
+        onReceiveMessage: (message) => listener.onReceiveMessage(message),
+        onReceiveStatus: (received) => {
+          if (!NOT_REFUSED.includes(received.code))
+            for (const resolver of resolvers) if (resolver.address === this.#address) resolver.updateResolution();
+          listener.onReceiveStatus(received);
+        },
+      });
+    return call;
+  }
 }
 
 /** Waits for the first lookup of a host:port, so that it does not count toward a timeout. Never rejects. */
@@ -34,13 +67,13 @@ function hostNameOf(address: string): string | undefined {
 }
 
 class PeerResolver implements experimental.Resolver {
-  readonly #address: string;
+  readonly address: string;
   readonly #listener: experimental.ResolverListener;
   #running: AbortController | undefined;
   #isRequested = false;
 
   constructor(target: experimental.GrpcUri, listener: experimental.ResolverListener) {
-    this.#address = target.path;
+    this.address = target.path;
     this.#listener = listener;
   }
 
@@ -49,6 +82,7 @@ class PeerResolver implements experimental.Resolver {
   }
 
   updateResolution(): void {
+    resolvers.add(this);
     this.#isRequested = true;
     if (this.#running) return;
     this.#running = new AbortController();
@@ -57,6 +91,7 @@ class PeerResolver implements experimental.Resolver {
 
   /** grpc-js also destroys the resolver of an idle channel, and uses it again later. */
   destroy(): void {
+    resolvers.delete(this);
     this.#running?.abort();
     this.#running = undefined;
   }
@@ -72,7 +107,7 @@ class PeerResolver implements experimental.Resolver {
   }
 
   async #resolve(signal: AbortSignal): Promise<void> {
-    const [host = '', port] = this.#address.split(':');
+    const [host = '', port] = this.address.split(':');
     const report = (found: readonly LookupAddress[]): void => {
       const endpoints = found.map(({ address }) => ({ addresses: [{ host: address, port: Number(port) }] }));
       if (!signal.aborted) this.#listener(experimental.statusOrFromValue(endpoints), {}, null, '');
@@ -86,7 +121,7 @@ class PeerResolver implements experimental.Resolver {
     } catch (error) {
       if (signal.aborted) return;
       this.#isRequested = true;
-      const details = `Name resolution failed for ${this.#address}: ${errorMessage(error)}`;
+      const details = `Name resolution failed for ${this.address}: ${errorMessage(error)}`;
       this.#listener(experimental.statusOrFromError({ code: status.UNAVAILABLE, details }), {}, null, '');
     }
   }

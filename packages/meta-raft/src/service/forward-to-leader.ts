@@ -102,6 +102,8 @@ interface LeaderConnection {
   leases: 'streamed' | 'unary';
   /** The start of the current connection attempt; undefined while connected. */
   connectingSinceMs: number | undefined;
+  /** Since when the node denies being the leader. If that lasts, an outdated name has led to another node. */
+  denyingSinceMs: number | undefined;
 }
 
 type Stub<Request, Response> = (
@@ -119,8 +121,33 @@ export class GrpcLeaderCalls implements LeaderCalls {
     this.#deps = deps;
   }
 
-  async propose(leader: number, command: Buffer, timeoutMs: number): Promise<CommandResult> {
+  propose(leader: number, command: Buffer, timeoutMs: number): Promise<CommandResult> {
+    return this.#on(leader, (connection) => this.#propose(leader, connection, command, timeoutMs));
+  }
+
+  keepLeaseAlive(leader: number, id: LeaseId): Promise<{ readonly ttlMs: number }> {
+    return this.#on(leader, (connection) => this.#keepLeaseAlive(leader, connection, id));
+  }
+
+  async #on<Result>(leader: number, call: (connection: LeaderConnection) => Promise<Result>): Promise<Result> {
     const connection = this.#connection(leader);
+    try {
+      const result = await call(connection);
+      connection.denyingSinceMs = undefined;
+      return result;
+    } catch (error) {
+      if (error instanceof MetaError && error.code === 'NOT_LEADER')
+        connection.denyingSinceMs ??= this.#deps.clock.now();
+      throw error;
+    }
+  }
+
+  async #propose(
+    leader: number,
+    connection: LeaderConnection,
+    command: Buffer,
+    timeoutMs: number,
+  ): Promise<CommandResult> {
     if (connection.proposals === 'unary') return this.#proposeUnary(leader, command);
     try {
       return await this.#stream(connection).submit(command, { timeoutMs });
@@ -138,8 +165,11 @@ export class GrpcLeaderCalls implements LeaderCalls {
     throw this.#elsewhere(leader);
   }
 
-  async keepLeaseAlive(leader: number, id: LeaseId): Promise<{ readonly ttlMs: number }> {
-    const connection = this.#connection(leader);
+  async #keepLeaseAlive(
+    leader: number,
+    connection: LeaderConnection,
+    id: LeaseId,
+  ): Promise<{ readonly ttlMs: number }> {
     if (connection.leases === 'unary') return this.#keepLeaseAliveUnary(leader, id);
     const { timeoutMs } = this.#deps;
     try {
@@ -208,6 +238,7 @@ export class GrpcLeaderCalls implements LeaderCalls {
       proposals: undefined,
       leases: 'streamed',
       connectingSinceMs: undefined,
+      denyingSinceMs: undefined,
     };
     this.#connections.set(address, opened);
     return opened;
@@ -219,7 +250,7 @@ export class GrpcLeaderCalls implements LeaderCalls {
     const isConnecting = state === connectivityState.CONNECTING || state === connectivityState.TRANSIENT_FAILURE;
     const nowMs = this.#deps.clock.now();
     connection.connectingSinceMs = isConnecting ? (connection.connectingSinceMs ?? nowMs) : undefined;
-    return nowMs - (connection.connectingSinceMs ?? nowMs) > CONNECT_MS_MAX;
+    return nowMs - (connection.connectingSinceMs ?? connection.denyingSinceMs ?? nowMs) > CONNECT_MS_MAX;
   }
 
   #end({ address, client, streams, proposals }: LeaderConnection, reason: MetaError): void {
