@@ -18,6 +18,7 @@ const PROBE_READER = { clientId: 'probe reader', resumes: true, expirySeconds: D
 const FIRST_MESSAGES = 5;
 const RESPONSE_MS_MAX = 10_000;
 const SETTLED_MS_MAX = 120_000;
+const FAILOVER_MS_MAX = 40_000;
 /** Longer than the longest delay of a message. */
 const QUIET_MS = 5_000;
 
@@ -46,6 +47,8 @@ export class Traffic {
   mayLoseData = false;
   readonly #cluster: Cluster;
   readonly #lossesToExplain: string[] = [];
+  /** Takes the violations of a check that will be repeated. */
+  #trial: string[] | undefined;
   #probes = 0;
 
   constructor(cluster: Cluster, { restores = false } = {}) {
@@ -159,7 +162,8 @@ export class Traffic {
       client.settle();
     }
     await run.expect('all clients are served', () => clients.every(({ isSettled }) => isSettled), SETTLED_MS_MAX);
-    for (let before = -1; before !== history.arrivals; await run.pause(QUIET_MS)) before = history.arrivals;
+    await run.pause(QUIET_MS);
+    await run.until(() => this.#hasAllArrived(), FAILOVER_MS_MAX, 1_000);
     history.judge();
     run.count('acknowledged', history.acknowledged);
     const losses = await this.#losses();
@@ -167,6 +171,14 @@ export class Traffic {
     if (missing !== undefined && losses.length === 0) run.violate(`${missing}, and \`losses list\` has no record`);
     const mayRecord = this.mayLoseData || history instanceof BackupHistory;
     if (losses.length > 0 && !mayRecord) run.violate(`no message is missing, but a loss is recorded: ${losses[0]}`);
+  }
+
+  #hasAllArrived(): boolean {
+    const missing: string[] = [];
+    this.#trial = missing;
+    this.history.judge();
+    this.#trial = undefined;
+    return missing.length === 0;
   }
 
   async #losses(): Promise<string[]> {
@@ -192,7 +204,8 @@ export class Traffic {
   }
 
   readonly #violate = (what: string): void => {
-    if (this.mayLoseData) this.#lossesToExplain.push(what);
+    if (this.#trial) this.#trial.push(what);
+    else if (this.mayLoseData) this.#lossesToExplain.push(what);
     else this.#cluster.run.violate(what);
   };
 }
