@@ -143,6 +143,25 @@ it('follows the state of a node without a read, and after an outage', async () =
   await following;
 });
 
+it('follows changes after a restore has lowered the revision below that of a refresh', async () => {
+  const { clock, meta, run } = scene();
+  const table = new NodeTable({ meta, clock });
+  const stop = new AbortController();
+  const following = table.follow(stop.signal);
+  await clock.advanceAndSettle(0);
+  // Only other keys were lost, so the watches see no rollback.
+  const range = jest
+    .spyOn(meta, 'range')
+    .mockResolvedValue({ ...(await meta.range({ key: 'absent' })), revision: 999 });
+  await table.refresh();
+  range.mockRestore();
+  await run(3);
+  await clock.advanceAndSettle(0);
+  expect(table.get(3)?.state).toBe('active');
+  stop.abort();
+  await following;
+});
+
 it('an outdated row changes no key', async () => {
   const { clock, meta, nodesSeenFrom, run } = scene();
   const node = await run(3);

@@ -92,9 +92,10 @@ export class NodeTable {
     for (const { name, revision, kvs } of results ?? []) {
       const known = this.#keys.get(name);
       if (known && known.revision >= revision) continue;
-      hasChanged ||=
-        known?.entries.size !== kvs.length ||
-        kvs.some((kv) => known.entries.get(kv.key)?.modRevision !== kv.modRevision);
+      const isSame = (kv: KeyValue) => known?.entries.get(kv.key)?.modRevision === kv.modRevision;
+      // Unchanged keys keep their revision. A higher one would hide the changes after a restore that their watch misses.
+      if (known?.entries.size === kvs.length && kvs.every(isSame)) continue;
+      hasChanged = true;
       this.#keys.set(name, { revision, entries: new Map(kvs.map((kv) => [kv.key, kv])) });
     }
     if (hasChanged) this.#publish();
