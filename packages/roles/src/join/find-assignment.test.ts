@@ -106,6 +106,16 @@ describe('a voter', () => {
     });
   });
 
+  it('that has moved before accepts the address that an operator has stored', async () => {
+    const assignment = { ...voter(PEERS).assignment, has_moved: true };
+    const answers = { 'a:1': member(1), 'b:1': undefined, 'c:1': member(3), 'y:1': member(2) };
+    const addressAfter = async (stored: string) => {
+      const membership = membersOf({ ...PEERS, 2: stored }, [1, 3]);
+      return (await attempt(answers, { assignment, membership })).record?.assignment?.address;
+    };
+    expect([await addressAfter('former:1'), await addressAfter('y:1')]).toEqual(['b:1', 'y:1']);
+  });
+
   it("takes another's IP address only once that node responds elsewhere", async () => {
     const answers = { [IPS[1]]: member(2), [IPS[2]]: undefined, [IPS[3]]: member(3) };
     expect((await attempt(answers, voter(IPS))).waitingFor).toContain(`${IPS[1]} is the address of node 1`);

@@ -224,7 +224,10 @@ function resumeVoter(search: Search, id: number, membership: MembershipStatus | 
   if (original) throw copiedVoter(id, original.endpoint);
   const known = knownVoters(search, membership?.leader !== undefined || isOwnRaft ? membership : undefined);
   const stored = record.assignment;
-  const unpublished = stored?.has_moved && record.list.includes(stored.address) ? stored.address : undefined;
+  // An operator may have stored another address since the move.
+  const isConfirmed = membership?.leader !== undefined && entry !== undefined && known?.[id] === entry;
+  const unpublished =
+    stored?.has_moved && !isConfirmed && record.list.includes(stored.address) ? stored.address : undefined;
   const current = unpublished ?? known?.[id] ?? stored?.address ?? entry;
   if (known === undefined || current === undefined) {
     if (silent.length > 0) return { waitingFor: `waiting for ${describeProbes(silent)}` };
