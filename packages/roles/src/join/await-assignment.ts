@@ -173,5 +173,5 @@ async function missingJournalNodes(
     : defaultReplicationFactor(Object.keys(assignment.peers).length);
   const needed = quorumOf(Math.max(journal.replication_factor, ofVoters));
   if (count >= needed) return undefined;
-  return `waiting for nodes that store the messages: ${count} of at least ${needed} are running. Start them with --roles journal`;
+  return `waiting for nodes that store the messages: ${count} of at least ${needed} are running. Start them with --roles journal; or, to keep fewer replicas, lower journal.replication_factor on all nodes`;
 }
