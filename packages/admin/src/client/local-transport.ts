@@ -113,8 +113,7 @@ async function runInCommand(
   const { OperationError } = await import('../operations/operation-error.js');
   const { PeerQueryFanOut } = await import('../peer-queries/peer-query-fan-out.js');
   const { loadClusterTls } = await import('@robustmq/node-runtime/tls');
-  const { ClusterNodes } = await import('@robustmq/roles');
-  const { NodeTable } = await import('@robustmq/roles');
+  const { ClusterNodes, NodeTable } = await import('@robustmq/roles');
   return withMetadata(config, async (meta) => {
     if (operation.needs === 'cluster') await listNodes(meta); // without the metadata, no node would be queried
     const nodes = new ClusterNodes(
