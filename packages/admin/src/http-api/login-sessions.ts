@@ -8,6 +8,7 @@
 // its own replica then decides, and the identity is unconfirmed.
 
 import { createHash, createHmac, randomBytes, randomInt, timingSafeEqual } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
 import { condition, type LeaseId, type MetaClient, type RangeOptions } from '@robustmq/meta-raft/client';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { limitedSignal } from '@robustmq/node-runtime';
@@ -102,6 +103,7 @@ export class LoginSessions {
 
   constructor(meta: MetaClient, clock: Clock, stopping: AbortSignal = new AbortController().signal) {
     this.#stopping = stopping;
+    setMaxListeners(0, stopping); // one for each pending logout
     this.#meta = meta;
     this.#clock = clock;
     this.#users = new AccessStore(meta);

@@ -1,6 +1,7 @@
 // The transitions of one session, with its real record writer, timers and wills. The stores are simulated.
 
-import { beforeEach, describe, expect, it } from '@jest/globals';
+import { runInThisContext } from 'node:vm';
+import { beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger as logger } from '@robustmq/stdx/logger';
@@ -645,6 +646,17 @@ describe('A received session', () => {
   it('is owned if its client has connected meanwhile', async () => {
     const { session } = await connect(loaded('receive'));
     expect([await lifecycle.resolveOwner(session), session.phase]).toEqual(['owned', 'connected']);
+  });
+
+  it('waits for the metadata beside any number of others, without a warning from Node.js', async () => {
+    using warn = jest.spyOn(runInThisContext('process'), 'emitWarning'); // Jest's `process` is a copy
+    const session = loaded('receive');
+    failures.meta = UNAVAILABLE;
+    const resolving = Array.from({ length: 20 }, () => lifecycle.resolveOwner(session));
+    await pass(0);
+    await shutDown();
+    await Promise.all(resolving);
+    expect(warn).not.toHaveBeenCalled();
   });
 
   it('keeps its messages if the broker stops before the owner is known', async () => {

@@ -20,6 +20,7 @@
 // After close() no will, expiry or deferred-write timer runs or is set, because a peer may own the sessions by then.
 // Retries stop too. The WillPublisher must be closed first.
 
+import { setMaxListeners } from 'node:events';
 import { MetaError } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
@@ -147,6 +148,7 @@ export class SessionLifecycle {
     this.#deps = deps;
     this.#registry = registry;
     this.#wills = deps.wills;
+    setMaxListeners(0, this.#closed.signal); // one for each session whose claim is retried
     this.#refusals = new RateLimitedLog(clock, logger, { level: 'warn' });
     this.#failures = new RateLimitedLog(clock, logger, { level: 'error' });
     this.#expiries = new ExpiryTimers(clock, {

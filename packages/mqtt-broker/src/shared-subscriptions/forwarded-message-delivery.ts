@@ -1,5 +1,6 @@
 // Delivers the share group messages that peers assign to local clients (remote-members.ts), and reports the outcomes.
 
+import { setMaxListeners } from 'node:events';
 import type { Clock } from '@robustmq/stdx/clock';
 import { retryUntilAborted } from '@robustmq/stdx/retry';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
@@ -62,6 +63,7 @@ export class ForwardedMessageDelivery {
 
   constructor(deps: ForwardedMessageDeliveryDeps) {
     this.#deps = deps;
+    setMaxListeners(0, this.#ended.signal); // one for each confirmation that waits for the metadata
   }
 
   /** Errors: RangeError, CORRUPT_STORED_MESSAGE. */

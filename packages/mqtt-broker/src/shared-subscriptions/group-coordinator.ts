@@ -16,6 +16,7 @@
 //   - A group that needs no cursor (ShareDispatcher.needsCursor) queues messages in memory. If a group loses its last
 //     persistent member, it keeps its cursor until the other members have received the messages in the log.
 
+import { setMaxListeners } from 'node:events';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -185,6 +186,7 @@ export class GroupCoordinator {
     this.#deps = deps;
     this.#migrating = new MigratingMembers(deps.clock);
     deps.shares.isCoordinator = false;
+    setMaxListeners(0, this.#ended.signal); // one for each group that waits for its cursor
   }
 
   /**

@@ -10,6 +10,7 @@
 //   - The stopped broker's session log is deleted when no record names that broker. To detect this, the records are
 //     scanned at the start, and again after peers have adopted sessions. The metadata omits those of running brokers.
 
+import { setMaxListeners } from 'node:events';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
@@ -113,6 +114,7 @@ export class OrphanSessionAdoption {
 
   constructor(deps: OrphanSessionAdoptionDeps) {
     this.#deps = deps;
+    setMaxListeners(0, this.#ended.signal); // one for each stopped broker
   }
 
   /** An estimate of the sessions that no broker has adopted yet. It assumes that the peers keep pace. */
