@@ -33,7 +33,7 @@ it.each(
   ['t/1', 's/1', '$replay/earliest/s/1'].flatMap((filter) =>
     Object.keys(CHANGES).flatMap((change) => [1, 20].map((window) => [filter, change, window] as const)),
   ),
-)('%s is resent in order after a %s, with a window of %i [MQTT-4.6.0-1]', async (filter, change, receiveMaximum) => {
+)('%s is resent in order after a %s, with a window of %i [MQTT-4.4.0-1]', async (filter, change, receiveMaximum) => {
   const { cluster, b, c, device } = await withUnacknowledged(filter, receiveMaximum === 1 ? 3 : 1);
   await CHANGES[change]?.(cluster, b);
   const resumed = await cluster.connect(c, durable('device', { receiveMaximum }));
