@@ -110,6 +110,9 @@ it('a release cannot leave join, and one that an earlier chart let leave can ret
   expect(await upgrade([...renderChart().objects, pod], JOIN)).toEqual({ robustmq: 3 });
 });
 
-it('split.meta.replicas is refused', () => {
-  expect(() => renderChart(`${JOIN}\nsplit: { enabled: true, meta: { replicas: 5 } }`)).toThrow('with join.replicas');
+it('split.meta.replicas is ignored, with a warning', async () => {
+  const values = 'join.enabled=true,split.enabled=true,split.meta.replicas=5';
+  const install = ['install', 'robustmq', CHART, '--dry-run=client', '--set', values];
+  const { stdout } = await promisify(execFile)('helm', install, { cwd: repositoryRoot });
+  expect(stdout).toContain('split.meta.replicas is ignored. Set the number of metadata nodes with join.replicas.');
 });

@@ -12,10 +12,6 @@
 {{- if lookup "apps/v1" "StatefulSet" .Release.Namespace (ternary $name (printf "%s-meta" $name) (ne $meta.role "")) }}
 {{- fail "split.enabled cannot change, because the new pods would start with empty volumes. Install another release." }}
 {{- end }}
-{{- $metaReplicas := dig "meta" "replicas" $meta.pods $split | int }}
-{{- if and $meta.role (ne $metaReplicas (int $meta.pods)) }}
-{{- fail (printf "split.meta.replicas is not a value: set the number of metadata nodes with %s." $meta.podsValue) }}
-{{- end }}
 {{- /* Only pods with join have a startup probe. */}}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $meta.name | dig "spec" "template" "spec" "containers" list }}
 {{- $wasJoining := and (not (empty $running)) (hasKey (first $running | default dict) "startupProbe") }}
