@@ -93,6 +93,7 @@ until_said() { for _ in $(seq 600); do grep -qE "$2" "$1" && return; sleep 0.1; 
 watch() { # NAME ARGUMENTS…: what is shown up to the change that says "end"
   local name="$1" shown="$scratch/watched"; shift
   echo "$ etcdctl watch $name"
+  : >"$shown" # the background job may not have emptied it when it is first searched
   etcdctl --endpoints="$endpoints" watch "$@" >"$shown" 2>&1 </dev/null &
   local pid=$!
   until_said "$shown" '^end$|"ZW5k"'
