@@ -14,12 +14,12 @@ export interface SeedOptions extends Pick<Job, 'cluster' | 'plant'> {
 
 type Simulate = (options: SeedOptions) => Promise<SeedReport>;
 
-/** Runs the jobs of the parent process (simulator.mjs), and responds to each with its reports and then `done`. */
+/** Runs the jobs of the parent process (simulator.mjs), and responds to each with its reports and then `isDone`. */
 export async function runSeeds(simulate: Simulate, { handlesRejections = false } = {}): Promise<never> {
   for (;;) {
     const [job] = await once(process, 'message');
     await runJob(handlesRejections ? simulate : (options) => runSeed(simulate, options), job);
-    process.send?.('done');
+    process.send?.({ isDone: true, residentBytes: process.memoryUsage.rss() });
   }
 }
 

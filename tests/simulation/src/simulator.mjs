@@ -12,22 +12,32 @@ const RUNTIME = [
   '--single-threaded-gc',
 ];
 
+/** A process that has grown beyond this is replaced after its job. Runs of whole nodes leave memory behind. */
+const RESIDENT_BYTES_MAX = 1.5 * 2 ** 30;
+
 /** Seconds of chaos per seed. Journal faults are short, so more seeds find more bugs than longer runs do. */
 export const secondsOf = (simulation) =>
   ({ meta: 60, cluster: 60, journal: 5, bridges: 1, ledger: 20, order: 15 })[simulation] ?? 30;
 
 /** `program` is a bundle. Its errors record a stack trace only with `stacks`. */
 export function startSimulator(program, { stacks = false } = {}) {
-  const child = fork(program, { execArgv: stacks ? RUNTIME : [...RUNTIME, '--stack-trace-limit=0'] });
-  const messages = on(child, 'message', { close: ['close'] });
+  let child;
+  let messages;
+  const start = () => {
+    child = fork(program, { execArgv: stacks ? RUNTIME : [...RUNTIME, '--stack-trace-limit=0'] });
+    messages = on(child, 'message', { close: ['close'] });
+  };
+  start();
   return {
     async *run(job) {
       child.send(job);
       for (;;) {
         const { done, value } = await messages.next();
         if (done) throw new Error(`the simulation exited with ${child.exitCode ?? child.signalCode}`);
-        if (value[0] === 'done') return;
-        yield value[0];
+        const [message] = value;
+        if (message.residentBytes > RESIDENT_BYTES_MAX && !child.killed && child.kill()) start();
+        if (message.isDone) return;
+        yield message;
       }
     },
     stop: () => void child.kill(),
