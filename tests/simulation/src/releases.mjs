@@ -44,5 +44,5 @@ function earlier(commit) {
   if (built.status !== 0) throw new Error(`the server of ${commit} was not built`);
   const bundle = join(String(built.stdout).trim(), '../../robust-server.mjs');
   const [version] = /\d+\.\d+\.\d+/.exec(execFileSync(process.execPath, [bundle, '--version'], { encoding: 'utf8' }));
-  return { version, isEarlier: true, bundle };
+  return { version, isEarlier: true, lacksJoin: !readFileSync(bundle).includes('join.json'), bundle };
 }

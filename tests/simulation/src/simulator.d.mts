@@ -3,6 +3,7 @@ export interface Release {
   readonly version: string;
   /** False for the sources. */
   readonly isEarlier: boolean;
+  readonly lacksJoin?: boolean;
   /** The path of its robust-server.mjs. */
   readonly bundle: string;
 }

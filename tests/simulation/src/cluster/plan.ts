@@ -15,7 +15,7 @@ export interface Step {
 }
 
 /**
- * A fault, and up to two outages that overlap it in turn:
+ * A fault, and up to two outages that overlap it in turn. The time of an outage counts outside the fault.
  *
  *   outages  [ before ][ after ]
  *   main          [  main  ]

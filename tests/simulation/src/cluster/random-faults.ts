@@ -13,14 +13,12 @@ import { drawPlan, type Episode, type Step } from './plan.js';
 import type { Run } from './run.js';
 import { CLIENTS, Traffic } from './traffic.js';
 
-const FIRST_WITH_JOIN = '0.7.0';
-
 const isBefore = (version: string, other: string): boolean => version.localeCompare(other, 'en', { numeric: true }) < 0;
 
 export async function playRandomFaults(run: Run, job: ClusterJob, seconds: number): Promise<void> {
   const plan = drawPlan(run.prng.fork('plan'), seconds, job.faults === 'all' ? undefined : job.faults?.map(faultNamed));
   const releases = plan.releases === 'two' && job.previous ? [job.release, job.previous] : [job.release];
-  const ids = isBefore(job.release.version, FIRST_WITH_JOIN) ? 'explicit' : plan.ids;
+  const ids = job.release.lacksJoin ? 'explicit' : plan.ids;
   const settings = {
     'mqtt.cluster.message_shards': plan.messageShards,
     ...(ids === 'explicit' && { 'journal.replication_factor': 3 }),
@@ -93,7 +91,10 @@ async function playEpisode(given: {
   const leadMs = before?.ms ?? 0;
   const injectOutages = async () => {
     if (before === undefined) await cluster.run.pause(overlapMs);
-    for (const step of [before && { ...before, ms: leadMs + overlapMs }, after]) {
+    for (const step of [
+      before && { ...before, ms: before.ms + overlapMs },
+      after && { ...after, ms: main.ms - overlapMs + after.ms },
+    ]) {
       if (step === undefined) continue;
       hit.push(await targetOf(cluster, step, hit, fault.role ?? node.roles[0]));
       await nemesis.inject(step.fault, at(hit, hit.length - 1), Math.round(step.ms));
