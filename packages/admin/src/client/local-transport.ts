@@ -113,7 +113,9 @@ async function runInCommand(
   const { OperationError } = await import('../operations/operation-error.js');
   const { PeerQueryFanOut } = await import('../peer-queries/peer-query-fan-out.js');
   const { loadClusterTls } = await import('@robustmq/node-runtime/tls');
-  const { ClusterNodes, NodeTable } = await import('@robustmq/roles');
+  // One name for each import(), so that the bundler loads only its file and not the broker.
+  const { ClusterNodes } = await import('@robustmq/roles');
+  const { NodeTable } = await import('@robustmq/roles');
   return withMetadata(config, async (meta) => {
     if (operation.needs === 'cluster') await listNodes(meta); // without the metadata, no node would be queried
     const nodes = new ClusterNodes(
