@@ -43,6 +43,7 @@ export const BACKUP_PLANTED_FAULTS = [
   },
   {
     name: 'delayed-last',
+    from: 10,
     what: 'the delayed messages are read after the log, so one that becomes due in between is in neither',
     file,
     changes: [

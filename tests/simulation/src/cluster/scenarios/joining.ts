@@ -11,6 +11,8 @@ export const JOINING: Readonly<Record<string, Scenario>> = {
   /** Three listed and two unlisted machines start at once. The seed chooses the faults that interrupt them. */
   formation: async ({ prng, run, install }) => {
     const { cluster, nemesis } = install({ nodes: [...IDENTICAL, ...times(2, 'journal', 'broker')] });
+    // With slow commits, both unlisted machines read the next id before either has taken it.
+    for (const { machine } of cluster.voters) machine.disk.syncMs = 60;
     for (const node of cluster.nodes) node.start();
     for (let faults = prng.between(0, 3); faults > 0; faults--) {
       await run.pause(prng.between(50, 1_500));
