@@ -1,4 +1,4 @@
-// Only QoS 2 messages stay in flight when a session changes its broker. They must keep their place among those at QoS 1.
+// Only QoS 2 messages stay in flight when a session changes its broker. They must stay in order with those at QoS 1.
 
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { type Cluster, type Life, threeBrokers } from './cluster-fixture.js';

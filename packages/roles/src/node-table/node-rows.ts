@@ -7,7 +7,7 @@ export interface NodeRow extends NodeValues {
   readonly id: number;
   /**
    * `active`: registered. `unreachable`: down without a graceful shutdown. `restarting`: expected back after a safe
-   * stop. A decommission is a field of its own, because it can be under way in any state.
+   * stop. A decommission is a field of its own, because it can be in progress in any state.
    */
   readonly state: 'active' | 'unreachable' | 'restarting' | 'stopped';
   /** Undefined for a stopped node that was not started with `join`, like `address`. */
