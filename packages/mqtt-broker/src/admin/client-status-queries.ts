@@ -3,11 +3,10 @@
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
-import { ALL, NOTHING } from '../backlog/backlog.js';
+import { ALL, type Claim, NOTHING } from '../backlog/backlog.js';
 import { BacklogCounter } from '../backlog/backlog-counter.js';
 import { recordsIn } from '../backlog/backlog-estimate.js';
 import { type BacklogDeps, backlogsOf } from '../backlog/backlogs.js';
-import { merged } from '../backlog/claims.js';
 import { earliest } from '../delivery/oldest-queued-message.js';
 import { shareName } from '../delivery/subscriber-queue.js';
 import type { EventLog } from '../diagnostics/event-log.js';
@@ -131,27 +130,30 @@ export class ClientStatusQueries {
     }
     const listed = first.items.flatMap(({ client }) => ('sinceMs' in client ? [] : client));
     const lengths = await this.#countQueues(listed, query.countMs);
-    const clients = first.items.map(({ client }) =>
-      'sinceMs' in client ? workerReport(client) : { ...reportOf(client, about), ...lengths.get(client) },
-    );
+    const clients: ClientReport[] = [];
+    await forEachTimeSliced(clock, first.items, ({ client }) => {
+      clients.push('sinceMs' in client ? workerReport(client) : reportOf(client, about, lengths.get(client)));
+    });
     return { total, clients };
   }
 
-  /** Counts the unsent messages, including those of replays. Never rejects. */
-  async #countQueues(
-    sessions: readonly Session[],
-    budgetMs: number | undefined,
-  ): Promise<Map<Session, Pick<ClientReport, 'waiting' | 'isWaitingExact'>>> {
-    const { log } = this.#deps;
+  /** Counts the unsent messages, including those of replays. What exceeds the budget is estimated. Never rejects. */
+  async #countQueues(sessions: readonly Session[], budgetMs: number | undefined): Promise<Map<Session, QueueLength>> {
+    const { log, clock } = this.#deps;
     if (budgetMs === undefined) return new Map();
-    const queues = sessions.map((session) => {
-      const owed = merged(backlogsOf(session, log).map((backlog) => backlog.owed(ALL)));
-      const claims = owed.claims.filter(({ copy }) => copy === 'log');
-      const records = recordsIn(claims, log);
-      const inMemory = session.durable === undefined ? owed.unlogged.length : 0;
-      return { session, claims, inMemory, uncounted: records > COUNTED_RECORDS_MAX ? records : 0 };
+    const [counter, deadlineMs] = [new BacklogCounter(log, budgetMs), clock.now() + budgetMs];
+    const queues: { session: Session; claims: Claim[]; inMemory: number; uncounted: number }[] = [];
+    await forEachTimeSliced(clock, sessions, (session) => {
+      const { durable, delivery } = session;
+      // The backlog of a session costs time for each of its subscriptions.
+      const isEstimated = durable !== undefined && clock.now() > deadlineMs;
+      const backlogs = backlogsOf(session, log).filter(({ kind }) => kind === 'replay' || (durable && !isEstimated));
+      const claims = backlogs.flatMap((backlog) => backlog.owed(ALL).claims).filter(({ copy }) => copy === 'log');
+      const records = recordsIn(claims, log) + (isEstimated ? durable.waiting.messages : 0);
+      const inMemory = durable === undefined ? delivery.waiting.messages : 0;
+      queues.push({ session, claims, inMemory, uncounted: isEstimated || records > COUNTED_RECORDS_MAX ? records : 0 });
     });
-    const counts = await new BacklogCounter(log, budgetMs).count(
+    const counts = await counter.count(
       queues.map(({ claims, uncounted }) => (uncounted > 0 ? NOTHING : { claims, unlogged: [] })),
     );
     return new Map(
@@ -164,7 +166,7 @@ export class ClientStatusQueries {
 
   /** See ClientsQuery for `countMs`. */
   async of(session: Session, countMs?: number): Promise<ClientDetails> {
-    const counting = this.#countQueues([session], countMs).then((lengths) => lengths.get(session));
+    const length = (await this.#countQueues([session], countMs)).get(session);
     const { delivery, expirySeconds, link, subscriptions, will } = session;
     const about = this.#aboutAll();
     const payloadWaits = (link?.port.payloadWaits ?? []).map(({ direction, bytes, sinceMs }) => ({
@@ -174,7 +176,7 @@ export class ClientStatusQueries {
     }));
     const oldest = Promise.all([delivery.oldestWaiting(), this.#deps.replays.oldestWaiting(session)]);
     return {
-      ...reportOf(session, about),
+      ...reportOf(session, about, length),
       expirySeconds,
       subscriptions: Array.from(subscriptions.values(), ({ record }) => ({
         filter: record.topicFilter,
@@ -185,7 +187,6 @@ export class ClientStatusQueries {
       keepAliveSeconds: link?.port.keepAliveSeconds,
       ...(payloadWaits.length > 0 && { payloadWaits }),
       oldestMs: await oldest.then(earliest, () => undefined), // storage may be unavailable
-      ...(await counting),
     };
   }
 
@@ -322,14 +323,19 @@ function stateOf({ clientId, link, delivery }: Session, { losing }: About): Clie
   return delivery.waiting.messages > 0 ? 'slow' : 'now';
 }
 
-function reportOf(session: Session, about: About): ClientReport {
-  const { clientId, username, link, connectMs, offlineSinceMs, delivery } = session;
+type QueueLength = Pick<ClientReport, 'waiting' | 'isWaitingExact'>;
+
+function estimateQueue({ delivery, durable }: Session): QueueLength {
   const waiting = delivery.waiting.messages;
+  return { waiting, isWaitingExact: waiting === 0 || durable === undefined };
+}
+
+function reportOf(session: Session, about: About, length = estimateQueue(session)): ClientReport {
+  const { clientId, username, link, connectMs, offlineSinceMs } = session;
   return {
     clientId,
     username,
-    waiting,
-    isWaitingExact: waiting === 0 || session.durable === undefined,
+    ...length,
     state: stateOf(session, about),
     address: link && addressOf(link.port.peer),
     version: link?.port.version,

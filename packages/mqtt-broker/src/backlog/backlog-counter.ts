@@ -45,6 +45,8 @@ interface Part {
 
 /** Each backlog adds one more page. */
 const PAGES_MAX = 1_000;
+/** Few claims have more filters, and indexing them again for each shard would cost more than testing every message. */
+const INDEXED_FILTERS_MAX = 1_000;
 
 export class BacklogCounter {
   readonly #deps: BacklogCounterDeps;
@@ -73,9 +75,9 @@ export class BacklogCounter {
     await forEachTimeSliced(clock, backlogs, ({ claims, unlogged, later, laterFrom = [] }) => {
       const count = { messages: unlogged.length, expired: 0, byShard: [], isExact: true };
       counts.push(count);
-      for (const claim of [...claims, ...(later ? claimsBetween(laterFrom, ends, later) : [])])
+      for (const [index, claim] of [...claims, ...(later ? claimsBetween(laterFrom, ends, later) : [])].entries())
         if (claim.includes === undefined) add(count, claim, offsetsIn([claim], counter));
-        else at(byShard, claim.shard).push({ claim, count, isLater: !claims.includes(claim) });
+        else at(byShard, claim.shard).push({ claim, count, isLater: index >= claims.length });
     });
     this.#pagesLeft += backlogs.length;
     for (const [shard, parts] of byShard.entries())
@@ -95,9 +97,9 @@ export class BacklogCounter {
     const endByStart = new Map<number, number>();
     await forEachTimeSliced(clock, parts, (part) => {
       const { filters, ranges } = part.claim;
-      if (filters === undefined) unfiltered.push(part);
-      for (const filter of filters ?? [])
-        if (byFilter.get(filter)?.push(part) === undefined) byFilter.set(filter, [part]);
+      if (filters === undefined || filters.length > INDEXED_FILTERS_MAX) unfiltered.push(part);
+      else
+        for (const filter of filters) if (byFilter.get(filter)?.push(part) === undefined) byFilter.set(filter, [part]);
       for (const { from, to } of ranges) endByStart.set(from, Math.max(to, endByStart.get(from) ?? 0));
     });
     const unread: OffsetRange[] = [];

@@ -205,7 +205,7 @@ export class OfflineIndex {
       valuesFrom: ({ shard, offset }, search) => {
         const lists = listsIn(shard, search);
         if (lists.length < 2) return lists[0]?.valuesFrom(offset) ?? [];
-        return lists.flatMap((ranges) => [...ranges.valuesFrom(offset)]).sort((a, b) => a.from - b.from);
+        return OffsetRanges.unionFrom(lists, offset);
       },
     };
   }

@@ -35,6 +35,29 @@ export class OffsetRanges {
     this.#gap = gap;
   }
 
+  /**
+   * Yields the union of several sets from `offset` onward, as disjoint ranges in ascending order. A union needs only the
+   * sorted starts and the sorted ends, and typed arrays sort ten times faster than ranges.
+   */
+  static *unionFrom(sets: readonly OffsetRanges[], offset: number): Generator<OffsetRange> {
+    const capacity = sets.reduce((sum, { size }) => sum + size, 0);
+    const [starts, ends] = [new Float64Array(capacity), new Float64Array(capacity)];
+    let count = 0;
+    for (const set of sets)
+      for (let index = set.#find(offset); index < set.#bounds.length; index += 2) {
+        starts[count] = Math.max(offset, set.#bounds[index] ?? 0);
+        ends[count++] = set.#bounds[index + 1] ?? 0;
+      }
+    starts.subarray(0, count).sort();
+    ends.subarray(0, count).sort();
+    for (let first = 0, last = 0; last < count; last++) {
+      const to = ends[last] ?? 0;
+      if (last + 1 < count && (starts[last + 1] ?? 0) <= to) continue;
+      yield { from: starts[first] ?? 0, to };
+      first = last + 1;
+    }
+  }
+
   get isEmpty(): boolean {
     return this.#head === this.#bounds.length;
   }

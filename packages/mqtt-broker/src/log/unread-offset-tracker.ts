@@ -186,11 +186,10 @@ export class UnreadOffsetTracker {
         yield { shard, offset: from };
         break;
       }
-    for (const [shard, since] of this.#sinceByShard().entries())
-      for (const { from } of places.valuesFrom({ shard, offset: since }, this.#scan)) {
-        yield { shard, offset: Math.max(from, since) };
-        break;
-      }
+    for (const [shard, since] of this.#sinceByShard().entries()) {
+      const offset = places.firstFrom({ shard, offset: since }, this.#scan);
+      if (offset !== undefined) yield { shard, offset };
+    }
   }
 
   /** Adds an unread range from the reader's previous broker or from a checkpoint. */
