@@ -7,12 +7,14 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { PendingCalls } from '@robustmq/stdx/pending-calls';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
+import type { AclDefault } from './access/acl.js';
 import { claimsIn } from './access/acl-rule.js';
 import { storedRuleWarnings } from './access/acl-rule-warnings.js';
 import type { Access } from './access/auth-setup.js';
 import type { ClientIdentity } from './access/authorizer.js';
 import type { BanEnforcer } from './access/ban-enforcer.js';
 import type { Ban } from './access/ban-record-codec.js';
+import type { AccessDifferences } from './access/peer-access.js';
 import { identityOf } from './access/policy-permissions.js';
 import type { PermissionChanges } from './admin/acl-change-preview.js';
 import type { EngineQueries } from './admin/engine-queries.js';
@@ -70,6 +72,7 @@ import type { ResolvedListener } from './transport/listener-options.js';
 import { SharedPortDetector } from './transport/shared-port-detector.js';
 import { StreamTransport } from './transport/stream-transport.js';
 import type { ClientTransport, PeerAddress } from './transport/transport.js';
+import type { Retention } from './uptime/retention-settings.js';
 import { WorkerHost } from './workers/worker-host.js';
 import { WorkerSet } from './workers/worker-set.js';
 import type { QueueWorker, WorkHandler, WorkOptions } from './workers/worker-types.js';
@@ -77,6 +80,8 @@ import type { QueueWorker, WorkHandler, WorkOptions } from './workers/worker-typ
 export interface Reconfiguration {
   /** Replaces `auth.acl.rules`. */
   readonly rules: readonly string[];
+  /** @internal Replaces `auth.acl.default`. Default: unchanged. */
+  readonly aclDefault?: AclDefault;
   /** Replaces `limits`. */
   readonly limits: LimitOptions;
   /** Replaces `engine.queues`. Default: unchanged, unless `shareGroups` is given. */
@@ -321,9 +326,13 @@ export class Broker implements AsyncDisposable {
    * Counts the messages that a rule change would delete. Without `name`, `rules` replace the configured rules.
    * @internal
    */
-  async previewRules(name: string | undefined, rules: readonly string[]): Promise<PreviewedDeletion | undefined> {
+  async previewRules(
+    name: string | undefined,
+    rules: readonly string[],
+    byDefault?: AclDefault,
+  ): Promise<PreviewedDeletion | undefined> {
     const { permissions: before } = this.#connectionDeps;
-    const { acl, changed } = this.#access.rulesWith(name, rules);
+    const { acl, changed } = this.#access.rulesWith(name, rules, byDefault);
     return before && (await this.admin.deletionPreview.ofRules({ before, after: before.under(acl), changed }));
   }
 
@@ -613,18 +622,33 @@ export class Broker implements AsyncDisposable {
     const resolved = resolveLimits(limits);
     const keepsQueues = shareGroups === undefined && queues === undefined;
     const applyShareGroups = keepsQueues ? undefined : this.admin.shareGroups.prepare(shareGroups, queues);
-    await this.#access.reload(rules);
+    await this.#access.reload(rules, changes.aclDefault);
     this.#connectLimiter = new ConnectLimiter(
       { ...resolved, connectionsMax: connects.connectionsMax },
       this.#connectionDeps.clock,
     );
-    const { packetBytesMax } = this.#connectionDeps.limits;
+    const { packetBytesMax, sessionExpirySecondsMax } = this.#connectionDeps.limits;
     this.#connectionDeps = {
       ...this.#connectionDeps,
-      limits: { ...connectionLimits(resolved, engine), packetBytesMax, decoder },
+      limits: { ...connectionLimits(resolved, engine), packetBytesMax, sessionExpirySecondsMax, decoder },
     };
     await applyShareGroups?.();
     for (const listener of this.#listeners) await listener.renew?.();
+  }
+
+  /** @internal While other brokers have other access settings, this one deletes nothing that they would keep. */
+  setAccessDifferences(differences: AccessDifferences): void {
+    this.#connectionDeps.permissions?.peers.update(differences);
+  }
+
+  /** @internal The maximum session expiry applies to new connections. Errors: StorageError. */
+  setRetention(retention: Retention): Promise<void> {
+    const { sessionExpirySecondsMax } = retention;
+    this.#connectionDeps = {
+      ...this.#connectionDeps,
+      limits: { ...this.#connectionDeps.limits, sessionExpirySecondsMax },
+    };
+    return this.#calls.track(this.#engine.setRetention(retention));
   }
 
   /** The state of the TLS files, the password files and the JWT key file, which the broker reloads. */

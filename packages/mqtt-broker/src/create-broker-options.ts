@@ -16,6 +16,7 @@ export interface CreateBrokerOptions
         | 'beforeListening'
         | 'onProgress'
         | 'onWarnings'
+        | 'accessDifferences'
         | 'openListener'
         | 'refusalLogLevel'
         | 'refusalsAt'

@@ -32,6 +32,7 @@ import type { InProcessConsumers } from './streams/in-process-consumers.js';
 import type { ReplaySubscriptions } from './streams/replay-subscriptions.js';
 import type { StreamReader } from './streams/stream-reader.js';
 import type { SubscriptionRecheck } from './subscribe/subscription-recheck.js';
+import type { Retention } from './uptime/retention-settings.js';
 
 interface EngineDeps {
   readonly delayMaxSeconds: number;
@@ -48,6 +49,7 @@ interface EngineDeps {
   readonly queries: EngineQueries;
   readonly streamChanges: StreamChanges;
   readonly readStats: () => EngineStats;
+  readonly setRetention: (retention: Retention) => Promise<void>;
   readonly closeComponents: () => Promise<void>;
 }
 
@@ -142,6 +144,10 @@ export class Engine implements SessionEngine {
 
   recheckSubscriptions(): Promise<void> {
     return this.#deps.recheck.begin();
+  }
+
+  setRetention(retention: Retention): Promise<void> {
+    return this.#deps.setRetention(retention);
   }
 
   close(): Promise<void> {

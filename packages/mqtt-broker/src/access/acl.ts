@@ -74,10 +74,12 @@ interface VerdictCache {
   readsPart: boolean;
 }
 
+export type AclDefault = Required<AclOptions>['default'];
+
 export class Acl implements Authorizer {
   /** The users who may join, by the name of each group or queue that restricts them. */
   consumers = new Map<string, readonly string[]>();
-  readonly #default: Required<AclOptions>['default'];
+  #default: AclDefault;
   readonly #grants: 'part' | 'whole';
   #shareRules: Acl | undefined;
   #rules: RuleTable;
@@ -99,8 +101,8 @@ export class Acl implements Authorizer {
   }
 
   /** Returns a copy with other rules in some sets, to preview a change. Later changes do not affect it. */
-  with(changes: RuleChanges): Acl {
-    const other = new Acl([], { default: this.#default, subscriptions: this.#grants });
+  with(changes: RuleChanges, byDefault = this.#default): Acl {
+    const other = new Acl([], { default: byDefault, subscriptions: this.#grants });
     other.#shareRules = this.#shareRules;
     other.consumers = this.consumers;
     other.#rules = this.#rules.with(changes);
@@ -113,7 +115,8 @@ export class Acl implements Authorizer {
   }
 
   /** Replaces some sets at once. */
-  update(changes: RuleChanges): void {
+  update(changes: RuleChanges, byDefault = this.#default): void {
+    this.#default = byDefault;
     this.#rules = this.#rules.update(changes);
     this.#generation++;
   }
@@ -128,7 +131,7 @@ export class Acl implements Authorizer {
     if (known !== undefined) return known;
     const decided = this.#decidingRule(client, 'publish', topicName, concernsName);
     const verdict =
-      decided?.rule.permission ?? (isOwnState(client.clientId, topicName) ? 'allow' : this.#defaultFor(client));
+      decided?.rule.permission ?? (isOwnState(client.clientId, topicName) ? 'allow' : this.defaultFor(client));
     if (topicName.length > CACHED_NAME_CHARACTERS_MAX) return verdict;
     if (verdicts.size >= CACHED_VERDICTS_MAX) verdicts.clear();
     verdicts.set(topicName, verdict);
@@ -211,7 +214,7 @@ export class Acl implements Authorizer {
   #mayReadAll(client: ClientIdentity, topicFilter: string): Verdict {
     if (this.#deniedOriginal(client, topicFilter) !== undefined) return 'deny';
     return (
-      this.#decidingRule(client, 'subscribe', topicFilter, concernsFilter)?.rule.permission ?? this.#defaultFor(client)
+      this.#decidingRule(client, 'subscribe', topicFilter, concernsFilter)?.rule.permission ?? this.defaultFor(client)
     );
   }
 
@@ -222,14 +225,14 @@ export class Acl implements Authorizer {
     const original = isOfGroup ? originalTopicOf(topic) : bridgedTopicOf(topic);
     if (original === undefined || (!isOfGroup && hasWildcard(topic))) return undefined;
     const decided = this.#decidingRule(client, 'subscribe', original, isOfGroup ? concernsFilter : concernsBridged);
-    const verdict = decided?.rule.permission ?? (isOfGroup ? this.#defaultFor(client) : 'allow');
+    const verdict = decided?.rule.permission ?? (isOfGroup ? this.defaultFor(client) : 'allow');
     if (verdict === 'deny') return original;
     return isOfGroup ? undefined : this.#deniedOriginal(client, original); // a bridge may forward dead letters
   }
 
   #mayReadPart(client: ClientIdentity, topicFilter: string): boolean {
     const decided = this.#decidingRule(client, 'subscribe', topicFilter, concernsPart);
-    return (decided?.rule.permission ?? this.#defaultFor(client)) === 'allow';
+    return (decided?.rule.permission ?? this.defaultFor(client)) === 'allow';
   }
 
   /** Returns a human-readable reason for a denial, or undefined if the rules allow the request. */
@@ -255,7 +258,7 @@ export class Acl implements Authorizer {
   sourceOf({ client, action, topic }: Request, verdict: Verdict): string | undefined {
     for (const concerns of action === 'publish' ? [concernsName] : [concernsFilter, concernsPart]) {
       const decided = this.#decidingRule(client, action, topic, concerns);
-      if ((decided?.rule.permission ?? this.#defaultFor(client)) !== verdict) continue;
+      if ((decided?.rule.permission ?? this.defaultFor(client)) !== verdict) continue;
       if (decided !== undefined) return `rule ${decided.position + 1} of ${listOf(decided, client)}`;
       const hasLoginRules = this.#cacheOf(client).login?.rules !== undefined;
       if (hasLoginRules)
@@ -320,7 +323,8 @@ export class Acl implements Authorizer {
     return rule === undefined ? ofServer : { rule, position: login.rules.indexOf(rule) };
   }
 
-  #defaultFor(client: ClientIdentity): Verdict {
+  /** The verdict if no rule matches. */
+  defaultFor(client: ClientIdentity): Verdict {
     if (this.#default !== 'deny-with-rules') return this.#default;
     if (this.#rules.size > 0) return 'deny';
     return client.loginPermissions !== undefined && this.#cacheOf(client).login?.rules ? 'deny' : 'allow';

@@ -10,7 +10,7 @@ import { LoginBackpressure } from '../limits/login-backpressure.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ListenerAuth, ListenerOptions } from '../transport/listener-options.js';
 import { watchRules } from './access-store.js';
-import { Acl } from './acl.js';
+import { Acl, type AclDefault } from './acl.js';
 import { type AclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.js';
 import type { RuleChanges } from './acl-rule-table.js';
 import { RuleWarningCache } from './acl-rule-warnings.js';
@@ -74,7 +74,7 @@ export interface Access extends AuthMethods {
    * Replaces the configured rules and rereads `files`. Errors: INVALID_OPTION, in which case nothing has
    * changed.
    */
-  reload(rules: readonly string[]): Promise<void>;
+  reload(rules: readonly string[], byDefault?: AclDefault): Promise<void>;
   /**
    * Previews the ACL with the named rule set replaced by `rules`, which may be empty. Without a name, they replace the
    * configured rules. `changed` lists the added, removed and reordered rules. Errors: INVALID_OPTION.
@@ -82,6 +82,7 @@ export interface Access extends AuthMethods {
   rulesWith(
     name: string | undefined,
     rules: readonly string[],
+    byDefault?: AclDefault,
   ): { readonly acl: Acl; readonly changed: readonly AclRule[] };
   /** Returns a warning for each active rule that is ambiguous or never applies. */
   warnings(): readonly string[];
@@ -134,16 +135,16 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   const services: Opening['services'] = httpAuthorizer ? [httpAuthorizer] : [];
   const listeners: (() => void)[] = [];
   const warnings = trackWarnings(acl, deps);
-  const update = (changes: RuleChanges): void => {
+  const update = (changes: RuleChanges, byDefault?: AclDefault): void => {
     const changed = [...changes].flatMap(([set, after]) => [...acl.rules.rulesOf(set), ...after]);
-    acl.update(changes);
+    acl.update(changes, byDefault);
     warnings.refresh(changed);
     for (const listener of listeners) listener();
   };
   update(new Map([[undefined, rules.map(parse)]]));
   const files: Opening['files'] = [];
-  const reload = async (given: readonly string[]): Promise<void> => {
-    update(new Map([[undefined, given.map(parse)]]));
+  const reload = async (given: readonly string[], byDefault?: AclDefault): Promise<void> => {
+    update(new Map([[undefined, given.map(parse)]]), byDefault);
     await warnings.refreshed;
     for (const file of files) await file.reload();
   };
@@ -155,7 +156,7 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
     const stored = await watchRules(
       { meta, tenant, clock, logger, onProgress },
       (set) => acl.rules.rulesOf(set),
-      update,
+      (changes) => update(changes),
     );
     closers.push(stored);
     services.push(stored);
@@ -179,9 +180,12 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
       problems: () => services.flatMap(({ problem }) => problem ?? []),
       close,
       reload,
-      rulesWith: (name, lines) => {
+      rulesWith: (name, lines, byDefault) => {
         const after = lines.map(name === undefined ? parse : parseStoredRule);
-        return { acl: acl.with(new Map([[name, after]])), changed: changedRules(acl.rules.rulesOf(name), after) };
+        return {
+          acl: acl.with(new Map([[name, after]]), byDefault),
+          changed: changedRules(acl.rules.rulesOf(name), after),
+        };
       },
       warnings: () => warnings.current,
       onWarnings: (listener) => warnings.listeners.push(listener),

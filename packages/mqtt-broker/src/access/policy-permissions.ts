@@ -22,6 +22,7 @@ import {
 } from './authorizer.js';
 import { isBridge } from './bridge-client-id.js';
 import type { HttpAuthorizer } from './http-authorizer.js';
+import { PeerAccess } from './peer-access.js';
 import { isThenable, settleWithTimeout } from './safe-callbacks.js';
 
 /** Placeholder address and protocol version for a client that may be offline when its permission is checked. */
@@ -64,6 +65,7 @@ export interface CurrentPermissions {
   /** The number of permission changes. A verdict from before the latest change may be stale. */
   readonly changes: number;
   readonly acl?: Acl;
+  readonly peers?: PeerAccess;
   /** Decides whether a will or delayed message that is now due may be published. */
   mayPublish(who: Login & Pick<ClientIdentity, 'due'>, message: Will): Verdict;
   /** Undefined if there is no authorizer to wait for, so that maySubscribe() is final. */
@@ -79,6 +81,7 @@ export interface CurrentPermissions {
 }
 
 export class PolicyPermissions implements CurrentPermissions {
+  readonly peers: PeerAccess;
   readonly #acl: Acl;
   readonly #application: Authorizer | undefined;
   #authorizer: Authorizer;
@@ -93,6 +96,7 @@ export class PolicyPermissions implements CurrentPermissions {
   ) {
     const ruled = both(deps?.reserved ?? reservedTopicsAuthorizer, acl);
     this.#acl = acl;
+    this.peers = new PeerAccess(acl);
     this.#application = application;
     this.#authorizer = application === undefined ? ruled : both(ruled, application);
     const http = deps?.http;
@@ -143,12 +147,14 @@ export class PolicyPermissions implements CurrentPermissions {
   /** Records a permission change. The caller must make the engine recheck existing subscriptions. */
   changed(): void {
     this.#changes++;
+    this.peers.update();
   }
 
   mayPublish(who: Login & Pick<ClientIdentity, 'due'>, message: Will): Verdict {
     const packet = { ...message, dup: false, packetId: 0 };
-    const ask = () => this.#authorizerFor(who).mayPublish({ ...OFFLINE_CLIENT, ...who }, message.topicName, packet);
-    return synchronously(ask) === 'deny' ? 'deny' : 'allow';
+    const client = { ...OFFLINE_CLIENT, ...who };
+    const ask = () => this.#authorizerFor(who).mayPublish(client, message.topicName, packet);
+    return synchronously(ask) === 'deny' && !this.peers.wouldPublish(client, message.topicName) ? 'deny' : 'allow';
   }
 
   maySubscribe(client: ClientIdentity, topicFilter: string, request: SubscriptionRequest): Decision {

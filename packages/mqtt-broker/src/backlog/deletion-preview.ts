@@ -139,6 +139,14 @@ export class DeletionPreview {
     return findExpiring(withDeadLetterStream(resolveStreamPolicies(streams), queues?.all ?? []), log);
   }
 
+  /** Returns the offsets below which the queued messages are older than this. Errors: StorageError. */
+  async olderThan(ageMs: number): Promise<StoredAt[]> {
+    const { storage, ids, shards, clock } = this.#deps.log;
+    const cutoffMs = Math.max(0, Math.floor(clock.wallTime()) - ageMs);
+    const endOf = async (shard: number) => ({ shard, offset: await storage.offsetAtTime(at(ids, shard), cutoffMs) });
+    return await Promise.all([...shards.trimmed].map(endOf));
+  }
+
   /** The effect of deleting each given shard up to an offset. `messages` includes those of share groups. */
   ofTrim(ends: readonly StoredAt[]): Promise<PreviewedDeletion> {
     const { log } = this.#deps;
@@ -217,6 +225,7 @@ export class DeletionPreview {
 function mayNarrow(topicFilter: string, client: ClientIdentity, { before, after, changed }: RuleChange): boolean {
   if (after.mayRead(client, topicFilter) === 'allow') return false;
   if (before.mayRead(client, topicFilter) === 'allow') return true;
+  if (before.acl.defaultFor(client) !== after.acl.defaultFor(client)) return true;
   const mayApply = (own: string): boolean => overlaps(own, topicFilter) || topicFilter.startsWith('$');
   return changed.some((rule) => rule.action !== 'publish' && filtersFor(rule, plainNamesOf(client)).some(mayApply));
 }

@@ -3,6 +3,8 @@
 
 export { type PacketOrigin, StoredMessage } from '../log/stored-message.js';
 export { sessionsPrefix } from '../metadata/session-keys.js';
+/** @internal */
+export { SETTINGS_MARKER_KEY } from '../metadata/settings-marker.js';
 export {
   BROKER_KEYS,
   type BrokerState,

@@ -120,7 +120,10 @@ export function createConnectComponents(
   // Admits a CONNECT, and creates its SessionPacketHandler.
   const connectCoordinator = new ConnectCoordinator({
     owners,
-    sameUserOnly: deps.sessionTakeover === 'same-user',
+    // Another broker might see the same user in both logins.
+    get sameUserOnly() {
+      return deps.sessionTakeover === 'same-user' || permissions.peers?.hasOtherLogins === true;
+    },
     sessionsMax: options.sessionsMax,
     adoption,
     store: sessionStore,

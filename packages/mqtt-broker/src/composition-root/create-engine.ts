@@ -8,6 +8,7 @@ import { allStorages } from '../log/stream-shard-assignment.js';
 import { readQueues } from '../queues/queue-store.js';
 import { initialPolicy } from '../routing/share-group-policy.js';
 import { SessionRegistry } from '../session-lifecycle/session-registry.js';
+import { setRetention } from '../uptime/retention-settings.js';
 import { createAdminComponents } from './admin-components.js';
 import { createCompaction } from './compaction-components.js';
 import { createConnectComponents } from './connect-components.js';
@@ -89,6 +90,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
   return new Engine({
     ...components,
     delayMaxSeconds: options.delayMaxSeconds,
+    setRetention: (retention) => setRetention(retention, context),
     closeComponents: () => closeEngine(components),
   });
 }

@@ -61,7 +61,7 @@ export interface StoredState extends JoinedShards {
 export async function loadStoredState(options: ResolvedEngineOptions, deps: StoredStateDeps): Promise<StoredState> {
   const { storage, otherStorages, meta, sessionMeta, cluster, clock, logger } = deps;
   const { limitReporter, newBacklog, batchSessionWrites = false, onProgress } = deps;
-  const { tenant, retainedMessagesMax, retainedBytesMax, retainedAgeSecondsMax } = options;
+  const { tenant } = options;
   const { delayedMessagesMax, delayedBytesMax, cursorCommitIntervalMs, trimIntervalMs, messageRetentionMs } = options;
   const failure = new AbortController();
   const { signal } = failure;
@@ -77,7 +77,7 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   // storage closes.
   const openingRetained = openingLosses.then((losses) =>
     RetainedStore.open({
-      options: { tenant, retainedMessagesMax, retainedBytesMax, retainedAgeSecondsMax, presence: options.presence },
+      options,
       uptime,
       hasPeers: () => cluster.listed.length > 1,
       storage,
@@ -181,7 +181,7 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
     uptime,
     shards,
     knownEndOf: (shard) => dispatched.knownEndOf(shard),
-    messageRetentionMs,
+    options,
   });
   return {
     uptime,

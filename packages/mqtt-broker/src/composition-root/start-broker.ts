@@ -31,6 +31,7 @@ import { both, protectPresence, reservedTopicsAuthorizer } from '../access/autho
 import { BanEnforcer } from '../access/ban-enforcer.js';
 import { DenialCause } from '../access/denial-cause.js';
 import { FailClosedAuthorizer } from '../access/fail-closed-authorizer.js';
+import type { AccessDifferences } from '../access/peer-access.js';
 import { PolicyPermissions } from '../access/policy-permissions.js';
 import type { BrokerAedes } from '../aedes/broker-aedes.js';
 import { authenticationChains } from '../authentication-chains.js';
@@ -68,6 +69,8 @@ import { createEngine } from './create-engine.js';
 import { type BrokerComponents, type Closable, closeBroker } from './shutdown-order.js';
 
 export interface StartBrokerDeps {
+  /** @internal See Broker.setAccessDifferences(). */
+  readonly accessDifferences?: AccessDifferences | undefined;
   /** The source of time and timers. Default: the system clock. */
   readonly clock: Clock;
   /** A pino logger. startBroker() also accepts `console`. Default: nothing is logged. */
@@ -317,6 +320,7 @@ async function openBroker(
     clock,
     timeoutMs: permissionTimeoutMs,
   });
+  permissions.peers.update(deps.accessDifferences);
 
   const engineOptions = { ...options.engine, ...payloadLimits.engine };
   // The message path and the sessions, from create-engine.ts.

@@ -564,7 +564,7 @@ export const SESSION_OPTIONS = {
   messageRetentionMs: {
     description:
       'How long an undelivered message is retained, in milliseconds; 0 means no limit. Applies to every ' +
-      'storage.type. A new value takes effect at the next start, including for existing messages.',
+      'storage.type. A new value also applies to existing messages.',
     setting: 'journal.retention_ms',
     standard: 7 * DAY_MS,
     low: 0,

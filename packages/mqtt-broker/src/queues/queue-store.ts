@@ -9,6 +9,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { type Changes, PrefixWatcher } from '../metadata/prefix-watcher.js';
 import { readPrefix } from '../metadata/read-prefix.js';
+import { SETTINGS_MARKER } from '../metadata/settings-marker.js';
 import { MqttError } from '../protocol/errors.js';
 import type { QueueDeclaration } from '../routing/share-group-policy.js';
 import { decodeQueueRecord, type QueueRecord } from './queue-record.js';
@@ -30,7 +31,7 @@ const prefixOf = (tenant: string): string => `mqtt/${tenant}/queues/`;
 /** Errors: MetaError. */
 export async function readQueues(meta: MetaClient, tenant: string): Promise<QueueDeclaration[]> {
   const { entries } = await readPrefix(meta, prefixOf(tenant));
-  return Array.from(entries.values(), (value) => decodeQueueRecord(value).queue);
+  return [...entries].flatMap(([group, value]) => (group === SETTINGS_MARKER ? [] : decodeQueueRecord(value).queue));
 }
 
 export class QueueStore {
@@ -146,6 +147,7 @@ export class QueueStore {
   #apply(changes: Changes): void {
     const previous = new Map<string, QueueRecord | undefined>();
     for (const [group, value] of changes) {
+      if (group === SETTINGS_MARKER) continue;
       previous.set(group, this.#records.get(group));
       if (value === undefined) this.#records.delete(group);
       else this.#records.set(group, decodeQueueRecord(value));

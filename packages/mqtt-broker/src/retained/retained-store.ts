@@ -418,6 +418,10 @@ export class RetainedStore {
     return Number.isFinite(endMs) ? endMs - publishedAtMs + rebased(this.#deps.clock, publishedAtMs) : endMs;
   }
 
+  onMaxAgeChanged(): void {
+    this.#sweep.expect();
+  }
+
   /** Removes expired messages, unless they have been replaced. */
   expire(...expired: readonly StoredMessage[]): void {
     for (const message of expired) {

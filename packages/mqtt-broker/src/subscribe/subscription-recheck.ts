@@ -8,6 +8,7 @@
 //   - The access rules never wait for an asynchronous authorizer, which is asked about a few clients at a time.
 //   - Only a denial removes a subscription. If the application's authorizer fails, the client is disconnected and keeps
 //     its queue. If the HTTP authorizer fails, its earlier verdict stands.
+//   - If another broker would keep what this one denies, the client is also disconnected and keeps its queue.
 //   - A worker that a queue's `consumers` no longer name is disconnected. It would otherwise wait for jobs forever.
 //   - A client's queued messages are checked once all its subscriptions have been checked.
 //   - A client that may read only part of a subscription is checked for each message while it is connected.
@@ -17,6 +18,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import type { Decision } from '../access/authorizer.js';
+import { isBridge } from '../access/bridge-client-id.js';
 import type { CurrentPermissions, SubscriptionCheck } from '../access/policy-permissions.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { EventLog } from '../diagnostics/event-log.js';
@@ -27,6 +29,9 @@ import type { Session } from '../session/session.js';
 import type { SubscribeHandler } from './subscribe-handler.js';
 
 const WITHDRAWN = 'its subscription has ended because its permission was revoked';
+const UNDECIDED = 'the authorizer failed while it checked a subscription';
+const CONTESTED =
+  'this broker denies a subscription of the session, but another broker has other access settings: make them equal';
 /** Subscriptions of one session that are checked between two clock reads. */
 const STEP_SUBSCRIPTIONS = 256;
 /**
@@ -58,6 +63,8 @@ interface CheckOutcome {
   /** The filters of the subscriptions that were removed. */
   readonly ended: string[];
   isUndecided: boolean;
+  /** Whether it is undecided because the brokers disagree. */
+  isContested?: boolean;
   /** A queue that has excluded the client. */
   closedQueue?: string | undefined;
 }
@@ -132,8 +139,8 @@ export class SubscriptionRecheck {
         !(await this.#checkInBatches(client, http, ended)).isUndecided);
     for (let round = 0; round < ROUNDS_MAX && this.#prechecked.get(port)?.asOf !== this.#changes; round++) {
       const asOf = this.#changes;
-      const { isUndecided } = await this.#checkInBatches(client, local, ended);
-      this.#prechecked.set(port, { asOf, ended, isUndecided, isHttpChecked });
+      const outcome = await this.#checkInBatches(client, local, ended);
+      this.#prechecked.set(port, { ...outcome, asOf, isHttpChecked });
     }
   }
 
@@ -185,8 +192,9 @@ export class SubscriptionRecheck {
       const client = { session, port, isCurrent: () => session.link?.port === port };
       if (this.#isAsync) this.#finish(session, port, await this.#checkInBatches(client, checks.local, []));
       const ended: string[] = [];
-      if (checks.http) await this.#checkInBatches(client, checks.http, ended);
-      if (ended.length > 0) this.#finish(session, port, { ended, isUndecided: false });
+      const { isContested = false } = checks.http ? await this.#checkInBatches(client, checks.http, ended) : {};
+      if (ended.length > 0 || isContested)
+        this.#finish(session, port, { ended, isUndecided: isContested, isContested });
     }
     this.#workers--;
     this.#resolveIfDone();
@@ -267,6 +275,10 @@ export class SubscriptionRecheck {
     const { subscriptions, permissions, logger, events } = this.#deps;
     const ended = subscriptions.withdrawWhere(session, topicFilters, ({ record, target }) => {
       const decision = decide(port, target.filter, record);
+      if (!isBridge(port.clientId) && permissions.peers?.contests(port, target.filter, record, decision === 'deny')) {
+        Object.assign(outcome, { isUndecided: true, isContested: true });
+        return false;
+      }
       outcome.isUndecided ||= decision === 'undecided';
       if (decision === 'deny') outcome.closedQueue ??= permissions.acl?.closedQueueOf(port, record.topicFilter);
       return decision === 'deny';
@@ -279,11 +291,10 @@ export class SubscriptionRecheck {
     for (const filter of ended) outcome.ended.push(filter);
   }
 
-  #finish(session: Session, port: SessionPort, { ended, isUndecided, closedQueue }: CheckOutcome): void {
+  #finish(session: Session, port: SessionPort, { ended, isUndecided, isContested, closedQueue }: CheckOutcome): void {
     const { permissions } = this.#deps;
     // The session keeps its queue, but nothing is delivered until the authorizer responds.
-    if (isUndecided)
-      port.disconnect(ReasonCode.serverBusy, 'broker', 'the authorizer failed while it checked a subscription');
+    if (isUndecided) port.disconnect(ReasonCode.serverBusy, 'broker', isContested ? CONTESTED : UNDECIDED);
     if (session.link?.port !== port) return;
     // Runs even if no subscription was revoked, because messages may still be queued for filters that the client
     // unsubscribed from.

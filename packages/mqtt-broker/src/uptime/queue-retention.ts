@@ -22,8 +22,8 @@ interface QueueRetentionDeps {
   readonly uptime: Uptime;
   readonly shards: Pick<MessageShards, 'ids' | 'ends' | 'trimmed'>;
   readonly knownEndOf: (shard: number) => number;
-  /** 0 for no limit. The log ends are still sampled, for a later limit. */
-  readonly messageRetentionMs: number;
+  /** 0 for no limit. The log ends are still sampled, for a later limit. It may change at any time. */
+  readonly options: { readonly messageRetentionMs: number };
 }
 
 export class QueueRetention {
@@ -57,15 +57,15 @@ export class QueueRetention {
   }
 
   #schedule(): void {
-    const { clock, messageRetentionMs } = this.#deps;
+    const { clock, options } = this.#deps;
     const intervalMs = Math.min(
-      Math.max(messageRetentionMs / 100 || INTERVAL_MS.max, INTERVAL_MS.min),
+      Math.max(options.messageRetentionMs / 100 || INTERVAL_MS.max, INTERVAL_MS.min),
       INTERVAL_MS.max,
     );
     const fire = () => {
       this.#schedule();
       this.#sample();
-      if (messageRetentionMs > 0) this.#trimExpired();
+      if (options.messageRetentionMs > 0) this.#trimExpired();
     };
     this.#timer = clock.setTimer(intervalMs, fire, 'deferrable');
   }
@@ -82,9 +82,9 @@ export class QueueRetention {
   }
 
   #trimExpired(): void {
-    const { uptime, messageRetentionMs } = this.#deps;
+    const { uptime, options } = this.#deps;
     const { ends, uptimeMs, gap } = uptime.current();
-    const cutoffMs = (gap && uptime.graceLeftMs > 0 ? gap[0] : uptimeMs) - messageRetentionMs;
+    const cutoffMs = (gap && uptime.graceLeftMs > 0 ? gap[0] : uptimeMs) - options.messageRetentionMs;
     for (const [shard, samples] of Object.entries(ends)) {
       const expired = samples.findLast(([atMs]) => atMs <= cutoffMs);
       if (expired && !this.#trimming.has(shard)) void this.#trim(shard, expired[1], samples);
@@ -93,8 +93,8 @@ export class QueueRetention {
 
   /** The timestamps must agree, in case the history belongs to an earlier state of the storage. */
   async #confirmed(shard: string, expiredBelow: number): Promise<number> {
-    const { storage, clock, messageRetentionMs } = this.#deps;
-    const cutoffMs = Math.max(0, Math.floor(clock.wallTime()) - messageRetentionMs);
+    const { storage, clock, options } = this.#deps;
+    const cutoffMs = Math.max(0, Math.floor(clock.wallTime()) - options.messageRetentionMs);
     const oldBelow = await storage.offsetAtTime(shard, cutoffMs);
     if (oldBelow >= expiredBelow) return expiredBelow;
     // The search ends at a record of a clock that was ahead, but such a record proves nothing.

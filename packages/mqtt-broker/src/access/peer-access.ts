@@ -1,0 +1,90 @@
+// Tells whether another broker would keep what the access settings of this one deny. Each broker of a server may read
+// its own file. While those differ, a denial refuses the client, and deletes nothing.
+
+import { overlaps } from '../protocol/topic-filter.js';
+import { type Acl, type AclDefault, plainNamesOf } from './acl.js';
+import { type AclRule, filtersFor, parseConfiguredRule } from './acl-rule.js';
+import type { ClientIdentity } from './authorizer.js';
+
+export interface ConfiguredRules {
+  readonly rules: readonly string[];
+  readonly default: AclDefault;
+}
+
+/** How the other brokers differ from this one. */
+export interface AccessDifferences {
+  readonly rules: readonly ConfiguredRules[];
+  /** Whether logins or authorizers differ. Their verdicts on another broker are unknown. */
+  readonly hasOthers: boolean;
+}
+
+export const NO_DIFFERENCES: AccessDifferences = { rules: [], hasOthers: false };
+
+interface PeerAcl {
+  readonly acl: Acl;
+  /** The rules because of which the peer may allow more: its additional allow rules, and the deny rules that it lacks. */
+  readonly widening: readonly AclRule[];
+}
+
+export class PeerAccess {
+  readonly #own: Acl;
+  #differences = NO_DIFFERENCES;
+  #peers: readonly PeerAcl[] = [];
+
+  constructor(own: Acl) {
+    this.#own = own;
+  }
+
+  get hasOtherLogins(): boolean {
+    return this.#differences.hasOthers;
+  }
+
+  /** Must also be called after each change of this broker's rules, because the peers share the stored ones. */
+  update(differences = this.#differences): void {
+    this.#differences = differences;
+    const own = this.#own.rules.rulesOf(undefined);
+    this.#peers = differences.rules.map((peer) => {
+      const rules = peer.rules.map(parsePeerRule);
+      return { acl: this.#own.with(new Map([[undefined, rules]]), peer.default), widening: wideningRules(own, rules) };
+    });
+  }
+
+  /** Whether another broker may keep this subscription, or one of its messages, although this one does not. */
+  contests(client: ClientIdentity, filter: string, request: { topicFilter: string }, isDenied: boolean): boolean {
+    const { hasOthers } = this.#differences;
+    if (!hasOthers && this.#peers.length === 0) return false;
+    if (!isDenied && this.#own.mayRead(client, filter) === 'allow') return false;
+    if (hasOthers && (isDenied || client.loginPermissions !== undefined)) return true;
+    const mayApply = (own: string): boolean => overlaps(own, filter) || filter.startsWith('$');
+    return this.#peers.some(({ acl, widening }) => {
+      if (acl.maySubscribe(client, filter, request) === 'deny') return false;
+      if (isDenied || (acl.defaultFor(client) === 'allow' && this.#own.defaultFor(client) === 'deny')) return true;
+      return widening.some((rule) => filtersFor(rule, plainNamesOf(client)).some(mayApply));
+    });
+  }
+
+  /** Whether the rules of another broker allow a will or a delayed message that those of this one deny. */
+  wouldPublish(client: ClientIdentity, topicName: string): boolean {
+    if (this.#peers.length === 0 || this.#own.mayPublish(client, topicName) === 'allow') return false;
+    return this.#peers.some(({ acl }) => acl.mayPublish(client, topicName) === 'allow');
+  }
+}
+
+/** A rule of a later version may allow anything. */
+function parsePeerRule(line: string): AclRule {
+  try {
+    return parseConfiguredRule(line);
+  } catch {
+    return parseConfiguredRule('allow all #');
+  }
+}
+
+function wideningRules(own: readonly AclRule[], peer: readonly AclRule[]): AclRule[] {
+  const [ownLines, peerLines] = [own, peer].map((rules) => new Set(rules.map(({ line }) => line)));
+  const common = own.filter(({ line }) => peerLines?.has(line));
+  return [
+    ...peer.filter(({ line, permission }) => permission === 'allow' && !ownLines?.has(line)),
+    ...own.filter(({ line, permission }) => permission === 'deny' && !peerLines?.has(line)),
+    ...peer.filter(({ line }) => ownLines?.has(line)).filter(({ line }, index) => line !== common[index]?.line),
+  ].filter(({ action }) => action !== 'publish');
+}
