@@ -1,14 +1,74 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Config } from './config/load-config.js';
-import { settingsIn, valueAt } from './config/schema-key-tree.js';
+import type { Config, LoadedConfig } from './config/load-config.js';
+import { printedValue, printToml } from './config/print-config.js';
+import { type Setting, settingsIn, valueAt } from './config/schema-key-tree.js';
 import type { SettingForm } from './config/setting-assignment.js';
 import { existsInForm, settingKey } from './config/setting-forms.js';
+import { isClusterSetting } from './config/setting-owners.js';
+
+function changed(before: Config, after: Config): Setting[] {
+  return settingsIn(before, after)
+    .filter((setting) => existsInForm(setting, 'current')) // the tables include the entries of the lists
+    .filter(({ path }) => !isDeepStrictEqual(valueAt(before, path), valueAt(after, path)));
+}
 
 /** Returns the dotted keys of the settings that differ, in schema order. */
 export function changedSettings(before: Config, after: Config, form: SettingForm = 'earlier'): string[] {
-  const keys = settingsIn(before, after)
-    .filter((setting) => existsInForm(setting, 'current')) // the tables include the entries of the lists
-    .filter(({ path }) => !isDeepStrictEqual(valueAt(before, path), valueAt(after, path)))
-    .map(({ path }) => settingKey(path.join('.'), form));
-  return [...new Set(keys)];
+  return [...new Set(changed(before, after).map(({ path }) => settingKey(path.join('.'), form)))];
+}
+
+/** Secrets are masked. An added or removed table, such as a bridge, is one change without values. */
+export interface SettingChange {
+  readonly type: 'added' | 'removed' | 'changed';
+  readonly key: string;
+  /** As TOML. For a list, only the items that the other list lacks, unless just the order differs. */
+  readonly before?: string | undefined;
+  readonly after?: string | undefined;
+}
+
+const NAMED_TABLE = /^(queues|streams|bridges|quotas|kafka\.topics)\./;
+
+/** Describes how the cluster settings differ. @internal */
+export function clusterChanges(before: LoadedConfig, after: LoadedConfig): SettingChange[] {
+  const changes = new Map<string, SettingChange>();
+  for (const setting of changed(before.config, after.config)) {
+    const declared = setting.path.join('.');
+    if (!isClusterSetting(declared)) continue;
+    const table = NAMED_TABLE.test(declared) ? setting.path.slice(0, -1) : [];
+    const [had, has] = [before, after].map(({ config }) => valueAt(config, table) !== undefined);
+    const key = had && has ? settingKey(declared, 'current') : table.join('.');
+    changes.set(key, had && has ? changeOf(key, setting, before, after) : { type: has ? 'added' : 'removed', key });
+  }
+  return [...changes.values()];
+}
+
+function changeOf(key: string, setting: Setting, before: LoadedConfig, after: LoadedConfig): SettingChange {
+  const [old, next] = [before, after].map(({ config }) => valueAt(config, setting.path));
+  if (Array.isArray(old) && Array.isArray(next) && !key.endsWith('url')) {
+    const only = (items: unknown[], others: Set<unknown>) => items.filter((item) => !others.has(item));
+    const [removed, added] = [only(old, new Set(next)), only(next, new Set(old))];
+    if (removed.length === 0 && added.length > 0) return { type: 'added', key, after: printToml(added) };
+    if (added.length === 0 && removed.length > 0) return { type: 'removed', key, before: printToml(removed) };
+    if (added.length > 0) return { type: 'changed', key, before: printToml(removed), after: printToml(added) };
+  }
+  const type = old === undefined ? 'added' : next === undefined ? 'removed' : 'changed';
+  return { type, key, before: printedValue(setting, before), after: printedValue(setting, after) };
+}
+
+/** 0 stands for no limit. */
+const RETENTION =
+  /^(journal\.retention\w+|streams\..+\.(retention_ms|max_bytes)|mqtt\.limits\.retained_max_age_seconds)$/;
+const EXPIRY = /^mqtt\.(limits\.session_expiry_max|presence\.offline_expiry)_seconds$/;
+const BY_STRICTNESS = ['allow', 'deny-with-rules', 'deny'];
+
+/** Returns the declared keys of the lower retentions and expiries, and of a stricter default rule. @internal */
+export function stricterSettings(before: Config, after: Config): string[] {
+  return changed(before, after).flatMap(({ path }) => {
+    const [key, old, next] = [path.join('.'), valueAt(before, path), valueAt(after, path)];
+    if (key === 'mqtt.acl.default')
+      return BY_STRICTNESS.indexOf(`${next}`) > BY_STRICTNESS.indexOf(`${old}`) ? key : [];
+    if (typeof old !== 'number' || typeof next !== 'number') return [];
+    if (RETENTION.test(key)) return next > 0 && (old === 0 || next < old) ? key : [];
+    return EXPIRY.test(key) && next < old ? key : [];
+  });
 }

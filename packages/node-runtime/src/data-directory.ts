@@ -5,6 +5,7 @@
 //   id            UUID generated at creation, used to recognize a copied or recreated directory
 //   cluster_name, node_id   as configured at creation; immutable
 //   metadata      "etcd" if the node's metadata is in etcd, absent for the embedded backend; immutable
+//   inherits      true if a broker without shared settings takes those of the cluster; absent up to 0.7.0
 //   created       ISO 8601, informational
 // The file is written to identity.json.tmp, synced and renamed, and then the directory is synced. After a crash it is
 // therefore either complete or absent. Only join.json precedes it, so if it is absent, nothing was acknowledged.
@@ -45,6 +46,7 @@ const identitySchema = z.object({
   cluster_name: z.string(),
   node_id: z.int().min(1),
   metadata: z.enum(['embedded', 'etcd']).optional(),
+  inherits: z.boolean().optional(),
   created: z.string(),
 });
 
@@ -74,6 +76,8 @@ export interface DataDirectory extends AsyncDisposable {
   /** The UUID of this directory. The lock guarantees that only one process uses it. */
   readonly id: string;
   readonly state: 'new' | 'existing';
+  /** @internal False if 0.7.0 or an earlier release created it. Its broker may then have served without a file. */
+  readonly inheritsSettings?: boolean;
   /** Returns a path inside the directory. */
   within(...names: string[]): string;
   /** Releases the lock. */
@@ -96,6 +100,7 @@ export async function openDataDirectory(
       path,
       id: identity.id,
       state,
+      inheritsSettings: identity.inherits === true,
       within: (...names) => join(path, ...names),
       close,
       [Symbol.asyncDispose]: close,
@@ -273,6 +278,7 @@ async function createIdentity(
     cluster_name: options.clusterName,
     node_id: options.nodeId,
     ...(options.metadata === 'etcd' ? { metadata: options.metadata } : {}),
+    inherits: true,
     created: new Date(clock.wallTime()).toISOString(),
   };
   await writeFileDurably(disk, join(options.path, IDENTITY_FILE), `${JSON.stringify(identity, null, 2)}\n`);

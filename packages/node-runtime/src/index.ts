@@ -1,4 +1,4 @@
-export { changedSettings } from './changed-settings.js';
+export { changedSettings, clusterChanges, type SettingChange, stricterSettings } from './changed-settings.js';
 export { type Address, formatAddress, isLoopback, isWildcard, parseAddress } from './config/address.js';
 export { advertisedBrokerAddress, advertisedGrpcAddress } from './config/advertised-addresses.js';
 export { readEnvironment } from './config/environment.js';
@@ -18,7 +18,19 @@ export { brokersBind, collidingListeners } from './config/port-conflicts.js';
 export { allSettings, type GivenSetting, givenSettings, inCurrentForm, printConfig } from './config/print-config.js';
 export type { SettingForm } from './config/setting-assignment.js';
 export { settingKey } from './config/setting-forms.js';
-export { PROGRAM_ORIGIN } from './config/sources.js';
+export { isAmong } from './config/setting-owners.js';
+export {
+  parseSharedFile,
+  printClusterSettings,
+  type SharedConfig,
+  type SharedFile,
+  secretAdvice,
+  takeClusterSettings,
+  takeSettings,
+  withoutBridges,
+  withSharedFile,
+} from './config/shared-file.js';
+export { PROGRAM_ORIGIN, readConfigFile } from './config/sources.js';
 export { otherStorages } from './config/storage-settings.js';
 export { publicName, publicValue } from './config/units.js';
 export { settingForFlag } from './config/unknown-keys.js';
@@ -48,7 +60,7 @@ export { type NodeRegistration, registerNode } from './register-node.js';
 export { PeerLiveness, type PeerState } from './rpc-peer-liveness.js';
 export { type RpcServer, startRpcServer } from './rpc-server.js';
 export { type RunContext, runMain } from './run-main.js';
-export { sharedSettings } from './shared-settings.js';
+export { recordedSettings, sharedSettings } from './shared-settings.js';
 export {
   StartupShutdownSequence,
   /** @deprecated Use `StartupShutdownSequence`. */

@@ -18,6 +18,7 @@ import type { Config, Role, Settings } from './schema.js';
 import { settingAt } from './schema-key-tree.js';
 import { type Assignment, asList, type SettingForm } from './setting-assignment.js';
 import { isSetting, toDeclaredForm } from './setting-forms.js';
+import { isSecret, isSharedSetting, secretOnlyBridges } from './setting-owners.js';
 import { environmentAssignments, flagAssignments, programAssignments, readFileContents } from './sources.js';
 import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning, warnOfFilters } from './suspicious-value-warnings.js';
@@ -69,6 +70,12 @@ export interface LoadedConfig {
   readonly assumedHost?: string | undefined;
   /** Warnings about values that are probably mistakes but do not prevent startup. */
   readonly warnings?: readonly string[];
+  /** @internal Whether a cluster setting or a plug-in was given, or else an empty file. Secrets do not count. */
+  readonly hasSharedSettings?: boolean;
+  /** @internal What all sources have assigned, in the declared form. */
+  readonly assignments?: readonly Assignment[];
+  /** @internal The warnings about secrets that only a stored configuration can use. */
+  readonly unusedSecrets?: readonly string[];
 }
 
 /** Reports all problems that loading has found. */
@@ -143,8 +150,18 @@ function loadAll(sources: ConfigSources): LoadedConfig {
   warnings.push(...assignments.flatMap((assignment) => literalValueWarning(assignment) ?? []));
   warnOfFilters(assignments, warn);
 
+  const incomplete = secretOnlyBridges(assignments);
+  const unusedSecrets = Array.from(
+    incomplete,
+    (name) => `bridges.${name} has only secrets, so it is ignored until \`config apply\` stores a bridge of this name`,
+  );
+  warnings.push(...unusedSecrets);
+  const hasSharedSettings =
+    (sources.file !== undefined && inFile.length === 0) ||
+    assignments.some((one) => isSharedSetting(one.path.join('.')) && !isSecret(one));
+
   const { valid, problems: ofValues } = validate(
-    assignments,
+    assignments.filter(({ path: [table, name = ''] }) => table !== 'bridges' || !incomplete.has(name)),
     [...skipped, ...unknown, ...refused].map(({ path }) => path),
   );
   const problems = [
@@ -154,7 +171,13 @@ function loadAll(sources: ConfigSources): LoadedConfig {
     ...ofValues,
   ];
   const form = (['current', 'earlier'] as const).find((one) => assignments.some((each) => each.form === one));
-  const loaded = valid && { ...complete(withJoin(valid, record, warn), sources, warnings), form };
+  const loaded = valid && {
+    ...complete(withJoin(valid, record, warn), sources, warnings),
+    form,
+    hasSharedSettings,
+    assignments,
+    unusedSecrets,
+  };
   if (loaded !== undefined && problems.length === 0) return withLocalSecret(loaded);
   throw new InvalidSettings(skipped.length > 0 ? 'CONFIG_UNREADABLE' : 'CONFIG_INVALID', problems, loaded);
 }

@@ -92,6 +92,10 @@ function settingsWithValue(loaded: LoadedConfig): GivenSetting[] {
   });
 }
 
+/** Returns the value in the current form as TOML, with its secrets masked. */
+export const printedValue = (setting: Setting, loaded: LoadedConfig): string | undefined =>
+  printable(setting, { ...loaded, form: 'current' }).value;
+
 /** Returns the printable value and its origin. The origin is undefined for a default. */
 function printable(
   setting: Setting,

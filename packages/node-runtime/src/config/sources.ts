@@ -63,8 +63,12 @@ function isToml(text: string): boolean {
 }
 
 /** Throws CONFIG_UNREADABLE. */
-export function readFileContents(file: string, warn: Warn): FileContents {
-  const { text, tables, skipped } = parseLeniently(file, readConfigFile(file));
+export const readFileContents = (file: string, warn: Warn): FileContents =>
+  parseFileContents(file, readConfigFile(file), warn);
+
+/** `file` is the name in messages. Throws CONFIG_UNREADABLE. */
+export function parseFileContents(file: string, original: string, warn: Warn): FileContents {
+  const { text, tables, skipped } = parseLeniently(file, original);
   const lines = findTomlLines(text);
   const written = text.split('\n');
   const assignments = [...leaves(tables, [])].map(({ path, value }) => {
@@ -85,7 +89,8 @@ function hasThousandsSeparator(line: string | undefined, path: readonly string[]
   return [...numbers].some(([, key, digits]) => key === path.at(-1) && digits === String(value));
 }
 
-function readConfigFile(file: string): string {
+/** Throws CONFIG_UNREADABLE. @internal */
+export function readConfigFile(file: string): string {
   try {
     return readTextFileSync(file);
   } catch (error) {

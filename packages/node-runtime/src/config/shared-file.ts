@@ -1,0 +1,169 @@
+// Combines a node's own settings with a file that the cluster shares. That file is then the only source of the cluster
+// settings, apart from their secrets.
+
+import { parse as parseToml, stringify as printToml } from 'smol-toml';
+import { InvalidSettings, type LoadedConfig } from './load-config.js';
+import { expandPaths } from './path-expansion.js';
+import { givenSettings } from './print-config.js';
+import { settingAt, valueAt } from './schema-key-tree.js';
+import { type Assignment, asList } from './setting-assignment.js';
+import { isSetting, toDeclaredForm } from './setting-forms.js';
+import { CLUSTER_SETTINGS, isAmong, isClusterSetting, isSecret, isSecretUrl, NODE_LIMITS } from './setting-owners.js';
+import { parseFileContents } from './sources.js';
+import { oneBrokerBecause } from './storage-settings.js';
+import { literalValueWarning, warnOfFilters } from './suspicious-value-warnings.js';
+import { publicName } from './units.js';
+import { explainUnknownKey } from './unknown-keys.js';
+import { validate } from './validate-settings.js';
+
+export interface SharedFile {
+  /** The source of its settings in messages, such as `revision 8`. */
+  readonly name: string;
+  readonly text: string;
+  /** The secrets that every broker needs for it, by dotted key. If undefined, those that this node has. */
+  readonly secrets?: readonly string[] | undefined;
+}
+
+export interface SharedConfig extends LoadedConfig {
+  /** The secrets that this node adds. */
+  readonly secrets: readonly string[];
+  /** The secrets that this node should add, but does not have. */
+  readonly missingSecrets: readonly string[];
+}
+
+const keyOf = ({ path }: Pick<Assignment, 'path'>): string => path.join('.');
+const variableOf = (key: string): string => `ROBUSTMQ_${key.toUpperCase().replaceAll('.', '__')}`;
+
+/** Says where a secret goes. */
+export const secretAdvice = (key: string): string =>
+  `set ${key} in the file of each broker, or in the variable ${variableOf(key)}`;
+
+/** Finds what makes a file unfit for sharing, on any node. Errors: CONFIG_UNREADABLE, CONFIG_INVALID. */
+export function parseSharedFile({ name, text }: SharedFile, warn = (_warning: string): void => {}): Assignment[] {
+  const { assignments: written, skipped } = parseFileContents(name, text, warn);
+  const known = written
+    .filter(({ path }) => isSetting(path))
+    .map((one) => {
+      const setting = settingAt(one.path);
+      return expandPaths(setting ? { ...one, value: asList(one.value, setting) } : one, warn);
+    });
+  const { assignments, problems: ofForms } = toDeclaredForm([known], warn);
+  const problems = [
+    ...skipped.map(({ problem }) => problem),
+    ...written.filter(({ path }) => !isSetting(path)).map(explainUnknownKey),
+    ...ofForms,
+    ...assignments.flatMap((one) => whyNotShared(one) ?? []),
+    ...secretsInComments(name, text),
+  ];
+  if (problems.length > 0)
+    throw new InvalidSettings(skipped.length > 0 ? 'CONFIG_UNREADABLE' : 'CONFIG_INVALID', problems);
+  for (const warning of assignments.flatMap((one) => literalValueWarning(one) ?? [])) warn(warning);
+  warnOfFilters(assignments, warn);
+  return [...assignments];
+}
+
+function whyNotShared(assignment: Assignment): string | undefined {
+  const [key, { origin, path }] = [keyOf(assignment), assignment];
+  if (!isClusterSetting(key))
+    return `${origin}: ${publicName(key)} belongs to each node, so it cannot be stored: move it to the nodes' own files`;
+  if (!isSecret(assignment)) return undefined;
+  const what = path.at(-1)?.endsWith('url') ? 'seems to contain a secret' : 'is a secret';
+  return `${origin}: ${key} ${what}, so it cannot be stored: remove it here, and ${secretAdvice(key)}`;
+}
+
+/** Comments are stored too. */
+function secretsInComments(name: string, text: string): string[] {
+  return text.split('\n').flatMap((line, index) => {
+    const comment = /^\s*#(.*)/.exec(line)?.[1] ?? /\s#\s([^"]*(?:"[^"]*"[^"]*)*)$/.exec(line)?.[1] ?? '';
+    const hasSecret =
+      /\b(password|secret|headers(\.[\w-]+)?)\s*=\s*("(?!\*{8})|'|\{\s*[\w"])/.test(comment) ||
+      (comment.match(/(?<=")[a-z]+:\/\/[^"]+/g) ?? []).some((url) => !url.includes('********') && isSecretUrl(url));
+    return hasSecret ? `${name}:${index + 1}: a comment seems to contain a secret, and would be stored: remove it` : [];
+  });
+}
+
+/** Stands in for a missing URL, so that the other settings can be validated. */
+const MISSING_URL = 'https://missing.invalid';
+
+/** Errors: CONFIG_UNREADABLE, CONFIG_INVALID. */
+export function withSharedFile(own: LoadedConfig, file: SharedFile): SharedConfig {
+  const warnings: string[] = [];
+  const shared = parseSharedFile(file, (warning) => warnings.push(warning));
+  const sharedKeys = new Set(shared.map(keyOf));
+  const bridges = new Set(shared.flatMap(({ path }) => (path[0] === 'bridges' ? (path[1] ?? []) : [])));
+  const added = (own.assignments ?? []).filter((one) => {
+    const [key, [table, name = '', setting]] = [keyOf(one), one.path];
+    if (!isClusterSetting(key) || sharedKeys.has(key)) return false;
+    if (table === 'bridges') return bridges.has(name) && (isSecret(one) || setting === 'url');
+    return isSecret(one) && (file.secrets?.includes(key) ?? true);
+  });
+  const secrets = [...new Set(added.flatMap(secretKeysOf))].sort();
+  const urls = [...bridges].map((name) => `bridges.${name}.url`).filter((key) => !sharedKeys.has(key));
+  const missingSecrets = [...new Set([...(file.secrets ?? []), ...urls])].filter((key) => !secrets.includes(key));
+  const standIns = missingSecrets
+    .filter((key) => key.endsWith('url'))
+    .map((key) => ({ path: key.split('.'), value: MISSING_URL, origin: 'missing' }));
+  const ofNode = (own.assignments ?? []).filter((one) => !isClusterSetting(keyOf(one)));
+  const { valid, problems } = validate([...ofNode, ...shared, ...added, ...standIns], []);
+  if (valid === undefined || problems.length > 0) throw new InvalidSettings('CONFIG_INVALID', problems);
+  for (const [name, bridge] of Object.entries(valid.settings.bridges))
+    if (missingSecrets.includes(`bridges.${name}.url`)) bridge.url = [];
+  const loaded = takeClusterSettings(own, { ...valid, config: valid.settings });
+  return {
+    ...loaded,
+    form: own.form ?? 'current',
+    warnings: [...ownWarnings(own), ...warnings],
+    secrets,
+    missingSecrets,
+  };
+}
+
+const ownWarnings = ({ warnings = [], unusedSecrets = [] }: LoadedConfig): string[] =>
+  warnings.filter((warning) => !unusedSecrets.includes(warning));
+
+/** Each header is a secret of its own. Names of variables have no case. */
+function secretKeysOf({ path, value }: Assignment): string[] {
+  if (path[2] !== 'headers') return [path.join('.')];
+  const headers = path.length > 3 ? path.slice(3) : Object.keys(value ?? {});
+  return headers.map((header) => [...path.slice(0, 3), header.toLowerCase()].join('.'));
+}
+
+type Source = Pick<LoadedConfig, 'given' | 'origins'> & { readonly config: object };
+
+/** Returns `base` with the cluster settings of `source`. */
+export function takeClusterSettings(base: LoadedConfig, source: Source): LoadedConfig {
+  return takeSettings(takeSettings(base, source, CLUSTER_SETTINGS), base, NODE_LIMITS);
+}
+
+/** Returns `base` with these settings and tables of `source`. */
+export function takeSettings(base: LoadedConfig, source: Source, keys: readonly string[]): LoadedConfig {
+  const withValue = (table: unknown, [name, ...below]: readonly string[], value: unknown): unknown =>
+    name === undefined ? value : { ...Object(table), [name]: withValue(Object(table)[name], below, value) };
+  const take = (config: unknown, path: readonly string[]) =>
+    valueAt(source.config, path) === undefined ? config : withValue(config, path, valueAt(source.config, path));
+  const config = keys.map((key) => key.split('.')).reduce(take, base.config) as LoadedConfig['config']; // the same schema
+  const merged = <Value>(own: ReadonlyMap<string, Value>, other: ReadonlyMap<string, Value>) =>
+    new Map([...[...own].filter(([key]) => !isAmong(key, keys)), ...[...other].filter(([key]) => isAmong(key, keys))]);
+  return {
+    ...base,
+    config,
+    given: merged(base.given, source.given),
+    origins: merged(base.origins, source.origins),
+    oneBrokerBecause: oneBrokerBecause(config),
+  };
+}
+
+/** Returns the given cluster settings as TOML, without those of the `omitted` tables. */
+export function printClusterSettings(loaded: LoadedConfig, omitted: readonly string[]): string {
+  const [included, excluded] = [CLUSTER_SETTINGS, [...NODE_LIMITS, ...omitted]].map((keys) => keys.map(publicName));
+  return givenSettings({ ...loaded, form: 'current' })
+    .filter(({ key }) => isAmong(key, included ?? []) && !isAmong(key, excluded ?? []))
+    .map(({ key, value }) => `${key} = ${value}\n`)
+    .join('');
+}
+
+/** Returns the names of the bridges in a shared file, and its text without them. That text has no comments. */
+export function withoutBridges(text: string): { readonly names: string[]; readonly text: string } {
+  const { bridges = {}, ...others } = parseToml(text);
+  return { names: Object.keys(bridges), text: `${printToml(others)}\n` };
+}
