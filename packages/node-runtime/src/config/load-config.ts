@@ -18,7 +18,7 @@ import type { Config, Role, Settings } from './schema.js';
 import { settingAt } from './schema-key-tree.js';
 import { type Assignment, asList, type SettingForm } from './setting-assignment.js';
 import { isSetting, toDeclaredForm } from './setting-forms.js';
-import { isSecret, isSharedSetting, secretOnlyBridges } from './setting-owners.js';
+import { isSharedSetting, secretOnlyBridges } from './setting-owners.js';
 import { environmentAssignments, flagAssignments, programAssignments, readFileContents } from './sources.js';
 import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning, warnOfFilters } from './suspicious-value-warnings.js';
@@ -70,7 +70,7 @@ export interface LoadedConfig {
   readonly assumedHost?: string | undefined;
   /** Warnings about values that are probably mistakes but do not prevent startup. */
   readonly warnings?: readonly string[];
-  /** @internal Whether a cluster setting or a plug-in was given, or else an empty file. Secrets do not count. */
+  /** @internal Whether a cluster setting or a plug-in was given, or else an empty file. */
   readonly hasSharedSettings?: boolean;
   /** @internal What all sources have assigned, in the declared form. */
   readonly assignments?: readonly Assignment[];
@@ -156,12 +156,13 @@ function loadAll(sources: ConfigSources): LoadedConfig {
     (name) => `bridges.${name} has only secrets, so it is ignored until \`config apply\` stores a bridge of this name`,
   );
   warnings.push(...unusedSecrets);
+  const used = assignments.filter(({ path: [table, name = ''] }) => table !== 'bridges' || !incomplete.has(name));
   const hasSharedSettings =
     (sources.file !== undefined && inFile.length === 0) ||
-    assignments.some((one) => isSharedSetting(one.path.join('.')) && !isSecret(one));
+    used.some(({ path }) => isSharedSetting(path.join('.')));
 
   const { valid, problems: ofValues } = validate(
-    assignments.filter(({ path: [table, name = ''] }) => table !== 'bridges' || !incomplete.has(name)),
+    used,
     [...skipped, ...unknown, ...refused].map(({ path }) => path),
   );
   const problems = [
