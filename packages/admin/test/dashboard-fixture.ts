@@ -279,7 +279,7 @@ function nodeOf(running: TestBroker, { id, program, set, meta, signal, bridges }
   const brokerInstance = {
     addresses: new Map([['mqtt', '0.0.0.0:1883']]),
     serving: { broker },
-    bridges: { all: [], reports: async () => bridges, orphanedQueues: async () => undefined },
+    bridges: { all: [], reports: async () => bridges, orphanedQueues: async () => undefined, problems: () => [] },
   };
   const reload = async () => ({ applied: [], pending: [], waiting: [], failures: [], say: 'nothing has changed' });
   reload.preview = async () => ({ config: loaded.config, applied: [], waiting: [] });

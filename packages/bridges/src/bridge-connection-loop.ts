@@ -51,6 +51,8 @@ const POLL_MS = 1000;
  * anyway.
  */
 const BUSY = { msMax: 9000, pollMs: 10 } as const;
+/** An operator is waiting, so a bridge that is being reconfigured waits less. */
+const FINISH_MS_MAX = 2000;
 const BACKOFF_MS = { first: 1000, longest: 60_000, longestRefused: 600_000 } as const;
 /** A connection that lasts this long, or delivers a message, counts as healthy and resets the backoff. */
 const HEALTHY_MS = 30_000;
@@ -111,6 +113,19 @@ export class Bridge {
   async close(): Promise<void> {
     this.#ended.abort();
     await this.#running;
+  }
+
+  /** Stops the bridge once the target has acknowledged the messages in flight, so that they are not sent twice. */
+  async finish(): Promise<void> {
+    if (this.#session !== undefined) await this.#drain(this.#session, FINISH_MS_MAX, this.#ended.signal);
+    await this.close();
+  }
+
+  async #drain(session: OpenSession, msMax: number, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#deps;
+    if (!signal.aborted) this.isDraining = true;
+    const untilMs = clock.now() + msMax;
+    while (session.hasPending && clock.now() < untilMs && !signal.aborted) await pause(clock, BUSY.pollMs, signal);
   }
 
   async #run(): Promise<void> {
@@ -180,11 +195,9 @@ export class Bridge {
 
   /** Runs concurrently with #untilEnd(), which must not block on the metadata service. */
   async #untilOutdated(session: OpenSession, outdated: AbortController, signal: AbortSignal): Promise<void> {
-    const { clock, isOutdated, hasStreamChanged } = this.#deps;
+    const { isOutdated, hasStreamChanged } = this.#deps;
     await this.#until(async () => (await isOutdated()) || (await hasStreamChanged?.()), signal);
-    if (!signal.aborted) this.isDraining = true;
-    const untilMs = clock.now() + BUSY.msMax;
-    while (session.hasPending && clock.now() < untilMs && !signal.aborted) await pause(clock, BUSY.pollMs, signal);
+    await this.#drain(session, BUSY.msMax, signal);
     if (!signal.aborted) outdated.abort();
   }
 
@@ -211,7 +224,8 @@ export class Bridge {
     this.#onFailure(why, waitMs);
     const retried = this.#retried;
     const either = AbortSignal.any([signal, retried.signal]);
-    void this.#until(async () => await this.#deps.hasStreamChanged?.(), either).then(() => retried.abort());
+    const isOver = async () => !this.#deps.isOwner() || (await this.#deps.hasStreamChanged?.());
+    void this.#until(isOver, either).then(() => retried.abort());
     await pause(clock, waitMs, either);
     retried.abort();
   }

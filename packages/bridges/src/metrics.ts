@@ -4,12 +4,12 @@ import type { Bridge } from './bridge-connection-loop.js';
 /** Registers the bridge metrics, labeled by bridge name. */
 export function registerBridgeMetrics(
   metrics: MetricsRegistry,
-  bridges: readonly Bridge[],
+  bridges: () => readonly Bridge[],
   behindSecondsOf: (bridge: Bridge) => number,
 ): void {
   /** A bridge is reported only by the node that owns it. */
   const each = (read: (bridge: Bridge) => number) => () =>
-    bridges
+    bridges()
       .filter(({ state }) => state.kind !== 'elsewhere')
       .map((bridge) => ({ labels: { bridge: bridge.name }, value: read(bridge) }));
   const counter = (name: string, help: string, read: (bridge: Bridge) => number) =>
@@ -48,7 +48,7 @@ export function registerBridgeMetrics(
       help: 'Messages that were dropped, by reason: age (older than max_age) or path (loop detected).',
     },
     () =>
-      bridges.flatMap(({ name: bridge, stats: { tooOld, looped } }) => [
+      bridges().flatMap(({ name: bridge, stats: { tooOld, looped } }) => [
         { labels: { bridge, reason: 'age' }, value: tooOld },
         { labels: { bridge, reason: 'path' }, value: looped },
       ]),

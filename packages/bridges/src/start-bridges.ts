@@ -90,7 +90,7 @@ const PREPARE = { attempts: 5, pauseMs: 200 } as const;
 
 /**
  * Starts queuing messages for all configured bridges, including those that other nodes own. Stops queuing for `removed`
- * bridges. Failures are logged, and a bridge retries when it connects.
+ * bridges. Returns the names of those that failed, which is logged; a bridge retries when it connects.
  */
 export async function prepareQueues(
   {
@@ -101,8 +101,9 @@ export async function prepareQueues(
     readonly removed: readonly string[];
   },
   deps: QueueDeps & Pick<StartBridgesDeps, 'logger' | 'prng'>,
-): Promise<void> {
+): Promise<string[]> {
   const { clock, logger, prng } = deps;
+  const failed: string[] = [];
   const attempt = async (bridge: string, work: () => Promise<unknown>) => {
     for (let failures = 0; ; failures++) {
       try {
@@ -110,19 +111,23 @@ export async function prepareQueues(
       } catch (error) {
         if (error instanceof BridgeError && failures + 1 < PREPARE.attempts)
           await pause(clock, PREPARE.pauseMs * 2 ** failures * (1 + prng.next()));
-        else
+        else {
+          failed.push(bridge);
           return logger.warn(
             { bridge },
             `the queue of a bridge could not be updated, and may miss messages until the bridge connects: ${errorMessage(error)}`,
           );
+        }
       }
     }
   };
   const all = Object.entries(configured).map(([name, settings]) => queueOptionsOf(name, settings));
-  const prepare = async (options: QueueOptions) => {
+  const prepare = async (given: QueueOptions) => {
+    const { target } = (await deps.records.get(given.name)) ?? {};
+    const options = { ...given, target: given.target ?? target };
     if (await isPrepared(options, deps)) return; // do not disconnect the owner
-    const { target } = (await deps.records.get(options.name)) ?? {};
-    const successor = target === options.target ? undefined : all.find((other) => other.target === target);
+    const successor =
+      target === undefined || target === options.target ? undefined : all.find((other) => other.target === target);
     if (successor !== undefined)
       logger.warn(
         { bridge: options.name },
@@ -143,9 +148,11 @@ export async function prepareQueues(
     ...all.map((options) => attempt(options.name, () => prepare(options))),
     ...removed.map((name) => attempt(name, () => closeQueue(name, deps))),
   ]);
+  return failed;
 }
 
 function queueOptionsOf(name: string, { url, out, table, columns }: QueueSettings): QueueOptions {
+  if (url.length === 0) return { name, out, isIdentified: true }; // the URL is a secret that this node lacks
   return { name, out, target: hash32(JSON.stringify([url, table, columns])), isIdentified: !url.every(isBrokerUrl) };
 }
 

@@ -23,6 +23,7 @@ import { type BrokerAedes, hostedAedes } from './aedes/broker-aedes.js';
 import type { PreviewedDeletion } from './backlog/deletion-preview.js';
 import { checkClient, checkDrainOptions, checkTransport } from './broker-arguments.js';
 import { BROKER_VERSION } from './broker-version.js';
+import type { Feature } from './cluster/broker-list.js';
 import { registerClusterMetrics } from './cluster-metrics.js';
 import { type DryRunRequest, type DryRunResult, dryRunRequest } from './connection/authorization-dry-run.js';
 import type { ClientReader } from './connection/client-reader.js';
@@ -367,6 +368,11 @@ export class Broker implements AsyncDisposable {
   /** The brokers of the cluster; undefined for a standalone broker. */
   get cluster(): BrokerClusterStatus | undefined {
     return this.#engine.cluster;
+  }
+
+  /** @internal The nodes of the brokers whose version lacks the feature. */
+  nodesWithout(feature: Feature): number[] {
+    return this.#engine.nodesWithout(feature);
   }
 
   /** The number of open client connections. */

@@ -2,7 +2,7 @@
 // interface in engine-api/ with the components that composition-root/ creates and closes.
 
 import type { EngineQueries } from './admin/engine-queries.js';
-import type { ListedBroker } from './cluster/broker-list.js';
+import { type Feature, type ListedBroker, supportsFeature } from './cluster/broker-list.js';
 import type { ClusterFacade } from './cluster/cluster-facade.js';
 import type { DelayedPublisher } from './delayed/delayed-publisher.js';
 import type { DelayedStore } from './delayed/delayed-store.js';
@@ -91,6 +91,11 @@ export class Engine implements SessionEngine {
       drained: nodesOf(listed.filter(({ state }) => state === 'drained')),
       ...(skewed.length === 0 ? {} : { skewed }),
     };
+  }
+
+  nodesWithout(feature: Feature): number[] {
+    const { listed, node: here } = this.#deps.cluster;
+    return listed.flatMap((broker) => (broker.node === here || supportsFeature(broker, feature) ? [] : broker.node));
   }
 
   get clusterNumbers(): SessionEngine['clusterNumbers'] {

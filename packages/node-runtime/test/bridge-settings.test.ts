@@ -43,6 +43,20 @@ describe('bridge settings', () => {
     });
   });
 
+  it('name nodes by id or by host', () => {
+    const nodesOf = (value: string) => load({ toml: `${CLOUD}\nnodes = ${value}` }).config.bridges['cloud']?.nodes;
+    expect(['["edge1", "10.0.0.7", "fd00::7", 3]', '3', '"edge1"'].map(nodesOf)).toEqual([
+      ['edge1', '10.0.0.7', 'fd00::7', 3],
+      [3],
+      ['edge1'],
+    ]);
+    const { config } = load({ toml: CLOUD, set: ['bridges.cloud.nodes=edge1,2'] });
+    expect(config.bridges['cloud']?.nodes).toEqual(['edge1', 2]);
+    expect(() => nodesOf('[0]')).toThrow('must be at least 1');
+    for (const wrong of ['["edge1:1228"]', '[1.5]', '[""]'])
+      expect(() => nodesOf(wrong)).toThrow('must be a node id from 1, or a host name without a port');
+  });
+
   it('are printed under their names, without their secrets', () => {
     const loaded = load({ toml: CLOUD, variables: { ROBUSTMQ_BRIDGES__CLOUD__PASSWORD: 'quiet' } });
     const printed = printConfig(loaded);

@@ -30,7 +30,7 @@ export { watchHttpCertificate } from './node/certificate-files.js';
 export { listenerAddresses, listenersOf } from './node/describe-listeners.js';
 export { localState } from './node/local-state.js';
 export { type AppIdentity, type Node, nodeHosts, type Page, runNode, runsRole } from './node/node.js';
-export { clusterOrphans, type NodeBridges } from './node/orphaned-bridge-queues.js';
+export { clusterBridgeProblems, clusterOrphans, type NodeBridges } from './node/orphaned-bridge-queues.js';
 export { preloadPlugins } from './node/plugin-loader.js';
 export { withAllTakenPorts } from './node/port-conflicts.js';
 export {

@@ -425,6 +425,82 @@ it('closes its bridges before its broker, which must accept their last acknowled
   expect(wasBrokerOpen).toBe(true);
 });
 
+const ERP = ['bridges.erp.url=http://127.0.0.1:1', 'bridges.erp.out=["a"]'];
+const publishTo = (node: Node) => runningBroker(node)?.publish({ topicName: 'a', payload: '1', qos: 1 });
+const queuedFor = (node: Node, name: string) => runningBroker(node)?.admin.bridges.queuedFor(`$bridge/${name}`);
+
+it('reloads its first bridge, keeps it when the broker restarts, and keeps its backlog when it is removed', async () => {
+  const serving = await nodeThatServes();
+  const { node } = serving;
+  const streams = () => runningBroker(node)?.streams.status.active.map(({ name }) => name);
+  serving.set = [...SETTINGS, 'bridges.erp.url=ftp://a', 'bridges.erp.out=["a"]'];
+  await expect(serving.reload('test')).rejects.toThrow('bridges.erp: ftp://a has an unsupported scheme');
+  serving.set = [...SETTINGS, ...ERP];
+  expect(await serving.reload('test')).toMatchObject({ applied: ['bridges.erp'], waiting: [], pending: [] });
+  expect(streams()).toEqual(['refused']);
+  serving.set = SETTINGS;
+  await serving.reload('test');
+  expect([streams(), await runningBroker(node)?.admin.bridges.clientIds()]).toEqual([[], []]);
+
+  serving.set = [...SETTINGS, ...ERP];
+  await serving.reload('test');
+  const again = serving.heard('this node serves clients again');
+  await serving.replace();
+  await again;
+  expect(node.facts.brokerInstance?.bridges?.all).toMatchObject([{ name: 'erp' }]);
+  await publishTo(node);
+  serving.set = SETTINGS;
+  await serving.reload('test');
+  await publishTo(node);
+  expect(await node.facts.brokerInstance?.bridges?.orphanedQueues()).toMatchObject([{ queued: 1, isGrowing: false }]);
+  expect(streams()).toEqual(['refused']);
+});
+
+it('queues messages for a bridge whose secret it lacks, and runs it once it has the secret', async () => {
+  const serving = await nodeThatServes();
+  const { node } = serving;
+  const { bridges } = node.facts.brokerInstance ?? {};
+  serving.set = [...SETTINGS, ...ERP];
+  const { config } = await serving.reload.preview();
+  node.facts.withheldBridges = new Map([['erp', 'its URL is not set']]);
+  await bridges?.apply({ ...config, bridges: { erp: { ...config.bridges['erp'], url: [] } } } as never);
+  await publishTo(node);
+  expect([bridges?.all, await queuedFor(node, 'erp'), await bridges?.orphanedQueues()]).toEqual([[], 1, []]);
+  expect(healthProblems(await node.health.report())).toEqual(['node 1 cannot run the bridge erp: its URL is not set']);
+  node.facts.withheldBridges = new Map();
+  await serving.reload('test');
+  expect([bridges?.all.length, await queuedFor(node, 'erp')]).toEqual([1, 1]);
+  expect(healthProblems(await node.health.report())).toEqual([]);
+}, 15_000);
+
+it('refuses to report a reload as done if the queue of a new bridge is missing, and repeats it', async () => {
+  const serving = await nodeThatServes();
+  serving.set = [...SETTINGS, ...ERP];
+  const put = serving.meta.put.bind(serving.meta);
+  const spy = jest
+    .spyOn(serving.meta, 'put')
+    .mockImplementation((key, ...rest) =>
+      key.includes('/queues/') ? Promise.reject(new Error('full')) : put(key, ...rest),
+    );
+  await expect(serving.reload('test')).rejects.toThrow('the queue of bridges.erp could not be updated');
+  spy.mockRestore();
+  await serving.reload('test');
+  expect(await serving.meta.get('mqtt/bridges/queues/erp')).toBeDefined();
+});
+
+it('keeps the queue of a bridge open when it starts without a file', async () => {
+  const serving = await nodeThatServes([...SETTINGS, ...ERP]);
+  const { node } = serving;
+  const withoutFile = loadConfig({ set: [...SETTINGS, `data_path=${node.config.data_path}`] });
+  Object.assign(node, { loaded: withoutFile, config: withoutFile.config });
+  const again = serving.heard('this node serves clients again');
+  await serving.replace();
+  await again;
+  await publishTo(node);
+  expect(await node.facts.brokerInstance?.bridges?.orphanedQueues()).toMatchObject([{ queued: 1, isGrowing: true }]);
+  expect(String((await serving.meta.get('mqtt/bridges/nodes/1'))?.value)).toBe('erp,erp:unconfigured');
+});
+
 it('restarts when the storage has lost records', async () => {
   const claim = jest.spyOn(MemoryShardStorage.prototype, 'claim');
   const serving = await nodeThatServes();

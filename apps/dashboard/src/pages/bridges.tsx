@@ -25,15 +25,20 @@ const COLUMNS: readonly Column<Bridge | OrphanedBridgeQueue>[] = [
 
 export function Bridges(): JSX.Element {
   const polled = useWholeList<BridgeList>('/bridges', 2_000);
-  const { items = [], orphanedQueues = [], unreachableNodes = [] } = polled.data ?? {};
+  const { items = [], orphanedQueues = [], problems = [], unreachableNodes = [] } = polled.data ?? {};
   const rows = [...items, ...orphanedQueues];
   return (
     <>
       <h1 class="unseen">Bridges</h1>
       <PolledSection title="Bridges" polled={polled}>
         <DataTable columns={COLUMNS} items={rows} keyOf={({ name }) => name} />
+        {problems.map(({ message }) => (
+          <p key={message} class="after lost-t">
+            <Message text={message} />
+          </p>
+        ))}
         {unreachableNodes.length > 0 && <p class="dim after">{describeUnreachable(unreachableNodes)}</p>}
-        {polled.data && rows.length + unreachableNodes.length === 0 && <NoBridge />}
+        {polled.data && rows.length + problems.length + unreachableNodes.length === 0 && <NoBridge />}
       </PolledSection>
     </>
   );
@@ -65,12 +70,16 @@ function BridgeState({ bridge: { status, retryInMs = 0, lastError } }: { bridge:
   );
 }
 
+const Message = ({ text }: { text: string }): JSX.Element => (
+  <bdi>{text.split('`').map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}</bdi>
+);
+
 function OrphanState({ queue: { message } }: { queue: OrphanedBridgeQueue }): JSX.Element {
   return (
     <div>
       <span class="st lost lost-t">not configured</span>
       <div class="dim">
-        <bdi>{message.split('`').map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}</bdi>
+        <Message text={message} />
       </div>
     </div>
   );

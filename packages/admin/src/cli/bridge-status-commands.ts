@@ -1,7 +1,7 @@
 // `bridges list` and `bridges check`.
 
 import { EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
-import { clusterOrphans, describeBridge, type NodeBridges } from '@robustmq/roles';
+import { clusterBridgeProblems, clusterOrphans, describeBridge, type NodeBridges } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { toBridge, toOrphanedQueue } from '../operations/bridges.js';
@@ -25,7 +25,7 @@ interface DescribedBridge {
   readonly say: string;
 }
 
-/** Returns all running bridges, `configured` bridges and orphaned queues, sorted by name. */
+/** Returns all running bridges, `configured` bridges, orphaned queues and problems, sorted by name. */
 export function allBridges(
   {
     answers,
@@ -34,7 +34,9 @@ export function allBridges(
   configured: readonly string[],
 ): DescribedBridge[] {
   const all = bridges.flatMap(({ node, bridges: some }) => some.map((bridge) => ({ node, bridge })));
-  const idle = configured.filter((name) => all.every(({ bridge }) => bridge.name !== name));
+  const problems = clusterBridgeProblems(bridges);
+  const known = [...all.map(({ bridge }) => bridge), ...problems];
+  const idle = configured.filter((name) => known.every((bridge) => bridge.name !== name));
   const described = [
     ...all.map(({ node, bridge }) => ({
       ...toBridge(bridge, node),
@@ -48,12 +50,13 @@ export function allBridges(
       state: 'orphaned',
       say: `${queue.name}  not configured  ${queue.say}`,
     })),
+    ...problems.map(({ name, message }) => ({ name, problem: message, say: `${name}  ${message}` })),
     ...idle.map((name) => ({
       name,
       say: `${name}  not running on any reachable node; see \`nodes list\``,
     })),
   ];
-  return described.sort((one, other) => (one.name < other.name ? -1 : 1));
+  return described.sort((one, other) => (one.name < other.name ? -1 : Number(one.name > other.name)));
 }
 
 /** Errors: USAGE for an unknown name. */

@@ -1,7 +1,7 @@
 // The bridges to other systems, and the queues of renamed or removed bridges.
 
 import { DeletionStore } from '@robustmq/mqtt-broker/internal';
-import { BridgeMetadataStore, clusterOrphans, type NodeBridges } from '@robustmq/roles';
+import { BridgeMetadataStore, clusterBridgeProblems, clusterOrphans, type NodeBridges } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import * as z from 'zod';
 import { PAGE, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
@@ -52,10 +52,12 @@ export const listBridges = defineOperation({
   run: async (page, { cluster }) => {
     const { answers, missing } = await cluster.query('bridges', {});
     const all = answers.flatMap(({ node, bridges }) => bridges.map((bridge) => toBridge(bridge, node)));
+    const problems = clusterBridgeProblems(answers);
     return {
       // A bridge that is moving may be reported by two nodes.
       ...pageOf(all, page, (bridge) => `${bridge.name}\0${bridge.nodeId}`),
       orphanedQueues: clusterOrphans(answers).map(toOrphanedQueue),
+      ...(problems.length > 0 && { problems }),
       unreachableNodes: toUnreachableNodes(missing),
     };
   },

@@ -6,6 +6,7 @@ import { formatByteSize } from '@robustmq/stdx/byte-size';
 import type { z } from 'zod';
 import { Preview, ReloadResult } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
+import { closingBridgeQueues, describeClosingQueue } from './bridge-removal.js';
 import { ON_RECONNECT, previewDeletion, withDeletion } from './message-deletion.js';
 import { type Context, defineOperation } from './operation.js';
 import { OperationError, unavailable } from './operation-error.js';
@@ -43,6 +44,7 @@ async function previewReload({
     ...(waiting.length > 0 ? [`A restart is required for ${waiting.join(', ')}.`] : []),
     ...shardRaiseEffects(node, config),
     ...unappliedFilters(node, config),
+    ...(await closingBridgeQueues(config, [nodeId], { node, cluster })).map(describeClosingQueue),
     ...expiring.map(
       ({ stream, messages, isExact }) =>
         `The lower retention of the stream ${stream} would expire ${isExact ? '' : 'about '}${plural(messages, 'stored message')} at once.`,

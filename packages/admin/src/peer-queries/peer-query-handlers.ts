@@ -53,6 +53,7 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
   bridges: async () => ({
     bridges: [...((await bridgesOf(node)?.reports()) ?? [])],
     orphaned: await bridgesOf(node)?.orphanedQueues(),
+    problems: [...(bridgesOf(node)?.problems() ?? [])],
   }),
   'retry bridge': (input) => retryBridge(bridgesOf(node)?.all ?? [], input),
   'silent topics': ({ limit }) => describeSilence(brokerOf(node).admin.silence.report(), limit),

@@ -160,6 +160,7 @@ export const QUERIES = {
     answer: z.object({
       bridges: z.array(BridgeRow.omit({ node: true }).extend({ acknowledgedMs: z.number().optional() })),
       orphaned: z.array(OrphanedQueue.omit({ node: true, say: true })).optional(),
+      problems: z.array(z.object({ name: z.string(), message: z.string() })).optional(),
     }),
   },
   /** Makes the bridge retry immediately, and optionally resend its dead letters. */

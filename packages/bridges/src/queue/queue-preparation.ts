@@ -20,7 +20,7 @@ export interface QueueOptions {
   /** The routes for which messages are queued from now on. */
   readonly out: readonly string[];
   /** A hash of the target settings. */
-  readonly target?: number;
+  readonly target?: number | undefined;
   /** Whether messages carry subscription identifiers. */
   readonly isIdentified: boolean;
 }
@@ -165,9 +165,9 @@ export async function closeQueue(name: string, deps: QueueDeps): Promise<Queue |
 }
 
 /**
- * Prepares the bridge's own queue. During a rolling restart, the owner of the bridge may still have the old routes. If
- * the target is unchanged, the owner therefore uses the routes of the most recently started node. Otherwise the owner
- * could unsubscribe from a new filter while the restarted node acknowledges messages for it.
+ * Prepares the bridge's own queue. During a rolling change, the owner of the bridge may still have the old routes. If
+ * the target is unchanged, the owner therefore uses the routes of the node that changed last. Otherwise the owner
+ * could unsubscribe from a new filter while that node acknowledges messages for it.
  */
 async function prepareOwn(options: QueueOptions, deps: QueueDeps): Promise<Queue> {
   const record = deps.isShared ? await deps.records.get(options.name) : undefined;

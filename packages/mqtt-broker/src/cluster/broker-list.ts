@@ -27,6 +27,7 @@ export const FEATURE_LEVEL = 5;
 
 /** A feature starts once all brokers report its level. Release 0.4 reports 1, and earlier releases report none. */
 const REQUIRED_LEVELS = {
+  bridgeOwners: 5,
   compaction: 3,
   declaredQueues: 2,
   delegatedQueues: 4,

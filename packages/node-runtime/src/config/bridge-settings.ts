@@ -13,9 +13,16 @@ const stringList = () =>
     )
     .meta({ acceptsOne: true });
 
-/** A list of node ids. Environment variables and flags supply them as strings. */
+/** A host name, or an IP address. */
+const HOST = /^([A-Za-z0-9][A-Za-z0-9_.-]*|[A-Fa-f0-9]*:[A-Fa-f0-9]*:[A-Fa-f0-9:.]*)$/;
+const NOT_A_NODE = 'must be a node id from 1, or a host name without a port';
+
+/** A list of node ids and hosts. Environment variables and flags supply the ids as strings. */
 const nodes = () =>
-  z.preprocess((given) => (Array.isArray(given) ? given.map(Number) : given), z.array(z.int().min(1)).optional());
+  z.preprocess(
+    (given) => (Array.isArray(given) ? given.map((one) => (Number.isNaN(Number(one)) ? one : Number(one))) : given),
+    z.array(z.union([z.int().min(1), z.string().regex(HOST, NOT_A_NODE)], NOT_A_NODE)).optional(),
+  );
 
 const duration = z
   .string()
@@ -58,7 +65,8 @@ const bridge = z.strictObject({
     'Whether to publish the connection state (1 or 0) to $SYS/broker/connection/<client id>/state on both brokers.',
   ),
   nodes: setting(nodes(), {
-    description: 'The ids of the nodes that can reach the target and may run the bridge, such as [1, 2].',
+    description:
+      'The nodes that can reach the target and may run the bridge, by host name, advertise_host or id, such as ["edge1", "edge2"] or [1, 2].',
     defaultText: 'all nodes',
   }),
   out: setting(

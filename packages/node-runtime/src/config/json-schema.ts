@@ -35,7 +35,8 @@ function publicSchema({ secret: _, required: __, ...declared }: JsonSchema, path
 }
 
 /** A single item may stand for a list. */
-const typeOf = ({ type, items }: JsonSchema) => (items ? [type, items.type] : type);
+const typeOf = ({ type, items }: JsonSchema) =>
+  items ? [type, ...(items.anyOf ?? [items]).map((item) => item.type)] : type;
 
 function settingSchema({ defaultText, acceptsOne: _, ...declared }: JsonSchema, key: string): object {
   const text = publicDescription(key, declared.description ?? '');

@@ -191,7 +191,8 @@ function* settingsBelow(schema: JsonSchema, path: readonly string[]): Iterable<S
   };
 }
 
-const itemOf = ({ items }: JsonSchema): Setting['item'] => items && (items.type === 'integer' ? 'number' : 'text');
+const itemOf = ({ items }: JsonSchema): Setting['item'] =>
+  items && ((items.anyOf?.[0] ?? items).type === 'integer' ? 'number' : 'text');
 
 function kindOf(schema: JsonSchema, path: readonly string[]): SettingKind {
   switch (schema.type) {

@@ -39,7 +39,7 @@ export const isSecretUrl = (url: string): boolean => maskUrl(url) !== url || SEC
 export function isSecret({ path, value }: Pick<Assignment, 'path' | 'value'>): boolean {
   const [table, , name] = path;
   if (table === 'bridges' && (name === 'password' || name === 'headers')) return true;
-  const urls = [value].flat().map(String);
+  const urls = [value].flat().filter((one) => typeof one === 'string');
   if (table === 'bridges') return name === 'url' && urls.some(isSecretUrl);
   // The path of a login service often has the id of a tenant.
   return /^mqtt\.(auth|acl)\.\w+\.(jwks_)?url$/.test(path.join('.')) && urls.some((url) => maskUrl(url) !== url);

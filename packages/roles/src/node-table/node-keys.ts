@@ -7,6 +7,7 @@ import { CLOCK_STEP_KEYS, type MetaClient } from '@robustmq/meta-raft/client';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import { decodeNodeRecord, NODE_KEY_PREFIX } from '@robustmq/node-runtime';
 import * as z from 'zod';
+import { decodeBridges } from './node-bridges.js';
 
 interface KeyDefinition {
   readonly prefix: string;
@@ -71,7 +72,7 @@ export const NODE_KEYS = {
   decommission: { prefix: 'decommissioned-nodes/', deletedBy: 'owner', decode: json(Decommission) },
   isInJournal: { prefix: JOURNAL_KEYS.nodes, deletedBy: 'owner', decode: exists },
   isLowOnMemory: { prefix: 'memory-alarms/', deletedBy: 'removal', decode: exists },
-  bridges: { prefix: 'mqtt/bridges/nodes/', deletedBy: 'removal' },
+  bridges: { prefix: 'mqtt/bridges/nodes/', deletedBy: 'removal', decode: decodeBridges },
   storingBroker: { prefix: 'brokers-with-journal/', deletedBy: 'removal' },
   clockSteps: { prefix: CLOCK_STEP_KEYS, deletedBy: 'removal' },
   /** A write needs the exact epoch in the fence, so a missing fence admits none. */

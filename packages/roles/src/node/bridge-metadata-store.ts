@@ -1,19 +1,27 @@
 // Stores the state of bridges in the metadata:
 //
-//   mqtt/bridges/nodes/<node id>    the names of the bridges configured on the node
+//   mqtt/bridges/nodes/<node id>    the bridges that the node has (node-bridges.ts)
 //   mqtt/bridges/queues/<name>      the routes that the bridge's queue is subscribed to
 //   mqtt/bridges/assigned/<name>    the bridge that delivers the queue of a removed bridge
 //   mqtt/bridges/retained/<name>    the time up to which the bridge has forwarded retained messages
+//   mqtt/bridges/lock               held, under a lease, by the node that opens or closes queues
 
 import type { QueueRecord, QueueRecords, RetainedRecord } from '@robustmq/bridges';
-import type { MetaClient } from '@robustmq/meta-raft/client';
+import { LeaseRenewer, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { BRIDGE_QUEUES_PREFIX as QUEUES } from '@robustmq/mqtt-broker/client';
+import type { Clock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import { type BridgesOfNode, decodeBridges, encodeBridges } from '../node-table/node-bridges.js';
 import { NODE_KEYS } from '../node-table/node-keys.js';
 
 const BRIDGE_NODES = NODE_KEYS.bridges.prefix;
 const CLUSTER_ID = 'mqtt/bridges-id';
 const ASSIGNED = 'mqtt/bridges/assigned/';
 const RETAINED = 'mqtt/bridges/retained/';
+const LOCK = 'mqtt/bridges/lock';
+const LOCK_LEASE = { ttlMs: 10_000, renewEveryMs: 2000 } as const;
+/** Longer than the lease, so that the wait outlasts a holder that has crashed. */
+const LOCK_WAIT = { msMax: 12_000, pollMs: 100 } as const;
 
 /** All methods reject with MetaError. */
 export class BridgeMetadataStore implements QueueRecords {
@@ -50,6 +58,31 @@ export class BridgeMetadataStore implements QueueRecords {
     return [...(await this.#readPrefix(QUEUES)).keys()];
   }
 
+  /** Names the queues that are not closed. Closing removes the target and the filters. */
+  async openQueues(): Promise<string[]> {
+    return [...(await this.#readPrefix(QUEUES))].flatMap(([name, value]) => {
+      const { target, filters }: QueueRecord = JSON.parse(value);
+      return target !== undefined || filters.length > 0 ? name : [];
+    });
+  }
+
+  /** Keeps other nodes from opening and closing queues. Also rejects if the lock stays busy. */
+  async lock(clock: Clock): Promise<AsyncDisposable> {
+    const meta = this.#meta;
+    const lease = new LeaseRenewer(LOCK_LEASE, { meta, clock });
+    const unlock = () => lease.revoke().catch(() => {}); // or the lease expires
+    try {
+      const put = { key: LOCK, value: Buffer.alloc(0), lease: await lease.acquire() };
+      for (const untilMs = clock.now() + LOCK_WAIT.msMax; clock.now() < untilMs; await pause(clock, LOCK_WAIT.pollMs))
+        if ((await meta.transact({ when: [unchanged(LOCK, undefined)], then: [{ put }] })).succeeded)
+          return { [Symbol.asyncDispose]: unlock };
+      throw new Error('another node is changing the bridge queues');
+    } catch (error) {
+      await unlock();
+      throw error;
+    }
+  }
+
   async assign(removed: string, to: string): Promise<void> {
     await this.#meta.put(`${ASSIGNED}${removed}`, Buffer.from(to));
   }
@@ -63,20 +96,26 @@ export class BridgeMetadataStore implements QueueRecords {
     return [...(await this.assignments())].flatMap(([removed, to]) => (to === name ? removed : []));
   }
 
-  /** Maps each node id to the bridges that the node was last started with. */
-  async configured(): Promise<ReadonlyMap<number, readonly string[]>> {
+  /** Maps each node id to its bridges. */
+  async configured(): Promise<ReadonlyMap<number, BridgesOfNode>> {
     return new Map(
-      Array.from(await this.#readPrefix(BRIDGE_NODES), ([node, names]) => [Number(node), names.split(',')]),
+      Array.from(await this.#readPrefix(BRIDGE_NODES), ([node, value]) => [Number(node), decodeBridges(value)]),
     );
   }
 
-  /** Stores the bridge names of a node. If a removed bridge is configured again, it takes its queue back. */
-  async configure(node: number, names: readonly string[]): Promise<void> {
-    const [key, value] = [`${BRIDGE_NODES}${node}`, names.join()];
-    if (String((await this.#meta.get(key))?.value ?? '') === value) return;
-    await (names.length === 0 ? this.#meta.delete({ key }) : this.#meta.put(key, Buffer.from(value)));
+  /**
+   * Stores the bridges of a node. If a removed bridge is configured again, it takes its queue back. With
+   * `keepsOthers`, the bridges that the node had before still keep their queues open.
+   */
+  async configure(node: number, bridges: BridgesOfNode, { keepsOthers = false } = {}): Promise<void> {
+    const key = `${BRIDGE_NODES}${node}`;
+    const before = String((await this.#meta.get(key))?.value ?? '');
+    const others = [...decodeBridges(before).keys()].filter((name) => keepsOthers && !bridges.has(name));
+    const value = encodeBridges(new Map([...bridges, ...others.map((name) => [name, 'unconfigured'] as const)]));
+    if (value === before) return;
+    await (value === '' ? this.#meta.delete({ key }) : this.#meta.put(key, Buffer.from(value)));
     for (const name of (await this.assignments()).keys())
-      if (names.includes(name)) await this.#meta.delete({ key: `${ASSIGNED}${name}` });
+      if (bridges.has(name)) await this.#meta.delete({ key: `${ASSIGNED}${name}` });
   }
 
   /**
@@ -84,7 +123,8 @@ export class BridgeMetadataStore implements QueueRecords {
    * (mqtt-broker/src/metadata/cluster-id.ts). Returns the names of all known bridges.
    */
   async disown(): Promise<string[]> {
-    const names = [...(await this.configured()).values(), await this.names()].flat();
+    const names = [...(await this.configured()).values()].flatMap((bridges) => [...bridges.keys()]);
+    names.push(...(await this.names()));
     await this.#meta.transact({
       when: [],
       then: [{ delete: { prefix: BRIDGE_NODES } }, { delete: { key: CLUSTER_ID } }],

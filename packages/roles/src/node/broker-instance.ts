@@ -5,12 +5,12 @@ import type { Bridge } from '@robustmq/bridges';
 import type { KafkaNode } from '@robustmq/kafka-server';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
-import type { Health, NodeMetrics, StartupShutdownSequence } from '@robustmq/node-runtime';
+import type { Config, Health, NodeMetrics, StartupShutdownSequence } from '@robustmq/node-runtime';
 import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { randomSeed } from '../rpc-clients/random-seed.js';
 import type { ReplicaStatus } from '../status/actual-replica-count.js';
-import type { BridgeReport } from '../status/bridge-status.js';
+import type { BridgeProblem, BridgeReport } from '../status/bridge-status.js';
 import type { Reloadable } from './config-reload.js';
 import type { OrphanReport } from './orphaned-bridge-queues.js';
 
@@ -29,12 +29,15 @@ export interface ServingBroker {
 }
 
 export interface RunningBridges extends AsyncDisposable {
-  /** All configured bridges, whichever node runs them now. */
+  /** The bridges that this node could run, whichever node runs them now. */
   readonly all: readonly Bridge[];
   /** Reports the bridges that this node currently runs. */
   reports(): Promise<readonly BridgeReport[]>;
   /** The queues on this node that no bridge reads. */
   orphanedQueues(): Promise<OrphanReport[]>;
+  problems(): readonly BridgeProblem[];
+  /** Restarts the bridges that have changed. Resolves when messages are queued for their new routes. */
+  apply(config: Config): Promise<void>;
 }
 
 interface HostNode {

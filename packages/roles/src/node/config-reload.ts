@@ -97,9 +97,9 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
   const preview = async () => {
     const { config, form = lastForm, warnings = [] } = load();
     for (const { validate } of componentsOf(node)) await validate?.(config);
-    const applied = changedSettings(node.reread.config ?? node.config, config, form).filter((key) =>
-      isReloadable(node, key),
-    );
+    const before = node.reread.config ?? node.config;
+    const reloadable = changedSettings(before, config, form).filter((key) => isReloadable(node, key));
+    const applied = [...new Set(reloadable.map((key) => wholeBridge(key, [before, config])))];
     const waiting = changedSettings(node.config, config, form).filter((key) => !isReloadable(node, key));
     return { config, form, warnings, applied, waiting };
   };
@@ -133,6 +133,12 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
   };
   node.context.onHangUp(() => void reload('SIGHUP').catch(() => undefined)); // already logged
   return Object.assign(reload, { preview });
+}
+
+/** Names a bridge that is added or removed, instead of each of its settings. */
+function wholeBridge(key: string, configs: readonly Config[]): string {
+  const [table, name = ''] = key.split('.');
+  return table === 'bridges' && configs.some(({ bridges }) => !Object.hasOwn(bridges, name)) ? `bridges.${name}` : key;
 }
 
 const componentsOf = ({ reloadable, facts }: ReloadingNode): Reloadable[] => [

@@ -112,7 +112,7 @@ export interface Node {
    */
   readonly reloadable: Reloadable[];
   /** The configuration read at the last SIGHUP. A restarted broker takes its rules and limits from it. */
-  readonly reread: { config?: Config; warnings?: readonly string[] };
+  readonly reread: { config?: Config; warnings?: readonly string[]; hasSharedSettings?: true };
   /** Runtime state that the roles expose to status requests and the dashboard. */
   readonly facts: NodeFacts;
 }
@@ -131,6 +131,8 @@ export interface NodeFacts {
   sessionMeta?: MetaClient | undefined;
   /** The broker of this node, whether it serves clients or stands by. A restart replaces it. */
   brokerInstance?: BrokerInstance | undefined;
+  /** The bridges for which this node lacks a secret or a file, with the reason. It keeps their queues open. */
+  withheldBridges?: ReadonlyMap<string, string>;
   /** Handles dashboard queries from any node. */
   ask?: (query: string, input: unknown) => Promise<object>;
   /** Reloads the configuration. Rejects with the reason if the reload fails. */

@@ -2,7 +2,7 @@
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
-import { type BridgeReport, formatDuration, lagMsOf } from '../status/bridge-status.js';
+import { type BridgeProblem, type BridgeReport, formatDuration, lagMsOf } from '../status/bridge-status.js';
 import type { BridgeMetadataStore } from './bridge-metadata-store.js';
 
 export interface OrphanReport {
@@ -25,6 +25,7 @@ export interface NodeBridges {
   readonly bridges: readonly BridgeReport[];
   /** Absent in responses from earlier versions. */
   readonly orphaned?: readonly OrphanReport[] | undefined;
+  readonly problems?: readonly BridgeProblem[] | undefined;
 }
 
 const PREFIX = '$bridge/';
@@ -47,9 +48,10 @@ export async function orphansAmong(names: readonly string[], deps: OrphanDeps): 
   if (names.length === 0) return [];
   const { broker, records } = deps;
   const [configured, assignments] = await Promise.all([records.configured(), records.assignments()]);
-  const used = broker.cluster?.nodes.flatMap((node) => configured.get(node) ?? []) ?? [];
+  const isUsed = (name: string) =>
+    broker.cluster?.nodes.some((node) => (configured.get(node)?.get(name) ?? 'unconfigured') !== 'unconfigured');
   const reports: OrphanReport[] = [];
-  for (const name of names.filter((one) => !used.includes(one))) {
+  for (const name of names.filter((one) => !isUsed(one))) {
     const all = await broker.admin.bridges.subscriptionsOf(`${PREFIX}${name}`);
     if (all === undefined) continue;
     const out = all.filter(({ filter }) => !filter.startsWith(PREFIX));
@@ -77,6 +79,12 @@ export function clusterOrphans(responses: readonly NodeBridges[]): (OrphanReport
     .flatMap(({ node, orphaned = [] }) => orphaned.map((one) => ({ ...one, node, say: describeOrphan(one) })))
     .filter(({ name }) => !running.includes(name))
     .sort((one, other) => (one.name < other.name ? -1 : 1));
+}
+
+/** Lists each problem once, sorted by bridge. All brokers report a bridge that no node runs. */
+export function clusterBridgeProblems(responses: readonly NodeBridges[]): BridgeProblem[] {
+  const all = responses.flatMap(({ problems = [] }) => problems);
+  return [...new Map(all.map((one) => [one.message, one])).values()].sort((a, b) => a.name.localeCompare(b.name));
 }
 
 /** Describes the queue and the commands that resolve it. */

@@ -1,17 +1,36 @@
-// Starts the bridges of a node. The bridge code is loaded only if a bridge is configured.
+// Runs the bridges of a node, and changes them on a reload. The bridge code is loaded only if a bridge is configured.
 
-import type { StartBridgesDeps } from '@robustmq/bridges';
+import { isDeepStrictEqual } from 'node:util';
+import type { Bridge, BridgeStats } from '@robustmq/bridges';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
+import { pause } from '@robustmq/stdx/pause';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { BridgeMetadataStore } from '../node/bridge-metadata-store.js';
 import type { BrokerInstance, RunningBridges } from '../node/broker-instance.js';
-import type { Node } from '../node/node.js';
-import { describeOrphan, orphansAmong, sessionNamesAt } from '../node/orphaned-bridge-queues.js';
+import { describeOrphan, type OrphanReport, orphansAmong, sessionNamesAt } from '../node/orphaned-bridge-queues.js';
 import { assertOwnBridges, readRestoreRecord } from '../node/restore-record.js';
-import { bridgeReports, lagMsOf } from '../status/bridge-status.js';
+import type { BridgesOfNode } from '../node-table/node-bridges.js';
+import { type BridgeProblem, type BridgeReport, bridgeReports, lagMsOf } from '../status/bridge-status.js';
+import { BridgeMonitor } from './bridge-monitor.js';
+import {
+  type BridgeNode,
+  type BridgeQueueDeps,
+  closeUnusedQueues,
+  openQueues,
+  ownBridges,
+  queueNames,
+  recordBridges,
+} from './bridge-queues.js';
+
+const TICK_MS = 1000;
+/**
+ * The peers of a cluster's first bridge add its dead-letter stream within a second, unless another change is pending.
+ * The bridge and the reload wait this long for it.
+ */
+const DEAD_LETTERS_MS_MAX = { bridge: 10_000, reload: 3000 } as const;
 
 export const hasBridges = ({ bridges }: Config): boolean => Object.keys(bridges).length > 0;
 
@@ -26,136 +45,248 @@ export async function hasBridgeQueues(config: Config, meta: MetaClient, running?
   return names === undefined ? isActive : names.length > 0;
 }
 
-/** Validates the bridge settings without connecting. Errors: CONFIG_INVALID. */
-export async function checkBridges(config: Config): Promise<void> {
+/** Validates the bridge settings without connecting; of a withheld bridge, only the routes. Errors: CONFIG_INVALID. */
+export async function checkBridges(config: Config, withheld?: ReadonlyMap<string, string>): Promise<void> {
   if (!hasBridges(config)) return;
   const { checkBridge } = await import('@robustmq/bridges');
   for (const [name, settings] of Object.entries(config.bridges)) {
     try {
-      checkBridge(settings);
+      checkBridge(withheld?.has(name) ? { ...settings, url: [] } : settings);
     } catch (error) {
       throw new RuntimeError('CONFIG_INVALID', `bridges.${name}: ${errorMessage(error)}`, { cause: error });
     }
   }
 }
 
-type BridgeNode = Pick<Node, 'config' | 'clock' | 'log'>;
-
-interface BridgeRoleDeps {
-  readonly instance: Pick<BrokerInstance, 'prng' | 'metrics'>;
-  readonly broker: RunningBroker;
-  readonly meta: MetaClient;
+/** Errors: CONFIG_INVALID, MetaError. */
+export async function checkReloadedBridges(node: BridgeNode, next: Config, meta: MetaClient): Promise<void> {
+  await checkBridges(next, node.facts.withheldBridges);
+  const { bridges } = node.reread.config ?? node.config;
+  if (Object.keys(next.bridges).some((name) => !Object.hasOwn(bridges, name)))
+    assertOwnBridges(next, await readRestoreRecord(meta));
 }
 
 /**
  * Reconciles the bridge queues with the configuration. Must complete before the listeners open; otherwise a new bridge
  * would miss acknowledged messages. Errors: CONFIG_INVALID.
  */
-export async function prepareBridges(node: BridgeNode, { instance, broker, meta }: BridgeRoleDeps): Promise<void> {
-  const { config, clock, log } = node;
-  const { prng } = instance;
-  const records = new BridgeMetadataStore(meta);
-  await checkBridges(config);
-  if (hasBridges(config)) assertOwnBridges(config, await readRestoreRecord(meta));
-  const names = Object.keys(config.bridges);
-  // A failure is tolerated, so that a node with a full disk can start read-only.
-  await records
-    .configure(config.node_id, names)
-    .catch((error: unknown) => log.warn(`the names of the bridges could not be stored: ${errorMessage(error)}`));
-  const removed = (await closableQueues(broker, records)).filter((name) => !names.includes(name));
-  if (names.length + removed.length === 0) return;
-  const { prepareQueues } = await import('@robustmq/bridges');
-  const deps = { clock, prng: prng.fork('queues'), logger: log.child({ part: 'bridge' }), broker, records };
-  await prepareQueues({ configured: config.bridges, removed }, deps);
-}
-
-/**
- * Returns the queues that may be closed. In a cluster, a queue stays open if any node has its bridge configured, even a
- * node that is down.
- */
-async function closableQueues(broker: RunningBroker, records: BridgeMetadataStore): Promise<string[]> {
-  if (broker.cluster === undefined) return await sessionNamesAt(broker);
+export async function prepareBridges(node: BridgeNode, config: Config, deps: BridgeQueueDeps): Promise<void> {
+  await checkBridges(config, node.facts.withheldBridges);
+  if (hasBridges(config)) assertOwnBridges(config, await readRestoreRecord(deps.meta));
+  const own = ownBridges(node, config, deps);
+  // The other bridges are dropped last, because a peer could close the queue of a renamed one before the new one opens.
+  await recordBridges(node, own, { meta: deps.meta, keepsOthers: true });
+  if (own === undefined) return;
+  await openQueues(node, config.bridges, deps);
+  await recordBridges(node, own, { meta: deps.meta });
   try {
-    const used = [...(await records.configured()).values()].flat();
-    return (await records.names()).filter((name) => !used.includes(name));
-  } catch {
-    return []; // the queues are reported as growing, and the next start closes them
+    const others = (await queueNames(deps)).filter((name) => !own.has(name));
+    await closeUnusedQueues(node, others, deps);
+  } catch {} // the running role closes them
+}
+
+interface BridgeRoleDeps extends BridgeQueueDeps {
+  readonly instance: Pick<BrokerInstance, 'metrics' | 'checks'>;
+}
+
+/** Starts the bridges whose queues prepareBridges() has opened. Errors: MetaError. */
+export async function startBridgeRole(node: BridgeNode, config: Config, deps: BridgeRoleDeps): Promise<RunningBridges> {
+  const role = new BridgeRole(node, config, deps);
+  await role.start();
+  return role;
+}
+
+class BridgeRole implements RunningBridges {
+  readonly #node: BridgeNode;
+  readonly #deps: BridgeRoleDeps;
+  readonly #records: BridgeMetadataStore;
+  readonly #monitor: BridgeMonitor;
+  readonly #running = new Map<string, Bridge>();
+  /** A changed bridge keeps its counters. */
+  readonly #stats = new Map<string, BridgeStats>();
+  readonly #changes = new SerialQueue();
+  readonly #closed = new AbortController();
+  #settings: Config['bridges'];
+  #own: BridgesOfNode | undefined;
+  #withheld: ReadonlyMap<string, string>;
+  /** The bridges whose last change is incomplete. The next reload repeats it. */
+  #failed: readonly string[] = [];
+  #clusterId: string | undefined;
+
+  constructor(node: BridgeNode, config: Config, deps: BridgeRoleDeps) {
+    this.#node = node;
+    this.#deps = deps;
+    this.#records = new BridgeMetadataStore(deps.meta);
+    this.#settings = config.bridges;
+    this.#own = ownBridges(node, config, deps);
+    this.#withheld = new Map(node.facts.withheldBridges);
+    this.#monitor = new BridgeMonitor(node, deps, () => this.#own);
   }
-}
 
-/** Logs the orphaned queues, and returns a function that finds them for `bridges list`. */
-async function reportOrphans(
-  node: BridgeNode,
-  broker: RunningBroker,
-  records: BridgeMetadataStore,
-): Promise<RunningBridges['orphanedQueues']> {
-  const { config, clock, log } = node;
-  const orphanedQueues = async () => {
-    const others = (await sessionNamesAt(broker)).filter((name) => !Object.hasOwn(config.bridges, name));
+  get all(): readonly Bridge[] {
+    return [...this.#running.values()];
+  }
+
+  async start(): Promise<void> {
+    await this.#logOrphans();
+    await this.#startBridges(Object.keys(this.#settings));
+    this.#deps.instance.checks.bind('bridges', () => this.#monitor.check());
+    void this.#follow();
+  }
+
+  reports(): Promise<readonly BridgeReport[]> {
+    return bridgeReports(this.all, { broker: this.#deps.broker, clock: this.#node.clock });
+  }
+
+  problems(): readonly BridgeProblem[] {
+    return this.#monitor.problems();
+  }
+
+  async orphanedQueues(): Promise<OrphanReport[]> {
+    const { broker } = this.#deps;
+    const others = (await sessionNamesAt(broker)).filter((name) => !this.#own?.has(name));
     // must not fail the rest of the response
-    return await orphansAmong(others, { broker, records, clock }).catch(() => []);
-  };
-  for (const queue of await orphanedQueues())
-    log.warn({ bridge: queue.name }, `the bridge ${queue.name} is not configured, and ${describeOrphan(queue)}`);
-  return orphanedQueues;
-}
+    return await orphansAmong(others, { broker, records: this.#records, clock: this.#node.clock }).catch(() => []);
+  }
 
-/** Starts the bridges of this node. Errors: MetaError. */
-export async function startBridgeRole(
-  node: BridgeNode,
-  { instance, broker, meta }: BridgeRoleDeps,
-): Promise<RunningBridges> {
-  const { config, clock, log } = node;
-  const { prng, metrics } = instance;
-  const records = new BridgeMetadataStore(meta);
-  const orphanedQueues = await reportOrphans(node, broker, records);
-  if (!hasBridges(config))
-    return { all: [], reports: async () => [], orphanedQueues, [Symbol.asyncDispose]: async () => {} };
-  if (config.journal.retention_bytes === 0 && config.journal.retention_total_bytes === 0)
-    log.warn(
-      'messages for a bridge whose target is unreachable are queued on disk without a size limit: set journal.retention_total_size below the size of the disk',
+  async apply(config: Config): Promise<void> {
+    // A node that has had shared settings drops its bridges, even if they were all of those settings.
+    const own = ownBridges(this.#node, config, this.#deps) ?? (this.#own && new Map());
+    if (own === undefined) return;
+    const withheld = new Map(this.#node.facts.withheldBridges);
+    const changed = [...new Set([...(this.#own?.keys() ?? []), ...own.keys(), ...this.#failed])].filter(
+      (name) =>
+        this.#failed.includes(name) ||
+        this.#withheld.get(name) !== withheld.get(name) ||
+        !isDeepStrictEqual(this.#settings[name], config.bridges[name]),
     );
-  const { registerBridgeMetrics, startBridges } = await import('@robustmq/bridges');
-  // The peers of a cluster's first bridge add its dead-letter stream within a second, unless another change is pending.
-  const waitsUntilMs = clock.now() + 10_000;
-  const isReady = () => clock.now() > waitsUntilMs || storesDeadLetters(broker);
-  const deps: StartBridgesDeps = {
-    clock,
-    prng: prng.fork('bridges'),
-    logger: log.child({ part: 'bridge' }),
-    clusterId: await broker.clusterId(),
-    isOwner: (name) => isReady() && ownerOf(name, broker, config) === config.node_id,
-    broker,
-    records,
-    isShared: broker.cluster !== undefined,
-  };
-  const bridges = startBridges(config.bridges, deps);
-  const behindMs = new Map<string, number>();
-  registerBridgeMetrics(metrics, bridges, ({ name }) => {
-    // The lag is computed asynchronously, so the next scrape reports it.
-    void lagMsOf(name, { broker, clock }).then((found) => behindMs.set(name, found));
-    return (behindMs.get(name) ?? 0) / 1000;
-  });
-  return {
-    all: bridges,
-    reports: () => bridgeReports(bridges, { broker, clock }),
-    orphanedQueues,
-    [Symbol.asyncDispose]: async () => {
-      await Promise.all(bridges.map((bridge) => bridge.close()));
-    },
-  };
-}
+    if (changed.length === 0 && isDeepStrictEqual(own, this.#own)) return;
+    await this.#changes.run(async () => {
+      if (this.#closed.signal.aborted) return; // the next instance starts with the new settings
+      this.#failed = changed;
+      // A running bridge would restore its old routes, and announces its last state only while it is the owner.
+      await Promise.all(changed.map((name) => this.#stopBridge(name)));
+      [this.#settings, this.#own, this.#withheld] = [config.bridges, own, withheld];
+      try {
+        const { node_id: here } = this.#node.config;
+        await this.#records.configure(here, own, { keepsOthers: true }); // as in prepareBridges()
+        const failed = await openQueues(this.#node, this.#settingsOf(changed), this.#deps);
+        await this.#records.configure(here, own);
+        this.#failed = failed;
+      } finally {
+        await this.#startBridges(changed);
+      }
+      const removed = changed.filter((name) => !own.has(name));
+      for (const name of removed) this.#stats.delete(name);
+      await closeUnusedQueues(this.#node, removed, this.#deps).catch(() => {}); // #follow() repeats it
+      await this.#logOrphans(removed);
+    });
+    if (this.#failed.length > 0)
+      throw new Error(
+        `the queue of ${this.#failed.map((name) => `bridges.${name}`).join(', ')} could not be updated, and may miss messages: see the log, and reload again`,
+      );
+    const { clock } = this.#node;
+    const untilMs = clock.now() + DEAD_LETTERS_MS_MAX.reload;
+    while (hasBridges(config) && !storesDeadLetters(this.#deps.broker) && clock.now() < untilMs) await pause(clock, 50);
+  }
 
-/** Returns the node that runs a bridge. All nodes agree because they use the same broker list. */
-function ownerOf(
-  name: string,
-  { cluster }: RunningBroker,
-  { node_id: here, bridges }: Pick<Config, 'node_id' | 'bridges'>,
-): number | undefined {
-  if (cluster === undefined) return here;
-  const reaching = bridges[name]?.nodes ?? cluster.nodes;
-  return chosenFor(
-    name,
-    cluster.nodes.filter((one) => reaching.includes(one) && !cluster.drained.includes(one)),
-  );
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closed.abort();
+    await Promise.all(this.all.map((bridge) => bridge.close()));
+  }
+
+  #settingsOf(names: readonly string[]): Config['bridges'] {
+    return Object.fromEntries(Object.entries(this.#settings).filter(([name]) => names.includes(name)));
+  }
+
+  async #stopBridge(name: string): Promise<void> {
+    await this.#running.get(name)?.finish();
+    this.#running.delete(name);
+  }
+
+  /** Errors: MetaError. */
+  async #startBridges(names: readonly string[]): Promise<void> {
+    const { config, clock, log } = this.#node;
+    const { broker, prng } = this.#deps;
+    for (const [name, reason] of this.#withheld)
+      if (names.includes(name)) log.warn({ bridge: name }, `this node cannot run the bridge ${name}: ${reason}`);
+    const settings = this.#settingsOf(names.filter((name) => !this.#withheld.has(name)));
+    if (Object.keys(settings).length === 0) return;
+    const { startBridges } = await import('@robustmq/bridges');
+    this.#clusterId ??= await this.#beforeFirstBridge();
+    if (this.#closed.signal.aborted) return;
+    const waitsUntilMs = clock.now() + DEAD_LETTERS_MS_MAX.bridge;
+    const isReady = () => clock.now() > waitsUntilMs || storesDeadLetters(broker);
+    const started = startBridges(settings, {
+      clock,
+      prng: prng.fork('bridges'),
+      logger: log.child({ part: 'bridge' }),
+      clusterId: this.#clusterId,
+      isOwner: (name) => isReady() && this.#monitor.ownerOf(name) === config.node_id,
+      broker,
+      records: this.#records,
+      isShared: broker.cluster !== undefined,
+    });
+    for (const bridge of started) {
+      this.#running.set(bridge.name, bridge);
+      this.#stats.set(bridge.name, Object.assign(bridge.stats, this.#stats.get(bridge.name)));
+    }
+  }
+
+  /** Registers the metrics, and returns the cluster id. Errors: MetaError. */
+  async #beforeFirstBridge(): Promise<string> {
+    const { config, reread, clock, log } = this.#node;
+    const { broker, instance } = this.#deps;
+    const clusterId = await broker.clusterId();
+    const { journal } = reread.config ?? config;
+    if (journal.retention_bytes === 0 && journal.retention_total_bytes === 0)
+      log.warn(
+        'messages for a bridge whose target is unreachable are queued on disk without a size limit: set journal.retention_total_size below the size of the disk',
+      );
+    const { registerBridgeMetrics } = await import('@robustmq/bridges');
+    const behindMs = new WeakMap<Bridge, number>();
+    registerBridgeMetrics(
+      instance.metrics,
+      () => this.all,
+      (bridge) => {
+        // The lag is computed asynchronously, so the next scrape reports it.
+        void lagMsOf(bridge.name, { broker, clock }).then((found) => behindMs.set(bridge, found));
+        return (behindMs.get(bridge) ?? 0) / 1000;
+      },
+    );
+    return clusterId;
+  }
+
+  async #logOrphans(only?: readonly string[]): Promise<void> {
+    for (const queue of await this.orphanedQueues())
+      if (only?.includes(queue.name) ?? true)
+        this.#node.log.warn(
+          { bridge: queue.name },
+          `the bridge ${queue.name} is not configured, and ${describeOrphan(queue)}`,
+        );
+  }
+
+  async #follow(): Promise<void> {
+    const { clock, log } = this.#node;
+    const { signal } = this.#closed;
+    for (; !signal.aborted; await pause(clock, TICK_MS, signal, 'aligned'))
+      await this.#review().catch((error: unknown) =>
+        log.debug(`the review of the bridges failed, and will be repeated: ${errorMessage(error)}`),
+      );
+  }
+
+  /** Repeats a failed write of this node's bridges, and closes the queues whose last node is gone. Errors: MetaError. */
+  async #review(): Promise<void> {
+    const { config, facts } = this.#node;
+    const unused = await this.#monitor.update();
+    const row = facts.nodeTable?.get(config.node_id);
+    const isRecorded = row === undefined || isDeepStrictEqual(row.bridges ?? new Map(), this.#own);
+    if (this.#own === undefined || (isRecorded && unused.length === 0)) return;
+    await this.#changes.run(async () => {
+      if (this.#closed.signal.aborted) return;
+      await this.#records.configure(config.node_id, this.#own ?? new Map());
+      await closeUnusedQueues(this.#node, unused, this.#deps);
+      await this.#logOrphans(unused);
+    });
+  }
 }

@@ -19,13 +19,15 @@ import { pause } from '@robustmq/stdx/pause';
 import { isMultiNode } from '../broker-election/broker-mode.js';
 import { impairmentOf } from '../health/degraded-broker-check.js';
 import { SettingAgreement } from '../health/setting-agreement.js';
+import type { RunningBridges } from '../node/broker-instance.js';
 import { addressKeyOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
 import { withAllTakenPorts } from '../node/port-conflicts.js';
 import { cachedReplicaCounter } from '../status/actual-replica-count.js';
 import { suggestedCommand } from '../terminal/format-shell-command.js';
 import { exampleCommands } from './banner-example-commands.js';
-import { hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
+import { recordStandbyBridges } from './bridge-queues.js';
+import { checkReloadedBridges, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
 import { type BrokerLifecycleDeps, type BrokerRoleDeps, runBrokers } from './broker-restart-loop.js';
 import { processCount, thisMachine } from './choose-process-count.js';
 import { addClusterControls } from './cluster-controls.js';
@@ -42,8 +44,11 @@ export function serveClients(
   node: Node,
   { meta, registration, journal }: Pick<BrokerLifecycleDeps, 'meta' | 'registration' | 'journal'>,
 ): Promise<void> {
+  const validate = (next: Config) =>
+    validateReloaded(node, next).then(() => checkReloadedBridges(node, next, meta.client));
+  const apply = (next: Config) => recordStandbyBridges(node, next, meta.client);
   // A standby only validates reloaded settings; the broker applies them when it starts.
-  const standbyReload = { settings: RELOADABLE, validate: (next: Config) => validateReloaded(node, next) };
+  const standbyReload = { settings: RELOADABLE, validate, apply };
   return runBrokers(node, { meta, registration, journal, standbyReload, startBroker: startBrokerRole });
 }
 
@@ -59,6 +64,7 @@ async function startBrokerRole(
   const { memory } = node.facts;
   const listening = await startListenerProcesses(config, { clock, logger, metrics }, memory); // they start while sessions are recovered
   const hasPeers = claim.join !== undefined || (await isMultiNode(config, meta.client).catch(() => true));
+  const ofBridges = { instance, meta: meta.client, prng, hasPeers };
   const deps = {
     claim,
     isImpaired: impairmentOf(node),
@@ -67,7 +73,7 @@ async function startBrokerRole(
     socketCapacity: memory && monitorClients(memory, node.facts),
     steps: node.steps,
     onProgress: node.steps.progress,
-    onWarnings: await reportWarnings(node, checks),
+    onWarnings: await reportWarnings(node, instance),
     timestampSource: hasPeers ? 'several machines' : 'this machine',
     storage: storages.storage,
     storages: storages.others,
@@ -78,13 +84,13 @@ async function startBrokerRole(
     logger,
     metrics,
     beforeListening: (opened: RunningBroker) =>
-      prepareBridges(node, { instance, broker: opened, meta: meta.client }).then(() => startPlugins(node, opened)),
+      prepareBridges(node, initialConfig, { ...ofBridges, broker: opened }).then(() => startPlugins(node, opened)),
     ...(listening && { openListener: listening.open, onClosed: () => listening.close() }),
   } as const;
   const initialConfig = node.reread.config ?? config;
   const options = brokerOptions(
     { app, loaded, log, config: withReloaded(config, initialConfig) },
-    await hasBridgeQueues(config, meta.client),
+    await hasBridgeQueues(initialConfig, meta.client),
   );
   const broker = await startClaimedBroker(options, deps, signal).catch(async (error: unknown) => {
     await listening?.close();
@@ -118,7 +124,9 @@ async function startBrokerRole(
   checks.bind('listeners', () => healthOf(broker, node, listening?.stats));
   checks.bind('settings', () => settings.check(node.facts.peers?.observation.states));
   checks.bind('compaction', () => checkCompaction(broker.stats.compaction));
-  const apply = reconfigurer(node, { broker, settings }, { claim, meta });
+  const bridges = await startBridgeRole(node, initialConfig, { ...ofBridges, broker }).catch(abandon);
+  instance.bridges = bridges;
+  const apply = reconfigurer(node, { broker, settings, bridges }, { claim, meta });
   const validate = async ({ mqtt }: Config) => {
     try {
       broker.publisherShards.validate(mqtt.cluster.message_shards);
@@ -128,14 +136,12 @@ async function startBrokerRole(
   };
   instance.reloadable.push({ settings: RELOADABLE, apply, validate, files: () => broker.files });
   await applyMissedReload(node, initialConfig, apply);
-  const bridges = await startBridgeRole(node, { instance, broker, meta: meta.client }).catch(abandon);
-  instance.bridges = bridges;
   const closable = claim.join ? addClusterControls(node, instance, broker) : broker;
   return {
     // The bridges close first, so that their messages in flight are acknowledged or stay queued for the next owner.
     [Symbol.asyncDispose]: async () => {
       if (kafka !== undefined) await kafka[Symbol.asyncDispose]();
-      if (bridges.all.length > 0) await bridges[Symbol.asyncDispose]();
+      await bridges[Symbol.asyncDispose]();
       await closable[Symbol.asyncDispose]();
     },
   };
@@ -160,14 +166,18 @@ async function applyMissedReload(
 /** Returns a function that applies reloaded settings. In a cluster, it also follows the bridges that peers add. */
 function reconfigurer(
   node: Node,
-  { broker, settings }: { readonly broker: RunningBroker; readonly settings: SettingAgreement },
+  {
+    broker,
+    settings,
+    bridges,
+  }: { readonly broker: RunningBroker; readonly settings: SettingAgreement; readonly bridges: RunningBridges },
   { claim, meta }: Pick<BrokerRoleDeps, 'claim' | 'meta'>,
 ) {
   const { config, clock, context } = node;
   let current = withReloaded(config, node.reread.config ?? config);
   let hadQueues: boolean | undefined;
   const setStreams = async () => {
-    const hasQueues = await hasBridgeQueues(config, meta.client, broker);
+    const hasQueues = await hasBridgeQueues(current, meta.client, broker);
     if (hasQueues !== hadQueues) await broker.streams.set(effectiveStreams(current, hasQueues));
     hadQueues = hasQueues;
   };
@@ -188,6 +198,8 @@ function reconfigurer(
     await broker.admin.shareGroups.prepare([], configuredQueues(reloaded))();
     await setStreams();
     await broker.publisherShards.set(reloaded.mqtt.cluster.message_shards);
+    await bridges.apply(reloaded); // after the streams, from which a new bridge reads
+    await setStreams(); // the last queue may have gone
   };
 }
 
@@ -263,6 +275,7 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
 }
 
 const RELOADABLE = [
+  'bridges',
   'mqtt.acl.rules',
   'mqtt.cluster.message_shards',
   'queues',
@@ -272,7 +285,7 @@ const RELOADABLE = [
 ];
 
 /** Applies the RELOADABLE settings of a reloaded file; the others take effect at the next start. */
-function withReloaded(config: Config, { mqtt: next, queues, streams }: Config): Config {
+function withReloaded(config: Config, { mqtt: next, bridges, queues, streams }: Config): Config {
   const changed = Object.entries(next.limits).filter(([name]) => RELOADABLE.includes(`mqtt.limits.${name}`));
   const { mqtt } = config;
   const acl = { ...mqtt.acl, rules: next.acl.rules };
@@ -280,6 +293,7 @@ function withReloaded(config: Config, { mqtt: next, queues, streams }: Config): 
   const cluster = { ...mqtt.cluster, message_shards: next.cluster.message_shards };
   return {
     ...config,
+    bridges,
     queues,
     streams,
     mqtt: { ...mqtt, acl, cluster, topics, limits: { ...mqtt.limits, ...Object.fromEntries(changed) } },

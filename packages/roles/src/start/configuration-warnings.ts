@@ -1,9 +1,10 @@
 // Warnings for valid settings that probably do not work as intended. Startup and `config check` report the same
 // warnings.
 
-import type { CheckResult, Config, Health } from '@robustmq/node-runtime';
+import type { CheckResult, Config } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { readTlsFiles, type TlsFiles } from '@robustmq/stdx/tls-files';
+import type { BrokerInstance } from '../node/broker-instance.js';
 import type { Node } from '../node/node.js';
 
 /** Characters that are not allowed in a header value (RFC 9110, section 5.5). */
@@ -44,10 +45,15 @@ export function filesInUrl(url = ''): TlsFiles {
 /** Logs the bridge warnings and reports them in `status`. Returns a callback that receives the broker's warnings. */
 export async function reportWarnings(
   { app, config, loaded, log, reread }: Pick<Node, 'app' | 'config' | 'loaded' | 'log' | 'reread'>,
-  checks: Pick<Health, 'bind'>,
+  { checks, reloadable }: Pick<BrokerInstance, 'checks' | 'reloadable'>,
 ): Promise<(ofBroker: readonly string[]) => void> {
-  const ofBridges = await bridgeWarnings(config);
-  for (const warning of ofBridges) log.warn(warning);
+  let ofBridges: readonly string[] = [];
+  const apply = async (next: Config) => {
+    ofBridges = await bridgeWarnings(next);
+    for (const warning of ofBridges) log.warn(warning);
+  };
+  await apply(reread.config ?? config);
+  reloadable.push({ settings: [], apply });
   let ofBrokerCount = 0;
   const ofSettings = () => reread.warnings ?? loaded.warnings ?? [];
   checks.bind('configuration', () => warningsCheck(ofSettings().length + ofBridges.length + ofBrokerCount, app.name));

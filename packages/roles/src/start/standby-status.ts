@@ -6,6 +6,7 @@ import type { StandbyReason } from '../broker-election/election-attempt.js';
 import type { BrokerInstance } from '../node/broker-instance.js';
 import { listenerAddresses } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
+import { recordStandbyBridges } from './bridge-queues.js';
 import { showBanner, standbyBanner } from './startup-banner.js';
 
 /**
@@ -36,6 +37,7 @@ export class StandbyStatus {
     if (activeBroker !== instance.activeBroker?.node) {
       instance.activeBroker = activeBroker === undefined ? undefined : { node: activeBroker };
       this.#polls = 0;
+      void recordStandbyBridges(this.#node, this.#node.reread.config ?? this.#node.config, this.#meta);
     }
     if (!instance.activeBroker || this.#polls === POLLS_MAX || clock.now() - this.#polledMs < POLL_INTERVAL_MS) return;
     this.#polledMs = clock.now();

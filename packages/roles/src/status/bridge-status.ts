@@ -17,6 +17,12 @@ export interface BridgeReport {
   readonly refused: number;
 }
 
+/** Why no node runs a bridge, or why one node cannot. */
+export interface BridgeProblem {
+  readonly name: string;
+  readonly message: string;
+}
+
 /** Reports the bridges that this node currently runs. */
 export async function bridgeReports(
   bridges: readonly Bridge[],

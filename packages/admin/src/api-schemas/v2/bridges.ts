@@ -34,6 +34,10 @@ export type OrphanedBridgeQueue = z.infer<typeof OrphanedBridgeQueue>;
 export const BridgeList = listOf(Bridge)
   .extend({
     orphanedQueues: z.array(OrphanedBridgeQueue).describe('The queues of renamed or removed bridges.'),
+    problems: z
+      .array(z.object({ name: z.string(), message: z.string().describe('The cause and the remedy.') }))
+      .optional()
+      .describe('The bridges that no node runs, or that a node cannot run, if any.'),
     unreachableNodes,
   })
   .describe('Sorted by name.');

@@ -1,0 +1,71 @@
+// Chooses the node that runs a bridge. All brokers agree, because they read the same lists. Pure.
+
+import { hash32 } from '@robustmq/stdx/hash32';
+import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
+import type { BridgeEligibility, BridgesOfNode } from '../node-table/node-bridges.js';
+
+export interface BridgeNodes {
+  /** The bridges of every node, also of those that are down. */
+  readonly configured: ReadonlyMap<number, BridgesOfNode>;
+  readonly serving: readonly number[];
+  readonly drained: readonly number[];
+  /**
+   * The serving brokers of a previous version, with the bridges that each says it runs; undefined until it has said so.
+   * Its choice cannot be computed, because it depends on the `nodes` in its own file.
+   */
+  readonly previousVersion: ReadonlyMap<number, readonly string[] | undefined>;
+}
+
+export function ownerOf(name: string, nodes: BridgeNodes): number | undefined {
+  const { configured, serving, drained, previousVersion } = nodes;
+  for (const [node, running] of previousVersion)
+    if (configured.get(node)?.has(name) && (running?.includes(name) ?? true)) return node;
+  const candidates = serving.filter(
+    (node) => configured.get(node)?.get(name) === 'eligible' && !drained.includes(node) && !previousVersion.has(node),
+  );
+  return chosenFor(name, candidates, previousVersion.size === 0 ? mixedHash : hash32);
+}
+
+/** Adds the finalizer of MurmurHash3. In hash32(), the last character hardly affects the high bits. */
+function mixedHash(text: string): number {
+  let hash = hash32(text);
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
+  return (hash ^ (hash >>> 16)) >>> 0;
+}
+
+/** Whether the `nodes` of a bridge admit the node with this id and these host names. */
+export function isAmong(
+  nodes: readonly (number | string)[] | undefined,
+  id: number,
+  hosts: readonly string[],
+): boolean {
+  const names = hosts.map((host) => host.toLowerCase());
+  return nodes?.some((one) => (typeof one === 'number' ? one === id : names.includes(one.toLowerCase()))) ?? true;
+}
+
+const NODES_NAMED_MAX = 5;
+
+/** Explains why a bridge has no owner, and what to do. */
+export function whyNoOwner(name: string, nodes: BridgeNodes): string {
+  const discard = `\`bridges discard ${name}\``;
+  const obstacleOf = (node: number, eligibility: BridgeEligibility): string => {
+    if (!nodes.serving.includes(node)) return 'the broker is not serving; start or remove the node';
+    if (nodes.drained.includes(node)) return 'the broker is drained; run `nodes resume`';
+    if (nodes.previousVersion.has(node))
+      return 'a previous version leaves it to another node; upgrade, or give all brokers the bridge';
+    if (eligibility === 'excluded') return `bridges.${name}.nodes does not admit it; add a host name there`;
+    if (eligibility === 'unconfigured') return `the shared settings are missing; restore them, or run ${discard}`;
+    return 'a secret or a file is missing; see `bridges list`';
+  };
+  const byObstacle = new Map<string, number[]>();
+  for (const [node, bridges] of nodes.configured) {
+    const eligibility = bridges.get(name);
+    const obstacle = eligibility && obstacleOf(node, eligibility);
+    if (obstacle) byObstacle.set(obstacle, [...(byObstacle.get(obstacle) ?? []), node]);
+  }
+  if (byObstacle.size === 0) return `No node has it, but its queue is open; configure it, or run ${discard}`;
+  const named = (ids: readonly number[]) =>
+    `${ids.length === 1 ? 'node' : 'nodes'} ${ids.slice(0, NODES_NAMED_MAX).join(', ')}${ids.length > NODES_NAMED_MAX ? ' and others' : ''}`;
+  return Array.from(byObstacle, ([obstacle, ids]) => `On ${named(ids)}, ${obstacle}`).join('. ');
+}
