@@ -11,7 +11,7 @@ export interface ConfiguredRules {
   readonly default: AclDefault;
 }
 
-/** How the other brokers differ from this one. */
+/** @internal How the other brokers differ from this one. */
 export interface AccessDifferences {
   readonly rules: readonly ConfiguredRules[];
   /** Whether logins or authorizers differ. Their verdicts on another broker are unknown. */

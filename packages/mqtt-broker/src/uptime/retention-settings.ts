@@ -5,7 +5,7 @@ import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import { type MessageShards, publisherShardConfig, shardConfig } from '../log/message-shards.js';
 
-/** The options that make a broker delete messages and sessions by their age or size. */
+/** @internal The options that make a broker delete messages and sessions by their age or size. */
 export type Retention = Pick<
   ResolvedEngineOptions,
   | 'messageRetentionMs'
