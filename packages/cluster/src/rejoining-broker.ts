@@ -124,6 +124,8 @@ export class RejoiningBroker {
 
   async reconfigure(changes: Parameters<Broker['reconfigure']>[0]): Promise<void> {
     await this.call((broker) => broker.reconfigure(changes));
+    if (changes.quotas !== undefined) this.#options = { ...this.#options, quotas: structuredClone(changes.quotas) };
+    if (!('rules' in changes)) return;
     const { auth, limits, engine } = this.#options;
     // A broker ignores changes of these limits, and so must its successor.
     const isFixed = ([name]: [string, unknown]) =>

@@ -1,11 +1,13 @@
 // A running broker: its listeners and connections, and its public API. composition-root/ creates it.
 
 import { type Duplex, duplexPair } from 'node:stream';
+import { isDeepStrictEqual } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnSet } from '@robustmq/stdx/churn-map';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { PendingCalls } from '@robustmq/stdx/pending-calls';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import type { AclDefault } from './access/acl.js';
 import { claimsIn } from './access/acl-rule.js';
@@ -14,6 +16,7 @@ import type { Access } from './access/auth-setup.js';
 import type { ClientIdentity } from './access/authorizer.js';
 import type { BanEnforcer } from './access/ban-enforcer.js';
 import type { Ban } from './access/ban-record-codec.js';
+import { isBridge } from './access/bridge-client-id.js';
 import type { AccessDifferences } from './access/peer-access.js';
 import { identityOf } from './access/policy-permissions.js';
 import type { PermissionChanges } from './admin/acl-change-preview.js';
@@ -54,8 +57,10 @@ import { ConnectLimiter, type LimitRefusal, type ListenerLoad } from './limits/c
 import type { LimitName } from './limits/limit-violation-reporter.js';
 import { OpenSocketLimiter } from './limits/open-socket-limiter.js';
 import type { ProtocolCheck } from './limits/protocol-checks.js';
+import { type Quota, type QuotaOptions, resolveQuotas } from './limits/quota-options.js';
+import type { AccountQuery, QuotaTable } from './limits/quota-table.js';
 import { refusalLog } from './limits/refused-connection-log.js';
-import { registerBrokerMetrics, registerListenerMetrics } from './metrics.js';
+import { registerBrokerMetrics, registerListenerMetrics, registerQuotaMetrics } from './metrics.js';
 import { connectionLimits, type LimitOptions, type ResolvedBrokerOptions, resolveLimits } from './options.js';
 import { bridgedTopicOf, originalTopicOf } from './protocol/dead-letter-format.js';
 import { requireDelayedTopic } from './protocol/delayed-topic.js';
@@ -85,10 +90,18 @@ export interface Reconfiguration {
   readonly aclDefault?: AclDefault;
   /** Replaces `limits`. */
   readonly limits: LimitOptions;
+  /** Replaces `quotas`. Default: unchanged. */
+  readonly quotas?: Readonly<Record<string, QuotaOptions>>;
   /** Replaces `engine.queues`. Default: unchanged, unless `shareGroups` is given. */
   readonly queues?: Readonly<Record<string, QueueOptions>>;
   /** Replaces `engine.shareGroups`. Default: unchanged, unless `queues` is given. */
   readonly shareGroups?: readonly (ShareGroupPolicy | string)[];
+}
+
+/** Changes only the quotas. */
+export interface QuotaReconfiguration {
+  /** Replaces `quotas`. */
+  readonly quotas: Readonly<Record<string, QuotaOptions>>;
 }
 
 /** Where a listener accepts clients. */
@@ -106,6 +119,7 @@ interface BrokerDeps {
   readonly calls: PendingCalls;
   readonly access: Access;
   readonly bans: BanEnforcer;
+  readonly quotas: QuotaTable;
   readonly connectionDeps: ConnectionDeps;
   /** For the hook calls of bridges and of the aedes API. */
   readonly hookDeps: HookRunnerDeps;
@@ -144,6 +158,7 @@ export class Broker implements AsyncDisposable {
   readonly #sys: SysTopics;
   readonly #access: Access;
   readonly #bans: BanEnforcer;
+  readonly #quotas: QuotaTable;
   readonly #connections: ChurnSet<Connection>;
   readonly #readers = new Set<ClientReader>();
   readonly #listeners: Listener[] = [];
@@ -185,6 +200,7 @@ export class Broker implements AsyncDisposable {
     this.#hookDeps = deps.hookDeps;
     this.#access = deps.access;
     this.#bans = deps.bans;
+    this.#quotas = deps.quotas;
     this.#openListener = deps.openListener;
     this.#sharedPorts = new SharedPortDetector(logger, { hasPeers: engine.cluster !== undefined });
     this.#connections = new ChurnSet();
@@ -222,6 +238,7 @@ export class Broker implements AsyncDisposable {
     registerBrokerMetrics(metrics, numbers);
     registerShareGroupMetrics(metrics, engine.admin.shareGroups);
     registerListenerMetrics(metrics, this.#loads);
+    registerQuotaMetrics(metrics, deps.quotas);
     const { sysIntervalMs: intervalMs } = options;
     this.#sys = new SysTopics({ engine, numbers, clock, logger, version: BROKER_VERSION, intervalMs });
   }
@@ -614,13 +631,16 @@ export class Broker implements AsyncDisposable {
   }
 
   /**
-   * Applies new rules and limits, and reloads the password file and certificates. New limits apply only to new
-   * connections, and no client is disconnected. The connection limit and the maximum packet size cannot be changed. A
+   * Applies new rules, limits and quotas, and reloads the password file and certificates. Rate limits and quotas apply
+   * to open connections too, and other limits only to new ones. `{ quotas }` alone changes nothing else. The connection limit and the maximum packet size cannot be changed. A
    * file that fails to load keeps its previous version, and `files` has the cause. Errors: INVALID_ARGUMENT or
    * INVALID_OPTION, in which case nothing has changed.
    */
-  async reconfigure(changes: Reconfiguration): Promise<void> {
-    const { rules, limits = {}, shareGroups, queues } = check.object('changes', changes);
+  async reconfigure(changes: Reconfiguration | QuotaReconfiguration): Promise<void> {
+    const { quotas: given } = check.object('changes', changes);
+    const quotas = given === undefined ? undefined : this.#resolveQuotas(given);
+    if (quotas !== undefined && Object.keys(changes).length === 1) return await this.#applyQuotas(quotas);
+    const { rules, aclDefault, limits = {}, shareGroups, queues } = changes as Reconfiguration; // checked below
     checkStrings('rules', rules);
     check.object('limits', limits);
     const { connects, engine } = this.#options;
@@ -628,16 +648,19 @@ export class Broker implements AsyncDisposable {
     const resolved = resolveLimits(limits);
     const keepsQueues = shareGroups === undefined && queues === undefined;
     const applyShareGroups = keepsQueues ? undefined : this.admin.shareGroups.prepare(shareGroups, queues);
-    await this.#access.reload(rules, changes.aclDefault);
+    await this.#access.reload(rules, aclDefault);
     this.#connectLimiter = new ConnectLimiter(
       { ...resolved, connectionsMax: connects.connectionsMax },
       this.#connectionDeps.clock,
     );
-    const { packetBytesMax, sessionExpirySecondsMax } = this.#connectionDeps.limits;
+    const { packetBytesMax, sessionExpirySecondsMax, rates } = this.#connectionDeps.limits;
     this.#connectionDeps = {
       ...this.#connectionDeps,
       limits: { ...connectionLimits(resolved, engine), packetBytesMax, sessionExpirySecondsMax, decoder },
     };
+    if (!isDeepStrictEqual(rates, this.#connectionDeps.limits.rates))
+      await this.#forEachConnection((connection) => connection.limitRates(this.#connectionDeps.limits.rates));
+    if (quotas !== undefined) await this.#applyQuotas(quotas);
     await applyShareGroups?.();
     for (const listener of this.#listeners) await listener.renew?.();
   }
@@ -655,6 +678,36 @@ export class Broker implements AsyncDisposable {
       limits: { ...this.#connectionDeps.limits, sessionExpirySecondsMax },
     };
     return this.#calls.track(this.#engine.setRetention(retention));
+  }
+
+  #resolveQuotas(given: QuotaReconfiguration['quotas']): readonly Quota[] {
+    return resolveQuotas(given, this.#access.claims ?? []);
+  }
+
+  async #applyQuotas(quotas: readonly Quota[]): Promise<void> {
+    if (!this.#quotas.configure(quotas)) return;
+    await this.#forEachConnection((connection) => connection.rejoinQuotas());
+    await this.#quotas.recount();
+  }
+
+  #forEachConnection(visit: (connection: Connection) => void): Promise<void> {
+    return forEachTimeSliced(this.#connectionDeps.clock, this.#connections, visit);
+  }
+
+  /** @internal Lists the accounts that are nearest to a limit, and the names of all quotas. */
+  async quotaAccounts(query: AccountQuery) {
+    return { ...(await this.#quotas.list(query)), quotas: this.#quotas.names };
+  }
+
+  /** @internal The limits of quotas that have recently refused a message or a client, as settings. */
+  get refusingQuotas(): readonly string[] {
+    return this.#quotas.refusing();
+  }
+
+  /** @internal Counts, for each changed quota, the accounts that use more than it would allow. Errors: INVALID_OPTION. */
+  previewQuotas(quotas: QuotaReconfiguration['quotas']): Promise<ReadonlyMap<string, number>> {
+    const clients = [...this.#connections].filter(({ phase, clientId }) => phase === 'attached' && !isBridge(clientId));
+    return this.#quotas.preview(this.#resolveQuotas(quotas), clients);
   }
 
   /** The state of the TLS files, the password files and the JWT key file, which the broker reloads. */

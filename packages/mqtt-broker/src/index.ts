@@ -29,7 +29,13 @@ export {
   /** @deprecated Import it from the `internal` entry point. */
   runAsPlugin,
 } from './aedes/plugin-context.js';
-export type { Broker, Broker as RunningBroker, ListenerAddress, Reconfiguration } from './broker.js';
+export type {
+  Broker,
+  Broker as RunningBroker,
+  ListenerAddress,
+  QuotaReconfiguration,
+  Reconfiguration,
+} from './broker.js';
 /** @internal */
 export { type CheckBrokerDeps, checkBroker } from './check-broker-options.js';
 export { BrokerPort, type BrokerPortOptions } from './cluster/broker-port.js';
@@ -112,6 +118,7 @@ export type { FlappingOptions } from './limits/flap-detector.js';
 export type { LimitName } from './limits/limit-violation-reporter.js';
 export type { MemoryPressure } from './limits/memory-admission.js';
 export type { CheckOptions, ProtocolCheck } from './limits/protocol-checks.js';
+export type { QuotaOptions } from './limits/quota-options.js';
 /** @internal */
 export type { InspectedMessage } from './log/message-inspection.js';
 export type { StreamSet } from './log/message-shards.js';

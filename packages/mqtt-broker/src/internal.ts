@@ -7,6 +7,7 @@ export { currentPlugin, passedErrors, runAsPlugin } from './aedes/plugin-context
 export { BROKER_VERSION } from './broker-version.js';
 export type { GivenStores } from './default-stores.js';
 export { resolveEngineOptions } from './engine-api/engine-options.js';
+export { resolveQuotas } from './limits/quota-options.js';
 export { decodeRecord } from './log/message-inspection.js';
 export { type Deletion, DeletionStore } from './losses/deletion-store.js';
 export { type BrokerSettings, CHANGEABLE_SETTINGS, optionsFromSettings } from './options-from-settings.js';

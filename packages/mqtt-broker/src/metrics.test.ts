@@ -14,7 +14,7 @@ import { InboundMemoryBudget } from './delivery/inbound-memory-budget.js';
 import { resolveFlapping } from './limits/flap-detector.js';
 import { LimitViolationReporter } from './limits/limit-violation-reporter.js';
 import { ProtocolChecks } from './limits/protocol-checks.js';
-import { registerBrokerMetrics, registerListenerMetrics } from './metrics.js';
+import { registerBrokerMetrics, registerListenerMetrics, registerQuotaMetrics } from './metrics.js';
 import { registerProcessMetrics } from './processes/process-metrics.js';
 import { registerShareGroupMetrics } from './share-group-metrics.js';
 
@@ -45,6 +45,7 @@ describe('The metrics of the broker', () => {
       },
     });
     registerListenerMetrics(registry, []);
+    registerQuotaMetrics(registry, { counts: () => [] } as never);
     registerClusterMetrics(registry, () => undefined);
     registerProcessMetrics(registry, () => []);
     registerShareGroupMetrics(registry, { measurePeriodically: async () => {} } as never);

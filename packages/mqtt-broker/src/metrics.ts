@@ -4,6 +4,7 @@ import type { MetricSample, MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { ListenerLoad } from './limits/connect-limiter.js';
 import { LIMIT_NAMES } from './limits/limit-violation-reporter.js';
 import { PROTOCOL_CHECKS } from './limits/protocol-checks.js';
+import type { QuotaTable } from './limits/quota-table.js';
 import type { BrokerNumbers } from './sys/broker-stats.js';
 
 const SILENCE_GAUGES = [
@@ -18,6 +19,16 @@ export function registerListenerMetrics(metrics: MetricsRegistry, loads: readonl
     for (const { name, open } of loads) counts.set(name, (counts.get(name) ?? 0) + open);
     return Array.from(counts, ([listener, value]) => ({ labels: { listener }, value }));
   });
+}
+
+export function registerQuotaMetrics(metrics: MetricsRegistry, quotas: QuotaTable): void {
+  metrics.counter(
+    {
+      name: 'mqtt_quota_exceeded_total',
+      help: 'Messages and clients that a quota delayed or refused, by quota and limit.',
+    },
+    () => quotas.counts().map(({ quota, limit, count }) => ({ labels: { quota, limit }, value: count })),
+  );
 }
 
 export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerNumbers): void {

@@ -93,6 +93,7 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   auth: OBJECT,
   hooks: OBJECT,
   limits: OBJECT,
+  quotas: OBJECT,
   engine: OBJECT,
   checks: OBJECT,
   flapping: OBJECT,

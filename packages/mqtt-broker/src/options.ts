@@ -2,7 +2,7 @@
 // options and their server settings.
 
 import { KiB } from '@robustmq/stdx/byte-size';
-import { type AuthOptions, LIBRARY_ADVICE } from './access/auth-options.js';
+import { type AuthOptions, claimNames, LIBRARY_ADVICE } from './access/auth-options.js';
 import type { AnonymousRule } from './access/authenticator.js';
 import { AutoSubscribe, type AutoSubscription } from './connection/auto-subscribe.js';
 import type { ConnectionLimits } from './connection/connection-deps.js';
@@ -13,6 +13,7 @@ import type { ConnectLimits } from './limits/connect-limiter.js';
 import { type FlappingOptions, type ResolvedFlappingOptions, resolveFlapping } from './limits/flap-detector.js';
 import { CHECK_OPTIONS, CONNECTION_OPTIONS, type OptionsOf, resolveOptions } from './limits/option-tables.js';
 import type { CheckOptions } from './limits/protocol-checks.js';
+import { type Quota, type QuotaOptions, resolveQuotas } from './limits/quota-options.js';
 import { checkOption, MqttError } from './protocol/errors.js';
 import { resolveFrameDecoderOptions } from './protocol/frame-decoder.js';
 import { type ListenerOptions, type ResolvedListener, resolveListeners } from './transport/listener-options.js';
@@ -28,6 +29,11 @@ export interface BrokerOptions {
   readonly auth?: AuthOptions;
   /** Limits of connections and packets. Each has its own default. */
   readonly limits?: LimitOptions;
+  /**
+   * Up to 64 quotas by name, such as `{ devices: { messagesPerSecond: 50 } }`. Each limits what a user, client or
+   * customer may use of this broker. publish(), work() and bridges are exempt. Default: none.
+   */
+  readonly quotas?: Readonly<Record<string, QuotaOptions>>;
   /**
    * Protocol checks for harmless violations. With `warn`, a violation is counted and logged, but the client is still
    * served. Default: all are enforced.
@@ -56,6 +62,7 @@ export interface ResolvedBrokerOptions {
   readonly auth: AuthOptions & AnonymousRule;
   readonly limits: ConnectionLimits;
   readonly connects: ConnectLimits;
+  readonly quotas: readonly Quota[];
   readonly checks: CheckOptions;
   readonly flapping: ResolvedFlappingOptions;
   readonly permissionTimeoutMs: number;
@@ -102,6 +109,7 @@ export function resolveBrokerOptions(given: BrokerOptions): ResolvedBrokerOption
     },
     limits: connectionLimits(limits, engine),
     connects: limits,
+    quotas: resolveQuotas(given.quotas ?? {}, claimNames(given.auth ?? {}), warn),
     checks: resolveOptions(CHECK_OPTIONS, given.checks ?? {}, 'checks.'),
     flapping: resolveFlapping(given.flapping ?? {}),
     permissionTimeoutMs: limits.permissionTimeoutMs,

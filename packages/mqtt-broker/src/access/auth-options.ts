@@ -75,3 +75,6 @@ export interface AclOptions {
   /** An external HTTP service that must also approve each request that the rules allow. Default: none. */
   readonly http?: HttpAuthorizerOptions | undefined;
 }
+
+/** Returns the claims that the logins supply. */
+export const claimNames = ({ jwt, http }: AuthOptions): string[] => [...(jwt?.claims ?? []), ...(http?.claims ?? [])];

@@ -15,7 +15,7 @@ import { type AclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.j
 import type { RuleChanges } from './acl-rule-table.js';
 import { RuleWarningCache } from './acl-rule-warnings.js';
 import { TIMEOUT_MS_MAX } from './auth-http-client.js';
-import { AUTH_METHODS, type AuthMethod, type AuthOptions } from './auth-options.js';
+import { AUTH_METHODS, type AuthMethod, type AuthOptions, claimNames } from './auth-options.js';
 import type { Authenticator } from './authenticator.js';
 import { type Authorizer, both } from './authorizer.js';
 import { CertificateAuthenticator } from './certificate-authenticator.js';
@@ -196,8 +196,6 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
     throw error;
   }
 }
-
-const claimNames = ({ jwt, http }: AuthOptions): string[] => [...(jwt?.claims ?? []), ...(http?.claims ?? [])];
 
 /** The parser also rejects a claim that no authenticator supplies. */
 export function configuredRuleParser(options: AuthOptions): (line: string) => AclRule {

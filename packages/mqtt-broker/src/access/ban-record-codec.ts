@@ -5,9 +5,10 @@
 // `until` is in Unix milliseconds on the writer's clock, or null for a permanent ban. `forMs` is the duration at the
 // time of writing, so that a node with a skewed clock can compute its own expiry time. Earlier versions neither write
 // nor read `forMs`. A temporary ban is attached to a lease, which deletes it some time after it expires. Until then,
-// the expired ban is ignored.
+// the expired ban is ignored. The ban of a kick also has `"kick": true`, which releases up to 0.7 ignore.
 
 import { MqttError } from '../protocol/errors.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
 import { TrustedAddressSet } from '../transport/trusted-address-set.js';
 
 export const BAN_KINDS = ['client', 'user', 'address'] as const;
@@ -21,6 +22,8 @@ export interface Ban {
   readonly untilMs: number | undefined;
   /** A human-readable reason. It is shown in listings and in the log, but not sent to the client. */
   readonly reason: string;
+  /** @internal Whether the ban only interrupts a client, which should keep trying to reconnect. */
+  readonly isKick?: true;
 }
 
 /** A ban as stored in the metadata. */
@@ -32,6 +35,9 @@ export interface BanRecord extends Ban {
 /** Formats a ban for the log. */
 export const bannedBecause = ({ kind, reason }: Ban): string => `banned by ${kind}: ${reason}`;
 
+/** Many clients give up after an error in CONNACK, so a kicked one gets a transient refusal, which has none. */
+export const reasonOfBan = ({ isKick }: Ban): ReasonCode => (isKick ? ReasonCode.serverUnavailable : ReasonCode.banned);
+
 /** Limits a value so that it fits in a metadata key. */
 const VALUE_BYTES_MAX = 1024;
 const REASON_CHARACTERS_MAX = 1000;
@@ -41,8 +47,8 @@ export const bansPrefix = (tenant: string): string => `mqtt/${tenant}/bans/`;
 /** Returns the ban's key, relative to the prefix. */
 export const banKey = ({ kind, value }: Pick<Ban, 'kind' | 'value'>): string => `${kind}/${value}`;
 
-export function encodeBan({ untilMs, forMs, reason }: BanRecord): Buffer {
-  return Buffer.from(JSON.stringify({ until: untilMs ?? null, forMs, reason }));
+export function encodeBan({ untilMs, forMs, reason, isKick }: BanRecord): Buffer {
+  return Buffer.from(JSON.stringify({ until: untilMs ?? null, forMs, reason, kick: isKick }));
 }
 
 /**
@@ -54,13 +60,14 @@ export function decodeBan(key: string, bytes: Buffer): BanRecord | undefined {
   const kind = BAN_KINDS.find((name) => name === key.slice(0, slash));
   const value = key.slice(slash + 1);
   if (slash < 0 || kind === undefined || value === '' || (kind === 'address' && !isAddress(value))) return undefined;
-  const { until, forMs, reason } = readRecord(bytes);
+  const { until, forMs, reason, kick } = readRecord(bytes);
   return {
     kind,
     value,
     untilMs: finite(until),
     forMs: finite(forMs),
     reason: typeof reason === 'string' ? reason : 'the metadata record of this ban cannot be read',
+    ...(kick === true && { isKick: true }),
   };
 }
 
@@ -91,7 +98,7 @@ function isAddress(value: string): boolean {
 const finite = (value: unknown): number | undefined =>
   typeof value === 'number' && Number.isFinite(value) ? value : undefined;
 
-function readRecord(bytes: Buffer): { readonly until?: unknown; readonly forMs?: unknown; readonly reason?: unknown } {
+function readRecord(bytes: Buffer): Partial<Record<'until' | 'forMs' | 'reason' | 'kick', unknown>> {
   try {
     const record: unknown = JSON.parse(bytes.toString('utf8'));
     return typeof record === 'object' && record !== null ? record : {};

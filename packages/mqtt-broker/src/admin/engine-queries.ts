@@ -11,6 +11,7 @@ import type { BacklogRanking } from '../backlog/backlog-ranking.js';
 import { allBacklogs, type BacklogDeps } from '../backlog/backlogs.js';
 import type { DeletionPreview } from '../backlog/deletion-preview.js';
 import type { DeletionRecorder } from '../backlog/deletion-recorder.js';
+import type { SizeLimitDetector } from '../backlog/size-limit-detector.js';
 import { shareName } from '../delivery/subscriber-queue.js';
 import { DistinctTopicSketch } from '../diagnostics/distinct-topic-sketch.js';
 import type { BrokerEvent, EventLog, EventQuery } from '../diagnostics/event-log.js';
@@ -76,6 +77,7 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly deletionPreview: DeletionPreview;
   readonly offlineSessions: OfflineSessions;
   readonly backlogRanking: BacklogRanking;
+  readonly sizeLimit: SizeLimitDetector;
   readonly shareGroups: ShareGroupAdmin;
   readonly queues: QueueAdmin;
   readonly discards: DiscardRecorder;
@@ -214,6 +216,11 @@ export class EngineQueries {
   /** @internal */
   get backlogRanking(): BacklogRanking {
     return this.#deps.backlogRanking;
+  }
+
+  /** @internal */
+  get sizeLimit(): SizeLimitDetector {
+    return this.#deps.sizeLimit;
   }
 
   /** @internal */

@@ -32,6 +32,7 @@ import type { Session } from '../session/session.js';
 import { ALL, type Backlog, type Claim, type Owed } from './backlog.js';
 import { allBacklogs, type BacklogDeps, backlogsNamed, backlogsOf } from './backlogs.js';
 import { claimsBelow, offsetsIn, reachesBelow } from './claims.js';
+import { SizeLimitDetector } from './size-limit-detector.js';
 
 interface RetentionMonitorDeps {
   readonly log: BacklogDeps;
@@ -64,6 +65,7 @@ const WHILE_DOWN = 'the retention limit was reached while a broker was down';
 const NOT_KEPT = 'the stream or storage did not survive a restart';
 
 export class RetentionMonitor {
+  readonly sizeLimit: SizeLimitDetector;
   readonly #deps: RetentionMonitorDeps;
   readonly #tasks = new SerialQueue();
   readonly #closed = new AbortController();
@@ -84,6 +86,7 @@ export class RetentionMonitor {
 
   constructor(deps: RetentionMonitorDeps) {
     this.#deps = deps;
+    this.sizeLimit = new SizeLimitDetector(deps.log);
     this.#endsAtStartup = [...deps.shards.ends];
     void this.#run(() => this.#locateGaps());
   }
@@ -107,6 +110,7 @@ export class RetentionMonitor {
   }
 
   recordDrop(backlog: Backlog, { claims }: Owed): void {
+    for (const { shard } of claims) this.sizeLimit.check(shard);
     this.#record({ queue: backlog.name, cause: causeOf(backlog), messages: offsetsIn(claims, this.#deps.log.counter) });
   }
 
@@ -130,6 +134,7 @@ export class RetentionMonitor {
   /** A reader has found deleted records. Without a queue, this broker lagged so far that it never matched them. */
   onSkipped(queue: string | undefined, { shard, offset: from, to }: UnreadRange): void {
     const { discards, log, shards } = this.#deps;
+    this.sizeLimit.check(shard);
     const offsets = log.ends().map((end, other) => (other === shard ? Math.min(to, end) : 0));
     const record = (name: string, claims: readonly Claim[]) =>
       discards.record({ queue: name, cause: 'retention', messages: offsetsIn(claims, log.counter), isExact: false });
@@ -329,6 +334,7 @@ export class RetentionMonitor {
           isGrowing && details === WHILE_DOWN ? count({ from: Math.max(from, lostTo), to: starts[shard] ?? 0 }) : 0;
         const messages = count({ from, to: lostTo }) + later;
         lost += messages;
+        if (messages > 0 && !isGone) this.sizeLimit.check(shard);
         this.#record({ queue, cause, messages, ...(cause === 'retention' && { details }) });
       }
       if (lost > 0 && cluster.listed.length === 1 && !this.#hasCheckpoint) await this.dropBelow(starts, () => {}); // recorded above

@@ -124,6 +124,7 @@ export function createAdminComponents(
     queues: new QueueAdmin(shareGroups, queueLetters, deps.calls),
     deletionPreview: new DeletionPreview({ log, queues, delayedStore }),
     backlogRanking: new BacklogRanking(log),
+    sizeLimit: deps.retention.sizeLimit,
     offlineSessions: new OfflineSessions({ clock: log.clock, registry, lifecycle, deletions }),
     disconnectClient: (clientId, what) =>
       disconnectClient(clientId, what, { registry, lifecycle, deletions, adoption }),

@@ -125,6 +125,7 @@ export function createConnectComponents(
       return deps.sessionTakeover === 'same-user' || permissions.peers?.hasOtherLogins === true;
     },
     sessionsMax: options.sessionsMax,
+    quotas: deps.quotas,
     adoption,
     store: sessionStore,
     cluster,

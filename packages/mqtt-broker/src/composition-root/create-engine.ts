@@ -60,7 +60,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
     newBacklog,
     endOf: (shard) => stored.dispatched.endOf(shard),
     knownEndOf: (shard) => stored.dispatched.knownEndOf(shard),
-    registry: new SessionRegistry(),
+    registry: new SessionRegistry(deps.quotas),
   };
 
   const delivery: DeliveryComponents = createDeliveryComponents(context, {

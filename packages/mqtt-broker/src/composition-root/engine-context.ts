@@ -15,6 +15,7 @@ import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import type { Backlog } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { QueueBurstPolicy } from '../limits/payload-limits.js';
+import type { QuotaTable } from '../limits/quota-table.js';
 import type { Discard } from '../losses/discard.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
@@ -36,6 +37,7 @@ export interface CreateEngineDeps {
   readonly traces: PacketTraces;
   readonly events: EventLog;
   readonly limitReporter: LimitViolationReporter;
+  readonly quotas?: QuotaTable | undefined;
   readonly ownership: ReplacedBrokerCheck;
   readonly outboundMemory?: OutboundMemoryPool;
   readonly queueBursts?: QueueBurstPolicy;

@@ -31,6 +31,7 @@ import { both, protectPresence, reservedTopicsAuthorizer } from '../access/autho
 import { BanEnforcer } from '../access/ban-enforcer.js';
 import { DenialCause } from '../access/denial-cause.js';
 import { FailClosedAuthorizer } from '../access/fail-closed-authorizer.js';
+import { decodeLogin } from '../access/login-permissions.js';
 import type { AccessDifferences } from '../access/peer-access.js';
 import { PolicyPermissions } from '../access/policy-permissions.js';
 import type { BrokerAedes } from '../aedes/broker-aedes.js';
@@ -55,6 +56,7 @@ import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { MemoryPressure } from '../limits/memory-admission.js';
 import { type PayloadLimits, payloadLimitsOf } from '../limits/payload-limits.js';
 import { ProtocolChecks } from '../limits/protocol-checks.js';
+import { QuotaTable } from '../limits/quota-table.js';
 import { TimeSlicedQueue } from '../limits/time-sliced-queue.js';
 import { TimerWheel } from '../limits/timer-wheel.js';
 import { lockStorages } from '../log/in-process-storage-lock.js';
@@ -322,6 +324,13 @@ async function openBroker(
   });
   permissions.peers.update(deps.accessDifferences);
 
+  // The accounts of the quotas. Connections and the session registry count in them.
+  const quotas = new QuotaTable(options.quotas, {
+    clock,
+    limitReporter,
+    claimOf: (login, name) => decodeLogin(login).claims[name],
+  });
+
   const engineOptions = { ...options.engine, ...payloadLimits.engine };
   // The message path and the sessions, from create-engine.ts.
   const engine: Engine = await createEngine(engineOptions, {
@@ -336,6 +345,7 @@ async function openBroker(
     traces,
     events,
     limitReporter,
+    quotas,
     ownership,
     outboundMemory,
     queueBursts: payloadLimits.queueBursts,
@@ -440,6 +450,7 @@ async function openBroker(
     revocations: access.revocations,
     ownership,
     limitReporter,
+    quotas,
     checks,
     limits,
     counters,
@@ -454,6 +465,7 @@ async function openBroker(
     calls,
     access,
     bans,
+    quotas,
     connectionDeps,
     hookDeps,
     metrics,

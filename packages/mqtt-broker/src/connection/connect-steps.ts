@@ -7,7 +7,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { credentialsOf } from '../access/authenticator.js';
-import { type Ban, bannedBecause } from '../access/ban-record-codec.js';
+import { type Ban, bannedBecause, reasonOfBan } from '../access/ban-record-codec.js';
 import { isBridge } from '../access/bridge-client-id.js';
 import { isOwnState } from '../access/reserved-topics.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
@@ -58,6 +58,8 @@ export interface ConnectingOwner extends ExtendedConnection {
   beginEnhancedAuth(connect: ConnectPacket, method: string): void;
   expireAt(expiresAtMs: number, keyId: string | undefined): void;
   recordRedirect(redirect: Redirect): void;
+  /** Counts the connection in the quotas of its verified identity. Errors: QUOTA_EXCEEDED. */
+  joinQuotas(): void;
   /** Called when the client is admitted. The connection owns the session link from then on. */
   onAttached(steps: ConnectSteps, link: LinkToSession): void;
   /** Closes the connection without sending CONNACK or any other packet. */
@@ -146,7 +148,7 @@ export class ConnectSteps {
       return false;
     }
     const ban = this.#owner.banFor(this.#connect.username);
-    if (ban !== undefined) this.#owner.onRefused(ReasonCode.banned, bannedBecause(ban));
+    if (ban !== undefined) this.#owner.onRefused(reasonOfBan(ban), bannedBecause(ban), 'banned');
     return ban === undefined;
   }
 
@@ -207,7 +209,7 @@ export class ConnectSteps {
     if (loginPermissions !== undefined) owner.loginPermissions = loginPermissions;
     if (username === undefined) owner.claimedName = this.#connect.username;
     const ban = owner.banFor(username);
-    if (ban !== undefined) throw notAuthorized(bannedBecause(ban), ReasonCode.banned);
+    if (ban !== undefined) throw new ConnectRefusal('banned', bannedBecause(ban), reasonOfBan(ban));
     const required = username === undefined ? undefined : this.#deps.clientIds.get(username);
     if (required !== undefined && required !== owner.clientId)
       throw new ConnectRefusal('client_id', `this user must connect with the client id ${quoted(required)}`);
@@ -277,6 +279,7 @@ export class ConnectSteps {
    */
   async #claimSession(will: Will | undefined) {
     this.#checkStillConnected();
+    this.#owner.joinQuotas();
     const connect = will === undefined ? this.#connect : { ...this.#connect, will };
     const { sessionExpirySeconds } = this.#negotiated;
     const isWaiting = () => this.#owner.isAt(this);

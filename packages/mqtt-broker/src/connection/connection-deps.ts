@@ -17,6 +17,7 @@ import type { SessionEngine } from '../engine-api/engine-contract.js';
 import type { ClientRateLimits } from '../limits/client-rate-limiter.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { ProtocolChecks } from '../limits/protocol-checks.js';
+import type { QuotaTable } from '../limits/quota-table.js';
 import type { TimeSlicedQueue } from '../limits/time-sliced-queue.js';
 import type { TimerWheel } from '../limits/timer-wheel.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
@@ -125,6 +126,8 @@ export interface ConnectionDeps {
   readonly checks: ProtocolChecks;
   /** Undefined if bans do not apply. */
   readonly bans: BanEnforcer | undefined;
+  /** Undefined if quotas do not apply. */
+  readonly quotas?: QuotaTable | undefined;
   readonly revocations?: RevocationTracker | undefined;
   readonly ownership: ReplacedBrokerCheck;
   readonly limits: ConnectionLimits;

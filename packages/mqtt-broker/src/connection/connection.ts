@@ -17,6 +17,8 @@ import { ConnectionWriteBuffer } from '../delivery/connection-write-buffer.js';
 import { OutboundAliases } from '../delivery/outbound-aliases.js';
 import type { CloseCause, SessionPort } from '../delivery/session-connection-interface.js';
 import type { DetachReason, LinkToSession } from '../engine-api/engine-contract.js';
+import type { ClientQuota } from '../limits/client-quota.js';
+import type { ClientRateLimits } from '../limits/client-rate-limiter.js';
 import type { LimitRefusal } from '../limits/connect-limiter.js';
 import { causeOfRefusal, type RefusalCause } from '../limits/connect-refusal.js';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
@@ -108,6 +110,9 @@ export class Connection
   #isTransportClosed = false;
   /** The redirect target, sent in the final CONNACK or DISCONNECT. */
   #serverReference: string | undefined;
+  /** Whether the connection counts in the quotas that select it. */
+  #hasJoinedQuotas = false;
+  quota: ClientQuota | undefined;
   receiveMaximum = 0;
   aliases: OutboundAliases | undefined;
   profile: WireProfile = PLAIN_PROFILE[4];
@@ -466,6 +471,23 @@ export class Connection
     this.#auth.begin(authenticator, { username, data: properties?.authenticationData });
   }
 
+  joinQuotas(): void {
+    this.quota = this.#deps.quotas?.join(this);
+    this.#hasJoinedQuotas = true;
+  }
+
+  /** Called after the quotas have changed. */
+  rejoinQuotas(): void {
+    if (!this.#hasJoinedQuotas) return;
+    this.quota = this.#deps.quotas?.rejoin(this, this.quota);
+    this.#packets.endQuotaDelay();
+  }
+
+  /** Applies reloaded rate limits. */
+  limitRates(rates: ClientRateLimits): void {
+    if (this.#deps.serves === 'clients') this.#packets.limitRates(rates);
+  }
+
   get authProperties(): Properties {
     return this.#auth === undefined ? {} : this.#auth.properties;
   }
@@ -640,7 +662,9 @@ export class Connection
     this.writeBuffer.releaseDeferred();
     if (last !== undefined) this.writeBuffer.write(last);
     this.#end(end.detach.kind === 'lost' ? { ...end, detach: { ...end.detach, reasonCode: reason } } : end);
-    if (last === undefined && !this.writeBuffer.isSlicing) this.#transport.destroy();
+    // A reset could discard the acks that precede a refused message, and the client would resend those too.
+    const isRefusal = phase === 'attached' && reason === ReasonCode.quotaExceeded;
+    if (last === undefined && !this.writeBuffer.isSlicing && !isRefusal) this.#transport.destroy();
     else this.writeBuffer.endTransport();
   }
 
@@ -654,6 +678,8 @@ export class Connection
     this.closeCause = end.by;
     this.#auth?.close();
     this.#packets.end();
+    this.#hasJoinedQuotas = false;
+    if (this.quota !== undefined) this.#deps.quotas?.leave(this.quota);
     this.writeBuffer.releaseDeferred();
     this.writeBuffer.flush();
     this.writeBuffer.close();

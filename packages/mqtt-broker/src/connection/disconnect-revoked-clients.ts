@@ -1,7 +1,7 @@
 // Disconnects connected clients when they are banned or their credentials are revoked.
 
 import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
-import { bannedBecause } from '../access/ban-record-codec.js';
+import { bannedBecause, reasonOfBan } from '../access/ban-record-codec.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { ClientReader } from './client-reader.js';
 import type { Connection } from './connection.js';
@@ -35,7 +35,8 @@ function endIfExcluded(connection: Connection, { refusals }: ConnectionDeps, onE
   const why = ban === undefined ? connection.revocation : bannedBecause(ban);
   if (why === undefined) return;
   if (phase === 'connecting') {
-    connection.onRefused(ban === undefined ? ReasonCode.notAuthorized : ReasonCode.banned, why);
+    if (ban === undefined) connection.onRefused(ReasonCode.notAuthorized, why);
+    else connection.onRefused(reasonOfBan(ban), why, 'banned');
     return;
   }
   refusals.log({ clientId, username, address: peer.address }, `a client is disconnected: ${why}`);

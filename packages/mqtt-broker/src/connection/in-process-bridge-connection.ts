@@ -55,6 +55,7 @@ export function bridgeLinkDeps(
     hooks: publishedAt ? new TimestampHooks(hooks) : new BridgeHooks(hooks),
     topics: new EffectiveTopicResolver({ rewrite: undefined, autoSubscribe: undefined, delayMaxSeconds: 0 }),
     bans: undefined,
+    quotas: undefined,
     limits: {
       ...limits,
       rates: { ...limits.rates, messagesPerSecond: 0, bytesPerSecond: 0 },

@@ -9,16 +9,24 @@
 //   - A subscription is rechecked if permissions change while its authorization is pending.
 
 import { assert } from '@robustmq/stdx/assert';
+import type { Timer } from '@robustmq/stdx/clock';
 import type { Uploader } from '../delivery/inbound-memory-budget.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
 import { NO_PACKET } from '../engine-api/engine-contract.js';
-import { ClientRateLimiter, type RatedReader } from '../limits/client-rate-limiter.js';
+import type { ClientQuota, QuotaDelay } from '../limits/client-quota.js';
+import {
+  ClientRateLimiter,
+  type ClientRateLimits,
+  PAUSE_MS_MIN,
+  type RatedReader,
+} from '../limits/client-rate-limiter.js';
 import { PayloadWait, type WaitingClient } from '../limits/payload-wait.js';
 import { PINGRESP } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { type DecoderPace, FrameDecoder } from '../protocol/frame-decoder.js';
 import { LARGE_BYTES } from '../protocol/frame-reader.js';
+import { messageBytes } from '../protocol/outgoing-message.js';
 import type {
   AuthPacket,
   ConnectPacket,
@@ -56,9 +64,13 @@ export const Hold = {
   turn: 32,
   memory: 64,
   end: 128,
+  quota: 256,
 } as const;
 export type Hold = (typeof Hold)[keyof typeof Hold];
-assert(Object.values(Hold).reduce((sum, bit) => sum + bit, 0) === 255, 'pause reasons must not share bits');
+assert(Object.values(Hold).reduce((sum, bit) => sum + bit, 0) === 511, 'pause reasons must not share bits');
+
+/** The longest delay by a quota. Half the keep alive may be shorter: the client's pings wait behind the message. */
+const QUOTA_DELAY_MS_MAX = 60_000;
 
 const describeSubscription = ({ topicFilter, qos }: SubscribePacket['subscriptions'][number]): string =>
   `${topicFilter} at QoS ${qos}`;
@@ -83,7 +95,11 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   readonly #deps: ConnectionDeps;
   readonly #decoder: FrameDecoder;
   /** Undefined if no rate limit is set. */
-  readonly #rates: ClientRateLimiter | undefined;
+  #rates: ClientRateLimiter | undefined;
+  /** Set while a PUBLISH waits for a quota. Without `packet`, it is a large one that has not been read yet. */
+  #quotaDelay: { readonly timer: Timer; readonly packet: PublishPacket | undefined } | undefined;
+  /** Whether the large packet that is being read has had its delay. */
+  #hasWaited = false;
   #holds = 0;
   /** The last event-loop iteration in which this connection was read. */
   #iteration = -1;
@@ -166,9 +182,14 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     }
     if (this.link === undefined && bytes <= LARGE_BYTES) return true; // a CONNECT has a timeout and its own limit
     const { inboundMemory, limitReporter } = this.#deps;
-    if (this.#large === 'used') inboundMemory.release(this); // that of the previous packet
-    if (this.#large === 'none' || this.#large === 'used')
+    if (this.#large === 'used') {
+      inboundMemory.release(this); // that of the previous packet
+      this.#large = 'none';
+    }
+    if (this.#large === 'none') {
+      if (this.#owner.quota !== undefined && !this.#quotaAdmitsLarge(this.#owner.quota)) return false;
       this.#large = this.#areUploadsPaused ? 'postponed' : inboundMemory.request(this, bytes);
+    }
     if (this.#large === 'granted') {
       this.#large = 'used';
       return true;
@@ -179,6 +200,62 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
       limitReporter.report('node_packets', { clientId, address: peer.address, bytes, bound });
     this.#awaitMemory(bytes);
     return false;
+  }
+
+  /** A large packet waits before it is read, so that it holds no memory that other clients need. */
+  #quotaAdmitsLarge(quota: ClientQuota): boolean {
+    if (this.#quotaDelay !== undefined) return false;
+    if (this.#hasWaited) return true;
+    this.#hasWaited = true;
+    const delay = quota.delay();
+    if (delay !== undefined) this.#awaitQuota(quota, delay, undefined);
+    return delay === undefined;
+  }
+
+  /** Returns false if the packet must wait. */
+  #quotaAdmits(quota: ClientQuota, packet: PublishPacket): boolean {
+    const bytes = messageBytes(packet);
+    const hasWaited = this.#hasWaited;
+    this.#hasWaited = false;
+    if (quota.tryCharge(bytes)) return true;
+    const delay = hasWaited ? undefined : quota.delay();
+    if (delay === undefined || delay.ms <= this.#quotaDelayMsMax) quota.charge(1, bytes);
+    if (delay !== undefined) this.#awaitQuota(quota, delay, packet);
+    return delay === undefined;
+  }
+
+  get #quotaDelayMsMax(): number {
+    return Math.min(QUOTA_DELAY_MS_MAX, (this.#owner.keepAliveSeconds || Number.POSITIVE_INFINITY) * 500);
+  }
+
+  /** A client whose delay is too long is disconnected only after the longest one, so that it gets its pending acks. */
+  #awaitQuota(quota: ClientQuota, { ms, account, limit }: QuotaDelay, packet: PublishPacket | undefined): void {
+    const longestMs = this.#quotaDelayMsMax;
+    const waitMs = Math.min(Math.max(ms, PAUSE_MS_MIN), longestMs);
+    const timer = this.#deps.clock.setTimer(waitMs, () => {
+      if (ms <= longestMs) return this.endQuotaDelay();
+      const why = `quotas.${account.quota.name}.${limit} would delay its message by ${Math.ceil(ms / 1000)} s, and it may wait only ${longestMs / 1000} s`;
+      this.#owner.disconnect(ReasonCode.messageRateTooHigh, 'broker', why);
+    });
+    quota.onDelayed(waitMs);
+    this.#quotaDelay = { timer, packet };
+    this.hold(Hold.quota);
+  }
+
+  /** Lets the packet that waits for a quota proceed. */
+  endQuotaDelay(): void {
+    if (this.#quotaDelay === undefined) return;
+    const { timer, packet } = this.#quotaDelay;
+    timer.cancel();
+    this.#quotaDelay = undefined;
+    this.#deps.ownership.refresh();
+    try {
+      if (packet !== undefined && this.link !== undefined) this.#publish(this.link, packet);
+    } catch (error) {
+      this.#owner.refuse(error);
+    }
+    this.#owner.resumed();
+    this.releaseHold(Hold.quota);
   }
 
   #awaitMemory(bytes: number): void {
@@ -212,8 +289,8 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   get isPaused(): boolean {
-    const { engine, rate, admission, permission, turn, memory } = Hold;
-    return this.isHeldBy(engine | rate | admission | permission | turn | memory);
+    const { engine, rate, quota, admission, permission, turn, memory } = Hold;
+    return this.isHeldBy(engine | rate | quota | admission | permission | turn | memory);
   }
 
   get isDelayedByServer(): boolean {
@@ -295,13 +372,13 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
    * because of congestion do not count.
    */
   get isBehind(): boolean {
-    const { permission, engine, rate, turn, memory } = Hold;
-    return this.#decoder.hasWaiting || this.isHeldBy(permission | engine | rate | turn | memory);
+    const { permission, engine, rate, quota, turn, memory } = Hold;
+    return this.#decoder.hasWaiting || this.isHeldBy(permission | engine | rate | quota | turn | memory);
   }
 
   #checkServed(): void {
     const onServed = this.#onServed;
-    if (onServed === undefined || this.isHeldBy(Hold.permission) || this.#decoder.hasWaiting) return;
+    if (onServed === undefined || this.isHeldBy(Hold.permission | Hold.quota) || this.#decoder.hasWaiting) return;
     if (this.link?.isPublishing === true) return;
     this.#onServed = undefined;
     onServed();
@@ -314,10 +391,20 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#onServed = undefined;
     this.#holds |= Hold.end; // permanent: buffered input is never decoded
     this.#rates?.close();
+    this.#quotaDelay?.timer.cancel();
+    this.#quotaDelay = undefined;
     this.#endWait();
     if (this.#large !== 'none') this.#deps.inboundMemory.release(this);
     this.#large = 'none';
     this.#updateBudget();
+  }
+
+  /** Replaces the rate limits. The new buckets start full. */
+  limitRates(limits: ClientRateLimits): void {
+    if (this.isHeldBy(Hold.end)) return;
+    this.#rates?.close();
+    this.#rates = ClientRateLimiter.of(limits, { clock: this.#deps.clock, reader: this });
+    if (this.isHeldBy(Hold.rate)) this.onRateAllows();
   }
 
   onRateExceeded(limit: 'message_rate' | 'byte_rate'): void {
@@ -378,9 +465,14 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
       this.#checkPhase('PUBLISH');
       return;
     }
-    const { counters, topics, limits, flushScheduler } = this.#deps;
-    counters.packetsReceived++;
+    this.#deps.counters.packetsReceived++;
     this.#rates?.onMessage();
+    const { quota } = this.#owner;
+    if (quota === undefined || this.#quotaAdmits(quota, packet)) this.#publish(link, packet);
+  }
+
+  #publish(link: LinkToSession, packet: PublishPacket): void {
+    const { counters, topics, limits, flushScheduler } = this.#deps;
     counters.publishReceived++;
     if (packet.qos > limits.maximumQoS) throw qosNotSupported(packet.qos, limits.maximumQoS, 'MQTT-3.2.2-11');
     const publish = packet.properties === undefined ? packet : this.#resolveAlias(packet);

@@ -50,6 +50,7 @@ import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishPacket } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { PublishPath } from '../publish/publish-path.js';
+import { chargeStorage } from '../publish/storage-quota.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { LinkToClient } from '../session/session.js';
 import { acceptorOf, type DelayedEntry, type DelayedStore, type PublishedMark } from './delayed-store.js';
@@ -192,6 +193,7 @@ export class DelayedPublisher {
         link.acks.refuse({ packetId, qos }, ReasonCode.quotaExceeded, 'the delayed message limit is reached');
       return; // the store counts and logs dropped QoS 0 messages
     }
+    if (link.port.quota !== undefined && !chargeStorage(link, link.port.quota, packet, packet.retain ? 2 : 1)) return;
     // The packet id and session epoch are stored with the message, so that a resent packet is recognized.
     const origin = qos === 2 && session.lifetime === 'durable' ? { packetId, sessionEpoch: session.epoch } : undefined;
     const key = store.nextKey;

@@ -88,6 +88,15 @@ export class AckQueue implements OrderedAcks {
     else this.#link.port.disconnect(reason, cause, text);
   }
 
+  /**
+   * Like refuse(), but an MQTT 3 client first gets the acks of its earlier packets. It would otherwise resend those
+   * after every refusal, and never get further. The caller must refuse the later packets that need storage.
+   */
+  refuseInOrder({ packetId, qos }: Pick<PendingAck, 'packetId' | 'qos'>, reason: ReasonCode, text: string): void {
+    this.push({ packetId, qos, answer: reason, acks: this, refusal: text });
+    this.release();
+  }
+
   /** Rejects a packet whose ack is already queued. */
   fail(ack: PendingAck, reason: ReasonCode): void {
     assert(ack.acks === this, 'a failed ack must belong to this queue');
@@ -123,10 +132,15 @@ export class AckQueue implements OrderedAcks {
     while (this.#head < waiting.length) {
       const next = at(waiting, this.#head);
       if (next.answer === undefined) break;
+      const text = next.answer === ReasonCode.success ? undefined : next.refusal;
+      if (text !== undefined && this.version !== 5) {
+        this.disconnect(next.answer, text);
+        return;
+      }
       this.#head++;
       if (next.qos === 1) this.waitingQoS1--;
       assert(this.waitingQoS1 >= 0, 'the pending ack count must not be negative');
-      this.#write(next.packetId, next.qos, next.answer);
+      this.#write(next.packetId, next.qos, next.answer, text);
     }
     if (this.#head === waiting.length) {
       assert(this.waitingQoS1 === 0, 'an empty queue must have no pending acks');
@@ -139,13 +153,13 @@ export class AckQueue implements OrderedAcks {
     }
   }
 
-  #write(packetId: number, qos: 1 | 2, reasonCode: ReasonCode): void {
+  #write(packetId: number, qos: 1 | 2, reasonCode: ReasonCode, text?: string): void {
     const { port, profile } = this.#link;
     if (reasonCode === ReasonCode.success || port.version !== 5) {
       port.writeBuffer.writeAck(qos === 1 ? PUBACK_FIRST_BYTE : PUBREC_FIRST_BYTE, packetId);
       return;
     }
-    const reasonString = reasonText(reasonCode);
+    const reasonString = text ?? reasonText(reasonCode);
     const properties = reasonString === undefined ? undefined : { reasonString };
     const type = qos === 1 ? PacketType.puback : PacketType.pubrec;
     const bytes = encodeAck(type, { packetId, reasonCode, properties }, profile);

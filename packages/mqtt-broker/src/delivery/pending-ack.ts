@@ -17,6 +17,8 @@ export interface PendingAck {
   readonly qos: 1 | 2;
   /** The ack's reason code. Undefined until the result is known. */
   answer: ReasonCode | undefined;
+  /** Why the packet is refused, if it was never offered to storage. */
+  readonly refusal?: string;
   /** The position of the message, once it is stored. */
   readonly at?: StoredAt | undefined;
   /** The queue that holds this ack. If the client reconnects, the new connection's queue takes over. */

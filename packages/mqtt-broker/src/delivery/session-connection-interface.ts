@@ -1,4 +1,5 @@
 import type { ClientIdentity } from '../access/authorizer.js';
+import type { ClientQuota } from '../limits/client-quota.js';
 import type { PayloadWait } from '../limits/payload-wait.js';
 import type { ProtocolCheck } from '../limits/protocol-checks.js';
 import type { StoredAt } from '../log/message-position.js';
@@ -73,6 +74,8 @@ export interface SessionPort extends ClientIdentity {
   readonly closeCause?: CloseCause | undefined;
   /** The Reason String of the client's DISCONNECT. */
   readonly closeText?: string | undefined;
+  /** Undefined if no quota has selected the client. */
+  readonly quota?: ClientQuota | undefined;
   /** The keep alive interval; 0 disables it. */
   readonly keepAliveSeconds?: number;
   /** Pauses and resumes reading from the socket, to apply backpressure to a publisher. */

@@ -35,6 +35,8 @@ export interface EventFields {
   readonly action?: string | undefined;
   /** Why a CONNECT was refused, as a RefusalCause. */
   readonly refusalCause?: string | undefined;
+  /** The quota whose limit was reached. */
+  readonly quota?: string | undefined;
   /** If this is a function, it is called only for the first of several merged events. */
   readonly reason: string | (() => string);
 }
@@ -126,6 +128,7 @@ export class EventLog {
       lastMs: nowMs,
       count,
     };
+    if (fields.quota !== undefined) event.quota = fields.quota;
     const bytes = bytesOf(event);
     ring.events.push(event);
     ring.bytes += bytes;

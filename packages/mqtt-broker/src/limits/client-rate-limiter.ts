@@ -22,7 +22,7 @@ export interface RatedReader {
 }
 
 /** The minimum pause in milliseconds, which avoids setting a timer for every message. */
-const PAUSE_MS_MIN = 20;
+export const PAUSE_MS_MIN = 20;
 
 export class ClientRateLimiter {
   readonly #clock: Clock;

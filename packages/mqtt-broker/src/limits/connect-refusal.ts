@@ -8,6 +8,7 @@ export type ConnectLimit = 'connections' | 'listener_connections' | 'connect_rat
 export type RefusalCause =
   | ConnectLimit
   | 'sessions'
+  | 'quota'
   | 'memory'
   | 'password'
   | 'credentials'

@@ -31,6 +31,11 @@ export const LIMIT_SETTINGS = {
   memory: 'NODE_OPTIONS=--max-old-space-size',
   resident_memory: 'ROBUSTMQ_MEMORY_LIMIT_MIB',
   brokers: 'mqtt.cluster.max_unconfirmed_size',
+  quota_message_rate: 'quotas.<name>.messages_per_second',
+  quota_byte_rate: 'quotas.<name>.bytes_per_second',
+  quota_storage: 'quotas.<name>.stored_per_day',
+  quota_connections: 'quotas.<name>.max_connections',
+  quota_sessions: 'quotas.<name>.max_sessions',
 } as const;
 
 export type LimitName = keyof typeof LIMIT_SETTINGS;
@@ -53,7 +58,7 @@ export class LimitViolationReporter {
     this.#memoryPressure = memoryPressure;
     this.events = events;
     this.#lines = new RateLimitedEventLog(clock, (limit, fields) =>
-      logger.warn({ limit, ...fields, setting: LIMIT_SETTINGS[limit] }, `a limit is reached: ${limit}`),
+      logger.warn({ limit, setting: LIMIT_SETTINGS[limit], ...fields }, `a limit is reached: ${limit}`),
     );
   }
 
@@ -65,9 +70,9 @@ export class LimitViolationReporter {
     // dropped messages have their own events
     if (limit === 'queue' || limit === 'node_queue' || typeof who === 'function') return;
     // same names as the log fields
-    const { clientId, username, address, topic } = who as Readonly<Record<string, unknown>>;
+    const { clientId, username, address, topic, quota } = who as Readonly<Record<string, unknown>>;
     const named = { client: textOf(clientId), user: textOf(username), address: textOf(address), topic: textOf(topic) };
-    this.events.add('limit', { ...named, reason: limit });
+    this.events.add('limit', { ...named, quota: textOf(quota), reason: limit });
   }
 
   /** Like lacksMemory(), but reports nothing. */

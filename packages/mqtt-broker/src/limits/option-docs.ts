@@ -216,7 +216,7 @@ export interface OptionDocs {
   delayedBytesMax: unknown;
   /**
    * How long an undelivered message is retained, in milliseconds; 0 means no limit. Applies to every storage.type.
-   * A new value takes effect at the next start, including for existing messages. Default: 604,800,000.
+   * A new value also applies to existing messages. Default: 604,800,000.
    */
   messageRetentionMs: unknown;
   /**

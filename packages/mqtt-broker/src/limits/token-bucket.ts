@@ -1,7 +1,7 @@
 import { assert } from '@robustmq/stdx/assert';
 
 /**
- * A token bucket whose capacity is one second's worth of tokens, which an idle client may use in one burst.
+ * A token bucket. Its capacity is one second's worth of tokens by default, which an idle client may use in one burst.
  *
  * charge() may overdraw the bucket, because the data has already arrived. The caller then waits until the debt is
  * repaid. All times are in milliseconds on one monotonic clock.
@@ -12,12 +12,17 @@ export class TokenBucket {
   #tokens: number;
   #atMs: number;
 
-  constructor(perSecond: number, nowMs: number) {
+  constructor(perSecond: number, nowMs: number, capacity = Math.max(1, perSecond)) {
     assert(perSecond > 0, 'the refill rate must be positive');
     this.#perSecond = perSecond;
-    this.#burst = Math.max(1, perSecond);
+    this.#burst = capacity;
     this.#tokens = this.#burst;
     this.#atMs = nowMs;
+  }
+
+  /** The tokens as of the last call. Negative while there is a debt. */
+  get tokens(): number {
+    return this.#tokens;
   }
 
   /** Takes one token if one is available. */

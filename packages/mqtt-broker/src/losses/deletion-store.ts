@@ -143,6 +143,10 @@ export class DeletionStore {
     return [...(await this.#read(this.#prefix)), ...routine].map(decode).sort((one, other) => one.atMs - other.atMs);
   }
 
+  async hasUnconfirmed(): Promise<boolean> {
+    return (await this.#meta.range({ prefix: this.#prefix }, { limit: 1 })).count > 0;
+  }
+
   /** Deletes and returns the records that are not routine. */
   async confirm(): Promise<Deletion[]> {
     const kvs = await this.#read(this.#prefix);

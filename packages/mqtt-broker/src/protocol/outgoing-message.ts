@@ -2,6 +2,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { CLOCK_SKEW_MS_MAX } from '@robustmq/stdx/clock-steps';
 import { receivedFrame } from './decode-publish.js';
+import { utf8Bytes } from './encode-utf8.js';
 import type { Message } from './message.js';
 import type { MessageProperties, ProtocolVersion, PublishPacket, QoS } from './packets.js';
 import {
@@ -189,6 +190,26 @@ function remainingSeconds(expiresAtMs: number, nowMs: number): number {
 }
 
 /** Returns the total length of the variable-length properties. */
+/** Returns about how many bytes the topic, payload and properties of a message take on the wire. */
+export function messageBytes({
+  topicName,
+  payload,
+  properties,
+}: Pick<PublishPacket, 'topicName' | 'payload' | 'properties'>): number {
+  return utf8Bytes(topicName) + payload.length + (properties === undefined ? 0 : propertyBytes(properties));
+}
+
+function propertyBytes({
+  userProperties = [],
+  correlationData,
+  responseTopic = '',
+  contentType = '',
+}: MessageProperties): number {
+  let bytes = (correlationData?.length ?? 0) + utf8Bytes(responseTopic) + utf8Bytes(contentType);
+  for (const [name, value] of userProperties) bytes += 5 + utf8Bytes(name) + utf8Bytes(value);
+  return bytes;
+}
+
 function sizeOf({ userProperties, correlationData, responseTopic, contentType }: MessageProperties): number {
   let bytes = (correlationData?.length ?? 0) + (responseTopic?.length ?? 0) + (contentType?.length ?? 0);
   for (const [name, value] of userProperties ?? []) bytes += name.length + value.length;

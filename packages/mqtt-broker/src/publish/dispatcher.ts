@@ -63,6 +63,8 @@ export class Audience implements CountedTopic {
   batches: WideBatches | undefined;
   counted: CountedTopic['counted'];
   second = 0;
+  /** The connected receivers, for quotas. They are counted again after `uses` messages, because a disconnect keeps the list. */
+  fanOut: { readonly receivers: unknown; readonly connected: number; uses: number } | undefined;
 
   constructor(shard: number | undefined, kind: AudienceKind, peers: SubscribedPeers | undefined) {
     this.shard = shard;

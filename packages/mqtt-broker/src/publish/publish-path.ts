@@ -34,6 +34,7 @@ import { checkExpiry } from '../delivery/message-expiry.js';
 import type { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import type { LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
 import type { Backlog } from '../limits/backlog.js';
+import { type ClientQuota, SUBSCRIBERS_PER_MESSAGE } from '../limits/client-quota.js';
 import { RateLimitedEventLog } from '../limits/rate-limited-event-log.js';
 import { errorForLaterRecords } from '../log/ambiguous-append-resolver.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
@@ -62,6 +63,7 @@ import { feedHintsFor } from './feed-hints.js';
 import { PendingPublish } from './pending-publish.js';
 import { PublishAckTracker } from './publish-ack-tracker.js';
 import { birthCertificateOf } from './sparkplug-birth-certificate.js';
+import { chargeStorage } from './storage-quota.js';
 import { UndispatchedMessages } from './undispatched-messages.js';
 
 export interface PublishPathDeps {
@@ -208,6 +210,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const { dispatcher, queueBudget, liveTopics, stats } = this.#deps;
     const match = dispatcher.match(packet.topicName);
     const audience = dispatcher.audience(match);
+    const { quota } = link.port;
+    if (quota !== undefined && !this.#chargeQuota(link, quota, packet, match)) return;
     if (liveTopics.isOn) liveTopics.count(message, audience);
     if (stats.traces.isOn) this.#traceReceivers(link, packet, match);
     if (!order && !packet.retain && !this.#needsStorage(packet.qos, audience) && this.#mayPass(link, packet, audience))
@@ -218,6 +222,25 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const certificate = birthCertificateOf(packet);
     // storage failures are logged elsewhere
     if (certificate !== undefined) this.publishLocal(certificate).catch(() => {});
+  }
+
+  /** Returns false if the message is refused. */
+  #chargeQuota(link: LinkToClient, quota: ClientQuota, packet: PublishPacket, match: SessionMatch): boolean {
+    const audience = this.#deps.dispatcher.audience(match);
+    // A message that is stored only because the lease is uncertain is free.
+    const isLogged = audience.kind === 'stream' || (audience.kind === 'durable' && packet.qos > 0);
+    const records = (isLogged ? 1 : 0) + (packet.retain ? 1 : 0);
+    if (records > 0 && !this.#freesStorage(packet, records) && !chargeStorage(link, quota, packet, records))
+      return false;
+    if (match.receivers.length >= SUBSCRIBERS_PER_MESSAGE) quota.chargeFanOut(connectedReceivers(match, audience));
+    return true;
+  }
+
+  /** An empty retained message for a topic that has none deletes nothing, so it must not fill the log for free. */
+  #freesStorage({ topicName, payload, retain }: PublishPacket, records: number): boolean {
+    const { retained } = this.#deps;
+    if (!retain || payload.length > 0) return false;
+    return records === 1 || retained.bytesOf(topicName) !== undefined || retained.isBeingReplaced(topicName);
   }
 
   #traceReceivers({ port }: LinkToClient, { topicName, qos, payload }: PublishPacket, match: SessionMatch): void {
@@ -716,6 +739,16 @@ function isRefusedToo(publication: PendingPublish): boolean {
   if (packetId === 0 || acks?.refusal === undefined) return false;
   publication.failure = acks.refusal;
   return true;
+}
+
+const FAN_OUT_USES = 64;
+
+function connectedReceivers({ receivers }: SessionMatch, audience: Audience): number {
+  if (audience.fanOut?.receivers !== receivers || audience.fanOut.uses-- === 0) {
+    const connected = receivers.reduce((sum, { session }) => sum + (session.link === undefined ? 0 : 1), 0);
+    audience.fanOut = { receivers, connected, uses: FAN_OUT_USES };
+  }
+  return audience.fanOut.connected;
 }
 
 /** No-op callback for QoS 0 messages, which are not acknowledged. */

@@ -1,13 +1,14 @@
 // Runs the session-related part of CONNECT for an authenticated client: takes the client lock, fetches the session if a
 // peer may have it, takes over the client id, and connects the session or a new one.
 
-import { originOf } from '../access/bridge-client-id.js';
+import { isBridge, originOf } from '../access/bridge-client-id.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { adoptionRefused, type ConnectTicket, overtaken, takeoverForbidden } from '../cluster/session-takeover.js';
 import { type AttachOutcome, type AttachRequest, CLOSED_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
 import { ConnectRefusal } from '../limits/connect-refusal.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { MemoryRequest } from '../limits/memory-admission.js';
+import type { QuotaTable } from '../limits/quota-table.js';
 import { wireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -34,6 +35,7 @@ interface ConnectCoordinatorDeps {
   readonly adoption: { readonly pending: number };
   readonly cluster: Pick<ClusterFacade, 'takeover' | 'remoteSessions' | 'admitsPeers' | 'allSupport' | 'epoch'>;
   readonly limitReporter: LimitViolationReporter;
+  readonly quotas: QuotaTable | undefined;
   readonly store: Pick<SessionStore, 'read' | 'readWithSubscriptions'>;
   readonly registry: SessionRegistry;
   readonly lifecycle: SessionLifecycle;
@@ -157,11 +159,15 @@ export class ConnectCoordinator {
     if (known !== undefined && known.ticket > ticket.number) throw overtaken(clientId);
     // Nor must one whose socket has closed. It is still processed if packets follow it.
     if (port.isLeaving && known?.link?.port.isLeaving === false) throw overtaken(clientId);
+    // Before the takeover, so that a refused client neither displaces a connection nor deletes a session.
+    const resumesOwn = !cleanStart && known?.lifetime === 'durable' && known.username === port.username;
+    if (known !== undefined && !resumesOwn) this.#checkQuota(request, known);
     const isWanted = known?.link === undefined ? request.isWaiting : undefined; // a takeover must always be written
     const subscriptionsBefore = known?.lifetime === 'durable' ? known.subscriptionCount : storedSubscriptions;
     const resumed =
       known &&
       (await lifecycle.takeOver(known, { cleanStart, username: port.username, address: addressOf(port.peer) }));
+    if (known?.lifetime !== 'durable' && resumed === undefined) this.#checkQuota(request);
     const session = resumed ?? this.#create(request, subscriptionsBefore !== undefined);
     const previousLogin = session.loginPermissions;
     const claimed = lifecycle.connect(session, request, isWanted);
@@ -173,6 +179,11 @@ export class ConnectCoordinator {
     lifecycle.admit(link, ticket);
     recheck.recheck(session);
     return { sessionPresent: resumed !== undefined, link };
+  }
+
+  /** Errors: QUOTA_EXCEEDED. */
+  #checkQuota({ port, sessionExpirySeconds }: AttachRequest, replaced?: Session): void {
+    if (sessionExpirySeconds > 0 && !isBridge(port.clientId)) this.#deps.quotas?.checkNewSession(port, replaced);
   }
 
   #checkMemory(request: MemoryRequest, clientId: string): void {

@@ -167,6 +167,7 @@ export class SessionLifecycle {
     assert(from.includes(session.phase), 'a transition must start in one of its source phases', session.phase);
     this.#stopTimers(session);
     if (session.phase === 'new') this.#registry.add(session);
+    if (session.phase === 'new' || to === 'connecting') this.#registry.recount(session);
     session.phase = to;
     if (to !== 'ended') return;
     this.#registry.remove(session);
@@ -267,9 +268,9 @@ export class SessionLifecycle {
     const { will } = request.connect;
     const from = session.phase;
     const before = from === 'new' ? undefined : session.record();
-    this.#move(session, 'connect');
     session.username = username;
     session.loginPermissions = loginPermissions;
+    this.#move(session, 'connect');
     session.expirySeconds = request.sessionExpirySeconds;
     session.requestedExpirySeconds =
       session.expirySeconds === this.#deps.sessionExpirySecondsMax
@@ -312,6 +313,7 @@ export class SessionLifecycle {
         if (isOutcomeUnknown(error)) this.#deps.recordCleanup.remove(session.writer).catch(() => {});
       } else {
         session.restoreFrom({ ...before, epoch: session.epoch, holder: session.holder }); // both may be stored already
+        this.#registry.recount(session);
         this.#move(session, isOwned ? 'own' : 'doubt');
         await this.#setTimers(session, this.#markOffline(session, 0));
         if (keepsRecord) this.#deferOfflineWrite(session); // otherwise the record writer repairs the record

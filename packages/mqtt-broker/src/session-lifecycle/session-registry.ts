@@ -6,6 +6,7 @@ import { ChurnMap } from '@robustmq/stdx/churn-map';
 import { isBridge } from '../access/bridge-client-id.js';
 import type { SessionTicket } from '../cluster/session-takeover.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
+import type { QuotaTable } from '../limits/quota-table.js';
 import { ClientLock } from '../session/client-lock.js';
 import type { Session } from '../session/session.js';
 
@@ -13,10 +14,20 @@ export class SessionRegistry {
   readonly #sessions = new ChurnMap<string, Session>();
   readonly #clientLock = new ClientLock();
   readonly #bridgeIds = new Set<string>();
+  readonly #quotas: QuotaTable | undefined;
   /** Number of persistent sessions. */
   durable = 0;
   /** Called while the session still has its subscriptions and its queue. */
   onRemoving = (_session: Session): void => {};
+
+  constructor(quotas?: QuotaTable) {
+    this.#quotas = quotas;
+    if (quotas !== undefined) quotas.sessions = () => this.#clientSessions();
+  }
+
+  *#clientSessions(): Generator<Session> {
+    for (const session of this.#sessions.values()) if (!this.#bridgeIds.has(session.clientId)) yield session;
+  }
 
   get size(): number {
     return this.#sessions.size;
@@ -61,11 +72,17 @@ export class SessionRegistry {
     if (session.lifetime === 'durable') this.durable++;
   }
 
+  /** Counts a session in the quotas of its current user and claims. */
+  recount(session: Session): void {
+    if (!this.#bridgeIds.has(session.clientId)) this.#quotas?.countSession(session);
+  }
+
   remove(session: Session): void {
     assert(this.#sessions.get(session.clientId) === session, 'an old session must not remove a newer one');
     this.onRemoving(session);
     this.#sessions.delete(session.clientId);
     this.#bridgeIds.delete(session.clientId);
+    this.#quotas?.forgetSession(session);
     if (session.lifetime === 'durable') this.durable--;
   }
 

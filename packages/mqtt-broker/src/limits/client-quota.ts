@@ -1,0 +1,151 @@
+// Charges the messages of one connection to its accounts.
+//
+//   - A message waits for the debt of the messages before it, and is charged at once. The connections of an account
+//     therefore take turns, and a new connection gains nothing.
+//   - A message that does not fit into `stored_per_day` is refused. So are the stored messages that its client may have
+//     sent before it saw the refusal, which would otherwise overtake the retry.
+
+import { formatByteSize } from '@robustmq/stdx/byte-size';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { QuotaAccount } from './quota-account.js';
+import type { QuotaLimit } from './quota-options.js';
+
+/** A message counts once more for this many connected subscribers. */
+export const SUBSCRIBERS_PER_MESSAGE = 20;
+/** The time in which a client learns of a refusal. */
+const REFUSAL_MS = 1000;
+/** How many delayed messages can extend that time. A client has no more in flight, by the default Receive Maximum. */
+const FOLLOWERS_MAX = 1024;
+
+/** Who a quota applies to. The user name is verified. */
+export interface QuotaClient {
+  readonly clientId: string;
+  readonly username?: string | undefined;
+  readonly loginPermissions?: string | undefined;
+}
+
+export interface ClientQuotaDeps {
+  readonly clock: Clock;
+  report(account: QuotaAccount, limit: QuotaLimit, client: QuotaClient): void;
+}
+
+/** How long a message must wait, and for what. */
+export interface QuotaDelay {
+  readonly ms: number;
+  readonly account: QuotaAccount;
+  readonly limit: QuotaLimit;
+}
+
+export interface MessageToStore {
+  /** The size of its records. */
+  readonly bytes: number;
+  /** What its client does after a refusal: nothing at QoS 0, and in MQTT 3 it is disconnected. */
+  readonly retry: 'never' | 'on this connection' | 'after reconnecting';
+  /** Returns a checksum by which its retry is recognized. */
+  content(): number;
+}
+
+interface Refusal {
+  readonly account: QuotaAccount;
+  /** Undefined if nothing but the end of the connection lifts the refusal. */
+  readonly content: number | undefined;
+  untilMs: number;
+  followers: number;
+}
+
+export class ClientQuota {
+  /** Replaced when the quotas change. */
+  accounts: readonly QuotaAccount[];
+  readonly client: QuotaClient;
+  readonly #deps: ClientQuotaDeps;
+  #refusal: Refusal | undefined;
+
+  constructor(client: QuotaClient, accounts: readonly QuotaAccount[], deps: ClientQuotaDeps) {
+    this.client = client;
+    this.accounts = accounts;
+    this.#deps = deps;
+  }
+
+  /** Charges a message if that needs no reading of the clock. If it returns false, call delay() and charge(). */
+  tryCharge(size: number): boolean {
+    const { accounts } = this;
+    for (let i = 0; i < accounts.length; i++) {
+      const { messages, bytes } = accounts[i] as QuotaAccount; // i is in range
+      if ((messages !== undefined && messages.unchecked < 1) || (bytes !== undefined && bytes.unchecked <= size))
+        return false;
+    }
+    for (let i = 0; i < accounts.length; i++) {
+      const { messages, bytes } = accounts[i] as QuotaAccount; // i is in range
+      if (messages !== undefined) messages.unchecked--;
+      if (bytes !== undefined) bytes.unchecked -= size;
+    }
+    return true;
+  }
+
+  /** Returns and reports the longest debt of the accounts, if any. */
+  delay(): QuotaDelay | undefined {
+    const nowMs = this.#deps.clock.now();
+    let longest: QuotaDelay | undefined;
+    for (const account of this.accounts) {
+      const forMessages = account.messages?.charge(0, nowMs) ?? 0;
+      const ms = Math.max(forMessages, account.bytes?.charge(0, nowMs) ?? 0);
+      if (ms > (longest?.ms ?? 0))
+        longest = { ms, account, limit: ms === forMessages ? 'messages_per_second' : 'bytes_per_second' };
+    }
+    if (longest !== undefined) this.#deps.report(longest.account, longest.limit, this.client);
+    return longest;
+  }
+
+  /** A delay postpones the moment at which the broker reads what the client sent after it saw a refusal. */
+  onDelayed(ms: number): void {
+    const refusal = this.#refusal;
+    if (refusal !== undefined && refusal.followers++ < FOLLOWERS_MAX) refusal.untilMs += ms;
+  }
+
+  charge(count: number, size: number): void {
+    const nowMs = this.#deps.clock.now();
+    for (const { messages, bytes } of this.accounts) {
+      messages?.charge(count, nowMs);
+      bytes?.charge(size, nowMs);
+    }
+  }
+
+  chargeFanOut(subscribers: number): void {
+    if (subscribers >= SUBSCRIBERS_PER_MESSAGE) this.charge(Math.floor(subscribers / SUBSCRIBERS_PER_MESSAGE), 0);
+  }
+
+  /** Charges a message that is about to be stored, or reports it and returns why it is refused. */
+  chargeStorage(message: MessageToStore): string | undefined {
+    const { bytes, retry } = message;
+    const { clock } = this.#deps;
+    if (this.#refusal !== undefined && retry !== 'never') {
+      const { account, content, untilMs } = this.#refusal;
+      if (content === undefined || (clock.now() < untilMs && message.content() !== content))
+        return this.#refuse(account, bytes);
+      this.#refusal = undefined;
+    }
+    for (const account of this.accounts) {
+      const { stored } = account;
+      if (stored === undefined || stored.unchecked >= bytes || stored.remaining(clock.now()) >= bytes) continue;
+      if (retry !== 'never') {
+        const content = retry === 'on this connection' ? message.content() : undefined;
+        this.#refusal = { account, content, untilMs: clock.now() + REFUSAL_MS, followers: 0 };
+      }
+      return this.#refuse(account, bytes);
+    }
+    for (const { stored } of this.accounts) {
+      if (stored !== undefined && stored.unchecked >= bytes) stored.unchecked -= bytes;
+      else stored?.charge(bytes, clock.now());
+    }
+    return undefined;
+  }
+
+  #refuse(account: QuotaAccount, bytes: number): string {
+    this.#deps.report(account, 'stored_per_day', this.client);
+    const { name, limits } = account.quota;
+    const { stored_per_day: allowed } = limits;
+    if (allowed === undefined) return `the quota ${name} has refused an earlier message`;
+    const cause = bytes > allowed ? 'and this message alone is larger' : 'which is used up; try again later';
+    return `the quota ${name} allows ${formatByteSize(allowed)} of stored messages per day, ${cause}`;
+  }
+}
