@@ -80,6 +80,7 @@ export { admitNode } from './start/admission.js';
 export { checkBridges } from './start/bridge-role.js';
 export { serveClients } from './start/broker-role.js';
 export { brokerProblems, checkConfig } from './start/config-check.js';
+export { configuredQuotas } from './start/configured-quotas.js';
 export { JournalNodeCache } from './start/journal-node-cache.js';
 export { startJournalRole } from './start/journal-role.js';
 export { detectJournalFiles, runsJournal, warnOfMessages } from './start/leftover-replicas.js';

@@ -293,7 +293,7 @@ export const BROKER_OPTIONS = {
       low: 0,
       high: 9007199254740991,
       sentence:
-        'How long an undelivered message is retained, in milliseconds; 0 means no limit. Applies to every storage.type. A new value takes effect at the next start, including for existing messages.',
+        'How long an undelivered message is retained, in milliseconds; 0 means no limit. Applies to every storage.type. A new value also applies to existing messages.',
     },
     retention_total_bytes: {
       standard: 0,

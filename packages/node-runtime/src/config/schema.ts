@@ -18,6 +18,7 @@ import { meta } from './meta-settings.js';
 import { listenerConflicts } from './mqtt-listener-settings.js';
 import { mqtt } from './mqtt-settings.js';
 import { queues } from './queue-settings.js';
+import { quotas } from './quota-settings.js';
 import {
   address,
   advertisedAddress,
@@ -301,6 +302,7 @@ const settings = z.strictObject({
   journal,
   mqtt,
   queues,
+  quotas,
   streams,
   kafka,
   bridges,

@@ -18,6 +18,7 @@ export interface Unit {
 const UNITS: readonly Unit[] = [
   { quantity: 'duration', suffix: '_ms', publicSuffix: '', scale: 1 },
   { quantity: 'duration', suffix: '_seconds', publicSuffix: '', scale: 1000 },
+  { quantity: 'size', suffix: '_per_day_bytes', publicSuffix: '_per_day', scale: 1 },
   { quantity: 'size', suffix: '_bytes', publicSuffix: '_size', scale: 1 },
 ];
 

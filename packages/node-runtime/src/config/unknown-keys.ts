@@ -10,7 +10,7 @@ import { existsInForm } from './setting-forms.js';
 import { parseQuantity, publicName, QUANTITIES, unitOf } from './units.js';
 
 /** These have so few settings that a list helps more than a guess. */
-const SMALL_TABLES = ['queues', 'streams'];
+const SMALL_TABLES = ['queues', 'quotas', 'streams'];
 /** The maximum number of suggestions for an unknown key. */
 const SUGGESTIONS_MAX = 3;
 

@@ -64,7 +64,7 @@ function areaOf(path: Path): string {
   const [first = '', second] = path;
   if (first === 'roles' || first === 'node_id') return 'meta';
   if (first === 'mqtt') return path.slice(0, second === 'listeners' ? 3 : 2).join('.');
-  return ['queues', 'streams', 'bridges'].includes(first) ? `${first}.${second}` : first;
+  return ['queues', 'quotas', 'streams', 'bridges'].includes(first) ? `${first}.${second}` : first;
 }
 
 /** Returns the source location of the setting, or of its nearest enclosing table. */

@@ -1,7 +1,7 @@
 // Creates the broker of a node from its configuration.
 
 import { type BrokerOptions, checkBroker, MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
-import { CHANGEABLE_SETTINGS, optionsFromSettings } from '@robustmq/mqtt-broker/internal';
+import { CHANGEABLE_SETTINGS, optionsFromSettings, resolveQuotas } from '@robustmq/mqtt-broker/internal';
 import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
 import {
   type CheckResult,
@@ -32,8 +32,10 @@ import { type BrokerLifecycleDeps, type BrokerRoleDeps, runBrokers } from './bro
 import { processCount, thisMachine } from './choose-process-count.js';
 import { addClusterControls } from './cluster-controls.js';
 import { reportWarnings } from './configuration-warnings.js';
+import { configuredQuotas } from './configured-quotas.js';
 import { startClaimedBroker } from './fenced-broker-start.js';
 import { startKafkaRole } from './kafka-role.js';
+import { reportQuotas, reportSizeLimit } from './limit-reports.js';
 import { listenerOptions } from './listener-options.js';
 import { monitorClients, startListenerProcesses } from './listener-processes.js';
 import { startPlugins } from './plugins.js';
@@ -123,13 +125,16 @@ async function startBrokerRole(
   };
   checks.bind('listeners', () => healthOf(broker, node, listening?.stats));
   checks.bind('settings', () => settings.check(node.facts.peers?.observation.states));
+  checks.bind('quotas', () => reportQuotas(broker, node));
+  checks.bind('retention', reportSizeLimit(node, broker, meta.client));
   checks.bind('compaction', () => checkCompaction(broker.stats.compaction));
   const bridges = await startBridgeRole(node, initialConfig, { ...ofBridges, broker }).catch(abandon);
   instance.bridges = bridges;
   const apply = reconfigurer(node, { broker, settings, bridges }, { claim, meta });
-  const validate = async ({ mqtt }: Config) => {
+  const validate = async (next: Config) => {
     try {
-      broker.publisherShards.validate(mqtt.cluster.message_shards);
+      checkQuotas(config, next);
+      broker.publisherShards.validate(next.mqtt.cluster.message_shards);
     } catch (error) {
       throw new RuntimeError('CONFIG_INVALID', errorMessage(error), { cause: error });
     }
@@ -189,7 +194,8 @@ function reconfigurer(
   return async (next: Config): Promise<void> => {
     const reloaded = withReloaded(config, next);
     const { acl, topics } = reloaded.mqtt;
-    await broker.reconfigure({ rules: acl.rules, limits: optionsFromSettings(reloaded).limits });
+    const { limits } = optionsFromSettings(reloaded);
+    await broker.reconfigure({ rules: acl.rules, limits, quotas: configuredQuotas(reloaded) });
     [current, hadQueues] = [reloaded, undefined];
     settings.update(reloaded);
     broker.admin.silence.configure(topics.watch);
@@ -260,6 +266,7 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
     rewrite: topics.rewrite,
     autoSubscribe: topics.auto_subscribe,
     ...others,
+    quotas: configuredQuotas(node.config),
     limits: { ...limits, connectionsMax: connectionLimit(node) },
     engine: {
       ...engine,
@@ -279,13 +286,14 @@ const RELOADABLE = [
   'mqtt.acl.rules',
   'mqtt.cluster.message_shards',
   'queues',
+  'quotas',
   'streams',
   'mqtt.topics.watch',
   ...CHANGEABLE_SETTINGS,
 ];
 
 /** Applies the RELOADABLE settings of a reloaded file; the others take effect at the next start. */
-function withReloaded(config: Config, { mqtt: next, bridges, queues, streams }: Config): Config {
+function withReloaded(config: Config, { mqtt: next, bridges, queues, quotas, streams }: Config): Config {
   const changed = Object.entries(next.limits).filter(([name]) => RELOADABLE.includes(`mqtt.limits.${name}`));
   const { mqtt } = config;
   const acl = { ...mqtt.acl, rules: next.acl.rules };
@@ -295,6 +303,7 @@ function withReloaded(config: Config, { mqtt: next, bridges, queues, streams }: 
     ...config,
     bridges,
     queues,
+    quotas,
     streams,
     mqtt: { ...mqtt, acl, cluster, topics, limits: { ...mqtt.limits, ...Object.fromEntries(changed) } },
   };
@@ -305,6 +314,7 @@ function withReloaded(config: Config, { mqtt: next, bridges, queues, streams }: 
  * CONFIG_INVALID.
  */
 async function validateReloaded(node: Node, next: Config): Promise<void> {
+  checkQuotas(node.config, next);
   const options = brokerOptions({
     app: node.app,
     loaded: node.loaded,
@@ -327,6 +337,16 @@ async function validateReloaded(node: Node, next: Config): Promise<void> {
   );
   if (name !== undefined)
     throw new RuntimeError('CONFIG_INVALID', `${name} may hold queued messages: add "${name}" to storage.rules`);
+}
+
+/** The claims are those of the running configuration, because they change only at a restart. Errors: CONFIG_INVALID. */
+function checkQuotas(running: Config, next: Config): void {
+  const { jwt, http } = authOf(running.mqtt.auth);
+  try {
+    resolveQuotas(configuredQuotas(next), [...(jwt?.claims ?? []), ...(http?.claims ?? [])]);
+  } catch (error) {
+    throw new RuntimeError('CONFIG_INVALID', errorMessage(error), { cause: error });
+  }
 }
 
 /** Renames the storage of storage.type to `default`, which is the broker's name for it. */
