@@ -122,6 +122,7 @@ const LINES = [
     'why ID receive orders/1',
     'events',
     'clients list',
+    'quotas list',
     'clients show ID',
     'silent list',
   ],
@@ -152,6 +153,21 @@ it('every command with a result has --json, and every other server command is ru
   expect(
     untested.filter((name) => !/^(members|meta|journal|nodes|bridges|backups|kafka|groups) /.test(name)).sort(),
   ).toEqual(['stop', 'streams read', 'subscribe', 'trace', 'users provision']);
+});
+
+it('clients list --sort measures the rates, and lists the fastest publisher first', async () => {
+  const [calm, loud] = [await subscriber('a-calm'), await subscriber('z-loud')];
+  const publish = () => loud.write(Buffer.of(0x32, 5, 0, 1, 0x74, 0, 1));
+  loud.on('data', publish);
+  publish();
+  const { lines } = await run('clients list --sort published');
+  for (const socket of [calm, loud]) socket.destroy();
+  expect(lines.map((line) => line.split(/ +/)).map(([client, , , , rate]) => [client, rate])).toEqual([
+    ['CLIENT', 'PUBLISHED/S'],
+    ['z-loud', expect.stringMatching(/^[1-9]/)],
+    ['a-calm', '0'],
+  ]);
+  for (const id of ['a-calm', 'z-loud']) await run(`clients delete ${id} --yes`);
 });
 
 it('queues prints the text of a dead letter without its control characters, and status mentions it', async () => {

@@ -98,6 +98,7 @@ const TRAFFIC: Samples = {
   getMetrics: { input: {} },
   getMetricsHistory: { input: { range: '24h' } },
   listClients: { input: { connected: true } },
+  listQuotaAccounts: { input: {} },
   getClient: withClient(),
   listSessions: { input: { connected: true } },
   getSession: withClient(),

@@ -178,6 +178,20 @@ const CLUSTER = {
     orphanedQueues: [],
     unreachableNodes: [],
   }),
+  'GET /quotas': checked(api.QuotaAccountList, {
+    items: [
+      {
+        quota: 'devices',
+        per: 'user',
+        account: 'pump <b>7</b>',
+        nodeId: 1,
+        limits: [{ limit: 'stored_per_day', allowed: 2 ** 20, used: 2 ** 20, state: 'refused', exceededSince: AT }],
+      },
+    ],
+    quotas: ['devices'],
+    total: 1,
+    unreachableNodes: [],
+  }),
   'GET /losses': checked(api.DataLossList, {
     items: [
       {

@@ -41,6 +41,7 @@ const VIEWS = [
   ['#/groups?name=$share/audit/jobs/%23', 'about 12,400'],
   ['#/queues?job=job-1', 'Retry this job'],
   ['#/bridges', 'retrying in'],
+  ['#/quotas', 'pump <b>7</b>'],
   ['#/losses', 'the session expired'],
   ['#/backups', 'Stored in'],
 ] as const;

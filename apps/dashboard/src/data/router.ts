@@ -5,6 +5,7 @@ export const PAGES = [
   'overview',
   'topics',
   'clients',
+  'quotas',
   'queues',
   'streams',
   'events',

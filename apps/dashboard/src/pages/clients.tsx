@@ -64,6 +64,7 @@ export function Clients(): JSX.Element {
               {list.unreachableNodes.length > 0 &&
                 `, excluding node ${list.unreachableNodes.map(({ nodeId }) => nodeId).join(', ')}`}
             </p>
+            <a href={link('quotas')}>Quotas</a>
             <a href={link('events')}>Events</a>
           </div>
           <div />

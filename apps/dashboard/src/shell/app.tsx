@@ -15,6 +15,7 @@ import { Losses } from '../pages/losses.js';
 import { Nodes } from '../pages/nodes.js';
 import { Overview } from '../pages/overview.js';
 import { Queues } from '../pages/queues.js';
+import { Quotas } from '../pages/quotas.js';
 import { SilentTopics } from '../pages/silent-topics.js';
 import { Streams } from '../pages/streams.js';
 import { Topics } from '../pages/topics.js';
@@ -36,6 +37,7 @@ const VIEWS: Readonly<Record<Page, PageView>> = {
   overview: { title: 'Overview', View: Overview, subscribes: true },
   topics: { title: 'Topics', View: Topics, subscribes: true },
   clients: { title: 'Clients', View: Clients },
+  quotas: { title: 'Quotas', View: Quotas },
   queues: { title: 'Queues', View: Queues },
   streams: { title: 'Streams', View: Streams },
   losses: { title: 'Losses', View: Losses },

@@ -21,7 +21,7 @@ const NAMES: readonly (readonly [Page, string])[] = [
 ];
 
 /** The parent of each page that has no navigation entry. */
-const PARENTS: Partial<Record<Page, Page>> = { events: 'clients', traces: 'why' };
+const PARENTS: Partial<Record<Page, Page>> = { events: 'clients', quotas: 'clients', traces: 'why' };
 
 /** The navigation sidebar, with a key figure next to each page. */
 export function Sidebar({ page }: { page: Page }): JSX.Element {

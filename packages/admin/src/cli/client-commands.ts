@@ -2,6 +2,8 @@
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import { KiB } from '@robustmq/stdx/byte-size';
+import { keepProcessAliveFor, systemClock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
 import { formatTime } from '@robustmq/stdx/time-parser';
 import type { Client, ClientSummary } from '../api-schemas/v2/index.js';
 import { hasCode } from '../client/admin-client.js';
@@ -17,19 +19,35 @@ import { eventLines, type TimeFormats, table, timeText } from './text-output.js'
 
 const args = { client: { type: 'string', demandOption: true, describe: 'the client id' } } as const;
 
+const ORDERS = { published: 'publishedPerSecond', received: 'deliveredPerSecond', queued: 'queuedMessages' } as const;
+/** A sorted list fits on a screen. */
+const SORTED_MAX = 20;
+/** A node measures a rate between two requests that are at least 1.5 seconds apart. */
+const MEASURE_MS = 1_600;
+
 export const clientCommands: readonly AdminCommand[] = [
   serverCommand({
     typed: 'clients list',
-    about: 'list the connected clients of all nodes, or the offline ones with their queue lengths',
+    about:
+      'list the connected clients of all nodes with their message rates, or the offline ones with their queue lengths',
     flags: {
       matching: { type: 'string', describe: 'only clients whose client id, user name or address contains this text' },
       offline: { type: 'boolean', describe: 'list up to 1,000 offline sessions instead, longest queue first' },
+      sort: {
+        choices: ['published', 'received', 'queued'] as const,
+        conflicts: 'offline',
+        describe: `list the ${SORTED_MAX} clients with the most messages per second, or the longest queues`,
+      },
     },
     examples: [
       { typed: 'clients list --matching press', does: 'list the clients that match "press"' },
+      { typed: 'clients list --sort published', does: 'find a client that floods the cluster' },
       { typed: 'clients list --offline', does: 'show for whom messages are waiting' },
     ],
-    run: (flags, context) => (flags.offline ? listOffline(flags.matching, context) : listClients(flags, context)),
+    run: (flags, context) => {
+      if (flags.offline) return listOffline(flags.matching, context);
+      return flags.sort === undefined ? listClients(flags, context) : listSorted(flags.matching, flags.sort, context);
+    },
   }),
   serverCommand({
     typed: 'clients kick <client>',
@@ -113,20 +131,55 @@ async function listClients(
 ): Promise<void> {
   const { client, result, remark, warn } = context;
   const { total, clients, missing } = await client.report('clients', matching);
-  const details =
-    json && total > 0 ? await detailsOf(matching, clients.length, context).catch(() => undefined) : undefined;
-  const rows = clients.map(({ clientId, username, address, mqtt, node }) => [clientId, username, address, mqtt, node]);
+  const read = () => detailsOf(matching, clients.length, context);
+  const reading = total === 0 ? undefined : json ? read() : context.isOutputTerminal ? withRates(read) : undefined;
+  const details = new Map((await reading?.catch(() => undefined))?.items.map((one) => [one.clientId, one]));
+  const rows = clients.map(({ clientId, username, address, mqtt, node }) => [
+    ...[clientId, username, address, mqtt, node],
+    ...ratesOf(details.get(clientId)),
+  ]);
   const lines = clients.map(({ clientId, username, address, mqtt, node }) => {
     const where = node === undefined ? '' : `, on node ${node}`;
     return `${clientId}${username === undefined ? '' : ` (${username})`} from ${address}, MQTT ${mqtt}${where}`;
   });
   result(
-    clients.map((one) => ({ ...details?.get(one.clientId), ...one })),
-    context.isOutputTerminal ? table(['CLIENT', 'USER', 'ADDRESS', 'MQTT', 'NODE'], rows) : lines,
+    clients.map((one) => ({ ...details.get(one.clientId), ...one })),
+    context.isOutputTerminal ? table(['CLIENT', 'USER', 'ADDRESS', 'MQTT', 'NODE', ...RATE_HEADINGS], rows) : lines,
   );
   if (total === 0) remark(`no client is connected${missing.length > 0 ? ' to the nodes that responded' : ''}`);
   else if (total > clients.length) remark(`and ${total - clients.length} more: see --matching`);
   warn(asUnreachable(missing));
+}
+
+const RATE_HEADINGS = ['PUBLISHED/S', 'RECEIVED/S'];
+
+const ratesOf = (client: ClientSummary | undefined): (string | undefined)[] =>
+  [client?.publishedPerSecond, client?.deliveredPerSecond].map((rate) => rate?.toFixed(rate > 0 && rate < 10 ? 1 : 0));
+
+/** The first request starts the measurement. */
+async function withRates<List>(read: () => Promise<List>): Promise<List> {
+  await read();
+  await keepProcessAliveFor(systemClock, pause(systemClock, MEASURE_MS));
+  return await read();
+}
+
+async function listSorted(
+  search: string | undefined,
+  order: keyof typeof ORDERS,
+  { client, result, remark, warn }: CommandContext,
+): Promise<void> {
+  const { listClients: operation } = await import('../operations/clients.js');
+  const input = { search, connected: true, sortBy: ORDERS[order], limit: SORTED_MAX };
+  const list = await withRates(() => client.call(operation, input));
+  const rows = list.items.map((one) => [
+    ...[one.clientId, one.username, one.remoteAddress, one.sessionNodeId],
+    ...ratesOf(one),
+    countText(one.queuedMessages, { isExact: one.queuedMessagesIsExact }),
+  ]);
+  result(list.items, table(['CLIENT', 'USER', 'ADDRESS', 'NODE', ...RATE_HEADINGS, 'QUEUED'], rows));
+  if (list.total === 0) remark('no client is connected');
+  else if (list.total > rows.length) remark(`and ${list.total - rows.length} more`);
+  warn(list);
 }
 
 async function listOffline(
@@ -151,14 +204,14 @@ async function listOffline(
 /** Returns the fields of the API for the first `count` connected clients. */
 async function detailsOf(search: string, count: number, { client }: CommandContext) {
   const { listClients: operation } = await import('../operations/clients.js');
-  const details = new Map<string, ClientSummary>();
+  const items: ClientSummary[] = [];
   let cursor: string | undefined;
   do {
     const page = await client.call(operation, { search, connected: true, limit: 1000, cursor });
-    for (const item of page.items) details.set(item.clientId, item);
+    items.push(...page.items);
     cursor = page.nextCursor;
-  } while (cursor !== undefined && details.size < count);
-  return details;
+  } while (cursor !== undefined && items.length < count);
+  return { items };
 }
 
 /** A client that is not connected is no error. Errors: STILL_CONNECTED if a node did not confirm the disconnect. */

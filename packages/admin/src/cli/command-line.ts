@@ -43,6 +43,7 @@ import { memberCommands } from './member-commands.js';
 import { withErrorLines } from './node-commands.js';
 import { nodeListCommands } from './node-list-commands.js';
 import { queueCommands } from './queue-commands.js';
+import { quotaCommands } from './quota-commands.js';
 import { recoveryCommands } from './recovery-commands.js';
 import { retainedCommands } from './retained-commands.js';
 import type { App } from './server-app-interface.js';
@@ -251,6 +252,7 @@ const COMMANDS: readonly AdminCommand[] = [
   ...silentCommands,
   ...configCommands,
   ...clientCommands,
+  ...quotaCommands,
   ...streamCommands,
   ...nodeListCommands,
   ...withErrorLines(brokerCommands),

@@ -19,6 +19,7 @@ export const GROUPS = {
   clients: 'list, inspect, disconnect and rewind clients',
   groups: 'list share groups, and resend their dead letters',
   queues: 'manage work queues and their dead letters',
+  quotas: 'list the accounts that are nearest to a limit',
   losses: 'list and confirm damaged data and discarded messages',
   journal: 'manage the journal nodes of a running cluster',
   kafka: 'list, reset or delete Kafka consumer groups',
@@ -33,7 +34,7 @@ const SERVER = {
   title: 'Run the server',
   words: ['start', 'status', 'stop', 'dashboard', 'config', 'reload', 'import'],
 };
-const ACCESS = { title: 'Control access', words: ['users', 'acls', 'bans', 'tokens', 'audit'] };
+const ACCESS = { title: 'Control access', words: ['users', 'acls', 'bans', 'quotas', 'tokens', 'audit'] };
 const MESSAGES = {
   title: 'Work with messages and clients',
   words: ['publish', 'subscribe', 'clients', 'queues', 'groups', 'streams', 'topics', 'retained', 'bridges', 'kafka'],

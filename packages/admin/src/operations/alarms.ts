@@ -169,9 +169,9 @@ const diskFull = ({ nodeId: node, fullestDiskUsageRatio = 0 }: NodeSummary): Ala
   ],
 });
 
-/** A health check detail may end with a suggested command. */
+/** A health check detail may end with a suggested command. One that names clients has its commands in backticks. */
 function healthWarnings(node: number, text: string): Alarm {
-  const [, found = text, command] = /^(.*): ((?:robust-server|broker-only) .*)$/.exec(text) ?? [];
+  const [, found = text, command] = /^(.*): ((?:robust-server|broker-only) [^`]*)$/.exec(text) ?? [];
   const { message, recommendations } = splitAdvice(found);
   return {
     id: `node-${node}-${message.replaceAll(/\d+/g, 'n')}`,

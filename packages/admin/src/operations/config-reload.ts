@@ -1,7 +1,7 @@
 // The reload of the node that receives the request.
 
 import type { Config } from '@robustmq/node-runtime';
-import { configuredQueues, effectiveStreams, type Node, runningBroker } from '@robustmq/roles';
+import { configuredQueues, configuredQuotas, effectiveStreams, type Node, runningBroker } from '@robustmq/roles';
 import { formatByteSize } from '@robustmq/stdx/byte-size';
 import type { z } from 'zod';
 import { Preview, ReloadResult } from '../api-schemas/v2/index.js';
@@ -43,6 +43,7 @@ async function previewReload({
     `Node ${nodeId} would ${applied.length > 0 ? `apply ${applied.join(', ')}` : 'reload its files, and change no setting'}.`,
     ...(waiting.length > 0 ? [`A restart is required for ${waiting.join(', ')}.`] : []),
     ...shardRaiseEffects(node, config),
+    ...(await quotaEffects(node, config)),
     ...unappliedFilters(node, config),
     ...(await closingBridgeQueues(config, [nodeId], { node, cluster })).map(describeClosingQueue),
     ...expiring.map(
@@ -81,6 +82,15 @@ function shardRaiseEffects(node: Node, next: Config): string[] {
     `It divides each publisher's queue limit to 1/${to} of ${limit} size limit (journal.retention_total_size)${sizes}. Beyond that, the oldest queued messages are deleted.`,
     'Messages of different publishers have no order, even on one topic.',
   ];
+}
+
+async function quotaEffects(node: Node, next: Config): Promise<string[]> {
+  const above = (await runningBroker(node)?.previewQuotas(configuredQuotas(next))) ?? [];
+  return [...above].flatMap(([quota, count]) =>
+    count === 0
+      ? []
+      : `On node ${node.config.node_id}, ${plural(count, 'account')} of the quota ${quota} would be above a limit. No client would be disconnected.`,
+  );
 }
 
 const unappliedFilters = (node: Node, config = node.config): string[] =>

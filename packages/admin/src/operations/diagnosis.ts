@@ -16,7 +16,7 @@ import { findDiscards } from './data-losses.js';
 import { findEvents } from './events.js';
 import { type Context, defineOperation } from './operation.js';
 import { invalidField, unavailable } from './operation-error.js';
-import { adviceForCause } from './refusal-advice.js';
+import { adviceForCause, explainLimit } from './refusal-advice.js';
 
 const HOUR_MS = 3_600_000;
 const EVENTS_MAX = 10;
@@ -82,7 +82,8 @@ async function diagnose(query: DiagnosisQuery, context: Context<'cluster'>): Pro
   const events = [...(ofTopic?.items ?? []), ...(others ?? [])];
   const unanswered = [ofTopic, ofClient].flatMap((list) => list?.unreachableNodes ?? []);
   const unreachable = [...toUnreachableNodes(found.missing), ...unanswered];
-  const { message, checks, recommendations = [] } = withPluginRefusal(verdict, query, ofTopic?.items ?? []);
+  const limited = action === 'publish' ? withLimit(verdict, ofClient?.items ?? []) : verdict;
+  const { message, checks, recommendations = [] } = withPluginRefusal(limited, query, ofTopic?.items ?? []);
   return {
     message,
     checks,
@@ -91,6 +92,19 @@ async function diagnose(query: DiagnosisQuery, context: Context<'cluster'>): Pro
     discards: action === 'receive' ? await findDiscards(request, context) : undefined,
     eventHistoryCompleteSince: ofClient?.historyCompleteSince ?? ofTopic?.historyCompleteSince,
     unreachableNodes: [...new Map(unreachable.map((one) => [one.nodeId, one])).values()],
+  };
+}
+
+/** Adds the rate limit or quota that has delayed or refused the client's messages in the last hour. */
+function withLimit(verdict: Verdict, events: readonly BrokerEvent[]): Verdict {
+  const found = events.flatMap((event) => explainLimit(event) ?? []);
+  const limit = found.find(({ result }) => result === 'failed') ?? found[0];
+  if (limit === undefined || verdict.checks.some(({ result }) => result === 'failed')) return verdict;
+  const { result, effect, lastOccurredAt, recommendation } = limit;
+  return {
+    message: `${verdict.message.slice(0, -1)}, but ${effect}.`,
+    checks: [...verdict.checks, { result, name: 'Limits', message: `Last reached at ${lastOccurredAt}.` }],
+    recommendations: [...(verdict.recommendations ?? []), recommendation],
   };
 }
 

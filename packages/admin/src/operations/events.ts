@@ -85,6 +85,7 @@ const toBrokerEvent = (event: PeerEvent, nodeId: number): BrokerEvent => ({
   message: describeEvent(event),
   [hasStableReason(event) ? 'reason' : 'details']: event.reason,
   refusalCause: event.refusalCause,
+  quota: event.quota,
   occurrences: event.count,
   firstOccurredAt: toTimestamp(event.atMs),
   lastOccurredAt: toTimestamp(event.lastMs),

@@ -24,6 +24,7 @@ import { overviewOperations } from './overview.js';
 import { publish } from './publish.js';
 import { queueStatusOperations } from './queue-status.js';
 import { queueOperations } from './queues.js';
+import { listQuotaAccounts } from './quotas.js';
 import { replicationOperations } from './replication.js';
 import { retainedMessageOperations } from './retained-messages.js';
 import { rewindSession } from './rewind.js';
@@ -41,6 +42,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   ...overviewOperations,
   ...clientOperations,
   rewindSession,
+  listQuotaAccounts,
   ...subscriptionOperations,
   ...shareGroupOperations,
   ...queueStatusOperations,

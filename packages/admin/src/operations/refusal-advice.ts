@@ -1,5 +1,5 @@
 import type { RefusalCause } from '@robustmq/mqtt-broker';
-import type { Recommendation } from '../api-schemas/v2/index.js';
+import type { BrokerEvent, Recommendation } from '../api-schemas/v2/index.js';
 
 /** Returns the remedy for a refused CONNECT. A node of version 0.4 sends no cause. The names are quoted for a shell. */
 export function adviceForCause(
@@ -31,6 +31,10 @@ export function adviceForCause(
     connect_rate: { message: 'Raise mqtt.limits.connects_per_second, or make the client retry.' },
     address_connect_rate: { message: 'Raise mqtt.limits.connects_per_second_per_address, or make the client retry.' },
     sessions: { message: 'Raise mqtt.limits.max_sessions, or delete unused sessions with `clients delete`.' },
+    quota: {
+      message: 'Raise that limit of the quota, or disconnect or delete other clients of the account.',
+      command: 'robust-server quotas list',
+    },
     memory: {
       message: 'Give the node with the memory alarm more memory, or delete unused sessions and retained messages.',
       command: status,
@@ -42,4 +46,31 @@ export function adviceForCause(
     other: { message: 'Correct the cause above. The log of the node has the details.' },
   } satisfies Record<RefusalCause, Recommendation>;
   return Object.entries(advice).find(([known]) => known === cause)?.[1] ?? advice.other;
+}
+
+/** The settings of the limits on publishing, by the `reason` of their events. */
+const PUBLISH_LIMITS = new Map([
+  ['message_rate', 'messages_per_second'],
+  ['byte_rate', 'bytes_per_second'],
+  ['quota_message_rate', 'messages_per_second'],
+  ['quota_byte_rate', 'bytes_per_second'],
+  ['quota_storage', 'stored_per_day'],
+]);
+
+/** Explains an event about a limit on publishing. Returns undefined for other events. */
+export function explainLimit({ type, reason = '', quota, lastOccurredAt }: BrokerEvent) {
+  const name = type === 'limitReached' ? PUBLISH_LIMITS.get(reason) : undefined;
+  if (name === undefined) return undefined;
+  const setting = quota === undefined ? `mqtt.limits.${name}` : `quotas.${quota}.${name}`;
+  const isRefusal = reason === 'quota_storage';
+  const remedy = isRefusal ? 'Wait until the allowance has refilled, store less' : 'Publish less';
+  return {
+    result: isRefusal ? ('failed' as const) : ('pending' as const),
+    effect: `${setting} has ${isRefusal ? 'refused messages that must be stored' : 'slowed it down'} in the last hour`,
+    lastOccurredAt,
+    recommendation: {
+      message: `${remedy}, or raise ${setting}.`,
+      command: `robust-server ${quota === undefined ? 'clients list --sort published' : `quotas list --quota ${quota}`}`,
+    },
+  };
 }

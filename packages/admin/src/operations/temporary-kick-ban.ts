@@ -9,6 +9,7 @@ const kickBan = (client: string, clock: Clock): Ban => ({
   kind: 'client',
   value: client,
   reason: 'disconnected by an operator',
+  isKick: true,
   untilMs: clock.wallTime() + KICK_MS,
 });
 

@@ -31,6 +31,18 @@ export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
     return { deletion: broker && (await previewDeletion(input, broker)) };
   },
   backlogs: () => localBacklogs(node),
+  'quota accounts': async (query) => {
+    const { quotas = [], total = 0, accounts = [] } = (await runningBroker(node)?.quotaAccounts(query)) ?? {};
+    const found = accounts.map(({ limits, ...account }) => ({
+      ...account,
+      limits: limits.map(({ effect, exceededSinceMs, ...usage }) => ({
+        ...usage,
+        state: exceededSinceMs === undefined ? ('ok' as const) : effect,
+        exceededSince: toTimestamp(exceededSinceMs),
+      })),
+    }));
+    return { quotas, total, accounts: found };
+  },
   'offline sessions': async ({ limit, ...selector }) => {
     const found = await brokerOf(node).admin.offlineSessions.find(selector);
     return { total: found.length, clientIds: found.slice(0, limit).map(({ clientId }) => clientId) };

@@ -7,6 +7,7 @@ import {
   DeadLetterList,
   DeadLetterSummary,
   PendingStreamChange,
+  QuotaAccount,
   RetryingJobList,
   ShareGroup,
   Stream,
@@ -77,6 +78,14 @@ export const INSPECTION_QUERIES = {
       items: z.array(
         Backlog.omit({ oldestMessageAgeMs: true, advice: true, command: true }).extend({ oldestAtMs: z.number() }),
       ),
+    }),
+  },
+  'quota accounts': {
+    input: z.object({ quota: z.string().optional(), matching: z.string(), limit: z.number() }),
+    answer: z.object({
+      quotas: z.array(z.string()),
+      total: z.number(),
+      accounts: z.array(QuotaAccount.omit({ nodeId: true })),
     }),
   },
   'offline sessions': {

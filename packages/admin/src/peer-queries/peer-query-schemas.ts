@@ -58,6 +58,7 @@ const brokerEvent = ApiEvent.omit({ id: true, node: true, say: true }).extend({
   number: z.number(),
   action: z.string().optional(),
   refusalCause: z.string().optional(),
+  quota: z.string().optional(),
   reason: z.string(),
 });
 

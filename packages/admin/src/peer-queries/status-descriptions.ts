@@ -126,7 +126,8 @@ export function describeEvent(event: BrokerEvent): string {
     case 'rewound':
       return `${who} was ${reason}${times}.`;
     case 'limit':
-      return `${who} reached a limit: ${reason.replaceAll('_', ' ')}${times}.`;
+      if (event.quota === undefined) return `${who} reached a limit: ${reason.replaceAll('_', ' ')}${times}.`;
+      return `${who} reached a limit of the quota ${event.quota}: ${reason.replace('quota_', '').replaceAll('_', ' ')}${times}.`;
     case 'silent':
       return `${topic ?? 'A topic'}${client ? ` of ${client}` : ''} is silent: ${reason}${times}.`;
   }

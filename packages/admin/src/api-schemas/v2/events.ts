@@ -37,6 +37,7 @@ export const BrokerEvent = z.object({
     .string()
     .optional()
     .describe('A stable value for a refused CONNECT, such as `credentials`, `unavailable`, or the name of a limit.'),
+  quota: z.string().optional().describe('The quota whose limit was reached.'),
   occurrences: z.number().describe('Events with the same client, topic and reason within ten seconds are merged.'),
   firstOccurredAt: timestamp,
   lastOccurredAt: timestamp,

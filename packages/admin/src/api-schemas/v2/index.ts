@@ -83,6 +83,7 @@ export {
   RetryingJob,
   RetryingJobList,
 } from './queues.js';
+export { QuotaAccount, QuotaAccountList, QuotaUsage } from './quotas.js';
 export { Reassignment, ReassignmentPreview, StartedReassignment } from './replication.js';
 export { DeletedMessages, RetainedMessage, RetainedMessageList } from './retained-messages.js';
 export { ShareGroup, ShareGroupList } from './share-groups.js';
