@@ -41,6 +41,13 @@ describe('brokers with random features and an operator', () => {
     expect(reports.some(({ calls }) => (calls['omitted'] ?? 0) > 0)).toBe(true);
   });
 
+  it('account for them under quotas that delay and refuse messages', async () => {
+    const reports = await simulate({ from: 8_000_000, seeds: 5, seconds: 10 });
+    expect(violationsOf(reports)).toEqual([]);
+    for (const name of ['quota delays', 'quota refusals', 'quota sessions'])
+      expect(reports.some(({ calls }) => calls[name])).toBe(true);
+  });
+
   it.each([
     ['expired messages in a stream whose retention is lowered', 1_000_005],
     ['expired messages that a session skipped before a restart', 1_000_046],

@@ -23,6 +23,12 @@ it(`subscribers and workers end with the last published value for ${SEEDS} seeds
   expect(EXERCISED.filter((name) => !reports.some(({ calls }) => calls[name]))).toEqual([]);
 });
 
+it('quotas that delay and refuse messages keep their order', async () => {
+  const reports = await simulate({ from: 8_000_000, seeds: 3, seconds: 10 });
+  expect(violationsOf(reports)).toEqual([]);
+  for (const name of ['quota delays', 'refused bursts']) expect(reports.some(({ calls }) => calls[name])).toBe(true);
+});
+
 describe('a fault planted in the order of messages', () => {
   eachIsFound(ORDER_PLANTED_FAULTS, { simulate, seeds: 40 });
 });

@@ -54,7 +54,7 @@ export interface BrokerLife {
 }
 
 interface BrokerOverrides {
-  readonly options: Pick<BrokerOptions, 'engine' | 'auth'>;
+  readonly options: Pick<BrokerOptions, 'engine' | 'auth' | 'quotas'>;
   readonly deps: Pick<StartBrokerDeps, 'hooks' | 'memoryPressure' | 'callerTracksClockSteps' | 'timestampSource'>;
   onStarted(broker: RunningBroker): void;
 }

@@ -17,6 +17,7 @@ const FEATURES = {
   'short retention': 0.12,
   compaction: 0.5,
   'size limit': 0.12,
+  quotas: 0, // see QUOTA_SEEDS
   // Queues, in addition to persistent sessions
   streams: 0.6,
   'memory stream': 0.4,
@@ -59,6 +60,9 @@ export type Feature = keyof typeof FEATURES;
 
 /** What the seeds of delegated queues have in any case. */
 export const PARALLEL_FEATURES: readonly Feature[] = ['declared queues', 'parallel dispatch', 'pages'];
+
+/** These seeds have quotas. The others have none, because quotas would delay or refuse what they are meant to reach. */
+export const QUOTA_SEEDS = { from: 8_000_000, to: 9_000_000 } as const;
 
 /** What all parts of a run share. */
 export interface Run {

@@ -10,10 +10,11 @@ import type { Serving } from '../brokers/broker-program.js';
 import { type BrokerSimulationOptions, type BrokerSimulationReport, describe } from '../brokers/broker-simulation.js';
 import { SimNetwork } from '../brokers/sim-network.js';
 import type { Deployment } from './deployment.js';
-import { drawFeatures, type Feature, PARALLEL_FEATURES, type Run } from './features.js';
+import { drawFeatures, type Feature, PARALLEL_FEATURES, QUOTA_SEEDS, type Run } from './features.js';
 import { Ledger, RECORDED_MS } from './ledger.js';
 import { ModelDeployment } from './model-deployment.js';
 import { Operator } from './operator.js';
+import { checkQuotaCounts } from './quota-counts.js';
 import { Workload } from './workload.js';
 
 export interface LedgerReport
@@ -56,6 +57,7 @@ export async function simulateDeployment(
   const features = new Set([
     ...script.drawFeatures(prng.fork('features'), serving),
     ...(isParallel ? PARALLEL_FEATURES : []),
+    ...(seed >= QUOTA_SEEDS.from && seed < QUOTA_SEEDS.to ? (['quotas'] as const) : []),
   ]);
   const calls: Record<string, number> = {};
   let violation: string | undefined;
@@ -119,5 +121,6 @@ async function play(
   await workload.drain();
   await pause(SETTLED_MS);
 
+  await checkQuotaCounts(deps);
   for (const violation of ledger.check(await deployment.deletions())) violate(violation);
 }

@@ -51,6 +51,7 @@ export class QueueClients {
   sentBytes = 0;
   workers: { idle(): Promise<void> } | undefined;
   readonly qos: 1 | 2;
+  readonly #refused = new Set<Entry>();
 
   constructor(account: Account, deps: QueueDeps) {
     this.account = account;
@@ -118,7 +119,7 @@ export class QueueClients {
         retain: this.#sometimes('retained messages', 0.2),
         ...(expires && { expirySeconds: 1 }),
       });
-      if (!(await succeeds(request))) break;
+      if (!(await succeeds(features.has('quotas') ? this.#watchRefusal(entry, request) : request))) break;
       entry.ackedMs = world.nowMs;
       entry.isOwed = this.isEstablished;
       count('acknowledged');
@@ -126,6 +127,15 @@ export class QueueClients {
     }
     client.leave();
     return entries;
+  }
+
+  async #watchRefusal(entry: Entry, request: Promise<ReasonCode>): Promise<ReasonCode> {
+    const reason = await request;
+    if (reason !== ReasonCode.quotaExceeded) return reason;
+    this.deps.count('quota refusals');
+    this.#refused.add(entry);
+    if (entry.receivedMs !== undefined) this.deps.violate(`${entry.id} was delivered, and then refused`);
+    return reason;
   }
 
   /** Connects the consumer once. Resolves with whether it got its subscription and kept its connection. */
@@ -177,6 +187,7 @@ export class QueueClients {
   receive(payload: string): Entry {
     const entry = this.account.entries.get(payload.trimEnd());
     if (entry === undefined) throw new Error(`${this.account.name} received ${payload.trimEnd()}, which is not for it`);
+    if (this.#refused.has(entry)) this.deps.violate(`${entry.id} was refused, and then delivered`);
     entry.receivedMs ??= this.deps.world.nowMs;
     return entry;
   }

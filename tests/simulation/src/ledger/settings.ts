@@ -15,6 +15,8 @@ export const SESSION_EXPIRY_MS_MAX = 7 * DAY_MS;
 export const SIZE_LIMIT_BYTES = 128 * 1024;
 export const LONG_KEEP_MS = 1000 * DAY_MS;
 export const DELIVERY_LIMIT = { deliveriesMax: 3, retryDelayMs: 20 };
+/** The user whose allowance grows during a run. */
+export const BURST_USER = 'burst';
 export const ALLOW_ALL = ['allow all #', 'allow all $refused/#'];
 
 export class Settings {
@@ -24,6 +26,7 @@ export class Settings {
   deadLetterStream: string | undefined;
   memoryStreamStore: 'memory' | 'strict' = 'memory';
   shards = 1;
+  burstBytesPerDay = 1024;
   readonly #features: Run['features'];
 
   constructor({ features }: Run) {
@@ -33,10 +36,11 @@ export class Settings {
     if (features.has('streams')) this.stream = { name: 'first', keepMs: LONG_KEEP_MS };
   }
 
-  get options(): Pick<BrokerOptions, 'engine' | 'auth'> {
+  get options(): Pick<BrokerOptions, 'engine' | 'auth' | 'quotas'> {
     const features = this.#features;
     return {
       auth: { acl: { rules: this.#rules } },
+      quotas: this.#quotas,
       engine: {
         streams: this.#streams,
         publisherShards: this.shards,
@@ -72,9 +76,20 @@ export class Settings {
   }
 
   async applyTo(broker: RunningBroker): Promise<void> {
-    await broker.reconfigure({ rules: this.#rules, limits: {} });
+    await broker.reconfigure({ rules: this.#rules, limits: {}, quotas: this.#quotas });
     await broker.streams.set(this.#streams);
     await broker.publisherShards.set(this.shards);
+  }
+
+  /** A client that is refused a connection would keep trying, so those limits only count. */
+  get #quotas(): NonNullable<BrokerOptions['quotas']> {
+    if (!this.#features.has('quotas')) return {};
+    const storedBytesPerDay = this.#features.has('large payloads') ? 8192 : 1024;
+    return {
+      all: { per: 'all', messagesPerSecond: 20, connectionsMax: 10_000, sessionsMax: 10_000 },
+      clients: { per: 'client', except: [BURST_USER], messagesPerSecond: 4, storedBytesPerDay },
+      burst: { users: [BURST_USER], messagesPerSecond: 8, storedBytesPerDay: this.burstBytesPerDay },
+    };
   }
 
   get #rules(): string[] {

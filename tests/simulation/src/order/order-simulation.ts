@@ -6,9 +6,11 @@ import { RESTART_MS } from '../brokers/sim-node.js';
 import { drawFeatures, type Feature } from '../ledger/features.js';
 import { type LedgerReport, type RunOptions, type Script, simulateDeployment } from '../ledger/ledger-simulation.js';
 import type { QueueDeps } from '../ledger/queue-clients.js';
+import { checkQuotaCounts } from '../ledger/quota-counts.js';
 import { checkDeadLetterIds } from './dead-letter-ids.js';
 import { KeyedJobs } from './keyed-jobs.js';
 import { checkNewSubscriptions } from './new-subscriptions.js';
+import { checkRefusedBursts } from './refused-bursts.js';
 import { checkReplacedFilters } from './replaced-filters.js';
 
 const FEATURES: readonly Feature[] = [
@@ -55,6 +57,8 @@ async function play(deps: Omit<QueueDeps, 'prng'>, prng: Prng, seconds: number):
     checkNewSubscriptions({ ...deps, prng: prng.fork('subscriptions') }, isOver),
     checkReplacedFilters({ ...deps, prng: prng.fork('filters') }, isOver),
     checkDeadLetterIds({ ...deps, prng: prng.fork('ids') }, isOver),
+    checkRefusedBursts({ ...deps, prng: prng.fork('bursts') }, isOver),
   ]);
   await jobs.check();
+  await checkQuotaCounts(deps);
 }
