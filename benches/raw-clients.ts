@@ -17,16 +17,22 @@ const PACKET_IDS = 60_000;
 const KEPT_BYTES = 1024;
 const SLICE_BYTES = 64 * 1024;
 
-/** With a password, the user name is the client id. */
+/** With a password, the user name is the client id by default. */
 export function connectPacket(
   clientId: string,
   session: 'clean' | 'persistent' = 'persistent',
   password?: string,
+  username = clientId,
 ): Buffer {
-  const login = password === undefined ? [] : [text(clientId), text(password)];
+  const login = password === undefined ? [] : [text(username), text(password)];
   const flags = (session === 'clean' ? 2 : 0) | (login.length > 0 ? 0xc0 : 0);
   return packet(0x10, [text('MQTT'), Buffer.from([4, flags]), u16(KEEP_ALIVE_SECONDS), text(clientId), ...login]);
 }
+
+export const publishPacket = (topic: string, packetId: number | undefined, payload: Buffer): Buffer =>
+  packetId === undefined
+    ? packet(PUBLISH, [text(topic), payload])
+    : packet(PUBLISH | 2, [text(topic), u16(packetId), payload]);
 
 export const subscribePacket = (filter: string): Buffer =>
   packet(0x82, [Buffer.from([0, 1]), text(filter), Buffer.from([1])]);

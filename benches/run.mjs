@@ -32,12 +32,14 @@ const SECTIONS = {
   cores: 3,
   load: 3,
   presence: 2,
+  quotas: 10,
   queues: 7,
   workers: 8,
   tarball: 3,
   libraries: 6,
   backup: 30,
   silence: 20,
+  'quota-cost': 20,
   million: 15,
   ageing: 15,
   wear: 45,
@@ -45,7 +47,7 @@ const SECTIONS = {
   failover: 15,
 };
 /** Slow sections that run only when they are named. */
-const ON_REQUEST = ['backlog', 'backup', 'silence', 'million', 'ageing', 'wear', 'failover'];
+const ON_REQUEST = ['backlog', 'backup', 'silence', 'quota-cost', 'million', 'ageing', 'wear', 'failover'];
 const ROUNDS = 5;
 /** The fewest rounds whose median excludes an outlier. */
 const PUBLISHED_ROUNDS_MIN = 3;
