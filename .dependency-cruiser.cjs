@@ -239,6 +239,7 @@ module.exports = {
       'recovery',
       'memory',
       'status',
+      'settings',
       'health',
       'node',
       'start',

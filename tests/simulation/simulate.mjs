@@ -103,7 +103,7 @@ const simulators = Array.from({ length: Math.min(jobs, seeds) }, () =>
 );
 
 async function clusterJob() {
-  const job = { scenario: values.scenario, faults: values.faults === 'all' ? 'all' : values.faults?.split(',') };
+  const job = { scenario: values.scenario, faults: values.faults?.split(',') };
   if (values.release) return { ...job, release: releaseAt(values.release) };
   if (planted) return { ...job, release: await plantedRelease(folder) };
   return { ...job, ...builtReleases(folder, { rebuilds: true }) };

@@ -50,17 +50,20 @@ let reloaded: string[];
 /** Gives the node a configuration to reload, and the queue of a removed bridge. */
 function prepare({ facts }: Node): void {
   const preview = async () => ({
-    config: loadConfig({ set: [`mqtt.topics.streams=${STREAM}`, ...reloaded] }).config,
+    loaded: loadConfig({ set: [`mqtt.topics.streams=${STREAM}`, ...reloaded] }),
+    own: {},
+    unconfirmed: [],
     applied: reloaded.map((setting) => setting.replace(/=.*/, '')),
     waiting: [],
   });
   const reload = async () => {
-    const { config, ...changes } = await preview();
+    const { loaded, ...changes } = await preview();
+    const { config } = loaded;
     await api.broker.broker.reconfigure({ rules: config.mqtt.acl.rules, limits: {} });
     await api.broker.broker.streams.set(config.mqtt.topics.streams);
     return { ...changes, pending: [], failures: [], say: 'reloaded' };
   };
-  facts.reload = Object.assign(reload, { preview });
+  facts.reload = Object.assign(reload, { preview }) as never;
   const orphan = { name: 'old', filters: [], queued: 1000, behindMs: 0, isGrowing: true };
   Object.assign(facts.brokerInstance?.bridges ?? {}, { orphanedQueues: async () => [orphan] });
 }

@@ -2,6 +2,7 @@
 
 import { jest } from '@jest/globals';
 import { AccessStore, BanStore, LossStore } from '@robustmq/mqtt-broker/access';
+import { readStoredState, storeRevision } from '@robustmq/roles';
 import type { DashboardFixture } from './dashboard-fixture.js';
 
 interface Sample {
@@ -262,6 +263,17 @@ const CLUSTER: Samples = {
   },
   rebalanceClients: { input: {}, output: { message, nodes: [{ nodeId: 1, disconnectedClients: 2 }] } },
   listSettings: { input: {} },
+  getConfigHistory: { input: {} },
+  getConfigRevision: async ({ broker: { meta } }) => {
+    await storeRevision(meta, await readStoredState(meta), {
+      createdAtMs: 0,
+      user: 'root',
+      text: '',
+      secrets: [],
+      changed: [],
+    });
+    return { input: { revision: 1 } };
+  },
   listMembers: { input: {}, output: { items: [], metadataBackend: 'etcd', message } },
   getMember: ofNode({ nodeId: 2, address: 'node2:1228', role: 'voter', status: 'healthy' }),
   addMember: member,

@@ -55,6 +55,12 @@ function changeOf(key: string, setting: Setting, before: LoadedConfig, after: Lo
   return { type, key, before: printedValue(setting, before), after: printedValue(setting, after) };
 }
 
+/** Returns the cluster settings that the node's own sources set to another value than the one in effect. @internal */
+export function overriddenSettings(own: LoadedConfig, effective: Config): string[] {
+  const keys = changed(own.config, effective).map(({ path }) => path.join('.'));
+  return keys.filter((key) => isClusterSetting(key) && own.given.has(key)).map((key) => settingKey(key, 'current'));
+}
+
 /** 0 stands for no limit. */
 const RETENTION =
   /^(journal\.retention\w+|streams\..+\.(retention_ms|max_bytes)|mqtt\.limits\.retained_max_age_seconds)$/;

@@ -1,4 +1,10 @@
-export { changedSettings, clusterChanges, type SettingChange, stricterSettings } from './changed-settings.js';
+export {
+  changedSettings,
+  clusterChanges,
+  overriddenSettings,
+  type SettingChange,
+  stricterSettings,
+} from './changed-settings.js';
 export { type Address, formatAddress, isLoopback, isWildcard, parseAddress } from './config/address.js';
 export { advertisedBrokerAddress, advertisedGrpcAddress } from './config/advertised-addresses.js';
 export { readEnvironment } from './config/environment.js';

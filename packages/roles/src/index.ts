@@ -27,6 +27,7 @@ export { describeBacklogs, localBacklogs, mayNameClients, reportBacklogs } from 
 export { BridgeMetadataStore } from './node/bridge-metadata-store.js';
 export { addressesOf, clientCount, runningBroker } from './node/broker-instance.js';
 export { watchHttpCertificate } from './node/certificate-files.js';
+export { describeSources } from './node/config-reload.js';
 export { listenerAddresses, listenersOf } from './node/describe-listeners.js';
 export { localState } from './node/local-state.js';
 export { type AppIdentity, type Node, nodeHosts, type Page, runNode, runsRole } from './node/node.js';
@@ -76,6 +77,19 @@ export { knownMetaEndpoints } from './rpc-clients/create-meta-client.js';
 export { reachableNodes } from './rpc-clients/node-reachability-probe.js';
 export { randomSeed } from './rpc-clients/random-seed.js';
 export { withMetadata } from './rpc-clients/with-metadata-client.js';
+export { describeByNode } from './settings/compare-settings.js';
+export {
+  type Revision,
+  readRevision,
+  readRevisions,
+  readStoredState,
+  releaseSettings,
+  restoreSettings,
+  STORED_BYTES_MAX,
+  type StoredState,
+  storeRevision,
+  withCurrentRevision,
+} from './settings/stored-settings.js';
 export { admitNode } from './start/admission.js';
 export { checkBridges } from './start/bridge-role.js';
 export { serveClients } from './start/broker-role.js';

@@ -28,6 +28,7 @@ import { healthProblems } from '../src/health/health-problems.js';
 import { addressesOf, clientCount, runningBroker } from '../src/node/broker-instance.js';
 import { type Reload, reloadOnSighup } from '../src/node/config-reload.js';
 import type { Node } from '../src/node/node.js';
+import { NodeTable } from '../src/node-table/node-table.js';
 import { serveClients } from '../src/start/broker-role.js';
 
 const opened: (() => unknown)[] = [];
@@ -107,6 +108,8 @@ class ServingNode {
 
   async serve(): Promise<void> {
     const meta = { client: this.meta, clientOf: () => this.meta, [Symbol.asyncDispose]: async () => {} };
+    const nodeTable = new NodeTable({ meta: this.meta, clock: this.node.clock });
+    Object.assign(this.node.facts, { nodeTable, reload: this.reload });
     await serveClients(this.node, {
       meta: { ...meta, nextRestore: () => this.restore.signal },
       registration: this.registration,
@@ -194,7 +197,7 @@ it.each([
   };
   const cause = expect.stringContaining(file);
   expect(await reloadWith('invalid')).toEqual({ failures: [cause], say: cause, problems: [cause] });
-  const say = `configuration reloaded; new versions in use: ${file}`;
+  const say = `configuration reloaded; new versions in use: ${file}; it has no configuration file, because it was started without one`;
   expect(await reloadWith(renewed)).toEqual({ failures: [], say, problems: [] });
 });
 
@@ -461,7 +464,7 @@ it('queues messages for a bridge whose secret it lacks, and runs it once it has 
   const { node } = serving;
   const { bridges } = node.facts.brokerInstance ?? {};
   serving.set = [...SETTINGS, ...ERP];
-  const { config } = await serving.reload.preview();
+  const { config } = (await serving.reload.preview()).loaded;
   node.facts.withheldBridges = new Map([['erp', 'its URL is not set']]);
   await bridges?.apply({ ...config, bridges: { erp: { ...config.bridges['erp'], url: [] } } } as never);
   await publishTo(node);

@@ -56,7 +56,7 @@ describe('SIGHUP', () => {
     const read = nextSaid(server, 'SIGHUP: ');
     server.signal('SIGHUP');
     expect(await read).toBe(
-      'SIGHUP: configuration reloaded; applied: mqtt.acl.rules, log.level; restart required: journal.segment_bytes',
+      `SIGHUP: configuration reloaded; applied: mqtt.acl.rules, log.level; restart required: journal.segment_bytes; it read ${config}`,
     );
     await expect(client.publishAsync('secret/1', 'x', { qos: 1 })).rejects.toMatchObject({ code: 0x87 });
     await (await connect(address, 'unheard')).endAsync();

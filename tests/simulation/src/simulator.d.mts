@@ -13,7 +13,7 @@ export interface ClusterJob {
   /** Runs beside it in some seeds. */
   readonly previous?: Release;
   /** The faults to choose from. Default: those that are switched on. */
-  readonly faults?: 'all' | readonly string[];
+  readonly faults?: readonly string[];
   /** Replaces the random faults. */
   readonly scenario?: string;
 }

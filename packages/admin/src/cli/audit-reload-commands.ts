@@ -1,6 +1,7 @@
 // The `audit` and `reload` commands.
 
 import { EXIT_CODES } from '@robustmq/node-runtime';
+import type { Operation } from '../operations/operation.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
@@ -41,10 +42,14 @@ export const auditReloadCommands: readonly AdminCommand[] = [
       { typed: 'reload', does: 'exits with 78 if a setting or a file that it names is invalid' },
       { typed: 'reload --all', does: 'reports on each node, and also exits with 69 if one does not respond' },
     ],
-    run: async ({ all }, { client, report, result, warn }) => {
-      if (!all)
-        return report(await client.call((await import('../operations/config-reload.js')).reloadConfiguration, {}));
-      const output = await client.call((await import('../operations/cluster-reload.js')).reloadCluster, {});
+    run: async ({ all, yes, dryRun }, { client, report, result, warn }) => {
+      // A server of an earlier release refuses a confirmation, so it is sent only if the preview asks for one.
+      const inputOf = async (operation: Operation) =>
+        (yes && !dryRun && (await client.preview(operation, {}).catch(() => undefined))?.confirmWith) || {};
+      const { reloadConfiguration } = await import('../operations/config-reload.js');
+      if (!all) return report(await client.call(reloadConfiguration, await inputOf(reloadConfiguration)));
+      const { reloadCluster } = await import('../operations/cluster-reload.js');
+      const output = await client.call(reloadCluster, await inputOf(reloadCluster));
       result(
         output,
         [...output.items, output].map(({ message }) => message),

@@ -50,6 +50,7 @@ import type { App } from './server-app-interface.js';
 import { shareGroupCommands } from './share-group-commands.js';
 import { silentCommands } from './silent-commands.js';
 import { showStatus } from './status-command.js';
+import { storedConfigCommands } from './stored-config-commands.js';
 import { streamCommands } from './stream-commands.js';
 import { tokenCommands } from './token-commands.js';
 
@@ -232,7 +233,7 @@ const configCommands = [
       },
     ],
     run: async (flags, { load }) => {
-      const loaded = load();
+      const loaded = await (await import('./stored-config-source.js')).withStoredConfig(load());
       if (flags.json) return print(JSON.stringify({ items: allSettings(loaded) }, undefined, 2));
       const isNewFile = fstatSync(process.stdout.fd).isFile();
       // A script may read a pipe or a file.
@@ -251,6 +252,7 @@ const COMMANDS: readonly AdminCommand[] = [
   ...retainedCommands,
   ...silentCommands,
   ...configCommands,
+  ...storedConfigCommands,
   ...clientCommands,
   ...quotaCommands,
   ...streamCommands,

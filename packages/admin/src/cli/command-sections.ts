@@ -5,7 +5,7 @@ import type { App } from './server-app-interface.js';
 
 /** The descriptions of command groups, by the first word of their commands. */
 export const GROUPS = {
-  config: 'check or print the configuration',
+  config: 'check or print the configuration, or store it in the cluster',
   users: 'manage the users of a running cluster',
   acl: 'the earlier name of acls',
   acls: 'manage the access rules of a running cluster',

@@ -63,7 +63,7 @@ export const GUESSES: Guesses = {
       ['config init', 'config generate', 'config add', 'init'],
       '"config print > robust-server.toml" writes a file with the defaults',
     ),
-    'config set': 'edit the configuration file and run "reload", or use "start --set KEY=VALUE"',
+    'config set': 'edit the configuration file and run "reload" or "config apply FILE", or use "start --set KEY=VALUE"',
     'config get': '"config print" lists all settings with their values',
     'config reload': 'did you mean "reload"?',
     ...each(['check', 'validate'], 'did you mean "config check"?'),

@@ -62,7 +62,8 @@ export class AdminClient {
         if (!preview) return undefined;
         const { message, wouldDelete, incomplete, warnings = [], confirmWith } = preview;
         confirmed = Object.assign({}, input, confirmWith);
-        return Object.keys(wouldDelete).length === 0 && !incomplete ? undefined : [message, ...warnings].join('\n');
+        const isHarmless = Object.keys(wouldDelete).length === 0 && !incomplete && !confirmWith?.['confirmed'];
+        return isHarmless ? undefined : [message, ...warnings].join('\n');
       });
     return confirmed;
   }

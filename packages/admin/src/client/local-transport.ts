@@ -115,6 +115,7 @@ async function runInCommand(
   const { loadClusterTls } = await import('@robustmq/node-runtime/tls');
   // One name for each import(), so that the bundler loads only its file and not the broker.
   const { ClusterNodes } = await import('@robustmq/roles');
+  const { withCurrentRevision } = await import('@robustmq/roles');
   const { NodeTable } = await import('@robustmq/roles');
   return withMetadata(config, async (meta) => {
     if (operation.needs === 'cluster') await listNodes(meta); // without the metadata, no node would be queried
@@ -124,7 +125,8 @@ async function runInCommand(
       new NodeTable({ meta, clock }),
     );
     const cluster = new PeerQueryFanOut(clock, () => nodes);
-    const services = { program, clock, config: () => config, meta: async () => meta, cluster };
+    const storedConfig = async () => (await withCurrentRevision(loaded, meta)).config;
+    const services = { program, clock, config: () => config, storedConfig, meta: async () => meta, cluster };
     return (dryRun ? previewOperation : runOperation)(operation, input, { services, caller }).catch(
       (error: unknown) => {
         throw error instanceof OperationError

@@ -6,9 +6,11 @@ import type { Node } from '@robustmq/roles';
 import * as z from 'zod';
 import { type ProblemDetails, Role } from '../api-schemas/v2/index.js';
 import { nodeServices } from '../operations/node-services.js';
+import type { Operation } from '../operations/operation.js';
 import { asOperationError } from '../operations/operation-error.js';
 import { OPERATIONS } from '../operations/operation-table.js';
 import { previewOperation, runOperation } from '../operations/run-operation.js';
+import { COMMAND_OPERATIONS } from '../operations/stored-settings.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { nodeReports } from './node-reports.js';
 
@@ -31,6 +33,7 @@ export type CommandResponse = { readonly output: object } | { readonly problem: 
 export function commandHandler(node: Node, cluster: PeerQueryFanOut): (given: unknown) => Promise<CommandResponse> {
   const services = nodeServices(node, cluster);
   const reports = nodeReports(node, async () => cluster);
+  const operations: readonly Operation[] = [...Object.values(OPERATIONS), ...COMMAND_OPERATIONS];
   return async (given) => {
     const request = CommandRequest.parse(given);
     if ('ping' in request) return { output: {} };
@@ -39,7 +42,7 @@ export function commandHandler(node: Node, cluster: PeerQueryFanOut): (given: un
       return { output: request.report === 'status' ? { ...output, health: await node.health.report() } : output };
     }
     const { input, dryRun, caller } = request;
-    const operation = Object.values(OPERATIONS).find(({ method, path }) => `${method} ${path}` === request.operation);
+    const operation = operations.find(({ method, path }) => `${method} ${path}` === request.operation);
     // A command changes users and tokens with its own credentials. Those of the node may be for an external etcd.
     if (operation === undefined || operation.needs === 'metadata')
       throw new RuntimeError('USAGE', 'its version does not support this operation');

@@ -8,7 +8,7 @@ import { describePermission, describePermissionChanges, plural } from '../peer-q
 import { defaultDecision, defaultDecisionWarning } from './acl-default-warning.js';
 import { itemOperation } from './item-operation.js';
 import { ON_RECONNECT, previewDeletion, withDeletion } from './message-deletion.js';
-import { type Context, defineOperation } from './operation.js';
+import { type Context, defineOperation, mqttSettingsOf } from './operation.js';
 import { asInvalidField, conflict, invalidField, notFound, unavailable } from './operation-error.js';
 import { pageOf } from './paging.js';
 import { presentWarnings } from './user-name-warnings.js';
@@ -28,8 +28,9 @@ export const listRuleSets = defineOperation({
   needs: 'metadata',
   input: z.strictObject(WHOLE_PAGE),
   output: RuleSetList,
-  run: async (page, { meta, config }) => {
-    const { acl } = config().mqtt;
+  run: async (page, context) => {
+    const { meta } = context;
+    const { acl } = await mqttSettingsOf(context);
     const sets = (await new AccessStore(await meta()).rules()).map((set) => ({
       name: set.name,
       rules: [...set.rules],
@@ -153,7 +154,7 @@ async function checkRules(set: RuleSet, { meta, cluster }: Context<'cluster'>): 
 
 /** To be called before the change. */
 async function warningsOf(change: RuleSet, context: Context<'cluster'>): Promise<string[] | undefined> {
-  const { acl } = context.config().mqtt;
+  const { acl } = await mqttSettingsOf(context);
   const store = new AccessStore(await context.meta());
   const before = { name: change.name, rules: (await store.ruleSet(change.name)) ?? [] };
   const ofDefault = (await store.hasRules(change.name)) ? undefined : defaultDecisionWarning(acl, [before], change);

@@ -2,8 +2,9 @@
 
 import type { z } from 'zod';
 import { ClusterReloadResult, Preview, ReloadResult } from '../api-schemas/v2/index.js';
-import { reloadConfiguration } from './config-reload.js';
+import { ReloadInput, reloadConfiguration } from './config-reload.js';
 import { type Context, defineOperation } from './operation.js';
+import { sumOfEffects } from './settings-effects.js';
 
 type Item = z.output<typeof ClusterReloadResult>['items'][number];
 
@@ -16,25 +17,22 @@ export const reloadCluster = defineOperation({
   path: '/cluster/reload',
   role: 'admin',
   needs: 'cluster',
+  input: ReloadInput,
   output: ClusterReloadResult,
   preview: async (_input, context) => {
     const { outputs, failures } = await askAll(context, { dryRun: true });
     const previews = outputs.map(({ output }) => Preview.parse(output));
-    const wouldDelete: Record<string, number> = {};
-    // The nodes share the streams.
-    for (const [kind, count] of previews.flatMap((one) => Object.entries(one.wouldDelete)))
-      wouldDelete[kind] =
-        kind === 'streamMessages' ? Math.max(count, wouldDelete[kind] ?? 0) : count + (wouldDelete[kind] ?? 0);
-    const warnings = [...new Set(previews.flatMap((one) => one.warnings ?? []))];
     return {
       message: [...previews, ...failures].map(({ message }) => message).join('\n'),
-      wouldDelete,
-      ...(warnings.length > 0 && { warnings }),
-      ...(previews.some(({ incomplete }) => incomplete) && { incomplete: true }),
+      ...sumOfEffects(previews),
+      ...(previews.some(({ confirmWith }) => confirmWith) && { confirmWith: { confirmed: true } }),
     };
   },
-  run: async (_input, context) => {
-    const { outputs, failures } = await askAll(context, { dryRun: false });
+  run: async ({ confirmed }, context) => {
+    // A node of an earlier release refuses the field, so only those that ask for it get it.
+    const previews = confirmed ? (await askAll(context, { dryRun: true })).outputs : [];
+    const inputs = new Map(previews.map(({ nodeId, output }) => [nodeId, Preview.parse(output).confirmWith]));
+    const { outputs, failures } = await askAll(context, { dryRun: false, inputs });
     const reloaded = outputs.map(
       ({ nodeId, output }): Item => ({ nodeId, status: 'reloaded', ...ReloadResult.parse(output) }),
     );
@@ -48,10 +46,18 @@ export const reloadCluster = defineOperation({
 });
 
 /** Sends the request of the `reload` command, which nodes of earlier releases also serve. */
-async function askAll({ cluster, caller }: Context<'cluster'>, { dryRun }: { readonly dryRun: boolean }) {
+async function askAll(
+  { cluster, caller }: Context<'cluster'>,
+  { dryRun, inputs }: { readonly dryRun: boolean; readonly inputs?: ReadonlyMap<number, object | undefined> },
+) {
   const operation = `${reloadConfiguration.method} ${reloadConfiguration.path}`;
   const [{ answers, missing }, offline] = await Promise.all([
-    cluster.query('command', { operation, input: {}, dryRun, caller }, 'everybody', TIMEOUT_MS),
+    cluster.query(
+      'command',
+      (node) => ({ operation, input: inputs?.get(node) ?? {}, dryRun, caller }),
+      'everybody',
+      TIMEOUT_MS,
+    ),
     cluster.offlineNodes(),
   ]);
   const unreachable = new Map([

@@ -155,9 +155,9 @@ export const listSettings = defineOperation({
   role: 'admin',
   needs: 'node',
   output: SettingList,
-  run: async (_, { node: { config, loaded } }) => ({
+  run: async (_, { node: { config, loaded, reread } }) => ({
     respondingNodeId: config.node_id,
-    items: givenSettings(loaded).map(({ key, value, origin }) => ({ key, value, source: origin })),
+    items: givenSettings(reread.loaded ?? loaded).map(({ key, value, origin }) => ({ key, value, source: origin })),
   }),
 });
 

@@ -30,6 +30,7 @@ import { retainedMessageOperations } from './retained-messages.js';
 import { rewindSession } from './rewind.js';
 import { shareGroupOperations } from './share-groups.js';
 import { storedMessageOperations } from './stored-messages.js';
+import { storedSettingsOperations } from './stored-settings.js';
 import { subscriptionOperations } from './subscriptions.js';
 import { tokenOperations } from './tokens.js';
 import { getTopicHistory } from './topic-history.js';
@@ -65,6 +66,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   listAuditEntries,
   ...lossOperations,
   ...nodeLifecycleOperations,
+  ...storedSettingsOperations,
   ...bridgeOperations,
   ...kafkaGroupOperations,
   ...nodeOperations,

@@ -27,6 +27,8 @@ interface MetadataServices {
   readonly clock: Clock;
   /** Returns the configuration, including reloaded settings. */
   readonly config: () => Config;
+  /** For a command, whose own settings lack those that are stored in the cluster. Errors: MetaError. */
+  readonly storedConfig?: () => Promise<Config>;
   /** Errors: UNAVAILABLE. */
   readonly meta: () => Promise<MetaClient>;
 }
@@ -98,6 +100,10 @@ export interface Operation<
   /** Required if the operation can destroy data. It changes nothing, and fails where `run` would refuse. */
   preview?(input: z.output<Input>, context: Context<Level>): Promise<Omit<z.output<NoInfer<PreviewOutput>>, 'dryRun'>>;
 }
+
+/** Returns the settings of logins and access rules that are in force. Errors: MetaError. */
+export const mqttSettingsOf = async ({ config, storedConfig }: Services<'metadata'>): Promise<Config['mqtt']> =>
+  ((await storedConfig?.()) ?? config()).mqtt;
 
 export const NO_INPUT = z.strictObject({});
 

@@ -16,7 +16,7 @@ import { plural } from '../peer-queries/status-descriptions.js';
 import { ApiTokenStore } from './api-token-store.js';
 import { itemOperation } from './item-operation.js';
 import { withDisconnect } from './message-deletion.js';
-import { type Context, defineOperation } from './operation.js';
+import { type Context, defineOperation, mqttSettingsOf } from './operation.js';
 import { asInvalidField, conflict, invalidField, notFound, OperationError } from './operation-error.js';
 import { pageOf } from './paging.js';
 import { remainingTokensWarning, tokensCreatedBy } from './tokens.js';
@@ -114,7 +114,7 @@ export const setUser = defineOperation({
 });
 
 async function previewSave(name: string, connections: 'close' | 'keep', context: Context<'metadata'>) {
-  if (connections === 'keep' || (await configuredUserWarning(context.config().mqtt.auth, name)))
+  if (connections === 'keep' || (await configuredUserWarning((await mqttSettingsOf(context)).auth, name)))
     return { message: `User ${name} would be saved.`, wouldDelete: {} };
   const message = `The password of ${name} would change, and its connections would be closed.`;
   return withDisconnect({ message, wouldDelete: {} }, { kind: 'user', value: name }, context);
@@ -221,7 +221,7 @@ async function checkBatch(
 
 /** Must precede the change, which may add the first user. */
 async function warningsAbout(names: readonly string[], context: Context<'metadata'>): Promise<(string | undefined)[]> {
-  const { mqtt } = context.config();
+  const mqtt = await mqttSettingsOf(context);
   return [
     await configuredUserWarning(mqtt.auth, ...names),
     names.map(nameWarning).find((warning) => warning !== undefined),
@@ -308,7 +308,7 @@ export const deleteUser = defineOperation({
 
 /** Errors: NOT_FOUND. */
 async function planRemoval(name: string, context: Context<'metadata'>) {
-  const configured = await configuredUserWarning(context.config().mqtt.auth, name);
+  const configured = await configuredUserWarning((await mqttSettingsOf(context)).auth, name);
   if ((await (await storeOf(context)).loginOf(name)) === undefined) throw noUser(name, configured);
   return { configured, apiTokens: await tokensCreatedBy(name, context) };
 }

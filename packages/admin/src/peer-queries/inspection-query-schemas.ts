@@ -59,7 +59,12 @@ export const INSPECTION_QUERIES = {
       sessionSelector.extend({ change: z.literal('offline sessions') }),
       z.object({ change: z.literal('disconnect'), kind: z.enum(['client', 'user', 'address']), value: z.string() }),
       /** Without a name, the rules replace those of the configuration. */
-      z.object({ change: z.literal('rules'), name: z.string().optional(), rules: z.array(z.string()) }),
+      z.object({
+        change: z.literal('rules'),
+        name: z.string().optional(),
+        rules: z.array(z.string()),
+        default: z.enum(['allow', 'deny-with-rules', 'deny']).optional(),
+      }),
       z.object({ change: z.literal('trim'), ends: z.array(z.object({ shard: z.number(), offset: z.number() })) }),
     ]),
     answer: z.object({

@@ -50,6 +50,18 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
 
 const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
   node: () => nodeStatus(node),
+  settings: () => {
+    const { sharedSettings, withheldBridges = [] } = node.facts;
+    if (sharedSettings === undefined) throw new RuntimeError('USAGE', 'it is still starting');
+    const { restartRequired, ...state } = sharedSettings.state;
+    const pending = node.facts.brokerInstance?.serving?.broker.streams.status.pending?.reason;
+    return {
+      ...state,
+      pending,
+      restartRequired: [...restartRequired],
+      withheldBridges: Object.fromEntries(withheldBridges),
+    };
+  },
   bridges: async () => ({
     bridges: [...((await bridgesOf(node)?.reports()) ?? [])],
     orphaned: await bridgesOf(node)?.orphanedQueues(),

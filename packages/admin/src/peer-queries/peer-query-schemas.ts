@@ -21,6 +21,7 @@ import {
   TraceEntry,
   TraceOf,
 } from '../api-schemas/index.js';
+import { BrokerConfig } from '../api-schemas/v2/stored-settings.js';
 import { INSPECTION_QUERIES } from './inspection-query-schemas.js';
 
 const topicRow = TopicRow.extend({
@@ -402,6 +403,7 @@ export const QUERIES = {
     }),
   },
   /** Runs an operation on the node, as a command does. */
+  settings: { input: z.object({}), answer: BrokerConfig.omit({ nodeId: true }) },
   command: {
     input: z.object({ operation: z.string(), input: z.unknown(), dryRun: z.boolean(), caller: z.unknown() }),
     answer: z.object({ output: z.unknown().optional(), problem: z.object({ detail: z.string() }).optional() }),

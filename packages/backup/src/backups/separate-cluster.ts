@@ -17,6 +17,7 @@ import {
   reachableNodes,
   readRestoreRecord,
   resetJoinedNodes,
+  restoreSettings,
   storageNamespaces,
 } from '@robustmq/roles';
 
@@ -56,13 +57,14 @@ export async function separateCluster(
     nodes.flatMap(({ nodeId, addresses: { grpc } }) => (grpc === undefined ? [] : [[nodeId, grpc] as const])),
   );
   let record = { ...(await readRestoreRecord(meta)), firstOffset: firstOffsetAt(nowMs) };
+  const storedBridges = await restoreSettings(meta, { isCopy: !takeOver, nowMs });
   if (takeOver) await assertStopped(original);
   else {
     assertNoPeerAmong(original, config);
     await assertOwnJoinList(original, config);
     await assertOwnAddress(original, config);
     const bridges = await new BridgeMetadataStore(meta).disown();
-    const foreignBridges = [...new Set([...record.foreignBridges, ...bridges])];
+    const foreignBridges = [...new Set([...record.foreignBridges, ...bridges, ...storedBridges])];
     record = { firstOffset: record.firstOffset, storageId: randomId(), foreignBridges };
     assertOwnBridges(config, record);
   }

@@ -165,5 +165,5 @@ export function printClusterSettings(loaded: LoadedConfig, omitted: readonly str
 /** Returns the names of the bridges in a shared file, and its text without them. That text has no comments. */
 export function withoutBridges(text: string): { readonly names: string[]; readonly text: string } {
   const { bridges = {}, ...others } = parseToml(text);
-  return { names: Object.keys(bridges), text: `${printToml(others)}\n` };
+  return { names: Object.keys(bridges), text: printToml(others) };
 }

@@ -141,17 +141,16 @@ export class BrokerClaim implements AsyncDisposable {
 
   /**
    * Stops the broker. Called when the broker was fenced or removed from the broker list, or when storage or metadata
-   * was rolled back.
+   * was rolled back. `why` replaces the description of those cases.
    */
-  lose(cause: unknown): void {
+  lose(cause: unknown, why = describeRollback(cause)): void {
     if (this.lost.aborted || this.#isClosed) return;
     const what =
       this.#grant.kind === 'exclusive'
         ? 'another broker has taken over while this one was stalled or could not reach the cluster'
         : 'its peers have taken over from this broker, or may have, because it was stalled or could not reach them';
     const text =
-      describeRollback(cause) ??
-      `${what} (${errorMessage(cause)}). Nothing was acknowledged since then; its clients are disconnected`;
+      why ?? `${what} (${errorMessage(cause)}). Nothing was acknowledged since then; its clients are disconnected`;
     this.#deps.log.error(text);
     this.#lost.abort(new RuntimeError('BROKER_TAKEN', text, { cause }));
   }

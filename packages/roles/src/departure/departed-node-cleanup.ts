@@ -37,8 +37,10 @@ export class DepartedNodeCleanup {
     this.#offline = new Map(offline.map(({ id }) => [id, this.#offline.get(id) ?? clock.now()]));
     for (const row of offline) {
       const sinceMs = this.#offline.get(row.id);
-      if (typeof sinceMs === 'number' && (await this.#isGone(row, clock.now() - sinceMs >= forgetAfterMs)))
-        await this.#deleteKeys(row);
+      if (typeof sinceMs !== 'number') continue;
+      const isOverdue = clock.now() - sinceMs >= forgetAfterMs;
+      if (isOverdue && row.settings?.storesData === false) await this.#deleteSettings(row);
+      if (await this.#isGone(row, isOverdue)) await this.#deleteKeys(row);
     }
   }
 
@@ -50,6 +52,13 @@ export class DepartedNodeCleanup {
     for (const node of removedMembers)
       if (!this.#excluded.has(node) && (await excludeJournalNode(this.#deps.meta, node)) === 'left out')
         this.#excluded.add(node);
+  }
+
+  /** The other brokers no longer keep messages for the sake of one that stores nothing, whether it joined or not. */
+  async #deleteSettings({ id, entries }: NodeRow): Promise<void> {
+    const key = keyOf('settings', id);
+    const when = [unchanged(keyOf('registration', id), undefined), unchanged(key, entries.settings)];
+    await this.#deps.meta.transact({ when, then: [{ delete: { key } }] });
   }
 
   async #isGone(row: NodeRow, isOverdue: boolean): Promise<boolean> {

@@ -1,10 +1,11 @@
 // Starts a broker instance with the options of an application instead of the node's settings.
 
 import type { BrokerOptions, RunningBroker, StartBrokerDeps } from '@robustmq/mqtt-broker';
-import { formatAddress } from '@robustmq/node-runtime';
+import { formatAddress, RuntimeError } from '@robustmq/node-runtime';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { impairmentOf } from '../health/degraded-broker-check.js';
 import type { Node } from '../node/node.js';
+import { readActiveSettings } from '../settings/stored-settings.js';
 import type { BrokerRoleDeps } from '../start/broker-restart-loop.js';
 import { addClusterControls } from '../start/cluster-controls.js';
 import { startClaimedBroker } from '../start/fenced-broker-start.js';
@@ -26,6 +27,12 @@ export async function startEmbeddedBroker(
   signal: AbortSignal,
 ): Promise<AsyncDisposable> {
   const { clock, steps, context } = node;
+  const { current } = await readActiveSettings(meta.client, signal);
+  if (current !== undefined)
+    throw new RuntimeError(
+      'CONFIG_INVALID',
+      `this cluster has a stored configuration (revision ${current.revision}), which an embedded broker would not follow. Run \`robust-server config release\` on one of its servers`,
+    );
   const deps = {
     claim,
     isImpaired: impairmentOf(node),

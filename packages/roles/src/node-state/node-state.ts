@@ -25,6 +25,8 @@ export const NodeState = z.object({
   isHealthy: z.boolean().optional(),
   /** See setting-digests.ts. Only a running broker sends them, and only to a peer's probe. */
   settingDigests: z.string().optional(),
+  /** Whether the broker writes a SettingsRecord, which 0.7.0 does not. Sent with the digests. */
+  recordsSettings: z.boolean().optional(),
 });
 export type NodeState = z.infer<typeof NodeState>;
 

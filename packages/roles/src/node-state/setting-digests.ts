@@ -4,7 +4,6 @@
 
 import { createHmac } from 'node:crypto';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
-import type { NodeState } from './node-state.js';
 
 const DIGEST_CHARACTERS = 8;
 
@@ -17,7 +16,7 @@ export class SettingDigests {
   constructor(settings: ReadonlyMap<string, unknown>, secret = '') {
     this.#secret = secret;
     for (const [key, value] of settings) {
-      this.#digests.set(key, this.#digestOf(JSON.stringify(value, withSortedKeys)));
+      this.#digests.set(key, digestOf(value, secret));
       if (key.endsWith('_file') && typeof value === 'string') this.#paths.set(key, value);
     }
   }
@@ -26,14 +25,15 @@ export class SettingDigests {
     return Array.from(this.#digests, ([key, digest]) => {
       const path = this.#paths.get(key);
       const [content] = path === undefined ? [] : files.flatMap((file) => file.digestOf?.(path) ?? []);
-      return `${key}=${content === undefined ? digest : this.#digestOf(content)}`;
+      return `${key}=${content === undefined ? digest : hmacOf(content, this.#secret)}`;
     }).join(' ');
   }
-
-  #digestOf(text: string): string {
-    return createHmac('sha256', this.#secret).update(text).digest('base64url').slice(0, DIGEST_CHARACTERS);
-  }
 }
+
+const hmacOf = (text: string, secret: string): string =>
+  createHmac('sha256', secret).update(text).digest('base64url').slice(0, DIGEST_CHARACTERS);
+
+export const digestOf = (value: unknown, secret = ''): string => hmacOf(JSON.stringify(value, withSortedKeys), secret);
 
 function withSortedKeys(_key: string, value: unknown): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
@@ -41,20 +41,9 @@ function withSortedKeys(_key: string, value: unknown): unknown {
   return entries.sort(([one], [other]) => (one < other ? -1 : 1));
 }
 
-/** Names the settings in which other brokers differ from `own`. A broker of an earlier release sends no digests. */
-export function describeDifferences(own: string, states: ReadonlyMap<number, NodeState>): string | undefined {
-  const ours = own.split(' ');
-  const nodesByKeys = new Map<string, number[]>();
-  for (const [node, { settingDigests }] of [...states].sort(([one], [other]) => one - other)) {
-    if (settingDigests === undefined || settingDigests === own) continue;
-    const theirs = settingDigests.split(' ');
-    const differing = [...ours, ...theirs].filter((entry) => entry && ours.includes(entry) !== theirs.includes(entry));
-    const keys = [...new Set(differing.map((entry) => entry.slice(0, entry.lastIndexOf('='))))].sort().join(', ');
-    if (keys !== '') nodesByKeys.set(keys, [...(nodesByKeys.get(keys) ?? []), node]);
-  }
-  const differences = Array.from(
-    nodesByKeys,
-    ([keys, nodes]) => `${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')} in ${keys}`,
+export function decodeDigests(encoded: string): Record<string, string> {
+  const entries = encoded === '' ? [] : encoded.split(' ');
+  return Object.fromEntries(
+    entries.map((entry) => [entry.slice(0, -DIGEST_CHARACTERS - 1), entry.slice(-DIGEST_CHARACTERS)]),
   );
-  return differences.length === 0 ? undefined : `this broker differs from ${differences.join(', and from ')}`;
 }

@@ -7,6 +7,7 @@ import { CLOCK_STEP_KEYS, type MetaClient } from '@robustmq/meta-raft/client';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import { decodeNodeRecord, NODE_KEY_PREFIX } from '@robustmq/node-runtime';
 import * as z from 'zod';
+import { SettingsRecord } from '../node-state/settings-record.js';
 import { decodeBridges } from './node-bridges.js';
 
 interface KeyDefinition {
@@ -73,6 +74,8 @@ export const NODE_KEYS = {
   isInJournal: { prefix: JOURNAL_KEYS.nodes, deletedBy: 'owner', decode: exists },
   isLowOnMemory: { prefix: 'memory-alarms/', deletedBy: 'removal', decode: exists },
   bridges: { prefix: 'mqtt/bridges/nodes/', deletedBy: 'removal', decode: decodeBridges },
+  /** See settings-record.ts. */
+  settings: { prefix: 'settings/brokers/', deletedBy: 'removal', decode: json(SettingsRecord) },
   storingBroker: { prefix: 'brokers-with-journal/', deletedBy: 'removal' },
   clockSteps: { prefix: CLOCK_STEP_KEYS, deletedBy: 'removal' },
   /** A write needs the exact epoch in the fence, so a missing fence admits none. */

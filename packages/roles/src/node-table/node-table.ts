@@ -73,23 +73,32 @@ export class NodeTable {
    * key. Never rejects.
    */
   async refresh({ only, afterMs = REFRESH_MS_MAX }: { only?: Name; afterMs?: number } = {}): Promise<this> {
-    const reading = this.#read(only && this.isLoaded ? [only] : FOLLOWED_KEYS, afterMs);
+    const { signal, end } = limitedSignal({ afterMs, clock: this.#clock });
+    const reading = this.#read(only, signal)
+      .catch(() => {
+        this.#failedMs = this.#clock.now(); // the metadata has its own health check
+      })
+      .finally(end);
     if (this.#clock.now() - this.#failedMs >= UNAVAILABLE_MS) await reading;
     return this;
   }
 
-  async #read(names: readonly Name[], afterMs: number): Promise<void> {
-    const { signal, end } = limitedSignal({ afterMs, clock: this.#clock });
+  /** Like refresh(), for a decision that must not rest on outdated keys. Errors: MetaError. */
+  async read(only: Name, signal: AbortSignal): Promise<readonly NodeRow[]> {
+    await this.#read(only, signal);
+    return this.#rows;
+  }
+
+  async #read(only: Name | undefined, signal: AbortSignal): Promise<void> {
     setMaxListeners(0, signal);
     const read = async (name: Name) => ({
       name,
       ...(await this.#meta.range({ prefix: NODE_KEYS[name].prefix }, { signal })),
     });
-    const results = await Promise.all(names.map(read)).catch(() => undefined); // the metadata has its own health check
-    end();
-    this.#failedMs = results ? Number.NEGATIVE_INFINITY : this.#clock.now();
+    const results = await Promise.all((only && this.isLoaded ? [only] : FOLLOWED_KEYS).map(read));
+    this.#failedMs = Number.NEGATIVE_INFINITY;
     let hasChanged = false;
-    for (const { name, revision, kvs } of results ?? []) {
+    for (const { name, revision, kvs } of results) {
       const known = this.#keys.get(name);
       if (known && known.revision >= revision) continue;
       const isSame = (kv: KeyValue) => known?.entries.get(kv.key)?.modRevision === kv.modRevision;

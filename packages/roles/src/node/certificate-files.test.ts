@@ -29,7 +29,7 @@ it('renewed HTTP and gRPC certificates are used, and both report a missing key',
   using _http = await watchHttpCertificate(node, (pem) => used.push(pem.cert));
   using _grpc = await watchGrpcCertificates(node);
   const reload = async () => {
-    for (const { apply } of reloadable) await apply?.(config);
+    for (const { apply } of reloadable) await apply?.(config, undefined as never);
     const files = reloadable.flatMap((one) => one.files?.() ?? []);
     return {
       failures: files.flatMap(({ failure }) => failure ?? []),
@@ -52,7 +52,17 @@ it('a certificate that expires soon or has expired is a health problem until it 
   const clock = new ManualClock({ wallTimeMs: Date.now() });
   const [health, log] = [new Health({ checks: [] }), { ...createLogger({ log: config.log }), info: () => {} }];
   const reloadable: Reloadable[] = [];
-  const node = { config, clock, log, health, reloadable, context: { onHangUp: () => {} }, reread: {}, facts: {} };
+  const node = {
+    config,
+    loaded,
+    clock,
+    log,
+    health,
+    reloadable,
+    context: { onHangUp: () => {} },
+    reread: {},
+    facts: {},
+  };
   using _http = await watchHttpCertificate(node, () => {});
   const reload = reloadOnSighup(node, () => loaded);
   const checkOnDay = async (day: number) => {

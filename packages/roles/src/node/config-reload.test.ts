@@ -3,7 +3,8 @@ import { createLogger, loadConfig } from '@robustmq/node-runtime';
 import { reloadOnSighup } from './config-reload.js';
 
 it('a stream change that waits for other nodes is reported as pending, not as applied', async () => {
-  const { config } = loadConfig({});
+  const loaded = loadConfig({});
+  const { config } = loaded;
   const pending = { changes: ['add logs'], reason: 'node 2 has a different stream configuration' };
   const broker = {
     streams: { status: { active: [], previousVersion: [], pending } },
@@ -12,6 +13,7 @@ it('a stream change that waits for other nodes is reported as pending, not as ap
   const reloadable = [{ settings: ['mqtt.topics.streams'], apply: async () => {} }];
   const node = {
     config,
+    loaded,
     log: { ...createLogger({ log: config.log }), info: () => {} },
     context: { onHangUp: () => {} },
     health: { bind: () => {} },
@@ -23,6 +25,6 @@ it('a stream change that waits for other nodes is reported as pending, not as ap
   expect(await reload('test')).toMatchObject({
     applied: [],
     pending: ['mqtt.topics.streams'],
-    say: `configuration reloaded; pending: mqtt.topics.streams (add logs): ${pending.reason}`,
+    say: `configuration reloaded; pending: mqtt.topics.streams (add logs): ${pending.reason}; it has no configuration file, because it was started without one`,
   });
 });

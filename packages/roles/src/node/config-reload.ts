@@ -1,9 +1,10 @@
-// Reloads the configuration on SIGHUP or a dashboard request. The whole configuration is validated first; if it is
+// Reloads the configuration on SIGHUP, on a request, or for a new shared file. The whole configuration is validated first; if it is
 // invalid, nothing changes and the error is logged. Changed settings that require a restart are listed. A failed
 // reload, a file that cannot be loaded and an expiring certificate are health problems until they are repaired.
 
 import type { MessageShardControl, StreamsStatus } from '@robustmq/mqtt-broker';
 import {
+  type CheckResult,
   type Config,
   changedSettings,
   type Health,
@@ -12,13 +13,29 @@ import {
   type RunContext,
   type SettingForm,
   settingKey,
+  stricterSettings,
+  takeClusterSettings,
+  takeSettings,
 } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
+import { type ResolvedSettings, resolveSettings } from '../settings/shared-config.js';
+import type { SharedSource } from '../settings/stored-settings.js';
 import { describePending } from '../status/status-descriptions.js';
 
 const SHARDS = 'mqtt.cluster.message_shards';
+
+/** A lower or stricter value deletes messages at once, so it needs a confirmation. */
+const CONFIRMED_SETTINGS = /^(journal\.retention|mqtt\.acl\.default$)/;
+
+/** The settings that a reload has read. */
+export interface Candidate extends ResolvedSettings {
+  /** Those of the node's own sources. */
+  readonly own: LoadedConfig;
+  /** Where the cluster settings are from, if not from `own`. */
+  readonly source: SharedSource | undefined;
+}
 
 /** A component that applies new settings at runtime. */
 export interface Reloadable {
@@ -28,22 +45,41 @@ export interface Reloadable {
    * Called on every reload, even if the settings are unchanged, because the files that they name may have changed.
    * Rejects if nothing was applied.
    */
-  readonly apply?: (config: Config) => Promise<void>;
+  readonly apply?: (config: Config, candidate: Candidate) => Promise<void>;
   /** Rejects if the settings are invalid. It changes nothing, and precedes every `apply`. */
-  readonly validate?: (config: Config) => Promise<void>;
+  readonly validate?: (config: Config, candidate: Candidate) => Promise<void>;
   /** The files that the component reloads, in `apply` and by polling. */
   readonly files?: () => readonly FileStatus[];
 }
 
+/** What the node has read since it started. */
+export interface Reread {
+  /** The settings of the last reload, including those that await a restart. A restarted broker takes its rules from it. */
+  config?: Config;
+  loaded?: LoadedConfig;
+  warnings?: readonly string[];
+  /** The settings of the node's own sources. */
+  own?: LoadedConfig;
+  /** The shared file that `config` has its cluster settings from. */
+  source?: SharedSource | undefined;
+  /** The shared file that the next reload uses. It differs from `source` until it has been adopted. */
+  wanted?: SharedSource | undefined;
+  /** Set once the node has been given shared settings, from any source but inheritance. */
+  hasSharedSettings?: true;
+}
+
 interface ReloadingNode {
-  readonly config: Config;
-  readonly loaded?: Pick<LoadedConfig, 'form'>;
+  config: Config;
+  loaded: LoadedConfig;
   readonly log: NodeLogger;
   readonly health: Pick<Health, 'bind'>;
   readonly context: Pick<Required<RunContext>, 'onHangUp'>;
   readonly reloadable: readonly Reloadable[];
-  readonly reread: { config?: Config; warnings?: readonly string[] };
-  readonly facts: { readonly brokerInstance?: ReloadingBroker | undefined };
+  readonly reread: Reread;
+  readonly facts: {
+    readonly brokerInstance?: ReloadingBroker | undefined;
+    withheldBridges?: ReadonlyMap<string, string>;
+  };
 }
 
 interface ReloadingBroker {
@@ -63,16 +99,40 @@ export interface Reloaded {
   readonly pending: readonly string[];
   /** Changed settings that require a restart. */
   readonly waiting: readonly string[];
+  /** Changed settings that require a confirmation, or a restart. */
+  readonly unconfirmed: readonly string[];
   /** Why files were not reloaded. The rest of the configuration was. */
   readonly failures: readonly string[];
   readonly say: string;
 }
 
+interface ReloadOptions {
+  /** Whether a lower retention and a stricter default rule apply. */
+  readonly isConfirmed?: boolean;
+  /** The cluster has changed its shared file. That was confirmed, and must not depend on the node's own file. */
+  readonly isAdoption?: boolean;
+  /** Takes only these settings. */
+  readonly only?: readonly string[];
+}
+
+export interface PreviewedReload extends Candidate, Pick<Reloaded, 'applied' | 'waiting' | 'unconfirmed'> {
+  readonly form: SettingForm;
+}
+
 export interface Reload {
   /** Reloads the configuration. `cause` is logged. */
-  (cause: string): Promise<Reloaded>;
-  /** Returns what a reload would apply, and rejects if it would be refused. */
-  preview(): Promise<Pick<Reloaded, 'applied' | 'waiting'> & { readonly config: Config }>;
+  (cause: string, options?: ReloadOptions): Promise<Reloaded>;
+  /**
+   * Returns what a confirmed reload would apply, and rejects if it would be refused. `unconfirmed` has what needs that
+   * confirmation. With `adopting`, it previews another shared file, or none.
+   */
+  preview(adopting?: { readonly source: SharedSource | undefined }): Promise<PreviewedReload>;
+  /** Gives the node all cluster settings of a source. No broker may be running. Errors: those of `resolve`. */
+  replace(source: SharedSource | undefined, resolve: (own: LoadedConfig) => Promise<ResolvedSettings>): Promise<void>;
+  /** Runs a task between two reloads. */
+  exclusive(task: () => Promise<void>): Promise<void>;
+  /** The settings that have been read, and require a restart. */
+  waiting(): readonly string[];
 }
 
 /**
@@ -80,59 +140,127 @@ export interface Reload {
  * are serialized.
  */
 export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): Reload {
+  const { reread } = node;
   const reloads = new SerialQueue();
   let refusal: string | undefined;
+  let waiting: readonly string[] = [];
   // A file whose last table was removed has no form of its own.
-  let lastForm = node.loaded?.form ?? 'earlier';
-  node.health.bind('reload', () => {
-    const [failure, ...more] = fileFailures(node);
-    if (failure !== undefined)
-      return { ok: true, degraded: true, detail: `${[failure, ...more].join('; ')}. Repair this before a restart` };
-    if (refusal !== undefined)
-      return { ok: true, degraded: true, detail: `${refusal}. Correct the configuration, and reload it` };
-    const expiring = [...new Set(filesOf(node).flatMap(({ expiry }) => expiry ?? []))].join('; ');
-    if (expiring === '') return { ok: true };
-    return { ok: true, degraded: true, detail: `${expiring}. Renew it` };
-  });
-  const preview = async () => {
-    const { config, form = lastForm, warnings = [] } = load();
-    for (const { validate } of componentsOf(node)) await validate?.(config);
-    const before = node.reread.config ?? node.config;
-    const reloadable = changedSettings(before, config, form).filter((key) => isReloadable(node, key));
-    const applied = [...new Set(reloadable.map((key) => wholeBridge(key, [before, config])))];
-    const waiting = changedSettings(node.config, config, form).filter((key) => !isReloadable(node, key));
-    return { config, form, warnings, applied, waiting };
+  let lastForm = node.loaded.form ?? 'earlier';
+  node.health.bind('reload', () => checkReload(node, refusal));
+  const lastOwn = () => reread.own ?? node.loaded;
+  const loadOrLast = (): LoadedConfig => {
+    try {
+      return load();
+    } catch {
+      return lastOwn();
+    }
   };
-  const readOnce = async (cause: string): Promise<Reloaded> => {
-    const { config, form, warnings, ...changed } = await preview(); // throws before anything has changed
-    for (const { apply } of componentsOf(node)) await apply?.(config);
+  const waitingFor = (config: Config, form: SettingForm) =>
+    changedSettings(node.config, config, form).filter((key) => !isReloadable(node, key));
+
+  const read = async (wanted: SharedSource | undefined, options: ReloadOptions): Promise<PreviewedReload> => {
+    const before = reread.loaded ?? node.loaded;
+    let own = options.isAdoption ? loadOrLast() : load();
+    const source = wanted?.revision === undefined && own.hasSharedSettings ? undefined : wanted;
+    const resolved = await resolveSettings(own, source);
+    let { loaded } = resolved;
+    const { form = lastForm } = loaded;
+    const stricter = stricterSettings(before.config, loaded.config);
+    const held = source ? [] : stricter.filter((key) => CONFIRMED_SETTINGS.test(key) && isReloadable(node, key));
+    if (!options.isConfirmed && !options.isAdoption) loaded = takeSettings(loaded, before, held);
+    if (source === undefined) own = loaded;
+    if (options.only) loaded = takeSettings(before, loaded, options.only);
+    const withheldBridges = options.only ? new Map(node.facts.withheldBridges) : resolved.withheldBridges;
+    const candidate = { ...resolved, loaded, withheldBridges, own, source: options.only ? reread.source : source };
+    const { config } = loaded;
+    for (const { validate } of componentsOf(node)) await validate?.(config, candidate);
+    const reloadable = changedSettings(before.config, config, form).filter((key) => isReloadable(node, key));
+    const applied = [...new Set(reloadable.map((key) => wholeBridge(key, [before.config, config])))];
+    const unconfirmed = held.map((key) => settingKey(key, form));
+    return { ...candidate, form, applied, waiting: waitingFor(config, form), unconfirmed };
+  };
+  const beforeApplying = ({ own, source, withheldBridges }: Candidate): void => {
+    reread.own = own;
+    node.facts.withheldBridges = withheldBridges;
+    if (own.hasSharedSettings || source?.revision !== undefined) reread.hasSharedSettings = true;
+  };
+  const remember = ({ loaded, source }: Candidate): void => {
+    Object.assign(reread, { loaded, source, config: loaded.config, warnings: loaded.warnings ?? [] });
+  };
+
+  const readOnce = async (cause: string, options: ReloadOptions): Promise<Reloaded> => {
+    const candidate = await read(reread.wanted, options); // throws before anything has changed
+    const { loaded, form } = candidate;
+    const { config, warnings = [] } = loaded;
+    beforeApplying(candidate);
+    waiting = candidate.waiting;
+    for (const { apply } of componentsOf(node)) await apply?.(config, candidate);
     const changes = pendingChanges(node.facts.brokerInstance?.serving?.broker, form);
     const pending = changes.map(({ setting }) => setting);
-    const applied = changed.applied.filter((key) => !pending.some((one) => isWithin(key, one)));
-    const { waiting } = changed;
-    node.reread.config = config;
-    node.reread.warnings = warnings;
-    refusal = undefined;
+    const applied = candidate.applied.filter((key) => !pending.some((one) => isWithin(key, one)));
+    const unconfirmed = candidate.unconfirmed.filter((key) => !applied.includes(key));
+    remember(candidate);
+    if (!options.isAdoption) refusal = undefined;
     lastForm = form;
     for (const warning of warnings) node.log.warn(warning);
     const files = [...new Set(filesOf(node).flatMap((one) => one.takeReloaded()))];
     const failures = fileFailures(node);
-    const say = describe({ applied, waiting, failures }, files, changes);
+    const result = { applied, waiting, unconfirmed, failures };
+    const say = [describe(result, files, changes), ...(options.isAdoption ? [] : [describeSources(candidate)])].join(
+      '; ',
+    );
     node.log.setLevel('info'); // the result is logged regardless of the old and new levels
     node.log[failures.length === 0 ? 'info' : 'error']({ applied, pending, waiting }, `${cause}: ${say}`);
     node.log.setLevel(config.log.level);
-    return { applied, pending, waiting, failures, say };
+    return { ...result, pending, say };
   };
-  const reload = (cause: string): Promise<Reloaded> => {
-    const done = reloads.run(() => readOnce(cause));
+  const reload = (cause: string, options: ReloadOptions = {}): Promise<Reloaded> => {
+    const done = reloads.run(() => readOnce(cause, options));
     done.catch((error: unknown) => {
+      if (options.isAdoption) return; // the caller reports and repeats it
       refusal = `the configuration was not reloaded: ${errorMessage(error)}`;
       node.log.error(`${cause}: ${refusal}`);
     });
     return done;
   };
+  const replace: Reload['replace'] = (source, resolve) =>
+    reloads.run(async () => {
+      reread.wanted = source;
+      if (source === undefined && reread.source === undefined) return;
+      const own = source?.revision === undefined ? lastOwn() : loadOrLast(); // it may have a new secret
+      const candidate = { ...(await resolve(own)), own, source };
+      beforeApplying(candidate);
+      remember(candidate);
+      node.loaded = takeClusterSettings(node.loaded, candidate.loaded);
+      node.config = node.loaded.config;
+      waiting = waitingFor(candidate.loaded.config, lastForm);
+    });
+  const preview: Reload['preview'] = (adopting) =>
+    read(adopting ? adopting.source : reread.wanted, { isConfirmed: true, isAdoption: adopting !== undefined });
   node.context.onHangUp(() => void reload('SIGHUP').catch(() => undefined)); // already logged
-  return Object.assign(reload, { preview });
+  return Object.assign(reload, {
+    preview,
+    replace,
+    exclusive: (task: () => Promise<void>) => reloads.run(task),
+    waiting: () => waiting,
+  });
+}
+
+function checkReload(node: ReloadingNode, refusal: string | undefined): CheckResult {
+  const [failure, ...more] = fileFailures(node);
+  if (failure !== undefined)
+    return { ok: true, degraded: true, detail: `${[failure, ...more].join('; ')}. Repair this before a restart` };
+  if (refusal !== undefined)
+    return { ok: true, degraded: true, detail: `${refusal}. Correct the configuration, and reload it` };
+  const expiring = [...new Set(filesOf(node).flatMap(({ expiry }) => expiry ?? []))].join('; ');
+  if (expiring === '') return { ok: true };
+  return { ok: true, degraded: true, detail: `${expiring}. Renew it` };
+}
+
+export function describeSources({ own: { file }, source }: Pick<Candidate, 'own' | 'source'>): string {
+  const ofNode =
+    file === undefined ? 'it has no configuration file, because it was started without one' : `it read ${file}`;
+  return source === undefined ? ofNode : `${ofNode}, and has its shared settings from ${source.name}`;
 }
 
 /** Names a bridge that is added or removed, instead of each of its settings. */
@@ -176,11 +304,11 @@ function pendingChanges(broker: ChangingBroker | undefined, form: SettingForm): 
 }
 
 function describe(
-  { applied, waiting, failures }: Omit<Reloaded, 'say' | 'pending'>,
+  { applied, waiting, unconfirmed, failures }: Omit<Reloaded, 'say' | 'pending'>,
   files: readonly string[],
   pending: readonly PendingChange[],
 ): string {
-  const isUnchanged = [...pending, ...applied, ...files, ...failures].length === 0;
+  const isUnchanged = [...pending, ...applied, ...unconfirmed, ...files, ...failures].length === 0;
   return [
     failures.length === 0 ? 'configuration reloaded' : 'configuration partly reloaded',
     ...failures,
@@ -188,6 +316,8 @@ function describe(
     applied.length > 0 && `applied: ${applied.join(', ')}`,
     files.length > 0 && `new versions in use: ${files.join(', ')}`,
     waiting.length > 0 && `restart required: ${waiting.join(', ')}`,
+    unconfirmed.length > 0 &&
+      `not applied without a confirmation, because it may delete messages: ${unconfirmed.join(', ')}. Run \`reload --yes\``,
     ...pending.map(({ setting, detail }) => `pending: ${setting}${detail}`),
   ]
     .filter(Boolean)

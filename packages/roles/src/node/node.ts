@@ -43,11 +43,12 @@ import { applyRecovery } from '../recovery/apply-recovery.js';
 import { repairWithoutLoss } from '../recovery/lossless-repair.js';
 import { RecoveryRequestWatch } from '../recovery/recovery-request.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
+import type { SharedSource } from '../settings/stored-settings.js';
 import type { BackupMonitor } from '../status/backup-monitor.js';
 import type { MetadataStatus } from '../status/status-descriptions.js';
 import { addressesOf, type BrokerInstance, clientCount } from './broker-instance.js';
 import { watchGrpcCertificates } from './certificate-files.js';
-import { type Reload, type Reloadable, reloadOnSighup } from './config-reload.js';
+import { type Reload, type Reloadable, type Reread, reloadOnSighup } from './config-reload.js';
 import {
   registerAuditMetric,
   registerBackupMetric,
@@ -79,8 +80,9 @@ export interface Node {
   readonly app: AppIdentity;
   /** Whether the node runs inside an application. */
   readonly isEmbedded?: boolean;
-  readonly loaded: LoadedConfig;
-  readonly config: Config;
+  /** The settings of the start. Before each broker starts, a shared file replaces the cluster settings among them. */
+  loaded: LoadedConfig;
+  config: Config;
   /**
    * The effective roles. A broker drops the journal role if other nodes store the messages
    * (message-storage-location.ts).
@@ -111,10 +113,28 @@ export interface Node {
    * components after it are not called.
    */
   readonly reloadable: Reloadable[];
-  /** The configuration read at the last SIGHUP. A restarted broker takes its rules and limits from it. */
-  readonly reread: { config?: Config; warnings?: readonly string[]; hasSharedSettings?: true };
+  readonly reread: Reread;
   /** Runtime state that the roles expose to status requests and the dashboard. */
   readonly facts: NodeFacts;
+}
+
+/** Which shared settings the broker of a node has. */
+export interface SettingsState {
+  readonly source: 'stored' | 'inherited' | 'own';
+  readonly revision: number | undefined;
+  readonly problem: string | undefined;
+  readonly restartRequired: readonly string[];
+}
+
+/** The source that a broker should use, or why it must not serve. */
+export type WantedSource = { readonly source: SharedSource | undefined } | { readonly obstacle: string };
+
+interface SharedSettingsFacts {
+  readonly state: SettingsState;
+  readonly isRecorded: boolean;
+  review(): void;
+  withoutStored(): WantedSource;
+  resolveUsable(own: LoadedConfig, source: SharedSource | undefined): Promise<unknown>;
 }
 
 export interface NodeFacts {
@@ -137,6 +157,8 @@ export interface NodeFacts {
   ask?: (query: string, input: unknown) => Promise<object>;
   /** Reloads the configuration. Rejects with the reason if the reload fails. */
   reload?: Reload;
+  /** Undefined without the broker role, and in an application. */
+  sharedSettings?: SharedSettingsFacts;
   /** Sends requests to the nodes of the table. */
   nodes?: ClusterNodes;
   /** Which nodes exist, where, and in which state, once this node is registered. */

@@ -59,8 +59,13 @@ export async function checkBridges(config: Config, withheld?: ReadonlyMap<string
 }
 
 /** Errors: CONFIG_INVALID, MetaError. */
-export async function checkReloadedBridges(node: BridgeNode, next: Config, meta: MetaClient): Promise<void> {
-  await checkBridges(next, node.facts.withheldBridges);
+export async function checkReloadedBridges(
+  node: BridgeNode,
+  next: Config,
+  meta: MetaClient,
+  withheld: ReadonlyMap<string, string>,
+): Promise<void> {
+  await checkBridges(next, withheld);
   const { bridges } = node.reread.config ?? node.config;
   if (Object.keys(next.bridges).some((name) => !Object.hasOwn(bridges, name)))
     assertOwnBridges(next, await readRestoreRecord(meta));

@@ -21,6 +21,7 @@ import type { JournalRole } from './journal-role.js';
 import type { MetaRole } from './meta-role.js';
 import { reportServingAgain } from './node-startup.js';
 import { type StorageRole, startStorageRole } from './open-storages.js';
+import type { SharedSettings } from './shared-settings.js';
 
 /**
  * The timeout for closing a broker instance. It is long because a partitioned broker waits for several metadata
@@ -44,6 +45,8 @@ export interface BrokerLifecycleDeps {
   readonly journal?: JournalRole | undefined;
   /** Handles a reload while an instance stands by. */
   readonly standbyReload?: Reloadable;
+  /** Undefined in an application, which has its options in code. */
+  readonly settings?: Pick<SharedSettings, 'awaitUsable' | 'onClaimed'>;
   /** Resolves when the instance has recovered its sessions and opened its listeners. */
   readonly startBroker: (node: Node, deps: BrokerRoleDeps, signal: AbortSignal) => Promise<AsyncDisposable>;
 }
@@ -124,11 +127,13 @@ interface StartedInstance {
 /** Resolves when clients can connect, or when other brokers have already taken over. */
 async function startInstance(
   node: Node,
-  { meta, journal, registration, standbyReload, startBroker }: BrokerLifecycleDeps,
+  { meta, journal, registration, standbyReload, settings, startBroker }: BrokerLifecycleDeps,
   { instance, onClaimed }: { readonly instance: BrokerInstance; readonly onClaimed: () => void },
 ): Promise<StartedInstance> {
   const { steps } = node;
   if (standbyReload) instance.reloadable.push(standbyReload);
+  if (settings)
+    await steps.step(STEPS.settings, { deadlineMs: STANDBY_MS_MAX }, (signal) => settings.awaitUsable(signal));
   const claim = await steps.step(STEPS.claim, { deadlineMs: STANDBY_MS_MAX }, (signal) =>
     claimBroker(node, { instance, meta, registration }, signal),
   );
@@ -141,9 +146,11 @@ async function startInstance(
   try {
     // A single node uses its journal directly; in a cluster a client finds each shard's writer.
     const own = journal?.isStandalone ? journal.storage : undefined;
-    const storages = await steps.step(STEPS.storage, { signal: lost }, (signal) =>
-      startStorageRole(node, { instance, meta, journal: own, local: journal?.local, claim }, signal),
-    );
+    const storages = await steps.step(STEPS.storage, { signal: lost }, async (signal) => {
+      await settings?.onClaimed(claim, signal);
+      signal.throwIfAborted();
+      return startStorageRole(node, { instance, meta, journal: own, local: journal?.local, claim }, signal);
+    });
     await steps.step(STEPS.broker, { signal: lost }, (signal) =>
       startBroker(node, { instance, claim, meta, storages }, signal),
     );

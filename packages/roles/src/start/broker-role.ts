@@ -9,25 +9,28 @@ import {
   checkFileDescriptors,
   enabledListeners,
   formatAddress,
+  type LoadedConfig,
   listenError,
   otherStorages,
   RuntimeError,
 } from '@robustmq/node-runtime';
+import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { pause } from '@robustmq/stdx/pause';
+import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import { isMultiNode } from '../broker-election/broker-mode.js';
 import { impairmentOf } from '../health/degraded-broker-check.js';
-import { SettingAgreement } from '../health/setting-agreement.js';
 import type { RunningBridges } from '../node/broker-instance.js';
+import type { Reloadable } from '../node/config-reload.js';
 import { addressKeyOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
 import { withAllTakenPorts } from '../node/port-conflicts.js';
+import type { SettingAgreement } from '../settings/setting-agreement.js';
 import { cachedReplicaCounter } from '../status/actual-replica-count.js';
 import { suggestedCommand } from '../terminal/format-shell-command.js';
 import { exampleCommands } from './banner-example-commands.js';
 import { recordStandbyBridges } from './bridge-queues.js';
-import { checkReloadedBridges, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
+import { checkBridges, checkReloadedBridges, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
 import { type BrokerLifecycleDeps, type BrokerRoleDeps, runBrokers } from './broker-restart-loop.js';
 import { processCount, thisMachine } from './choose-process-count.js';
 import { addClusterControls } from './cluster-controls.js';
@@ -40,24 +43,62 @@ import { listenerOptions } from './listener-options.js';
 import { monitorClients, startListenerProcesses } from './listener-processes.js';
 import { startPlugins } from './plugins.js';
 import { configuredQueues, effectiveStreams, mayHaveDeliveryLimit } from './queues-and-streams.js';
+import { SharedSettings } from './shared-settings.js';
 
 /** Runs the broker that the settings describe, and resolves when it serves clients. */
 export function serveClients(
   node: Node,
   { meta, registration, journal }: Pick<BrokerLifecycleDeps, 'meta' | 'registration' | 'journal'>,
 ): Promise<void> {
-  const validate = (next: Config) =>
-    validateReloaded(node, next).then(() => checkReloadedBridges(node, next, meta.client));
-  const apply = (next: Config) => recordStandbyBridges(node, next, meta.client);
-  // A standby only validates reloaded settings; the broker applies them when it starts.
-  const standbyReload = { settings: RELOADABLE, validate, apply };
-  return runBrokers(node, { meta, registration, journal, standbyReload, startBroker: startBrokerRole });
+  const { facts, context } = node;
+  const { nodeTable: table, reload } = facts;
+  assert(table !== undefined && reload !== undefined, 'a node registers before its broker starts');
+  const settings = new SharedSettings(node, {
+    meta: meta.client,
+    table,
+    reload,
+    effectiveOf: (next) => withReloaded(node.config, next),
+    problemsOf: (loaded, withheld) => startupProblems(node, loaded, withheld),
+  });
+  facts.sharedSettings = settings;
+  void settings.follow(AbortSignal.any([context.stopSignal, node.recoveryRequested]));
+  // A standby only validates and records reloaded settings; the broker applies them when it starts.
+  const standbyReload: Reloadable = {
+    settings: RELOADABLE,
+    validate: async (next, { loaded, source, withheldBridges }) => {
+      // A broker that has yet to start takes a shared file whole, including its logins and storages.
+      await validateReloaded(source && !settings.hasClaim ? { ...node, loaded, config: next } : node, next);
+      await checkReloadedBridges(node, next, meta.client, withheldBridges);
+    },
+    apply: async (next, { source, own }) => {
+      await settings.announce(next, source, own);
+      await recordStandbyBridges(node, next, meta.client);
+    },
+  };
+  const startBroker = (_node: Node, deps: BrokerRoleDeps, signal: AbortSignal) =>
+    startBrokerRole(node, { ...deps, shared: settings }, signal);
+  return runBrokers(node, { meta, registration, journal, standbyReload, settings, startBroker });
+}
+
+/** Checks the cluster settings, and reads the files that they name. */
+async function startupProblems(
+  { app, clock }: Node,
+  loaded: LoadedConfig,
+  withheld: ReadonlyMap<string, string>,
+): Promise<string[]> {
+  const { config } = loaded;
+  const options = { ...brokerOptions({ app, loaded, config, log: nullLogger }), listeners: [] };
+  const problems = await checkBroker(options, { clock, logger: nullLogger, storages: [...otherStorages(config)] });
+  return await checkBridges(config, withheld).then(
+    () => [...problems],
+    (error: unknown) => [...problems, errorMessage(error)],
+  );
 }
 
 /** Resolves when sessions are recovered and the listeners are open. */
 async function startBrokerRole(
   node: Node,
-  { instance, claim, meta, storages }: BrokerRoleDeps,
+  { instance, claim, meta, storages, shared }: BrokerRoleDeps & { readonly shared: SharedSettings },
   signal: AbortSignal,
 ): Promise<AsyncDisposable> {
   const { app, loaded, config, clock, log } = node;
@@ -85,19 +126,25 @@ async function startBrokerRole(
     prng: prng.fork('broker'),
     logger,
     metrics,
-    beforeListening: (opened: RunningBroker) =>
-      prepareBridges(node, initialConfig, { ...ofBridges, broker: opened }).then(() => startPlugins(node, opened)),
+    beforeListening: async (opened: RunningBroker) => {
+      settings.attach(opened);
+      await prepareBridges(node, initialConfig, { ...ofBridges, broker: opened });
+      await startPlugins(node, opened);
+    },
     ...(listening && { openListener: listening.open, onClosed: () => listening.close() }),
   } as const;
   const initialConfig = node.reread.config ?? config;
-  const options = brokerOptions(
-    { app, loaded, log, config: withReloaded(config, initialConfig) },
-    await hasBridgeQueues(initialConfig, meta.client),
+  const hasQueues = await hasBridgeQueues(initialConfig, meta.client);
+  const settings = shared.agreementFor(withReloaded(config, initialConfig));
+  const { accessDifferences, retention } = settings.initial;
+  const own = brokerOptions({ app, loaded, log, config: settings.config }, hasQueues);
+  const options = { ...own, engine: { ...own.engine, ...retention } };
+  const broker = await startClaimedBroker(options, { ...deps, accessDifferences }, signal).catch(
+    async (error: unknown) => {
+      await listening?.close();
+      throw await withAllTakenPorts(withSettingName(error, config), config, node.addresses.values());
+    },
   );
-  const broker = await startClaimedBroker(options, deps, signal).catch(async (error: unknown) => {
-    await listening?.close();
-    throw await withAllTakenPorts(withSettingName(error, config), config, node.addresses.values());
-  });
   const kafka = await startKafkaRole(node, { instance, broker }).catch(async (error: unknown) => {
     await broker.close();
     throw error;
@@ -114,7 +161,6 @@ async function startBrokerRole(
     addresses.set(addressKeyOf(listener), formatAddress(broker.addresses[index] ?? listener.bind));
   // Must not throw: the broker is already listening, and nothing would close it.
   const examples = await exampleCommands({ config, addresses }, meta.client).catch(() => []);
-  const settings = new SettingAgreement(withReloaded(config, initialConfig), () => broker.files);
   instance.serving = {
     broker,
     settings,
@@ -124,13 +170,12 @@ async function startBrokerRole(
     replicas: config.storage.type === 'journal' ? cachedReplicaCounter(meta.client, clock) : async () => undefined,
   };
   checks.bind('listeners', () => healthOf(broker, node, listening?.stats));
-  checks.bind('settings', () => settings.check(node.facts.peers?.observation.states));
   checks.bind('quotas', () => reportQuotas(broker, node));
   checks.bind('retention', reportSizeLimit(node, broker, meta.client));
   checks.bind('compaction', () => checkCompaction(broker.stats.compaction));
   const bridges = await startBridgeRole(node, initialConfig, { ...ofBridges, broker }).catch(abandon);
   instance.bridges = bridges;
-  const apply = reconfigurer(node, { broker, settings, bridges }, { claim, meta });
+  const apply = reconfigurer(node, { broker, settings, shared, bridges }, { claim, meta });
   const validate = async (next: Config) => {
     try {
       checkQuotas(config, next);
@@ -139,8 +184,11 @@ async function startBrokerRole(
       throw new RuntimeError('CONFIG_INVALID', errorMessage(error), { cause: error });
     }
   };
-  instance.reloadable.push({ settings: RELOADABLE, apply, validate, files: () => broker.files });
-  await applyMissedReload(node, initialConfig, apply);
+  await node.facts.reload?.exclusive(() => {
+    instance.reloadable.push({ settings: RELOADABLE, apply, validate, files: () => broker.files });
+    return applyMissedReload(node, initialConfig, apply);
+  });
+  shared.onServing();
   const closable = claim.join ? addClusterControls(node, instance, broker) : broker;
   return {
     // The bridges close first, so that their messages in flight are acknowledged or stay queued for the next owner.
@@ -168,14 +216,20 @@ async function applyMissedReload(
   });
 }
 
+/** A new size limit waits for the storage, and takes effect later if that is down. */
+const RETENTION_MS_MAX = 5_000;
+
+interface ReconfiguredParts {
+  readonly broker: RunningBroker;
+  readonly settings: SettingAgreement;
+  readonly shared: SharedSettings;
+  readonly bridges: RunningBridges;
+}
+
 /** Returns a function that applies reloaded settings. In a cluster, it also follows the bridges that peers add. */
 function reconfigurer(
   node: Node,
-  {
-    broker,
-    settings,
-    bridges,
-  }: { readonly broker: RunningBroker; readonly settings: SettingAgreement; readonly bridges: RunningBridges },
+  { broker, settings, shared, bridges }: ReconfiguredParts,
   { claim, meta }: Pick<BrokerRoleDeps, 'claim' | 'meta'>,
 ) {
   const { config, clock, context } = node;
@@ -195,9 +249,10 @@ function reconfigurer(
     const reloaded = withReloaded(config, next);
     const { acl, topics } = reloaded.mqtt;
     const { limits } = optionsFromSettings(reloaded);
-    await broker.reconfigure({ rules: acl.rules, limits, quotas: configuredQuotas(reloaded) });
+    const retained = settings.update(shared.announcedAs(reloaded));
+    await broker.reconfigure({ rules: acl.rules, aclDefault: acl.default, limits, quotas: configuredQuotas(reloaded) });
     [current, hadQueues] = [reloaded, undefined];
-    settings.update(reloaded);
+    await waitAtMost(clock, RETENTION_MS_MAX, retained);
     broker.admin.silence.configure(topics.watch);
     // A limit without its configured stream would briefly get the default one, whose retention may be lower.
     if (mayHaveDeliveryLimit(reloaded)) await setStreams();
@@ -283,6 +338,10 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
 
 const RELOADABLE = [
   'bridges',
+  'journal.retention_ms',
+  'journal.retention_total_bytes',
+  'journal.retention_bytes',
+  'mqtt.acl.default',
   'mqtt.acl.rules',
   'mqtt.cluster.message_shards',
   'queues',
@@ -293,14 +352,16 @@ const RELOADABLE = [
 ];
 
 /** Applies the RELOADABLE settings of a reloaded file; the others take effect at the next start. */
-function withReloaded(config: Config, { mqtt: next, bridges, queues, quotas, streams }: Config): Config {
+function withReloaded(config: Config, { mqtt: next, journal, bridges, queues, quotas, streams }: Config): Config {
   const changed = Object.entries(next.limits).filter(([name]) => RELOADABLE.includes(`mqtt.limits.${name}`));
   const { mqtt } = config;
-  const acl = { ...mqtt.acl, rules: next.acl.rules };
+  const acl = { ...mqtt.acl, rules: next.acl.rules, default: next.acl.default };
+  const { retention_ms, retention_total_bytes, retention_bytes } = journal;
   const topics = { ...mqtt.topics, watch: next.topics.watch };
   const cluster = { ...mqtt.cluster, message_shards: next.cluster.message_shards };
   return {
     ...config,
+    journal: { ...config.journal, retention_ms, retention_total_bytes, retention_bytes },
     bridges,
     queues,
     quotas,

@@ -25,6 +25,7 @@ export interface ClaimedBrokerDeps
     | 'openListener'
     | 'onClosed'
     | 'beforeListening'
+    | 'accessDifferences'
   > {
   readonly claim: BrokerClaim;
   readonly steps: WaitingNode['steps'];

@@ -84,6 +84,7 @@ export function followCluster(
       if (ticks % TICKS_PER_REVIEW === 0) {
         updateExpected();
         updateHealth();
+        facts.sharedSettings?.review();
         addresses.check(table.rows.flatMap(({ registration }) => registration ?? []));
         cleanUp();
       }

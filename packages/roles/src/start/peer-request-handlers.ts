@@ -33,7 +33,8 @@ export function localHandlers(node: Pick<Node, 'health' | 'steps' | 'facts'>): R
       if (relayTo !== undefined) return onlyState(await facts.peers?.relay(relayTo));
       if (probePeers) await refreshPeers(node);
       if (!skipHealthChecks) return await summaryOf(node);
-      return onlyState({ ...localState(node), settingDigests: facts.brokerInstance?.serving?.settings?.digests });
+      const settingDigests = facts.brokerInstance?.serving?.settings?.digests;
+      return onlyState({ ...localState(node), settingDigests, recordsSettings: facts.sharedSettings?.isRecorded });
     },
     clients: (matching) => {
       const broker = runningBroker(node);

@@ -75,6 +75,8 @@ export class ClusterNode {
   /** Overrides the settings of its environment. */
   settings: Settings = {};
   hasFile = true;
+  /** Overrides the settings of its file. */
+  fileOverrides: Settings = {};
   /** Whether the operator has given the server a reason to exit, such as a copied directory. */
   mayBeRefused = false;
   /** Returns the additional globals of a server that is about to start. */
@@ -140,7 +142,9 @@ export class ClusterNode {
   /** Writes the shared settings to its file. A running server reads them at a reload. */
   writeFile(): void {
     const { shared } = this.#deps.settingsOf(this);
-    const text = Object.entries(shared).map(([key, value]) => `${key} = ${JSON.stringify(value)}\n`);
+    const text = Object.entries({ ...shared, ...this.fileOverrides }).map(
+      ([key, value]) => `${key} = ${JSON.stringify(value)}\n`,
+    );
     this.machine.disk.put(CONFIG_FILE, this.hasFile ? text.join('') : undefined);
   }
 

@@ -35,8 +35,6 @@ export interface Fault {
   readonly needsJoin?: boolean;
   /** It is left out beside nodes of this release or an earlier one, whose own code fails. */
   readonly failsUpTo?: string;
-  /** Why it is left out unless it is asked for. */
-  readonly isOff?: string;
   /** Runs before the cluster forms. */
   readonly install?: (site: Pick<Site, 'cluster' | 'node'>) => unknown;
   /** Runs on the healthy cluster, before the faults that overlap this one. */

@@ -5,6 +5,7 @@ import { type Cut, SLOWNESS_MS } from '../brokers/sim-network.js';
 import { CLIENTS } from '../brokers/sim-socket.js';
 import { BROKER_PORT, type Cluster, GRPC_PORT } from './cluster.js';
 import { type ClusterNode, DATA_PATH } from './cluster-node.js';
+import { applyConfiguration, startWithOutdatedFile } from './configuration.js';
 import type { End, Fault, Site } from './fault.js';
 import * as operator from './operator.js';
 import { DISK_BYTES, type FileSystem, filesIn } from './runtime/file-system.js';
@@ -194,7 +195,10 @@ export const FAULTS = {
     begin: ({ node, prng }) => void node.command(prng.pick(['nodes balance', 'journal rebalance'])),
   },
 
+  'config apply': { kind: 'other', weight: 4, failsUpTo: '0.7.0', begin: applyConfiguration },
+
   // Mistakes
+  'outdated file': { kind: 'other', weight: 2, role: 'broker', failsUpTo: '0.7.0', begin: startWithOutdatedFile },
   'cloned machine': {
     kind: 'other',
     weight: 2,
@@ -242,7 +246,7 @@ export const FAULTS = {
     kind: 'other',
     weight: 3,
     needsJoin: true,
-    isOff: 'such a broker ignores the access rules of the other brokers',
+    failsUpTo: '0.7.0',
     begin: ({ cluster }) => operator.addBroker(cluster, { hasFile: false }),
   },
 } as const satisfies Readonly<Record<string, Fault>>;

@@ -57,6 +57,7 @@ export class Nemesis {
     await Promise.all([run.pause(ms), isChecked && check(), during?.()]);
     await this.#traffic.checkAccess();
     await end?.();
+    await cluster.configuration.checkRules(this.#traffic);
     cluster.activeFaults--;
     run.tell(node.name, `${name} has ended`);
   }

@@ -16,7 +16,7 @@ import { CLIENTS, Traffic } from './traffic.js';
 const isBefore = (version: string, other: string): boolean => version.localeCompare(other, 'en', { numeric: true }) < 0;
 
 export async function playRandomFaults(run: Run, job: ClusterJob, seconds: number): Promise<void> {
-  const plan = drawPlan(run.prng.fork('plan'), seconds, job.faults === 'all' ? undefined : job.faults?.map(faultNamed));
+  const plan = drawPlan(run.prng.fork('plan'), seconds, job.faults?.map(faultNamed));
   const releases = plan.releases === 'two' && job.previous ? [job.release, job.previous] : [job.release];
   const ids = job.release.lacksJoin ? 'explicit' : plan.ids;
   const settings = {
@@ -53,6 +53,7 @@ export async function playRandomFaults(run: Run, job: ClusterJob, seconds: numbe
     await run.pause(3_000);
     await playEpisode({ cluster, nemesis, episode, node: installed.get(episode) });
     await heal(cluster, 1, { isUrgent: traffic.mayLoseData });
+    await cluster.configuration.untilAdopted(traffic);
   }
 
   const node = at(cluster.nodes, plan.lastChoice % cluster.nodes.length);
@@ -69,11 +70,10 @@ function faultNamed(name: string): FaultName {
   return found as FaultName; // its own key
 }
 
-function whyLeftOut({ needsJoin, failsUpTo, isOff }: Fault, { layout }: Cluster, job: ClusterJob): string | undefined {
+function whyLeftOut({ needsJoin, failsUpTo }: Fault, { layout }: Cluster, job: ClusterJob): string | undefined {
   const fails = (release: Release) => release === job.previous && failsUpTo && !isBefore(failsUpTo, release.version);
   if (needsJoin && layout.ids === 'explicit') return 'it needs `join`';
-  if (layout.releases.some(fails)) return `it fails in ${failsUpTo}`;
-  return job.faults === undefined ? isOff : undefined;
+  return layout.releases.some(fails) ? `it fails in ${failsUpTo}` : undefined;
 }
 
 async function playEpisode(given: {

@@ -51,6 +51,7 @@ export const ReloadResult = Result.extend({
   applied: z.array(z.string()).describe('The changed settings that are in effect.'),
   restartRequired: z.array(z.string()).describe('The changed settings that take effect after a restart.'),
   pending: z.array(z.string()).describe('Accepted, but not in effect yet, such as streams that other nodes lack.'),
+  file: z.string().optional().describe('The file that the node has read. Absent if it has none.'),
 });
 
 export const ClusterReloadResult = Result.extend({

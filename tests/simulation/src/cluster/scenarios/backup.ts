@@ -46,6 +46,7 @@ const backUpAndRestore =
     await form(cluster, tolerated);
     await traffic.start(plans.slice(0, -2));
     await run.pause(prng.between(1_000, 4_000));
+    if (nodes.length > 1) await cluster.configuration.apply(cluster.node(2));
     // An offline subscriber prevents trimming, so every other seed has none.
     const offlineChance = prng.pick([0, 0.4]);
     for (const client of traffic.clients.filter(() => prng.chance(offlineChance))) traffic.takeOffline(client);
@@ -88,6 +89,7 @@ const backUpAndRestore =
     }
     for (const start of starts) start();
     await heal(cluster, tolerated);
+    await cluster.configuration.checkRules(traffic);
 
     const reader = traffic.add(clientPlan('reader', { expirySeconds: 0, filters: [{ filter: 't/#', qos: 0 }] }));
     await run.expect('the restored cluster serves', () => reader.isSettled, WAIT_MS_MAX);

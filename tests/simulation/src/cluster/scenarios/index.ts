@@ -1,4 +1,5 @@
 import { BACKUP } from './backup.js';
+import { CONFIGURATION } from './configuration.js';
 import { DATA_LOSS } from './data-loss.js';
 import { FAULT_TOLERANCE } from './fault-tolerance.js';
 import { JOINING } from './joining.js';
@@ -15,6 +16,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...NODE_FAULTS,
   ...DATA_LOSS,
   ...FAULT_TOLERANCE,
+  ...CONFIGURATION,
   ...BACKUP,
   ...LEDGERS,
 };

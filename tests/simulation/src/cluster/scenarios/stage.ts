@@ -24,9 +24,12 @@ export interface Parts {
 export class Stage {
   readonly run: Run;
   readonly release: Release;
+  /** Undefined if it is not built. */
+  readonly previous: Release | undefined;
   readonly prng: Prng;
 
-  constructor(run: Run, release: Release) {
+  constructor(run: Run, release: Release, previous?: Release) {
+    this.previous = previous;
     this.run = run;
     this.release = release;
     this.prng = run.prng.fork('scenario');

@@ -1,0 +1,55 @@
+// Reports the shared settings that differ between brokers, await a restart, or are ignored. It names no values, because
+// the health endpoint needs no login. Pure.
+
+import type { CheckResult } from '@robustmq/node-runtime';
+import { type Difference, describeByNode } from '../settings/compare-settings.js';
+
+export interface SettingsReport {
+  /** Why no broker starts. */
+  readonly obstacle: string | undefined;
+  /** Why the running broker does not have the settings that it should have. */
+  readonly failure: string | undefined;
+  /** What other files supply, if this broker serves without a file. */
+  readonly missingSupplies: string | undefined;
+  readonly isStored: boolean;
+  readonly differences: readonly Difference[];
+  readonly hasDifferedForLong: boolean;
+  /** The brokers that are down. */
+  readonly offline: readonly number[];
+  readonly restarts: readonly (readonly [node: number, settings: readonly string[]])[];
+  /** The node's own values that the stored configuration overrides. */
+  readonly ignored: readonly string[];
+}
+
+export function checkSettings(report: SettingsReport): CheckResult {
+  const { obstacle, failure, missingSupplies, hasDifferedForLong, restarts, ignored } = report;
+  if (obstacle !== undefined) return { ok: false, reason: obstacle };
+  const awaited = describeByNode(restarts, 'for');
+  const detail = [
+    failure,
+    missingSupplies &&
+      `this broker serves without shared settings, although ${missingSupplies}. Store them with \`config apply FILE\`, or restart this node with the same file`,
+    describeDifferences(report),
+    awaited.length > 0 && `restart ${awaited.join(', and ')}`,
+    ignored.length > 0 && `the stored configuration overrides this node's own ${ignored.join(', ')}: remove that here`,
+  ]
+    .filter(Boolean)
+    .join('; ');
+  if (failure !== undefined || missingSupplies !== undefined || hasDifferedForLong)
+    return { ok: true, degraded: true, detail };
+  return detail === '' ? { ok: true } : { ok: true, detail };
+}
+
+function describeDifferences({ differences, isStored, offline }: SettingsReport): string | undefined {
+  if (differences.length === 0) return undefined;
+  const nodes = describeByNode(
+    differences.map(({ broker, keys }) => [broker.node, keys]),
+    'in',
+  );
+  const down = differences.find(({ broker }) => offline.includes(broker.node))?.broker.node;
+  const advice = isStored
+    ? 'Give all brokers the same copies of files, and see `config history`'
+    : 'Give all brokers the same settings and files, then run `reload --all`, or store them with `config apply FILE`';
+  const ofDown = down === undefined ? '' : `. If node ${down} will not return, run \`nodes delete ${down}\``;
+  return `this broker differs from ${nodes.join(', and from ')}. ${advice}${ofDown}`;
+}

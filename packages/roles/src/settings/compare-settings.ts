@@ -1,0 +1,125 @@
+// Compares the shared settings of brokers, and derives what a broker must keep for the sake of the others. Pure.
+
+import type { AccessDifferences, Retention } from '@robustmq/mqtt-broker/internal';
+import { type Config, isAmong, recordedSettings } from '@robustmq/node-runtime';
+import { KiB } from '@robustmq/stdx/byte-size';
+import { digestOf } from '../node-state/setting-digests.js';
+import type { SettingsRecord } from '../node-state/settings-record.js';
+
+/** What is known about the settings of a broker. */
+export interface BrokerView extends Pick<SettingsRecord, 'digests' | 'acl'> {
+  readonly node: number;
+  /** Undefined for a broker of 0.7.0, of which only the digests are known. */
+  readonly retention?: SettingsRecord['retention'] | undefined;
+}
+
+/** A broker, and the dotted keys in which it differs from this one. */
+export interface Difference {
+  readonly broker: BrokerView;
+  readonly keys: readonly string[];
+}
+
+const RULES_BYTES_MAX = 256 * KiB;
+
+type Description = Pick<SettingsRecord, 'digests' | 'acl' | 'retention'>;
+const descriptions = new WeakMap<Config, Description>();
+
+export function describeSettings(config: Config): Description {
+  const description = descriptions.get(config) ?? describe(config);
+  descriptions.set(config, description);
+  return description;
+}
+
+function describe(config: Config): Description {
+  const { rules, default: byDefault } = config.mqtt.acl;
+  const digests = Array.from(recordedSettings(config), ([key, value]) => [key, digestOf(value)]);
+  return {
+    digests: Object.fromEntries(digests),
+    acl: rules.join().length > RULES_BYTES_MAX ? undefined : { rules, default: byDefault },
+    retention: retentionOf(config),
+  };
+}
+
+export const differingKeys = (one: BrokerView['digests'], other: BrokerView['digests']): string[] =>
+  Object.keys({ ...one, ...other }).filter((key) => one[key] !== other[key]);
+
+/** The settings that a broker cannot inherit. It would admit other clients without them, or end a stream. */
+const ESSENTIAL = {
+  'access rules': 'mqtt.acl',
+  logins: 'mqtt.auth',
+  'plug-ins': 'mqtt.plugins',
+  streams: 'streams',
+} as const;
+
+export const NOT_INHERITED: readonly string[] = [...Object.values(ESSENTIAL), 'bridges'];
+
+/** `keys` are the settings that differ from their defaults. */
+export const suppliedBy = (keys: readonly string[]): string[] =>
+  Object.entries(ESSENTIAL).flatMap(([name, table]) => (keys.some((key) => isAmong(key, [table])) ? name : []));
+
+const RULE_KEYS = ['mqtt.acl.rules', 'mqtt.acl.default'];
+const ALLOW_ALL = { rules: ['allow all #'], default: 'allow' } as const;
+
+export function accessDifferences(differences: readonly Difference[]): AccessDifferences {
+  const ofRules = differences.filter(({ keys }) => keys.some((key) => RULE_KEYS.includes(key)));
+  const lists = new Map(ofRules.map(({ broker: { acl } }) => [JSON.stringify(acl), acl ?? ALLOW_ALL]));
+  const isOther = (key: string) =>
+    /^(mqtt\.(acl\.|auth\.|plugins$)|queues\..*\.consumers$)/.test(key) && !RULE_KEYS.includes(key);
+  return {
+    rules: [...lists.values()],
+    hasOthers: ofRules.some(({ broker }) => !broker.acl) || differences.some(({ keys }) => keys.some(isOther)),
+  };
+}
+
+const retentionOf = ({ journal, mqtt: { limits } }: Config): Retention => ({
+  messageRetentionMs: journal.retention_ms,
+  messageRetentionTotalBytes: journal.retention_total_bytes,
+  messageRetentionBytes: journal.retention_bytes,
+  retainedAgeSecondsMax: limits.retained_max_age_seconds,
+  sessionExpirySecondsMax: limits.session_expiry_max_seconds,
+});
+
+/** The limits for which 0 means none. */
+const LIMIT_KEYS = {
+  messageRetentionMs: 'journal.retention',
+  messageRetentionTotalBytes: 'journal.retention_total_size',
+  messageRetentionBytes: 'journal.retention_size',
+  retainedAgeSecondsMax: 'mqtt.limits.retained_max_age',
+} as const;
+
+/** Returns the highest of each limit. One that differs, but is unknown, counts as none. */
+export function longestRetention(config: Config, differences: readonly Difference[]): Retention {
+  const own = retentionOf(config);
+  const highest = (name: keyof typeof LIMIT_KEYS): number => {
+    const others = differences.filter(({ keys }) => keys.includes(LIMIT_KEYS[name]));
+    const all = [own[name], ...others.map(({ broker }) => broker.retention?.[name] ?? 0)];
+    return all.includes(0) ? 0 : Math.max(...all);
+  };
+  const expiries = differences.map(({ broker }) => broker.retention?.['sessionExpirySecondsMax'] ?? 0);
+  return {
+    messageRetentionMs: highest('messageRetentionMs'),
+    messageRetentionTotalBytes: highest('messageRetentionTotalBytes'),
+    messageRetentionBytes: highest('messageRetentionBytes'),
+    retainedAgeSecondsMax: highest('retainedAgeSecondsMax'),
+    sessionExpirySecondsMax: Math.max(own.sessionExpirySecondsMax, ...expiries),
+  };
+}
+
+/** Whether a broker that differs in this key may delete what another would keep. */
+export const decidesDeletion = (key: string): boolean =>
+  isAmong(key, ['mqtt.acl', 'mqtt.limits.session_expiry_max', ...Object.values(LIMIT_KEYS)]) ||
+  /^queues\..*\.consumers$/.test(key);
+
+/** Lists the nodes with their keys, such as `nodes 2, 3 in mqtt.acl.rules`. A named table is listed once. */
+export function describeByNode(keysByNode: Iterable<readonly [number, readonly string[]]>, word: string): string[] {
+  const nodesByKeys = new Map<string, number[]>();
+  for (const [node, keys] of [...keysByNode].sort(([one], [other]) => one - other)) {
+    const names = keys.map((key) => key.replace(/^((?:bridges|queues|streams|quotas)\..+)\.\w+$/, '$1'));
+    const text = [...new Set(names)].sort().join(', ');
+    if (text !== '') nodesByKeys.set(text, [...(nodesByKeys.get(text) ?? []), node]);
+  }
+  return Array.from(
+    nodesByKeys,
+    ([keys, nodes]) => `${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')} ${word} ${keys}`,
+  );
+}

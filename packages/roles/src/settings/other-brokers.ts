@@ -1,0 +1,100 @@
+// What a broker knows about the settings of the others: their records, and the digests that their probes return.
+
+import type { NodeState } from '../node-state/node-state.js';
+import { decodeDigests } from '../node-state/setting-digests.js';
+import type { SettingsRecord } from '../node-state/settings-record.js';
+import type { NodeRow } from '../node-table/node-rows.js';
+import { type BrokerView, type Difference, differingKeys, suppliedBy } from './compare-settings.js';
+
+/** One broker's settings, in both forms. */
+export interface OwnSettings extends Pick<SettingsRecord, 'source' | 'revision' | 'digests'> {
+  /** The digests that its own probe would return. */
+  readonly probed: string;
+  /** False until the broker has read its files. */
+  readonly hasFiles: boolean;
+}
+
+export class OtherBrokers {
+  readonly #here: number;
+  #rows: readonly NodeRow[] = [];
+  #states: ReadonlyMap<number, NodeState> = new Map();
+  /** The last digests of the brokers of 0.7.0, which write no record. They still count while such a broker restarts. */
+  readonly #earlier = new Map<number, string>();
+
+  constructor(here: number) {
+    this.#here = here;
+  }
+
+  update(rows: readonly NodeRow[], states: ReadonlyMap<number, NodeState> = new Map()): void {
+    [this.#rows, this.#states] = [rows, states];
+    for (const [node, { settingDigests, recordsSettings }] of states)
+      if (recordsSettings) this.#earlier.delete(node);
+      else if (settingDigests !== undefined) this.#earlier.set(node, settingDigests);
+    for (const node of this.#earlier.keys()) {
+      const row = rows.find(({ id }) => id === node);
+      // A record without a running broker is that of an upgrade. After a downgrade, the digests come first.
+      const isUpgraded = row?.settings !== undefined && states.get(node)?.settingDigests === undefined;
+      if (row === undefined || isUpgraded || (row.state === 'stopped' && !row.joined && !row.isInJournal))
+        this.#earlier.delete(node);
+    }
+  }
+
+  get isEmpty(): boolean {
+    return this.#earlier.size === 0 && this.#rows.every(({ settings }) => settings === undefined);
+  }
+
+  /** The rows with a valid record, including that of this node. */
+  get recorded(): (NodeRow & { readonly settings: SettingsRecord })[] {
+    return this.#rows.flatMap(({ settings, ...row }) =>
+      settings && !this.#earlier.has(row.id) ? { ...row, settings } : [],
+    );
+  }
+
+  /** Whether a running broker has no record, so that only a probe tells its settings. */
+  get hasUnrecorded(): boolean {
+    return this.#rows.some(
+      ({ id, state, roles, settings }) =>
+        id !== this.#here && state === 'active' && roles?.includes('broker') && !settings,
+    );
+  }
+
+  /** What the own files of the other brokers have that cannot be inherited, by node. */
+  get supplies(): Map<number, readonly string[]> {
+    const all = [
+      ...this.recorded.map(({ id, settings }) => [id, settings.supplies] as const),
+      ...Array.from(this.#earlier, ([id, digests]) => [id, suppliedBy(Object.keys(decodeDigests(digests)))] as const),
+    ];
+    return new Map(all.filter(([id, supplies]) => id !== this.#here && supplies.length > 0));
+  }
+
+  /**
+   * Returns the brokers that differ. The record of this node counts too, because it is written before it takes effect.
+   * With stored settings, a broker that is down or behind does not count, because it will adopt the revision.
+   */
+  differences(own: OwnSettings): Difference[] {
+    const isCounted = ({ state, settings }: OtherBrokers['recorded'][number]) =>
+      own.revision === undefined || (state === 'active' && (settings.revision ?? own.revision) >= own.revision);
+    const compare = (broker: BrokerView, keys: string[]): Difference[] => (keys.length === 0 ? [] : [{ broker, keys }]);
+    const probedKeys = (theirs: BrokerView['digests']) =>
+      differingKeys(decodeDigests(own.probed), theirs).filter((key) => own.hasFiles || !key.endsWith('_file'));
+    const recorded = this.recorded.filter(isCounted).flatMap(({ id: node, settings }) => {
+      const hasBridges = ![own.source, settings.source].includes('inherited');
+      const keys = differingKeys(own.digests, settings.digests).filter(
+        (key) => hasBridges || !key.startsWith('bridges.'),
+      );
+      // A record has neither the content of a file, nor the settings of a listener or a machine.
+      const theirs = node === this.#here ? undefined : this.#states.get(node)?.settingDigests;
+      const probed = theirs === undefined ? [] : probedKeys(decodeDigests(theirs));
+      const unrecorded = probed.filter((key) => key.endsWith('_file') || isOfNode(key));
+      return compare({ node, ...settings }, [...new Set([...keys, ...unrecorded])]);
+    });
+    const earlier = [...this.#earlier].flatMap(([node, probed]) => {
+      const digests = decodeDigests(probed);
+      return compare({ node, digests }, probedKeys(digests));
+    });
+    return [...recorded, ...earlier];
+  }
+}
+
+/** Brokers may differ in these settings on purpose. */
+export const isOfNode = (key: string): boolean => /^mqtt\.(listeners\.|limits\.max_(connections$|node_))/.test(key);

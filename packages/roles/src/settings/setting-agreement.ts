@@ -1,0 +1,112 @@
+// Compares the settings of this broker with those of the others, and tells the broker what it must keep for their sake.
+
+import { isDeepStrictEqual } from 'node:util';
+import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { AccessDifferences, Retention } from '@robustmq/mqtt-broker/internal';
+import { type Config, sharedSettings } from '@robustmq/node-runtime';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
+import { SettingDigests } from '../node-state/setting-digests.js';
+import { accessDifferences, type Difference, describeSettings, longestRetention } from './compare-settings.js';
+import { isOfNode, type OtherBrokers, type OwnSettings } from './other-brokers.js';
+
+/** Brokers differ during every change, but not for this long. */
+const GRACE_MS = 300_000;
+
+type AgreeingBroker = Pick<RunningBroker, 'files' | 'setAccessDifferences' | 'setRetention'>;
+
+/** The settings that are in effect, and their source. */
+export interface EffectiveSettings extends Pick<OwnSettings, 'source' | 'revision'> {
+  readonly config: Config;
+}
+
+interface SettingAgreementDeps {
+  readonly others: OtherBrokers;
+  readonly clock: Clock;
+  readonly log: Pick<Logger, 'warn'>;
+}
+
+/** For one broker instance. */
+export class SettingAgreement {
+  readonly #deps: SettingAgreementDeps;
+  readonly #retentionChanges = new SerialQueue();
+  #effective: EffectiveSettings;
+  #probe: SettingDigests | undefined;
+  #broker: AgreeingBroker | undefined;
+  #differences: readonly Difference[] = [];
+  #differsSinceMs: number | undefined;
+  #access: AccessDifferences;
+  /** Undefined after a failed change. */
+  #retention: Retention | undefined;
+  /** What the broker must start with. */
+  readonly initial: { readonly accessDifferences: AccessDifferences; readonly retention: Retention };
+
+  constructor(effective: EffectiveSettings, deps: SettingAgreementDeps) {
+    this.#deps = deps;
+    this.#effective = effective;
+    this.review();
+    this.#access = accessDifferences(this.#differences);
+    this.#retention = longestRetention(effective.config, this.#differences);
+    this.initial = { accessDifferences: this.#access, retention: this.#retention };
+  }
+
+  get config(): Config {
+    return this.#effective.config;
+  }
+
+  get differences(): readonly Difference[] {
+    return this.#differences;
+  }
+
+  get hasDifferedForLong(): boolean {
+    const nowMs = this.#deps.clock.now();
+    return nowMs - (this.#differsSinceMs ?? nowMs) >= GRACE_MS;
+  }
+
+  /** For the probes of other nodes. Computed on first use, because a single node needs none. */
+  get digests(): string {
+    this.#probe ??= new SettingDigests(sharedSettings(this.config), this.config.grpc.secret);
+    return this.#probe.encode(this.#broker?.files ?? []);
+  }
+
+  attach(broker: AgreeingBroker): void {
+    this.#broker = broker;
+    this.review();
+  }
+
+  /** Call it in the same turn in which the broker gets its new rules. Resolves when the retention has followed. */
+  update(effective: EffectiveSettings): Promise<void> {
+    [this.#effective, this.#probe] = [effective, undefined];
+    this.review();
+    return this.#retentionChanges.settled();
+  }
+
+  review(): void {
+    const { others, clock, log } = this.#deps;
+    const broker = this.#broker;
+    if (others.isEmpty) [this.#differences, this.#differsSinceMs] = [[], undefined];
+    else {
+      const own = { ...this.#effective, digests: describeSettings(this.config).digests, probed: this.digests };
+      this.#differences = others.differences({ ...own, hasFiles: broker !== undefined });
+      const differs = this.#differences.some(({ keys }) => !keys.every(isOfNode));
+      this.#differsSinceMs = differs ? (this.#differsSinceMs ?? clock.now()) : undefined;
+    }
+    if (broker === undefined) return;
+    const [access, retention] = [
+      accessDifferences(this.#differences),
+      longestRetention(this.config, this.#differences),
+    ];
+    if (!isDeepStrictEqual(access, this.#access)) broker.setAccessDifferences(access);
+    this.#access = access;
+    if (isDeepStrictEqual(retention, this.#retention)) return;
+    this.#retention = retention;
+    this.#retentionChanges
+      .run(() => broker.setRetention(retention))
+      .catch((error: unknown) => {
+        log.warn(`the size limit of the queued messages could not be changed, and is retried: ${errorMessage(error)}`);
+        this.#retention = undefined;
+      });
+  }
+}

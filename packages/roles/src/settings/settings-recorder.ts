@@ -1,0 +1,97 @@
+// Writes the record of this broker's settings, and the settings that its file supplies to brokers without one.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { type LoadedConfig, limitedSignal, printClusterSettings, recordedSettings } from '@robustmq/node-runtime';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
+import type { SettingsRecord } from '../node-state/settings-record.js';
+import { keyOf } from '../node-table/node-keys.js';
+import type { NodeTable } from '../node-table/node-table.js';
+import { describeSettings, NOT_INHERITED, suppliedBy } from './compare-settings.js';
+import type { EffectiveSettings } from './setting-agreement.js';
+import { SUPPLIED_KEY, type SuppliedSettings } from './stored-settings.js';
+
+const WRITE_MS_MAX = 5_000;
+
+interface RecordedState {
+  /** Undefined if the broker cannot start. It then has no record, because it keeps nothing. */
+  readonly settings: EffectiveSettings | undefined;
+  /** The settings of the node's own sources. */
+  readonly own: LoadedConfig;
+  readonly restartRequired: readonly string[];
+}
+
+interface SettingsRecorderDeps {
+  readonly meta: MetaClient;
+  readonly table: NodeTable;
+  readonly clock: Clock;
+  readonly log: Pick<Logger, 'debug'>;
+  readonly storesData: boolean;
+  readonly state: () => RecordedState;
+}
+
+export class SettingsRecorder {
+  readonly #deps: SettingsRecorderDeps;
+  readonly #writes = new SerialQueue();
+  #queued: Promise<void> | undefined;
+  #supplied: { readonly own: LoadedConfig; readonly value: SuppliedSettings; isWritten: boolean } | undefined;
+
+  constructor(deps: SettingsRecorderDeps) {
+    this.#deps = deps;
+  }
+
+  /** Another broker has deleted the supplied settings, because its file no longer has any. */
+  onSuppliedAbsent(): void {
+    if (this.#supplied) this.#supplied.isWritten = false;
+  }
+
+  /** Writes what has changed. Never rejects, so that a node with a full disk can start. The next call repeats it. */
+  write(): Promise<void> {
+    this.#queued ??= this.#writes
+      .run(() => {
+        this.#queued = undefined;
+        return this.#write();
+      })
+      .catch((error: unknown) => this.#deps.log.debug(`the settings could not be recorded: ${errorMessage(error)}`));
+    return this.#queued;
+  }
+
+  async #write(): Promise<void> {
+    const { meta, table, clock, storesData, state } = this.#deps;
+    const { settings, own, restartRequired } = state();
+    const { node_id: nodeId } = own.config;
+    if (this.#supplied?.own !== own) {
+      const supplies = suppliedBy([...recordedSettings(own.config).keys()]);
+      const value = { nodeId, supplies, text: printClusterSettings(own, NOT_INHERITED) };
+      this.#supplied = { own, value, isWritten: false };
+    }
+    const supplied = this.#supplied;
+    const hasFile = own.hasSharedSettings === true;
+    const record: SettingsRecord | undefined = settings && {
+      source: settings.source,
+      revision: settings.revision,
+      hasFile,
+      supplies: supplied.value.supplies,
+      storesData,
+      ...describeSettings(settings.config),
+      restartRequired: [...restartRequired],
+    };
+    const row = table.get(nodeId);
+    const isRecorded = table.isLoaded && JSON.stringify(record) === row?.entries.settings?.value.toString();
+    const then = [
+      ...(isRecorded ? [] : [changeOf(keyOf('settings', nodeId), record)]),
+      ...(hasFile && !supplied.isWritten ? [changeOf(SUPPLIED_KEY, supplied.value)] : []),
+      ...(!hasFile && row?.settings?.hasFile ? [changeOf(SUPPLIED_KEY, undefined)] : []),
+    ];
+    if (then.length === 0) return;
+    const { signal, end } = limitedSignal({ afterMs: WRITE_MS_MAX, clock });
+    await meta.transact({ when: [], then }, { signal }).finally(end);
+    supplied.isWritten = true;
+    await table.refresh({ only: 'settings' });
+  }
+}
+
+const changeOf = (key: string, value: object | undefined) =>
+  value ? { put: { key, value: Buffer.from(JSON.stringify(value)) } } : { delete: { key } };

@@ -1,0 +1,353 @@
+// Decides where the broker of this node takes its shared settings from, and makes it follow that source.
+//
+//   stored      the current revision, if there is one
+//   inherited   the file of another broker, for a new joined broker that was given no shared settings
+//   own         otherwise
+//
+// A broker records new settings before they take effect, so that the others do not delete what it is about to keep.
+
+import { isDeepStrictEqual } from 'node:util';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { readAndWatch } from '@robustmq/meta-raft/internal';
+import { type CheckResult, type Config, type LoadedConfig, overriddenSettings } from '@robustmq/node-runtime';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { pause } from '@robustmq/stdx/pause';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
+import type { BrokerClaim } from '../broker-election/active-broker-election.js';
+import { checkSettings } from '../health/settings-health.js';
+import type { Reload } from '../node/config-reload.js';
+import { type Node, runsRole, type SettingsState, type WantedSource } from '../node/node.js';
+import type { NodeTable } from '../node-table/node-table.js';
+import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
+import { decidesDeletion, describeSettings, differingKeys } from '../settings/compare-settings.js';
+import { OtherBrokers } from '../settings/other-brokers.js';
+import { type EffectiveSettings, SettingAgreement } from '../settings/setting-agreement.js';
+import { SettingsRecorder } from '../settings/settings-recorder.js';
+import { type ResolvedSettings, resolveSettings } from '../settings/shared-config.js';
+import {
+  ACTIVE_PREFIX,
+  type ActiveSettings,
+  readActiveSettings,
+  type SharedSource,
+  sourceOf,
+} from '../settings/stored-settings.js';
+import { refreshPeers } from './peer-request-handlers.js';
+
+/** How long a changed broker waits for the others to follow, so that `reload --all` meets no disagreement. */
+const AGREEMENT_MS_MAX = 2_000;
+const AGREEMENT_POLL_MS = 20;
+/** How often a broker that cannot start looks again. */
+const BLOCKED_POLL_MS = 1_000;
+const RULES = ['mqtt.acl.rules', 'mqtt.acl.default'];
+
+interface SharedSettingsDeps {
+  readonly meta: MetaClient;
+  readonly table: NodeTable;
+  readonly reload: Reload;
+  /** Returns the settings that a running broker has after reloading these. */
+  readonly effectiveOf: (next: Config) => Config;
+  /** Returns the reasons why a broker could not start with these settings. */
+  readonly problemsOf: (loaded: LoadedConfig, withheld: ReadonlyMap<string, string>) => Promise<readonly string[]>;
+}
+
+export class SharedSettings {
+  readonly #node: Node;
+  readonly #deps: SharedSettingsDeps;
+  readonly #others: OtherBrokers;
+  readonly #recorder: SettingsRecorder;
+  readonly #adoptions = new SerialQueue();
+  #active: ActiveSettings = { current: undefined, supplied: undefined };
+  /** Undefined until the record of the previous run has been read. */
+  #inherits: boolean | undefined;
+  /** The settings in the record. Undefined while no broker can start. */
+  #announced: EffectiveSettings | undefined;
+  #claim: BrokerClaim | undefined;
+  #agreement: SettingAgreement | undefined;
+  #isServing = false;
+  #obstacle: string | undefined;
+  #failure: string | undefined;
+  #adoption: 'done' | 'queued' | 'failed' = 'done';
+
+  constructor(node: Node, deps: SharedSettingsDeps) {
+    const { config, clock, log } = node;
+    this.#node = node;
+    this.#deps = deps;
+    this.#others = new OtherBrokers(config.node_id);
+    const storesData = runsRole(node, 'meta') || runsRole(node, 'journal');
+    const state = () => ({ settings: this.#announced, own: this.#own, restartRequired: this.state.restartRequired });
+    this.#recorder = new SettingsRecorder({ ...deps, clock, log, storesData, state });
+    node.health.bind('settings', () => this.#check());
+  }
+
+  get state(): SettingsState {
+    const { source } = this.#node.reread;
+    return {
+      source: this.#nameOf(source),
+      revision: this.#obstacle === undefined ? source?.revision : undefined,
+      problem: this.#obstacle ?? this.#failure,
+      // A standby takes a shared file whole when it becomes active.
+      restartRequired: this.hasClaim || source === undefined ? this.#deps.reload.waiting() : [],
+    };
+  }
+
+  /** Whether a broker is starting or running. */
+  get hasClaim(): boolean {
+    return this.#claim !== undefined;
+  }
+
+  /** A single node writes nothing. */
+  get isRecorded(): boolean {
+    const { join, node_id: here } = this.#node.config;
+    return join !== undefined || this.#deps.table.rows.some(({ id }) => id !== here);
+  }
+
+  /** Follows the metadata until the signal aborts. */
+  async follow(signal: AbortSignal): Promise<void> {
+    const { meta, table } = this.#deps;
+    table.onChange(() => signal.aborted || this.#compare());
+    for await (const { kind } of readAndWatch(meta, { prefix: ACTIVE_PREFIX }, { clock: this.#node.clock, signal }))
+      if (kind !== 'failure') this.#adoptSoon();
+  }
+
+  /** Notices what only probes tell, and repeats what has failed. It usually does no I/O. */
+  review(): void {
+    if (this.#inherits === undefined) return;
+    this.#compare();
+    void this.#record();
+    if (this.#adoption === 'failed') this.#adoptSoon();
+  }
+
+  /** Resolves when a broker can start, with its settings in `node.config`. */
+  async awaitUsable(signal: AbortSignal): Promise<void> {
+    const { clock, health, log, steps } = this.#node;
+    [this.#claim, this.#agreement, this.#isServing] = [undefined, undefined, false];
+    for (let logged: string | undefined; ; await pause(clock, BLOCKED_POLL_MS, signal)) {
+      signal.throwIfAborted();
+      await this.#prepare(signal);
+      if (this.#obstacle === undefined) return;
+      health.standBy(undefined); // a standby counts as a broker that can take over
+      steps.note(this.#obstacle);
+      if (logged !== this.#obstacle) log.error(this.#obstacle);
+      logged = this.#obstacle;
+    }
+  }
+
+  /** Reads the settings again, because the node may have been on standby. Gives up the claim if they are unusable. */
+  async onClaimed(claim: BrokerClaim, signal: AbortSignal): Promise<void> {
+    await this.#prepare(signal);
+    this.#claim = claim;
+    if (this.#obstacle !== undefined) claim.lose(undefined, this.#obstacle);
+  }
+
+  /** For the broker that starts with these settings. */
+  agreementFor(config: Config): SettingAgreement {
+    const { clock, log, reread } = this.#node;
+    this.#agreement = new SettingAgreement(this.#describe(config, reread.source), { others: this.#others, clock, log });
+    return this.#agreement;
+  }
+
+  /** Called when the broker can reload. */
+  onServing(): void {
+    this.#isServing = true;
+    this.#adoptSoon();
+  }
+
+  /** Records reloaded settings, and gives the other brokers a moment to do the same. */
+  async announce(next: Config, source: SharedSource | undefined, own: LoadedConfig): Promise<void> {
+    const { clock } = this.#node;
+    if (this.#announced === undefined) return;
+    if (own.hasSharedSettings) this.#inherits = false;
+    const announced = this.#describe(this.#deps.effectiveOf(next), source);
+    this.#announced = announced;
+    if (!this.isRecorded) return;
+    await this.#record();
+    const { digests } = describeSettings(announced.config);
+    const differs = (other: typeof digests) => differingKeys(digests, other).some(decidesDeletion);
+    if (this.#agreement === undefined || !differs(describeSettings(this.#agreement.config).digests)) return;
+    const isAwaited = () =>
+      this.#others.recorded.some((row) => row.state === 'active' && differs(row.settings.digests));
+    for (const untilMs = clock.now() + AGREEMENT_MS_MAX; isAwaited() && clock.now() < untilMs; )
+      await pause(clock, AGREEMENT_POLL_MS);
+  }
+
+  /** Describes settings that a reload has announced. */
+  announcedAs(config: Config): EffectiveSettings {
+    return { source: 'own', ...this.#announced, config };
+  }
+
+  /** Errors: CONFIG_UNREADABLE, CONFIG_INVALID, and an Error that says why no broker could start with this source. */
+  async resolveUsable(own: LoadedConfig, source: SharedSource | undefined): Promise<ResolvedSettings> {
+    const resolved = await resolveSettings(own, source);
+    const { loaded, lacking, withheldBridges } = resolved;
+    const problems = lacking === undefined ? await this.#deps.problemsOf(loaded, withheldBridges) : [lacking];
+    if (problems.length > 0) throw new Error(problems.join('; '));
+    return resolved;
+  }
+
+  /** Returns what this broker would use without stored settings. */
+  withoutStored(): WantedSource {
+    const { supplied } = this.#active;
+    if (!this.#inherits) return { source: undefined };
+    const missing = this.#missingSupplies();
+    if (missing === undefined)
+      return { source: supplied && { name: `the file of node ${supplied.nodeId}`, text: supplied.text } };
+    return {
+      obstacle: `this broker accepts no clients, because it was given no shared settings, while ${missing}. Store those settings with \`config apply FILE\` on any node, or restart this one with the same file (--config FILE). To serve with the defaults, give it an empty file`,
+    };
+  }
+
+  get #own(): LoadedConfig {
+    return this.#node.reread.own ?? this.#node.loaded;
+  }
+
+  /** Says what the files of other brokers have that this broker cannot inherit. */
+  #missingSupplies(): string | undefined {
+    const { supplied } = this.#active;
+    const byNode = this.#others.supplies;
+    if (supplied && supplied.supplies.length > 0 && supplied.nodeId !== this.#node.config.node_id)
+      byNode.set(supplied.nodeId, supplied.supplies);
+    const [node] = byNode.keys();
+    if (node === undefined) return undefined;
+    return `the files of other brokers, such as node ${node}, have ${[...new Set([...byNode.values()].flat())].join(', ')}`;
+  }
+
+  #nameOf(source: SharedSource | undefined): SettingsState['source'] {
+    if (source?.revision !== undefined) return 'stored';
+    return this.#inherits ? 'inherited' : 'own';
+  }
+
+  #describe(config: Config, source: SharedSource | undefined): EffectiveSettings {
+    return { config, source: this.#nameOf(source), revision: source?.revision };
+  }
+
+  async #record(): Promise<void> {
+    if (this.isRecorded) await this.#recorder.write();
+  }
+
+  #compare(): void {
+    const { table } = this.#deps;
+    if (this.isRecorded && table.isLoaded) this.#others.update(table.rows, this.#node.facts.peers?.observation.states);
+    this.#agreement?.review();
+    if (
+      this.#isServing &&
+      this.#claim?.lost.aborted === false &&
+      !this.#active.current &&
+      'obstacle' in this.withoutStored()
+    )
+      this.#adoptSoon();
+  }
+
+  #check(): CheckResult {
+    const { config, reread } = this.#node;
+    const isStored = this.#active.current !== undefined;
+    this.#compare();
+    const others = this.#others.recorded.filter(({ id }) => id !== config.node_id);
+    const running = others.filter(({ state }) => state === 'active');
+    return checkSettings({
+      obstacle: this.#obstacle,
+      failure: this.#failure,
+      missingSupplies: isStored || this.#inherits || this.#own.hasSharedSettings ? undefined : this.#missingSupplies(),
+      isStored,
+      differences: this.#agreement?.differences.filter(({ broker }) => broker.node !== config.node_id) ?? [],
+      hasDifferedForLong: this.#agreement?.hasDifferedForLong === true,
+      offline: others.flatMap((row) => (running.includes(row) ? [] : row.id)),
+      restarts: [
+        [config.node_id, this.state.restartRequired],
+        ...running.map(({ id, settings }) => [id, settings.restartRequired] as const),
+      ],
+      ignored: isStored && reread.config ? overriddenSettings(this.#own, reread.config) : [],
+    });
+  }
+
+  /** Errors: MetaError. */
+  async #readWanted(signal?: AbortSignal): Promise<WantedSource> {
+    const { config, directory, facts } = this.#node;
+    const { meta, table } = this.#deps;
+    if (signal) {
+      this.#others.update(await table.read('settings', signal), facts.peers?.observation.states);
+      if (this.#others.hasUnrecorded) await refreshPeers(this.#node);
+      this.#compare();
+    }
+    this.#active = await readActiveSettings(meta, signal);
+    if (this.#active.supplied === undefined) this.#recorder.onSuppliedAbsent();
+    const previous = table.get(config.node_id)?.settings;
+    const isNew = config.join !== undefined && directory.inheritsSettings === true && previous?.source !== 'own';
+    this.#inherits ??= isNew && !this.#own.hasSharedSettings;
+    return this.#active.current ? { source: sourceOf(this.#active.current) } : this.withoutStored();
+  }
+
+  /** Gives the node all settings of the wanted source, including those that need a restart. */
+  #prepare(signal: AbortSignal): Promise<void> {
+    const node = this.#node;
+    return this.#adoptions.run(async () => {
+      const wanted = await retryUntilReady(node, 'the metadata', { signal, open: () => this.#readWanted(signal) });
+      this.#failure = undefined;
+      this.#obstacle = 'obstacle' in wanted ? wanted.obstacle : await this.#take(wanted.source);
+      const config = this.#deps.effectiveOf(node.reread.config ?? node.config);
+      this.#announced = this.#obstacle === undefined ? this.#describe(config, node.reread.source) : undefined;
+      await this.#record();
+    });
+  }
+
+  /** Returns why the source is unusable, if it is. */
+  async #take(source: SharedSource | undefined): Promise<string | undefined> {
+    try {
+      return void (await this.#deps.reload.replace(source, (own) => this.resolveUsable(own, source)));
+    } catch (error) {
+      const remedy = source?.revision === undefined ? 'restart it with a file' : 'run `config rollback`';
+      return `this broker accepts no clients, because it cannot use ${source?.name ?? 'its own file'}: ${errorMessage(error)}. Correct that on this node, or ${remedy}`;
+    }
+  }
+
+  #adoptSoon(): void {
+    if (this.#adoption === 'queued') return;
+    this.#adoption = 'queued';
+    const adopt = async () => {
+      this.#adoption = 'done';
+      await this.#adopt();
+    };
+    this.#adoptions.run(adopt).catch((error: unknown) => {
+      if (this.#adoption === 'done') this.#adoption = 'failed';
+      this.#node.log.debug(`the shared settings were not adopted, which is retried: ${errorMessage(error)}`);
+    });
+  }
+
+  /** Errors: MetaError, and those of a reload. */
+  async #adopt(): Promise<void> {
+    const { reread, log } = this.#node;
+    if (this.#announced === undefined) return; // awaitUsable() reads them
+    if (this.#claim !== undefined && !this.#isServing) return; // onServing() repeats this
+    const wanted = await this.#readWanted();
+    if ('obstacle' in wanted) return this.#claim?.lose(undefined, wanted.obstacle);
+    const { source } = wanted;
+    reread.wanted = source;
+    // A broker that serves while no other has a file is no longer new.
+    if (this.#inherits && this.#isServing && source === undefined) {
+      this.#inherits = false;
+      this.#announced &&= { ...this.#announced, source: 'own' };
+      void this.#agreement?.update({ ...this.#announced, source: 'own', config: this.#agreement.config });
+    }
+    try {
+      const cause = source?.name ?? 'the release of the shared settings';
+      if (!isDeepStrictEqual(source, reread.source)) await this.#deps.reload(cause, { isAdoption: true });
+      this.#failure = undefined;
+    } catch (error) {
+      const failure = `this broker could not adopt ${source?.name ?? 'its own file'}: ${errorMessage(error)}`;
+      if (failure !== this.#failure) log.error(failure);
+      this.#failure = failure;
+      await this.#adoptRules(source);
+      throw error;
+    } finally {
+      await this.#record();
+    }
+  }
+
+  /** The access rules need no file. A broker that cannot even adopt those must not serve with older ones. */
+  async #adoptRules(source: SharedSource | undefined): Promise<void> {
+    const wanted = await resolveSettings(this.#own, source).catch(() => undefined);
+    const rulesOf = (config: Config | undefined) => [config?.mqtt.acl.rules, config?.mqtt.acl.default];
+    const hasRules = () => isDeepStrictEqual(rulesOf(wanted?.loaded.config), rulesOf(this.#agreement?.config));
+    if (!hasRules()) await this.#deps.reload('the access rules', { isAdoption: true, only: RULES }).catch(() => {});
+    if (!hasRules()) this.#claim?.lose(undefined, `${this.#failure}. Its clients are disconnected`);
+  }
+}

@@ -1,0 +1,125 @@
+// Stores and changes the configuration of a cluster. Each file has a generation, and denies the topic of that generation
+// and of all earlier ones, so that a client can tell which one a broker enforces.
+//
+// Invariants:
+//   - A broker never returns to older rules, and one that starts has at least those of the last successful apply.
+//   - When no fault is in progress, all brokers have the current revision, whatever their own files say.
+
+import { isFailure } from '@robustmq/mqtt-broker/client';
+import type { Cluster } from './cluster.js';
+import type { ClusterNode, CommandResult, Settings } from './cluster-node.js';
+import type { End, Site } from './fault.js';
+import type { SimProcess } from './runtime/machine.js';
+import type { Traffic } from './traffic.js';
+
+const FILE = '/cluster.toml';
+const RESPONSE_MS_MAX = 5_000;
+const ADOPTED_MS_MAX = 30_000;
+
+/** A file that would delete the clients' subscriptions and messages, if it counted. */
+export const OUTDATED: Settings = {
+  'mqtt.acl.rules': ['deny subscribe t/#', 'allow all #'],
+  'journal.retention': '2s',
+};
+
+export class Configuration {
+  readonly #cluster: Cluster;
+  #generations = 0;
+  /** The generation of each revision that an apply has reported, in order of time. */
+  readonly #stored: { readonly generation: number; readonly running: ReadonlySet<SimProcess | undefined> }[] = [];
+  readonly #enforced = new WeakMap<SimProcess, number>();
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  /** Runs `config apply` with a new generation. */
+  async apply(node: ClusterNode, more: Settings = {}): Promise<CommandResult & { readonly generation: number }> {
+    const { shared, nodes, run } = this.#cluster;
+    const generation = ++this.#generations;
+    const denied = Array.from({ length: generation }, (_, index) => `deny subscribe generation/${index + 1}`);
+    const settings = {
+      ...Object.fromEntries(Object.entries(shared).filter(([key]) => /^mqtt\.(auth|cluster\.message)/.test(key))),
+      'mqtt.acl.rules': [...denied, ...[shared['mqtt.acl.rules'] ?? []].flat()],
+      'journal.retention': `${30 + generation}d`,
+      [`streams.generation${generation}.filter`]: `generation/${generation}`,
+      ...more,
+    };
+    const text = Object.entries(settings).map(([key, value]) => `${key} = ${JSON.stringify(value)}\n`);
+    node.machine.disk.put(FILE, text.join(''));
+    const result = await node.command(`config apply ${FILE} --yes`);
+    if (/Revision \d+ is stored/.test(result.text)) {
+      run.count('stored revisions');
+      this.#stored.push({ generation, running: new Set(nodes.map(({ server }) => server)) });
+      for (const one of nodes) one.fileOverrides = OUTDATED;
+    }
+    return { ...result, generation };
+  }
+
+  /** The operator has chosen older rules. */
+  onRolledBack(): void {
+    this.#stored.length = 0;
+    for (const { server } of this.#cluster.nodes) if (server) this.#enforced.delete(server);
+  }
+
+  /** Returns the generation that a broker enforces, or undefined if it does not answer. */
+  async generationOf(node: ClusterNode, traffic: Traffic): Promise<number | undefined> {
+    const client = await traffic.connect(node, { clientId: `generation of ${node.name}` }, 1_000);
+    if (client === undefined) return undefined;
+    try {
+      for (let generation = this.#generations; generation > 0; generation--) {
+        const reason = await this.#cluster.run.within(RESPONSE_MS_MAX, client.subscribe(`generation/${generation}`, 0));
+        if (reason === undefined || isFailure(reason)) return reason && generation;
+      }
+      return 0;
+    } finally {
+      client.leave();
+    }
+  }
+
+  async checkRules(traffic: Traffic): Promise<void> {
+    if (this.#generations === 0) return;
+    for (const node of this.#cluster.with('broker')) {
+      const { server } = node;
+      if (!server?.isRunning) continue;
+      const atStart = this.#stored.findLast(({ running }) => !running.has(server))?.generation ?? 0;
+      const least = Math.max(atStart, this.#enforced.get(server) ?? 0);
+      const generation = await this.generationOf(node, traffic);
+      if (generation === undefined || server !== node.server) continue;
+      if (generation < least)
+        this.#cluster.run.violate(`${node.name} has the rules of generation ${generation}, after ${least}`);
+      this.#enforced.set(server, generation);
+    }
+  }
+
+  /** Resolves with the generation of the stored file, which every broker must enforce. */
+  async untilAdopted(traffic: Traffic): Promise<number> {
+    const cluster = this.#cluster;
+    if (this.#generations === 0) return 0;
+    const { text } = await cluster.node(1).command('config export', { isQuiet: true });
+    const wanted = Number(/streams\.generation(\d+)/.exec(text)?.[1] ?? 0);
+    for (const node of cluster.with('broker')) {
+      const hasIt = async () => (await this.generationOf(node, traffic)) === wanted;
+      await cluster.run.expect(`${node.name} enforces generation ${wanted}`, hasIt, ADOPTED_MS_MAX);
+    }
+    return wanted;
+  }
+}
+
+/** The command may fail, or be killed with its machine. */
+export function applyConfiguration({ cluster, node, prng }: Site): End {
+  const applying = cluster.configuration.apply(node);
+  if (prng.chance(0.3)) void cluster.run.pause(prng.between(0, 400)).then(() => node.restart('power cut'));
+  return () => applying;
+}
+
+/** A machine was forgotten in the last change of the files. */
+export function startWithOutdatedFile({ node }: Site): End {
+  const before = node.fileOverrides;
+  node.fileOverrides = OUTDATED;
+  node.restart('SIGTERM');
+  return () => {
+    node.fileOverrides = before;
+    node.restart('SIGTERM');
+  };
+}

@@ -1,0 +1,109 @@
+// Files that differ, and the stored configuration. configuration.ts and the clients' history have the invariants.
+
+import { OUTDATED } from '../configuration.js';
+import { form, heal } from '../healing.js';
+import { CLIENTS } from '../traffic.js';
+import { type Scenario, WAIT_MS_MAX } from './stage.js';
+
+export const CONFIGURATION: Readonly<Record<string, Scenario>> = {
+  /** The only running broker has an outdated file, and then none, while the one with the right file restarts. */
+  'differing-files': async (stage) => {
+    const { run } = stage;
+    const parts = stage.install({ nodes: [['meta', 'journal'], ['broker'], ['broker']] });
+    const { cluster, traffic } = parts;
+    cluster.node(1).settings = { 'meta.bootstrap': true };
+    await form(cluster, 0);
+    await Promise.all([traffic.start(), traffic.addIntruder()]);
+    const [right, outdated] = [cluster.node(2), cluster.node(3)];
+    const start = right.hold('SIGTERM');
+    await right.server?.exited;
+    outdated.fileOverrides = OUTDATED;
+    outdated.restart('SIGTERM');
+    await stage.reports([outdated], /differs from node \d+ in journal.retention, mqtt.acl.rules/);
+    await run.pause(10_000);
+
+    const added = Object.assign(cluster.add(['broker']), { hasFile: false });
+    outdated.hold('SIGTERM');
+    added.start();
+    await stage.reports([added], /accepts no clients.*access rules/);
+    await traffic.checkAccess();
+    for (const node of [outdated, added]) cluster.remove(node);
+    start();
+    await traffic.finish();
+  },
+
+  /** Two applies at once, a lockout and its rollback, and a release. */
+  'stored-configuration': async (stage) => {
+    const { run, prng } = stage;
+    const { cluster, traffic, nemesis } = await stage.start();
+    const { configuration } = cluster;
+    const both = await Promise.all([1, 2].map((position) => configuration.apply(cluster.node(position))));
+    const stored = both.filter(({ exit }) => exit === 0);
+    const generation = await configuration.untilAdopted(traffic);
+    // Both succeed only if one has seen the revision of the other.
+    const last = stored.find(({ text }) => text.includes(`Revision ${stored.length} is stored`));
+    if (last?.generation !== generation)
+      run.violate(`of two applies, ${stored.length} succeed, but the last is not stored`);
+    configuration.onRolledBack();
+
+    await nemesis.inject(prng.pick(['isolation', 'crash']), cluster.node(3), 20_000, async () => {
+      await run.expect(
+        'an apply succeeds',
+        async () => (await configuration.apply(cluster.node(1))).exit === 0,
+        WAIT_MS_MAX,
+      );
+    });
+    await heal(cluster);
+    const current = await configuration.untilAdopted(traffic);
+
+    // The password file is gone when the brokers restart, so that none of them can serve.
+    for (const { machine } of cluster.nodes) machine.disk.put('/passwords', '');
+    await configuration.apply(cluster.node(2), { 'mqtt.auth.password_file': '/passwords' });
+    await stage.reports([cluster.node(1)], /restart nodes 1, 2, 3 for mqtt.auth.password_file/);
+    for (const node of cluster.nodes) {
+      node.machine.disk.put('/passwords', undefined);
+      node.restart('SIGKILL');
+    }
+    for (const node of cluster.nodes) await stage.reports([node], /accepts no clients.*config rollback/);
+    const rollback = await cluster.node(3).command('config rollback --yes');
+    if (rollback.exit !== 0) run.violate(`the rollback fails: ${rollback.text}`);
+    configuration.onRolledBack();
+    if ((await configuration.untilAdopted(traffic)) !== current) run.violate('the rollback stores another file');
+
+    for (const node of cluster.nodes) {
+      node.fileOverrides = {};
+      node.writeFile();
+    }
+    await cluster.node(1).command('config release --yes');
+    configuration.onRolledBack();
+    if ((await configuration.untilAdopted(traffic)) !== 0) run.violate('a released configuration is still in force');
+    await traffic.finish();
+  },
+
+  /** An apply waits for the last upgrade, and afterwards a broker of the previous release does not serve. */
+  'apply-during-upgrade': async (stage) => {
+    const { run, release, previous } = stage;
+    if (previous === undefined) return run.tell('cluster', 'the previous release is not built');
+    const { cluster, traffic } = stage.install({ releases: [previous] });
+    const { configuration } = cluster;
+    await form(cluster);
+    // In 0.7.0, QoS 2 messages overtake QoS 1 messages when a session moves.
+    await traffic.start(CLIENTS.map((client) => ({ ...client, qos: [0, 2, 2] as const })));
+    for (const node of cluster.nodes) {
+      node.program = () => release.bundle;
+      node.restart('SIGTERM');
+      await node.server?.exited;
+      await heal(cluster);
+      const { exit, text } = await configuration.apply(cluster.node(1));
+      const isRefused = exit !== 0 && /Node 3 did not: its version/.test(text);
+      if (node === cluster.node(3) ? exit !== 0 : !isRefused) run.violate(`after the upgrade of ${node.name}: ${text}`);
+    }
+    const earlier = Object.assign(cluster.add(['broker']), { program: () => previous.bundle, mayBeRefused: true });
+    earlier.start();
+    await stage.logs([earlier], /config release/);
+    if (await earlier.isReady()) run.violate('a broker of the previous release serves beside stored settings');
+    cluster.remove(earlier);
+    await configuration.untilAdopted(traffic);
+    await traffic.finish();
+  },
+};
