@@ -7,7 +7,7 @@
 //   mqtt/bridges/lock               held, under a lease, by the node that opens or closes queues
 
 import type { QueueRecord, QueueRecords, RetainedRecord } from '@robustmq/bridges';
-import { LeaseRenewer, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import { LeaseRenewer, type MetaClient, MetaError, unchanged } from '@robustmq/meta-raft/client';
 import { BRIDGE_QUEUES_PREFIX as QUEUES } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
@@ -76,7 +76,7 @@ export class BridgeMetadataStore implements QueueRecords {
       for (const untilMs = clock.now() + LOCK_WAIT.msMax; clock.now() < untilMs; await pause(clock, LOCK_WAIT.pollMs))
         if ((await meta.transact({ when: [unchanged(LOCK, undefined)], then: [{ put }] })).succeeded)
           return { [Symbol.asyncDispose]: unlock };
-      throw new Error('another node is changing the bridge queues');
+      throw new MetaError('UNAVAILABLE', 'another node is changing the bridge queues; retry later');
     } catch (error) {
       await unlock();
       throw error;

@@ -45,6 +45,9 @@ it('runs a bridge only once a previous version that has it is known not to', () 
   const beside = (value: string, running?: string[]) =>
     ownerOf('erp', nodesWith([value, 'erp'], { previousVersion: new Map([[1, running]]) }));
   expect([beside('erp'), beside('erp', ['erp']), beside('erp', []), beside('')]).toEqual([1, 1, 2, 2]);
+  const alone = nodesWith(['erp', ''], { previousVersion: new Map([[1, []]]) });
+  expect(ownerOf('erp', alone)).toBeUndefined();
+  expect(whyNoOwner('erp', alone)).toMatch(/^On node 1, a previous version .* give all brokers the bridge$/);
 });
 
 it('matches a node by its id or by a host name in any case', () => {

@@ -187,7 +187,8 @@ class BridgeRole implements RunningBridges {
       await this.#logOrphans(removed);
     });
     if (this.#failed.length > 0)
-      throw new Error(
+      throw new RuntimeError(
+        'OPERATION_FAILED',
         `the queue of ${this.#failed.map((name) => `bridges.${name}`).join(', ')} could not be updated, and may miss messages: see the log, and reload again`,
       );
     const { clock } = this.#node;
