@@ -81,7 +81,7 @@ export const LEDGER_PLANTED_FAULTS = [
     timing: 3,
     seconds: 8,
     file: `${BROKER}/streams/replay-subscriptions.ts`,
-    changes: [['return (this.#byShard.get(shard)?.size ?? 0) > 0;', 'return false;']],
+    changes: [['return this.#byShard.has(shard);', 'return false;']],
   },
   {
     name: 'returned-job-dropped',

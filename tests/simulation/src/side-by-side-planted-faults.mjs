@@ -168,7 +168,10 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     from: 34,
     file: `${BROKER}/shared-subscriptions/group-coordinator.ts`,
     changes: [
-      ['(await cursors.find(consumer)) ?? since', '(await cursors.find(consumer).then(() => undefined)) ?? since'],
+      [
+        '(await this.#inTurn(name, () => cursors.find(consumer))) ?? since',
+        '(await cursors.find(consumer).then(() => undefined)) ?? since',
+      ],
     ],
   },
   {

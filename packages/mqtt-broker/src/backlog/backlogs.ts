@@ -3,7 +3,7 @@
 import type { Session } from '../session/session.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
-import type { Backlog } from './backlog.js';
+import { ALL, type Backlog, type Owed } from './backlog.js';
 import type { BacklogCounterDeps } from './backlog-counter.js';
 import type { DeadLetterIndex } from './dead-letter-index.js';
 import { GroupBacklog } from './group-backlog.js';
@@ -12,13 +12,22 @@ import { SessionBacklog, type SessionBacklogDeps } from './session-backlog.js';
 
 export interface BacklogDeps extends SessionBacklogDeps, BacklogCounterDeps {
   readonly sessions: { get(clientId: string): Session | undefined; values(): Iterable<Session> };
-  readonly replays: Pick<ReplaySubscriptions, 'allOf' | 'storedCursors'>;
+  readonly replays: Pick<ReplaySubscriptions, 'of' | 'allOf' | 'storedCursors'>;
   readonly shares: Pick<ShareDispatcher, 'find' | 'backlogs' | 'isCoordinator'>;
   readonly deadLetterIndex: DeadLetterIndex;
 }
 
 export function backlogsOf(session: Session, deps: BacklogDeps): Backlog[] {
   return [new SessionBacklog(session, deps), ...deps.replays.allOf(session).map((one) => new ReplayBacklog(one, deps))];
+}
+
+/** Returns the unsent messages that the session loses with these subscriptions. */
+export function owedOnlyBy(session: Session, topicFilters: readonly string[], deps: BacklogDeps): Owed[] {
+  const replays = topicFilters.flatMap((topicFilter) => deps.replays.of(session, topicFilter) ?? []);
+  return [
+    new SessionBacklog(session, deps).owed({ kind: 'subscriptions', topicFilters }),
+    ...replays.map((replay) => new ReplayBacklog(replay, deps).owed(ALL)),
+  ];
 }
 
 /** Yields those that read the log. Groups precede sessions, because messages pass from a group to its members. */

@@ -26,7 +26,7 @@ export function claimsAt(positions: readonly StoredAt[], copy: Claim['copy']): C
   for (const { shard, offset } of positions.toSorted((a, b) => a.offset - b.offset)) {
     byShard[shard] ??= [];
     const last = byShard[shard].at(-1);
-    if (last?.to === offset) last.to++;
+    if (last !== undefined && offset <= last.to) last.to = offset + 1;
     else byShard[shard].push({ from: offset, to: offset + 1 });
   }
   return byShard.flatMap((ranges, shard) => ({ shard, ranges, copy }));

@@ -26,7 +26,7 @@ import type { StreamQueriesDeps } from '../streams/stream-queries.js';
 import { TrustedAddressSet } from '../transport/trusted-address-set.js';
 import { ALL, NOTHING, type Owed } from './backlog.js';
 import { BacklogCounter, type MessageCount, totalOf } from './backlog-counter.js';
-import { allBacklogs, type BacklogDeps, backlogsOf } from './backlogs.js';
+import { allBacklogs, type BacklogDeps, backlogsOf, owedOnlyBy } from './backlogs.js';
 import { isEmpty, merged, narrowed, outside, reachesBelow } from './claims.js';
 import { GroupBacklog } from './group-backlog.js';
 import { type ExpiringMessages, findExpiring } from './retention-change.js';
@@ -127,7 +127,7 @@ export class DeletionPreview {
   /** An offline client loses its messages when it reconnects, and a delayed message is dropped when it is due. */
   async ofRules(change: RuleChange): Promise<PreviewedDeletion> {
     const [queued, delayed] = await Promise.all([
-      this.#sum(this.#deps.log.sessions.values(), (session) => this.#revoked(session, change)),
+      this.#sum(this.#revocations(change), (effect) => effect),
       this.#countDelayed(change),
     ]);
     return { ...queued, delayed };
@@ -162,21 +162,33 @@ export class DeletionPreview {
     return { ended: [...session.subscriptions.values()], owed };
   }
 
-  #revoked(session: Session, change: RuleChange): Effect | undefined {
-    const { before, after } = change;
+  /** Also yields after each subscription, because checking one may visit thousands of rules. */
+  *#revocations(change: RuleChange): Generator<Effect | undefined> {
+    for (const session of this.#deps.log.sessions.values()) {
+      const client = identityOf(session);
+      const isDenied = ({ target, record }: ActiveSubscription, permissions: PolicyPermissions): boolean =>
+        permissions.maySubscribe(client, target.filter, record) === 'deny';
+      const ended: ActiveSubscription[] = [];
+      let isAffected = false;
+      for (const one of session.subscriptions.values()) {
+        if (isDenied(one, change.after) && !isDenied(one, change.before)) ended.push(one);
+        isAffected ||= ended.length > 0 || mayNarrow(one.target.filter, client, change);
+        yield;
+      }
+      yield isAffected ? this.#revoked(session, ended, change) : undefined;
+    }
+  }
+
+  #revoked(session: Session, ended: readonly ActiveSubscription[], { before, after }: RuleChange): Effect {
+    const { log } = this.#deps;
     const client = identityOf(session);
-    const all = [...session.subscriptions.values()];
-    const isDenied = ({ target, record }: ActiveSubscription, permissions: PolicyPermissions): boolean =>
-      permissions.maySubscribe(client, target.filter, record) === 'deny';
-    const ended = all.filter((one) => isDenied(one, after) && !isDenied(one, before));
-    if (ended.length === 0 && !all.some(({ target }) => mayNarrow(target.filter, client, change))) return undefined;
     const topicFilters = ended.map(({ record }) => record.topicFilter);
     const becomes = (verdict: 'allow' | 'deny') => (topic: string) =>
       before.mayRead(client, topic) === 'allow' && after.mayRead(client, topic) === verdict;
-    const parts = backlogsOf(session, this.#deps.log).flatMap((backlog) => [
-      narrowed(backlog.owed(ALL), becomes('deny')),
-      narrowed(backlog.owed({ kind: 'subscriptions', topicFilters }), becomes('allow')),
-    ]);
+    const parts = [
+      ...backlogsOf(session, log).map((backlog) => narrowed(backlog.owed(ALL), becomes('deny'))),
+      ...owedOnlyBy(session, topicFilters, log).map((owed) => narrowed(owed, becomes('allow'))),
+    ];
     const { claims, unlogged } = merged(parts);
     // A connected client already has the messages in flight.
     return { ended, owed: { claims: claims.filter(({ copy }) => copy !== 'consumer' || !session.link), unlogged } };

@@ -13,7 +13,7 @@ import { shareName } from '../delivery/subscriber-queue.js';
 import type { StoredAt } from '../log/message-position.js';
 import { DISCARD_CAUSES, type DiscardCause, isDiscardCause } from '../losses/discard.js';
 import type { DiscardRecorder } from '../losses/discard-recorder.js';
-import { topicMatches } from '../protocol/topic-filter.js';
+import { TopicTrie } from '../routing/topic-trie.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
 import type { AbandonedBacklog, GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
@@ -21,7 +21,7 @@ import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
 import type { ReplayCursor } from '../streams/replay-cursor.js';
 import { ALL, type Includes, type Owed } from './backlog.js';
 import { BacklogCounter, type Countable, type MessageCount } from './backlog-counter.js';
-import { type BacklogDeps, backlogsOf } from './backlogs.js';
+import { type BacklogDeps, backlogsOf, owedOnlyBy } from './backlogs.js';
 import { claimsBetween, isEmpty, matching, mayArrive, narrowed, offsetsIn, outside } from './claims.js';
 import { endsWithConnection } from './deletion-preview.js';
 import { GroupBacklog } from './group-backlog.js';
@@ -150,8 +150,8 @@ export class DeletionRecorder {
     const [client, topicFilters] = [identityOf(session), ended.map(({ record }) => record.topicFilter)];
     const wasReadable = (topic: string, at?: StoredAt): boolean =>
       !at || at.offset < (this.#rulesKnownFrom[at.shard] ?? 0) || (this.#wasReadable(client, topic, at) ?? true);
-    for (const backlog of backlogsOf(session, this.#deps.log)) {
-      const owed = { ...backlog.owed({ kind: 'subscriptions', topicFilters }), unlogged: [] };
+    for (const part of owedOnlyBy(session, topicFilters, this.#deps.log)) {
+      const owed = { ...part, unlogged: [] };
       this.#add(cause, session.clientId, cause === 'revoked' ? narrowed(owed, wasReadable) : owed);
     }
   }
@@ -172,9 +172,17 @@ export class DeletionRecorder {
     for (const replay of log.replays.allOf(session)) this.onReplayRestarted(replay, { isUpperBound: true });
     const reason = this.#endedInFlight.get(session);
     if (reason === undefined) return;
-    const replays = log.replays.allOf(session).map((replay) => ({ filter: replay.filter, from: replay.cursors() }));
-    const isLost = (topic: string, at?: StoredAt): boolean =>
-      !replays.some(({ filter, from }) => at && at.offset >= (from[at.shard] ?? 0) && topicMatches(filter, topic));
+    const cursorsByFilter = new TopicTrie<number[]>();
+    for (const replay of log.replays.allOf(session)) {
+      const others = cursorsByFilter.get(replay.filter);
+      const lowest = replay.cursors().map((cursor, shard) => Math.min(cursor, others?.[shard] ?? cursor));
+      cursorsByFilter.set(replay.filter, lowest);
+    }
+    const isLost = (topic: string, at?: StoredAt): boolean => {
+      const matching: number[][] = [];
+      cursorsByFilter.collect(topic, matching);
+      return !matching.some((from) => at && at.offset >= (from[at.shard] ?? 0));
+    };
     this.#add(reason, session.clientId, narrowed(new SessionBacklog(session, log).unsubscribedInflight(), isLost));
   }
 

@@ -1,8 +1,9 @@
 // A session owes the unsent messages of its plain subscriptions, and every message that it has sent and would resend,
 // including those of its replays. A clean session keeps no copy of what it has sent.
 
+import type { StoredAt } from '../log/message-position.js';
 import type { MessageShards } from '../log/message-shards.js';
-import { OffsetSets } from '../log/offset-sets.js';
+import { containsOffset } from '../log/offset-ranges.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { Subscription } from '../routing/subscription.js';
 import { TopicTrie } from '../routing/topic-trie.js';
@@ -21,10 +22,16 @@ export interface SessionBacklogDeps {
 
 /** A trie for fewer filters would cost too much memory when a fleet's sessions end together. */
 const SCANNED_FILTERS_MAX = 8;
-/** An UNSUBSCRIBE copies at most this many of the remaining subscriptions. */
+/** An UNSUBSCRIBE copies at most this many remaining subscriptions. If more overlap, the count uses the current ones. */
 const COPIED_SUBSCRIPTIONS_MAX = 100;
 
 const isPlain = ({ target: { kind } }: ActiveSubscription): boolean => kind !== 'shared' && kind !== 'replay';
+
+/** Outside the class, so that a snapshot keeps only these arguments alive while it awaits its count. */
+const withoutSent =
+  (isQueued: Includes, sent: readonly Claim[]): Includes =>
+  (message, at) =>
+    !sent.some(({ shard, ranges }) => shard === at.shard && containsOffset(ranges, at.offset)) && isQueued(message, at);
 
 export class SessionBacklog implements Backlog {
   readonly kind = 'session';
@@ -84,24 +91,25 @@ export class SessionBacklog implements Backlog {
   #onlyOf(topicFilters: ReadonlySet<string>): Owed {
     const session = this.#session;
     const ended = [...topicFilters].flatMap((topicFilter) => session.subscriptions.get(topicFilter) ?? []);
-    const kept = () =>
-      [...session.subscriptions.values()].filter(({ record }) => !topicFilters.has(record.topicFilter));
+    const isKept = ({ record }: ActiveSubscription) => !topicFilters.has(record.topicFilter);
+    const keptFor = (topic: string) => [...session.matching(topic)].filter(isKept);
+    const filters = ended.map(({ target }) => target.filter);
+    const overlapping = session.overlapping(filters, ended.length + COPIED_SUBSCRIPTIONS_MAX);
     const wasQueued = this.#queuedBy(ended);
-    let staysQueued =
-      session.subscriptionCount - ended.length <= COPIED_SUBSCRIPTIONS_MAX ? this.#queuedBy(kept()) : undefined;
-    const owed = this.#unsent(ended, (message, at) => {
-      if (!wasQueued(message, at)) return false;
-      staysQueued ??= this.#queuedBy(kept());
-      return !staysQueued(message, at);
-    });
-    const matches = (some: ActiveSubscription[], topic: string) =>
-      some.some((one) => topicMatches(one.target.filter, topic));
+    const staysQueued: Includes = overlapping
+      ? this.#queuedBy([...overlapping].filter(isKept))
+      : (message, at) => this.#queuedBy(keptFor(message.topicName))(message, at);
+    const owed = this.#unsent(ended, (message, at) => wasQueued(message, at) && !staysQueued(message, at));
+    const isOnlyInEnded = (topic: string) => {
+      const matching = [...session.matching(topic)];
+      return matching.length > 0 && !matching.some(isKept);
+    };
     // The client may subscribe again before the undispatched messages are counted.
     const isLost: Includes = (message, at) =>
       owed.later?.includes?.(message, at) === true && !session.grantFor(message, at, this.#deps.index)?.qos;
     return {
       claims: owed.claims,
-      unlogged: owed.unlogged.filter((topic) => matches(ended, topic) && !matches(kept(), topic)),
+      unlogged: owed.unlogged.filter(isOnlyInEnded),
       later: owed.later && { ...owed.later, includes: isLost },
     };
   }
@@ -110,10 +118,11 @@ export class SessionBacklog implements Backlog {
     const { delivery, durable, imported } = this.#session;
     const { inMemory, unread } = delivery.contents();
     const own = durable?.unacknowledged().filter(({ source }) => source === 'own') ?? [];
-    const sent = new OffsetSets();
-    for (const { at } of [...own, ...(durable?.qos2Snapshot() ?? [])]) if (at !== undefined) sent.add(at);
+    const positions: StoredAt[] = [];
+    for (const { at } of [...own, ...(durable?.qos2Snapshot() ?? [])]) if (at !== undefined) positions.push(at);
+    const sent = claimsAt(positions, 'consumer');
     const filters = imported ? undefined : subscriptions.filter(isPlain).map(({ target }) => target.filter);
-    const includes: Includes = (message, at) => !sent.has(at) && isQueued(message, at);
+    const includes = withoutSent(isQueued, sent);
     const claims = [...unread].flatMap(([shard, offsets]): Claim[] => {
       const ranges = [...offsets.valuesFrom(this.#startOf(subscriptions, shard))];
       return ranges.length > 0 ? [{ shard, ranges, filters, includes, copy: 'log' }] : [];
@@ -129,10 +138,13 @@ export class SessionBacklog implements Backlog {
   #startOf(subscriptions: Iterable<ActiveSubscription>, shard: number): number {
     const { streams, trimmed } = this.#deps.shards;
     let start = shard === 0 && this.#session.imported ? 0 : Number.POSITIVE_INFINITY;
-    for (const one of subscriptions)
-      if (isPlain(one) && (trimmed.has(shard) || streams.mayHold(shard, [one.target.filter])))
-        for (const { since } of [one.record, ...(one.record.earlier?.filter(({ until }) => until.has(shard)) ?? [])])
-          start = Math.min(start, since.get(shard) ?? 0);
+    for (const one of subscriptions) {
+      if (start === 0) break;
+      if (!isPlain(one) || !(trimmed.has(shard) || streams.mayHold(shard, [one.target.filter]))) continue;
+      start = Math.min(start, one.record.since.get(shard) ?? 0);
+      for (const { since, until } of one.record.earlier ?? [])
+        if (until.has(shard)) start = Math.min(start, since.get(shard) ?? 0);
+    }
     return start;
   }
 
@@ -143,12 +155,15 @@ export class SessionBacklog implements Backlog {
       const subscription = this.#deps.index.subscribersOf(filter)?.of(this.#session);
       return subscription === undefined ? [] : { filter, subscription };
     });
-    const trie = plain.length > SCANNED_FILTERS_MAX ? new TopicTrie<Subscription<Session>>() : undefined;
-    for (const { filter, subscription } of plain) trie?.set(filter, subscription);
+    let trie: TopicTrie<Subscription<Session>> | undefined; // many snapshots are never read
     return (message, at) => {
       const { topicName, qos } = message;
       if (imported && at.shard === 0 && at.offset < imported.end) return rangeAt(imported, at.offset) !== undefined;
       if (qos === 0) return false;
+      if (trie === undefined && plain.length > SCANNED_FILTERS_MAX) {
+        trie = new TopicTrie();
+        for (const { filter, subscription } of plain) trie.set(filter, subscription);
+      }
       const found: Subscription<Session>[] = [];
       if (trie !== undefined) trie.collect(topicName, found);
       else for (const { filter, subscription } of plain) if (topicMatches(filter, topicName)) found.push(subscription);

@@ -117,8 +117,11 @@ export class ChangedSubscriptions {
 
   /** Returns the delivery path of a stored message for former subscriptions, or undefined if none matches. */
   pathOf(session: Session, topicName: string, { shard, offset }: StoredAt): DeliveryPath | undefined {
-    for (const [filter, since] of this.#lowered.get(session) ?? [])
-      if (offset >= (since.get(shard) ?? 0) && topicMatches(filter, topicName)) return 'log';
+    const lowered = this.#lowered.get(session);
+    for (const { target } of lowered === undefined ? [] : session.matching(topicName)) {
+      const since = lowered?.get(target.filter);
+      if (since !== undefined && offset >= (since.get(shard) ?? 0)) return 'log';
+    }
     const all = this.#former.get(session);
     if (all === undefined || offset >= (all.at(-1)?.until[shard] ?? 0)) return undefined; // the common case
     const found = all.filter(

@@ -16,6 +16,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import type { ClientRequestQueue } from '../metadata/client-request-queue.js';
 import { ClientLock } from '../session/client-lock.js';
 import { object, text, wholeNumber } from '../session/json-field-validators.js';
 import type { ClusterFacade } from './cluster-facade.js';
@@ -28,6 +29,7 @@ export interface FilterOwner {
 
 export interface ExclusiveSubscriptionLocksDeps {
   readonly meta: MetaClient;
+  readonly clientRequests: ClientRequestQueue;
   readonly tenant: string;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -75,8 +77,12 @@ export class ExclusiveSubscriptionLocks {
     return outcome;
   }
 
+  #inTurn<Result>(filter: string, { clientId }: FilterOwner, change: () => Promise<Result>): Promise<Result> {
+    return this.#lock.take(filter, () => this.#deps.clientRequests.run(clientId, change));
+  }
+
   #acquire(filter: string, owner: FilterOwner): Promise<'taken' | 'refused'> {
-    return this.#lock.take(filter, async () => {
+    return this.#inTurn(filter, owner, async () => {
       const key = this.#keyOf(filter);
       for (;;) {
         const found = await this.#meta.get(key);
@@ -102,7 +108,7 @@ export class ExclusiveSubscriptionLocks {
   }
 
   async #freeUnlessHeld(filter: string, owner: FilterOwner): Promise<void> {
-    await this.#lock.take(filter, async () => {
+    await this.#inTurn(filter, owner, async () => {
       if (this.#held.has(heldBy(filter, owner)) || this.#state === 'closed') return; // acquired again, or closed
       try {
         await this.#remove(filter, owner);

@@ -144,6 +144,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     log: { endOf, ends: () => dispatched.ends(), order: shards },
     storesAll: cluster.admitsPeers,
     groupsOf: (member) => index.groupsOf(member),
+    groupsMatching: (topicName) => index.groupsMatching(topicName),
     inboxes,
     jobIds,
     jobStore,
@@ -210,6 +211,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     endOf,
     knownEndOf,
     cursors,
+    clientRequests: deps.clientRequests,
   });
   // The operations on dead letters need the current end of their stream.
   const isFilterable = (shard: number) =>

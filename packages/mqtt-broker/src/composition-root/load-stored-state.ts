@@ -13,6 +13,7 @@ import type { LimitViolationReporter } from '../limits/limit-violation-reporter.
 import { CachedPageReader } from '../log/cached-page-reader.js';
 import { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import { DataLossReporter } from '../losses/data-loss-reporter.js';
+import { ClientRequestQueue } from '../metadata/client-request-queue.js';
 import { RetainedStore } from '../retained/retained-store.js';
 import { CursorCommitter } from '../session/cursor-committer.js';
 import { SessionStore } from '../session/session-store.js';
@@ -55,6 +56,7 @@ export interface StoredState extends JoinedShards {
   readonly cursors: CursorCommitter;
   readonly handoverRecord: HandoverRecord;
   readonly groupNames: StoredGroupNames;
+  readonly clientRequests: ClientRequestQueue;
 }
 
 /** On failure, nothing is left open or loading, except `cluster`. Errors: StorageError, MetaError, INVALID_OPTION. */
@@ -201,5 +203,6 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
     cursors,
     handoverRecord,
     groupNames,
+    clientRequests: new ClientRequestQueue(),
   };
 }

@@ -112,6 +112,7 @@ export function createQueueComponents(
     shares,
     cursors,
     groupNames,
+    clientRequests: deps.clientRequests,
     handoverRecord,
     jobs: deps.jobs,
     jobMemory: deps.jobMemory,

@@ -75,6 +75,7 @@ export function createSessionComponents(
   // leave() keeps it for a session that moves to a peer.
   const exclusive = new ExclusiveSubscriptionLocks({
     meta: cluster.meta,
+    clientRequests: deps.clientRequests,
     tenant,
     clock,
     logger,

@@ -10,6 +10,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { Uploader } from '../delivery/inbound-memory-budget.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
@@ -71,6 +72,11 @@ assert(Object.values(Hold).reduce((sum, bit) => sum + bit, 0) === 511, 'pause re
 
 /** The longest delay by a quota. Half the keep alive may be shorter: the client's pings wait behind the message. */
 const QUOTA_DELAY_MS_MAX = 60_000;
+
+/** A SUBSCRIBE that is authorized within this time takes effect in the event-loop iteration in which it is read. */
+const FIRST_SLICE_MS = 5;
+/** How often a pending SUBSCRIBE is authorized again in time slices, because permissions have changed. */
+const RECHECKS_MAX = 3;
 
 const describeSubscription = ({ topicFilter, qos }: SubscribePacket['subscriptions'][number]): string =>
   `${topicFilter} at QoS ${qos}`;
@@ -622,21 +628,47 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   #authorizeSubscribe(link: LinkToSession, packet: SubscribePacket): void {
     const { permissions } = this.#deps;
     let asOf = permissions?.changes;
-    const judged = packet.subscriptions.map((written) => authorizeSubscription(this.#deps, this.#owner, written));
-    const settled = judged.filter((one): one is AuthorizedRequest => !(one instanceof Promise));
+    const judged = this.#judgeEach(packet.subscriptions, (one) => authorizeSubscription(this.#deps, this.#owner, one));
     // Recheck if permissions changed while the authorization was pending.
-    const recheck = (all: AuthorizedRequest[]) => {
-      if (permissions === undefined || permissions.changes === asOf) return all;
-      asOf = permissions.changes;
-      return Promise.all(all.map((one) => reauthorizedAsync(permissions, this.#owner, one)));
+    const recheck = async (first: AuthorizedRequest[]) => {
+      let all = first;
+      for (let round = 0; round < RECHECKS_MAX && permissions && permissions.changes !== asOf; round++) {
+        asOf = permissions.changes;
+        all = await this.#judgeEach(all, (one) => reauthorizedAsync(permissions, this.#owner, one));
+      }
+      return all;
     };
-    if (settled.length === judged.length) this.#subscribe(link, packet, settled);
+    if (!(judged instanceof Promise)) this.#subscribe(link, packet, judged);
     else
-      this.#afterPermission(Promise.all(judged).then(recheck), (live, all) => {
+      this.#afterPermission(judged.then(recheck), (live, all) => {
         // After a further change, only synchronous verdicts apply, so that repeated changes cannot block a client.
         const isStale = permissions !== undefined && permissions.changes !== asOf;
         this.#subscribe(live, packet, isStale ? all.map((one) => reauthorized(permissions, this.#owner, one)) : all);
       });
+  }
+
+  /**
+   * Authorizes filters in time slices, because one may visit thousands of rules. Returns no promise if one slice is
+   * enough and nothing has to be awaited. The result is incomplete if the connection has ended.
+   */
+  #judgeEach<Item>(
+    items: readonly Item[],
+    judge: (item: Item) => AuthorizedRequest | Promise<AuthorizedRequest>,
+  ): AuthorizedRequest[] | Promise<AuthorizedRequest[]> {
+    const { clock } = this.#deps;
+    const judged: ReturnType<typeof judge>[] = [];
+    const untilMs = clock.now() + FIRST_SLICE_MS;
+    for (const item of items) {
+      if (judged.length > 0 && clock.now() >= untilMs) break;
+      judged.push(judge(item));
+    }
+    const settled = judged.filter((one): one is AuthorizedRequest => !(one instanceof Promise));
+    if (settled.length === items.length) return settled;
+    if (judged.length === items.length) return Promise.all(judged);
+    const rest = forEachTimeSliced(clock, items.slice(judged.length), (item) => {
+      if (this.link !== undefined) judged.push(judge(item));
+    });
+    return rest.then(() => Promise.all(judged));
   }
 
   #subscribe(link: LinkToSession, packet: SubscribePacket, judged: readonly AuthorizedRequest[]): void {

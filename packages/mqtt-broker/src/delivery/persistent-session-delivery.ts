@@ -199,10 +199,11 @@ export class PersistentSessionDelivery
   }
 
   get assignmentCapacity(): number {
-    return this.#resend.length > 0 ? 0 : this.#assignmentQuota;
+    return this.#resend.length > 0 ? 0 : this.assignmentQuota;
   }
 
-  get #assignmentQuota(): number {
+  /** Like `assignmentCapacity`, regardless of pending resends. */
+  get assignmentQuota(): number {
     if (this.#link?.port.writeBuffer.awaitsMemory) return 0;
     const quota = this.#quota;
     return quota > 0 && this.#inflight.assignedBytes > this.#deps.options.queuedBytesMax ? 0 : quota;
@@ -210,7 +211,7 @@ export class PersistentSessionDelivery
 
   /** Like `assignmentCapacity`, for a replay's message, which may precede a resend. */
   replayCapacity(at: StoredAt): number {
-    return this.#resend.length === 0 || this.#precedesResend(at, 'group') ? this.#assignmentQuota : 0;
+    return this.#resend.length === 0 || this.#precedesResend(at, 'group') ? this.assignmentQuota : 0;
   }
 
   /** Returns the position of the next resend, if it waits for the reader of this source. */

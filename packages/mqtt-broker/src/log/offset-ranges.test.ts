@@ -76,3 +76,19 @@ describe('offset ranges', () => {
     );
   });
 });
+
+it('The union of several sets has exactly their offsets, in disjoint ascending ranges', () => {
+  const offsetsIn = (ranges: Iterable<{ from: number; to: number }>) =>
+    [...ranges].flatMap(({ from, to }) => Array.from({ length: to - from }, (_, i) => from + i));
+  fc.assert(
+    fc.property(fc.array(fc.array(fc.nat(200))), fc.nat(200), (lists, start) => {
+      const sets = lists.map((offsets) => {
+        const set = new OffsetRanges();
+        set.merge(offsets.map((from) => ({ from, to: from + 1 })));
+        return set;
+      });
+      const expected = new Set(sets.flatMap((set) => offsetsIn(set.valuesFrom(start))));
+      expect(offsetsIn(OffsetRanges.unionFrom(sets, start))).toEqual([...expected].sort((a, b) => a - b));
+    }),
+  );
+});

@@ -255,8 +255,8 @@ export class Dispatcher {
   }
 
   #hasQoS0Subscription(session: Session, topicName: string): boolean {
-    if (this.#changedSubscriptions.wasDirect(session, topicName)) return true;
-    return this.#index.filtersOf(topicName).some((subscribers) => subscribers.of(session)?.qos === 0);
+    if (this.#index.filtersOf(topicName).some((subscribers) => subscribers.of(session)?.qos === 0)) return true;
+    return this.#changedSubscriptions.wasDirect(session, topicName);
   }
 
   /** Delivers a message read from the log, with the subscription options that apply at its position. */

@@ -68,6 +68,43 @@ interface Reading {
   room: 'there' | 'missing';
 }
 
+/** The reads of one session, by topic filter. */
+class Readings {
+  readonly #ready = new Map<string, Reading>();
+  /** Those whose `rest` is `later`. */
+  readonly #deferred = new Map<string, Reading>();
+  /** A new iterator would have to skip all deleted entries again. */
+  readonly #filters = this.#ready.keys();
+  #firstFilter = '';
+
+  get isEmpty(): boolean {
+    return this.#ready.size + this.#deferred.size === 0;
+  }
+
+  /** The oldest read that can continue. */
+  get first(): Reading | undefined {
+    if (this.#ready.size > 0 && !this.#ready.has(this.#firstFilter))
+      this.#firstFilter = this.#filters.next().value ?? '';
+    return this.#ready.get(this.#firstFilter);
+  }
+
+  isDeferred(reading: Reading): boolean {
+    return this.#deferred.get(reading.topicFilter) === reading;
+  }
+
+  /** Must be called again when `rest` changes to or from `later`. */
+  set(reading: Reading): void {
+    const [from, to] = reading.rest === 'later' ? [this.#ready, this.#deferred] : [this.#deferred, this.#ready];
+    from.delete(reading.topicFilter);
+    to.set(reading.topicFilter, reading);
+  }
+
+  delete(topicFilter: string): void {
+    this.#ready.delete(topicFilter);
+    this.#deferred.delete(topicFilter);
+  }
+}
+
 export interface PagedRetainedDeliveryDeps {
   readonly retained: RetainedStore;
   readonly stats: DeliveryStats;
@@ -79,7 +116,7 @@ export interface PagedRetainedDeliveryDeps {
 
 export class PagedRetainedDelivery {
   readonly #deps: PagedRetainedDeliveryDeps;
-  readonly #readings = new Map<Session, Reading[]>();
+  readonly #readings = new Map<Session, Readings>();
   /** Sessions that are ready for their next page, in FIFO order. */
   readonly #due = new Set<Session>();
   #turns: 'none' | 'coming' = 'none';
@@ -110,12 +147,9 @@ export class PagedRetainedDelivery {
       waited: false,
       room: 'there',
     };
-    const readings = this.#readings.get(session) ?? [];
+    const readings = this.#readings.get(session) ?? new Readings();
     this.#readings.set(session, readings);
-    // Subscribing again during a read restarts that read.
-    const before = readings.findIndex((other) => other.topicFilter === topicFilter);
-    if (before >= 0) readings[before] = reading;
-    else readings.push(reading);
+    readings.set(reading); // subscribing again during a read restarts that read
     this.resume(session);
   }
 
@@ -128,10 +162,9 @@ export class PagedRetainedDelivery {
 
   /** Cancels the read of a subscription that was removed. */
   stop(session: Session, topicFilter: string): void {
-    const readings = this.#readings.get(session)?.filter((reading) => reading.topicFilter !== topicFilter);
-    if (readings === undefined) return;
-    if (readings.length === 0) this.forget(session);
-    else this.#readings.set(session, readings);
+    const readings = this.#readings.get(session);
+    readings?.delete(topicFilter);
+    if (readings?.isEmpty) this.forget(session);
   }
 
   forget(session: Session): void {
@@ -174,7 +207,7 @@ export class PagedRetainedDelivery {
    */
   #reading(session: Session, budget: Budget): 'more' | 'idle' {
     const readings = this.#readings.get(session);
-    const reading = readings?.find(({ rest }) => rest !== 'later');
+    const reading = readings?.first;
     if (readings === undefined || reading === undefined) return 'idle';
     if (reading.at === reading.page.length && reading.rest === 'more') {
       const limits = {
@@ -197,25 +230,27 @@ export class PagedRetainedDelivery {
       return 'idle'; // resume() is called when the client is unblocked
     }
     if (reading.at === reading.page.length && reading.rest === 'done') {
-      if (reading.replaced.length > 0) void this.#scheduleCheck(session, reading);
+      if (reading.replaced.length > 0) void this.#scheduleCheck(session, readings, reading);
       else {
-        readings.splice(readings.indexOf(reading), 1);
-        if (readings.length === 0) this.#readings.delete(session);
+        readings.delete(reading.topicFilter);
+        if (readings.isEmpty) this.#readings.delete(session);
         this.#deps.onComplete(session, reading.subscription);
       }
     }
-    return readings.length === 0 ? 'idle' : 'more';
+    return readings.isEmpty ? 'idle' : 'more';
   }
 
-  async #scheduleCheck(session: Session, reading: Reading): Promise<void> {
+  async #scheduleCheck(session: Session, readings: Readings, reading: Reading): Promise<void> {
     reading.rest = 'later';
+    readings.set(reading);
     if ((await this.#deps.retained.allKnown()) === 'closed') return;
-    if (this.#readings.get(session)?.includes(reading) !== true) return; // the subscription was removed
+    if (this.#readings.get(session)?.isDeferred(reading) !== true) return; // the subscription was removed
     reading.page = reading.replaced;
     reading.at = 0;
     reading.replaced = [];
     reading.waited = true;
     reading.rest = 'done';
+    readings.set(reading);
     this.resume(session);
   }
 

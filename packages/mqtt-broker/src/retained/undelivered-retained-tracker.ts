@@ -23,7 +23,7 @@ export class UndeliveredRetainedTracker {
   /** Called when all retained messages for a subscription were sent. */
   readonly onComplete = (session: Session, held: ActiveSubscription): void => {
     if (held.record.retained !== 'owed') return;
-    this.#sent.set(session, [...(this.#sent.get(session) ?? []), held]);
+    if (this.#sent.get(session)?.push(held) === undefined) this.#sent.set(session, [held]);
     this.settle(session);
   };
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { topicMatches } from '../protocol/topic-filter.js';
+import { levelsMeet, topicMatches } from '../protocol/topic-filter.js';
 import { TopicTrie } from './topic-trie.js';
 
 const level = fc.constantFrom('a', 'b', '', '$x', '+', '__proto__', 'constructor');
@@ -45,6 +45,20 @@ describe('TopicTrie', () => {
         expect(trie.size).toBe(model.size);
         expect([...trie.entries()].map(([filter]) => filter).sort()).toEqual([...model].sort());
         for (const filter of model) expect(trie.get(filter)).toBe(filter);
+      }),
+      { numRuns: 300 },
+    );
+  });
+
+  it('finds the same overlapping filters as a full scan', () => {
+    fc.assert(
+      fc.property(changes, fc.oneof(filters, fc.constant('#')), names, (changes, wanted, name) => {
+        const trie = new TopicTrie<string>({ findsOverlaps: true });
+        const model = new Set<string>();
+        for (const change of changes) apply(trie, model, change);
+        const found = [...trie.overlapping(wanted)].filter((filter) => filter !== undefined);
+        expect(found.sort()).toEqual([...model].filter((filter) => levelsMeet(filter, wanted)).sort());
+        expect(collect(trie, name)).toEqual([...model].filter((filter) => topicMatches(filter, name)).sort());
       }),
       { numRuns: 300 },
     );

@@ -16,17 +16,28 @@ import { endOfLevel, hasWildcard } from '../protocol/topic-filter.js';
 export class TopicTrie<Value> {
   readonly #exact = new Map<string, Value>();
   readonly #root = new TrieNode<Value>();
+  readonly #findsOverlaps: boolean;
+  /** The number of filters in the trie. */
   #wildcards = 0;
   // The frontiers of the current and next level, reused by every match.
   #frontier: TrieNode<Value>[] = [];
   #next: TrieNode<Value>[] = [];
+
+  /** `findsOverlaps` enables overlapping(). All filters are then stored in the trie, which takes more memory. */
+  constructor(options?: { readonly findsOverlaps: boolean }) {
+    this.#findsOverlaps = options?.findsOverlaps === true;
+  }
+
+  #isExact(filter: string): boolean {
+    return !this.#findsOverlaps && !hasWildcard(filter);
+  }
 
   get size(): number {
     return this.#exact.size + this.#wildcards;
   }
 
   get(filter: string): Value | undefined {
-    if (!hasWildcard(filter)) return this.#exact.get(filter);
+    if (this.#isExact(filter)) return this.#exact.get(filter);
     let node: TrieNode<Value> | undefined = this.#root;
     for (let at = 0; node !== undefined && at <= filter.length; ) {
       const end = endOfLevel(filter, at);
@@ -37,7 +48,7 @@ export class TopicTrie<Value> {
   }
 
   set(filter: string, value: Value): void {
-    if (!hasWildcard(filter)) {
+    if (this.#isExact(filter)) {
       this.#exact.set(filter, value);
       return;
     }
@@ -53,7 +64,7 @@ export class TopicTrie<Value> {
 
   /** Removes a filter and prunes empty nodes. Returns whether the filter existed. */
   delete(filter: string): boolean {
-    if (!hasWildcard(filter)) return this.#exact.delete(filter);
+    if (this.#isExact(filter)) return this.#exact.delete(filter);
     const path: { readonly parent: TrieNode<Value>; readonly level: string }[] = [];
     let node: TrieNode<Value> | undefined = this.#root;
     for (let at = 0; at <= filter.length; ) {
@@ -95,6 +106,27 @@ export class TopicTrie<Value> {
       if (node.multi?.value !== undefined) found.push(node.multi.value); // `a/#` matches `a`
     }
     this.#frontier.length = 0;
+  }
+
+  /**
+   * Yields the values of the filters that may match a topic of this filter. Here a wildcard also matches `$x`. Yields
+   * undefined for each other node that it visits, so that the caller can bound the work.
+   */
+  *overlapping(filter: string): Generator<Value | undefined> {
+    assert(this.#findsOverlaps, 'the trie must hold all filters');
+    const levels = filter.split('/');
+    const path = [{ nodes: [this.#root].values() as Iterator<TrieNode<Value>>, depth: 0 }];
+    for (let last = path.at(-1); last !== undefined; last = path.at(-1)) {
+      const { done, value: node } = last.nodes.next();
+      if (done === true) {
+        path.pop();
+        continue;
+      }
+      const level = levels[last.depth];
+      yield level === undefined || level === MULTI ? node.value : undefined;
+      if (node.multi !== undefined) yield node.multi.value;
+      if (level !== undefined) path.push({ nodes: node.meeting(level), depth: last.depth + (level === MULTI ? 0 : 1) });
+    }
   }
 
   /**
@@ -196,6 +228,15 @@ class TrieNode<Value> {
     if (this.multi !== undefined) yield [MULTI, this.multi];
     if (this.#onlyChild !== undefined) yield [this.#onlyLevel, this.#onlyChild];
     if (this.#literals !== undefined) yield* this.#literals;
+  }
+
+  /** Yields the children, except for `#`, that a level of a filter may match. */
+  *meeting(level: string): Generator<TrieNode<Value>> {
+    if (this.single !== undefined) yield this.single;
+    const isWildcard = level === SINGLE || level === MULTI;
+    const literal = isWildcard ? this.#onlyChild : this.literal(level);
+    if (literal !== undefined) yield literal;
+    if (isWildcard && this.#literals !== undefined) yield* this.#literals.values();
   }
 
   #addLiteral(level: string, node: TrieNode<Value>): void {

@@ -44,7 +44,7 @@ import type { PublishPath } from '../publish/publish-path.js';
 import { contentOf } from '../session/incoming-packets.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { StartOutcome } from '../subscribe/pending-starts.js';
-import type { SubscribeHandler } from '../subscribe/subscribe-handler.js';
+import type { Slicing, SubscribeHandler } from '../subscribe/subscribe-handler.js';
 import type { WillPublisher } from '../will/will-publisher.js';
 import type { Qos2SessionTracker } from './qos2-session-tracker.js';
 import type { SessionLifecycle } from './session-lifecycle.js';
@@ -72,8 +72,11 @@ export interface SessionPacketHandlerDeps {
   readonly lifecycle: Pick<SessionLifecycle, 'detach'>;
 }
 
-/** Why reading is paused: a full backlog, too many pending requests, a pending response from peers, or a pending subscription. */
-type HoldReason = Backlog | 'requests' | 'peers' | 'subscription';
+/**
+ * Why reading is paused: a full backlog, too many pending requests, a pending response from peers, a pending
+ * subscription, or a SUBSCRIBE that is applied in time slices.
+ */
+type HoldReason = Backlog | 'requests' | 'peers' | 'subscription' | 'slices';
 
 /** Limit on the pending SUBSCRIBE and UNSUBSCRIBE requests of one connection. */
 const REQUESTS_MAX = 64;
@@ -286,9 +289,22 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     if (this.#state === 'retired') return;
     const { subscriptions } = this.#deps;
     const mayWait = subscriptions.needsPeers(packet);
-    this.#serve(
-      mayWait ? this.#acquireAndSubscribe(packet, refusals) : subscriptions.subscribe(this, packet, refusals),
-    );
+    if (mayWait) this.#serve(this.#acquireAndSubscribe(packet, refusals));
+    else this.#serve(subscriptions.subscribe(this, packet, refusals, this.#slicingOf(packet)));
+  }
+
+  /** A plug-in expects its own call to take effect at once. */
+  #slicingOf(packet: SubscribePacket): Slicing | undefined {
+    if (packet.packetId === NO_PACKET) return undefined;
+    const { permissions } = this.#deps;
+    const asOf = permissions.changes;
+    return {
+      whilePaused: (work) => {
+        this.holdReading('slices');
+        return work().finally(() => this.releaseReading('slices'));
+      },
+      refusalOf: (index) => (permissions.changes === asOf ? undefined : this.#checkSubscription(packet, index)),
+    };
   }
 
   onUnsubscribe(packet: UnsubscribePacket): void {

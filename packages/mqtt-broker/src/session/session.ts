@@ -32,7 +32,8 @@ import { IncomingPackets } from './incoming-packets.js';
 import type { RewindRecord, SessionHolder, SessionRecord, WillRecord } from './session-record.js';
 import type { SessionRecordWriter } from './session-record-writer.js';
 import type { SubscriptionChanges } from './session-store.js';
-import { isSameSubscription, type SubscriptionRecord } from './subscription-record.js';
+import { isHeir, SubscriptionLookup } from './subscription-lookup.js';
+import { FROM_NOW_ON, isSameSubscription, type SubscriptionRecord } from './subscription-record.js';
 
 /**
  * A session's current connection, as used by everything that sends to the client. Implemented in
@@ -56,7 +57,7 @@ export interface LinkToClient extends DeliveryLink, PausablePublisher {
 
 /**
  * Looks up the filters that match a topic name, with their subscribers, excluding share groups. This avoids scanning a
- * session's subscriptions, of which there may be 20,000.
+ * session's subscriptions, of which there may be 100,000.
  */
 export interface FilterIndex {
   filtersOf(topicName: string): readonly FilterSubscribers<Session>[];
@@ -80,7 +81,7 @@ type HeldSubscriptions =
   | ActiveSubscription
   | Map<string, ActiveSubscription>;
 
-/** Up to this many subscriptions are held as a list, from which each access builds a Map. */
+/** Up to this many subscriptions are held as a list, from which each access builds a Map, and need no index. */
 const LISTED_MAX = 8;
 
 /**
@@ -125,8 +126,12 @@ export class Session implements Consumer {
    * subscriptions, once they are stored.
    */
   #subscriptions: HeldSubscriptions | undefined;
+  /** Only a session that has needed the index gets the property. */
+  declare private lookup: SubscriptionLookup<ActiveSubscription> | undefined;
   /** Cache of the granted options by topic, used while reading the log. Cleared when a subscription changes. */
   #grants: Map<string, SubscriptionGrant | undefined> | undefined;
+  /** Cache of the highest offsets that earlier grants cover. Only a session that has needed it gets the property. */
+  declare private earlierUntil: ReadonlyMap<number, number> | undefined;
   #incoming: IncomingPackets | undefined;
   readonly delivery: SessionDelivery;
   /** Unsaved subscription changes, by number. */
@@ -249,9 +254,49 @@ export class Session implements Consumer {
     return this.#subscriptions instanceof Map ? this.#subscriptions.size : 1;
   }
 
+  /** Undefined if the subscriptions are few enough to scan. */
+  get #index(): SubscriptionLookup<ActiveSubscription> | undefined {
+    if (this.subscriptionCount > LISTED_MAX) this.lookup ??= new SubscriptionLookup(this.subscriptions.values());
+    return this.lookup;
+  }
+
+  /** Returns the subscriptions, of any kind, whose filter matches the topic. */
+  matching(topicName: string): Iterable<ActiveSubscription> {
+    return this.#index?.matching(topicName) ?? this.#scan(({ target }) => topicMatches(target.filter, topicName));
+  }
+
+  /**
+   * Returns the subscriptions whose filter overlaps one of these, and possibly others. Returns undefined if they may be
+   * more than `countMax`.
+   */
+  overlapping(filters: readonly string[], countMax: number): Iterable<ActiveSubscription> | undefined {
+    const found = this.#index?.overlapping(filters, countMax);
+    return found ?? (this.subscriptionCount <= countMax ? this.subscriptions.values() : undefined);
+  }
+
+  /** Returns the newest subscription for which a hook or plug-in has replaced this filter. */
+  requestedAs(filter: string): ActiveSubscription | undefined {
+    return [...(this.#index?.requestedAs(filter) ?? this.#scan(({ record }) => record.requestedFilter === filter))].at(
+      -1,
+    );
+  }
+
+  /** Returns the subscriptions that have inherited queued messages. */
+  heirs(): Iterable<ActiveSubscription> {
+    return this.#index?.heirs() ?? this.#scan(isHeir);
+  }
+
+  #scan(isWanted: (subscription: ActiveSubscription) => boolean): ActiveSubscription[] {
+    const held = this.#subscriptions;
+    return (held !== undefined && 'record' in held ? [held] : [...this.subscriptions.values()]).filter(isWanted);
+  }
+
   hold(subscription: ActiveSubscription): void {
     const { record } = subscription;
-    const before = this.subscriptions.get(record.topicFilter)?.record;
+    const replaced = this.subscriptions.get(record.topicFilter);
+    const before = replaced?.record;
+    if (replaced !== undefined) this.lookup?.delete(replaced);
+    this.lookup?.add(subscription);
     const otherCount = this.subscriptionCount - (before === undefined ? 0 : 1);
     if (this.#subscriptions === undefined || otherCount === 0)
       this.#subscriptions = subscription.target.kind === 'plain' ? record : subscription;
@@ -264,7 +309,7 @@ export class Session implements Consumer {
   }
 
   #onGrantsChanged({ since, earlier = [] }: SubscriptionRecord): void {
-    this.#grants = undefined;
+    this.#clearCaches();
     this.#recordChange(since);
     for (const { until } of earlier) {
       this.#recordChange(until);
@@ -275,7 +320,15 @@ export class Session implements Consumer {
   /** Whether a subscription still has unacknowledged messages that were queued before its downgrade to QoS 0. */
   get hasEarlierBacklog(): boolean {
     if (this.subscriptionsAtQoS0 === 0) return false;
-    return [...this.subscriptions.values()].some(({ record }) => this.isEarlierQueued(record));
+    this.earlierUntil ??= [...this.subscriptions.values()]
+      .flatMap(({ record }) => record.earlier ?? [])
+      .reduce((highest, { until }) => highestOffsets(highest, until), FROM_NOW_ON);
+    return this.earlierUntil.size > 0 && (this.durable?.waitingBelow(this.earlierUntil).size ?? 0) > 0;
+  }
+
+  #clearCaches(): void {
+    this.#grants = undefined;
+    if (this.earlierUntil !== undefined) this.earlierUntil = undefined;
   }
 
   isEarlierQueued({ earlier = [] }: SubscriptionRecord): boolean {
@@ -296,7 +349,9 @@ export class Session implements Consumer {
     assert(this.subscriptionsAtQoS0 >= 0, 'the QoS 0 subscription count must not be negative');
     this.#freeNumbers?.push(held.record.number);
     this.#markUnsaved(held.record.number, undefined);
-    this.#grants = undefined;
+    this.#clearCaches();
+    this.lookup?.delete(held);
+    if (this.lookup !== undefined && this.subscriptionCount <= LISTED_MAX) this.lookup = undefined;
   }
 
   /** Returns an unused number for a new subscription. */
@@ -383,8 +438,9 @@ export class Session implements Consumer {
     return maySend === undefined && Number.isFinite(maximumPacketSize) ? maximumPacketSize : undefined; // a hook may shorten it
   }
 
-  isMemberFor(message: OutgoingMessage): boolean {
-    return this.groupGrantFor(message) !== undefined;
+  isMemberFor({ topicName }: OutgoingMessage): boolean {
+    for (const { target } of this.matching(topicName)) if (target.kind === 'shared') return true;
+    return false;
   }
 
   evict(cause: CloseCause, text: string): void {
@@ -488,7 +544,10 @@ export class Session implements Consumer {
 
   /** Changes which offsets a subscription covers. The record keeps its identity, by which its SUBSCRIBE knows it. */
   amend(record: Mutable<SubscriptionRecord>, change: Partial<Pick<SubscriptionRecord, 'since' | 'earlier'>>): void {
+    const held = this.lookup && this.subscriptions.get(record.topicFilter);
+    if (held !== undefined) this.lookup?.delete(held);
     Object.assign(record, change);
+    if (held !== undefined) this.lookup?.add(held);
     this.#markUnsaved(record.number, record);
     this.#onGrantsChanged(record);
   }
@@ -535,18 +594,17 @@ export class Session implements Consumer {
   /** Returns the number of the session's replays that match the message. */
   replaysOf({ topicName }: OutgoingMessage): number {
     let count = 0;
-    for (const { target } of this.subscriptions.values())
-      if (target.kind === 'replay' && topicMatches(target.filter, topicName)) count++;
+    for (const { target } of this.matching(topicName)) if (target.kind === 'replay') count++;
     return count;
   }
 
   #grantOf(kind: 'shared' | 'replay', topicName: string): SubscriptionGrant | undefined {
-    for (const { record, target } of this.subscriptions.values()) {
-      if (target.kind !== kind || !topicMatches(target.filter, topicName)) continue;
-      const { qos, retainAsPublished, identifier } = record;
-      return { qos, retainAsPublished, subscriptionIdentifiers: identifier === undefined ? undefined : [identifier] };
-    }
-    return undefined;
+    let first: SubscriptionRecord | undefined;
+    for (const { record, target } of this.matching(topicName))
+      if (target.kind === kind && record.number < (first?.number ?? Number.POSITIVE_INFINITY)) first = record;
+    if (first === undefined) return undefined;
+    const { qos, retainAsPublished, identifier } = first;
+    return { qos, retainAsPublished, subscriptionIdentifiers: identifier === undefined ? undefined : [identifier] };
   }
 
   #findGrant(message: OutgoingMessage, at: StoredAt, index: FilterIndex): SubscriptionGrant | undefined {

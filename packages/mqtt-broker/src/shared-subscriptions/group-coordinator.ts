@@ -40,6 +40,7 @@ import {
   type MemberLimits,
 } from '../cluster/share-group-frames.js';
 import { type Consumer, QUEUE_MEMBER } from '../delivery/share-group-member.js';
+import type { ClientRequestQueue } from '../metadata/client-request-queue.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SharedSubscription } from '../routing/shared-group.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
@@ -70,6 +71,7 @@ export interface GroupCoordinatorDeps {
   readonly shares: ShareDispatcher;
   readonly cursors: CursorCommitter;
   readonly groupNames: StoredGroupNames;
+  readonly clientRequests: ClientRequestQueue;
   readonly handoverRecord: HandoverRecord;
   readonly memoryBacklogs: MemoryBacklogStore;
   readonly jobs: JobRecovery;
@@ -529,6 +531,12 @@ export class GroupCoordinator {
     await this.#track(consumer, isNew ? this.#commitCursor(backlog) : this.#loadCursor(backlog, age));
   }
 
+  /** A group's requests count as those of its first member. All empty groups count as one client. */
+  #inTurn<Result>(name: GroupName, request: () => Promise<Result>): Promise<Result> {
+    const { clientRequests, index } = this.#deps;
+    return clientRequests.run(index.groupOf(name)?.members[0]?.session.clientId ?? '', request);
+  }
+
   /** Makes the members that join a group wait for an operation on its cursor. */
   #track(consumer: string, operation: Promise<void>): Promise<void> {
     const tracked = operation.finally(() => {
@@ -544,7 +552,7 @@ export class GroupCoordinator {
     const { signal } = this.#ended;
     const since = age === 'new' ? knownEnds() : ends();
     const resume = async (): Promise<void> => {
-      const places = (await cursors.find(consumer)) ?? since;
+      const places = (await this.#inTurn(name, () => cursors.find(consumer))) ?? since;
       await lowWatermarks.lowerTo(places);
       const group = index.groupOf(name); // the members may have changed
       if (group === undefined) return;
@@ -573,9 +581,11 @@ export class GroupCoordinator {
     }
     for (;;) {
       try {
-        await groupNames.add(backlog.name);
-        await this.#deps.memoryBacklogs.save(backlog);
-        await cursors.commitAllShards(backlog);
+        await this.#inTurn(backlog.name, async () => {
+          await groupNames.add(backlog.name);
+          await this.#deps.memoryBacklogs.save(backlog);
+          await cursors.commitAllShards(backlog);
+        });
       } catch (error) {
         logger.debug({ ...backlog.name, error: errorMessage(error) }, 'a share group cannot be stored yet');
       }
@@ -610,7 +620,7 @@ export class GroupCoordinator {
     const undecided = this.#undecided.get(consumer);
     if (undecided === undefined) return;
     this.#undecided.delete(consumer);
-    const from = await retryUntilAborted(() => cursors.find(consumer), {
+    const from = await retryUntilAborted(() => this.#inTurn(name, () => cursors.find(consumer)), {
       clock,
       delays: RETRY_MS,
       signal: this.#ended.signal,
@@ -668,8 +678,7 @@ export class GroupCoordinator {
     const { logger, cursors, groupNames, memoryBacklogs } = this.#deps;
     const deleting = Promise.all([...earlier, this.#abandon(consumer, name)])
       .then(() => memoryBacklogs.remove(name))
-      .then(() => cursors.remove(consumer))
-      .then(() => groupNames.remove(name))
+      .then(() => this.#inTurn(name, () => cursors.remove(consumer).then(() => groupNames.remove(name))))
       .catch((error: unknown) => {
         this.#emptied.set(consumer, name);
         const fields = { ...name, error: errorMessage(error) };

@@ -4,13 +4,13 @@
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Assignment, type DeadLetterWriter, NO_OWNER } from '../delivery/delivery-interfaces.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
+import { PacedWakeups } from '../delivery/paced-wakeups.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
 import { shareName } from '../delivery/subscriber-queue.js';
 import type { StoredAt } from '../log/message-position.js';
 import { ShardReader } from '../log/shard-reader.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
-import { topicMatches } from '../protocol/topic-filter.js';
 import type { ShareGroupPolicies } from '../routing/share-group-policy.js';
 import type { ShareStrategy } from '../routing/share-strategy.js';
 import type { SharedGroup } from '../routing/shared-group.js';
@@ -24,11 +24,13 @@ export interface ShareDispatcherDeps extends ShareBacklogDeps {
   readonly strategyFor: (group: string, filter: string) => ShareStrategy;
   /** Returns the groups to which the member belongs. */
   readonly groupsOf: (member: GroupMember) => ReadonlySet<SharedGroup<GroupMember>> | undefined;
+  readonly groupsMatching: (topicName: string) => readonly SharedGroup<GroupMember>[];
 }
 
 export class ShareDispatcher {
   readonly #deps: ShareDispatcherDeps;
   readonly #qos0Log: RateLimitedLog;
+  readonly #wakeups: PacedWakeups<GroupMember>;
   readonly #backlogs = new Map<string, ShareBacklog>();
   /** Backlogs that have messages to dispatch, by group. Checked when a member has capacity again. */
   readonly #working = new Map<SharedGroup<GroupMember>, ShareBacklog>();
@@ -42,6 +44,7 @@ export class ShareDispatcher {
   constructor(deps: ShareDispatcherDeps) {
     this.#deps = deps;
     this.#qos0Log = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 1, windowMs: 60_000 });
+    this.#wakeups = new PacedWakeups(deps.clock, (member) => this.#pumpGroupsOf(member));
     this.storesAll = deps.storesAll;
     deps.policies.onChange((groups) => {
       for (const backlog of this.#backlogs.values()) {
@@ -122,10 +125,10 @@ export class ShareDispatcher {
    * does not record the group, so after a restart or migration, the first matching group with a limit is assumed.
    */
   deadLetterWriter(member: GroupMember, { message, owner, monitoring }: Assignment): DeadLetterWriter | undefined {
-    const { groupsOf, policies, deadLetter } = this.#deps;
+    const { groupsOf, groupsMatching, policies, deadLetter } = this.#deps;
     const groups = monitoring?.group
       ? [monitoring.group]
-      : [...(groupsOf(member) ?? [])].filter(({ filter }) => topicMatches(filter, message.topicName));
+      : groupsMatching(message.topicName).filter((group) => groupsOf(member)?.has(group));
     const name = groups.find(({ group }) => policies.get(group)?.deliveriesMax !== undefined);
     if (name === undefined || (groups.length > 1 && owner !== NO_OWNER)) return undefined; // the dispatching broker knows
     return (rejection) => deadLetter({ name, message, reason: describeFailure(rejection), attempts: 1 });
@@ -196,14 +199,20 @@ export class ShareDispatcher {
    * nothing is queued.
    */
   onCapacity(member: GroupMember): void {
-    const groups = this.#working.size === 0 ? undefined : this.#deps.groupsOf(member);
+    if (this.#working.size > 0 && this.#deps.groupsOf(member) !== undefined) this.#wakeups.wake(member);
+  }
+
+  *#pumpGroupsOf(member: GroupMember): Generator<void> {
+    const groups = this.#deps.groupsOf(member);
     if (groups === undefined) return;
     // Iterate over the smaller set, because either may be large.
-    for (const group of groups.size < this.#working.size ? groups : [...this.#working.keys()]) {
+    for (const group of groups.size < this.#working.size ? groups : this.#working.keys()) {
       const backlog = groups.has(group) ? this.#working.get(group) : undefined;
-      if (backlog === undefined) continue;
-      if (!this.#deps.inboxes.canTake(member)) return;
-      this.#pump(backlog);
+      if (backlog !== undefined) {
+        if (!this.#deps.inboxes.canTake(member)) return;
+        this.#pump(backlog);
+      }
+      yield;
     }
   }
 

@@ -13,6 +13,7 @@ import { isBridge } from '../access/bridge-client-id.js';
 import type { Assignment, AssignmentOwner, SubscriptionGrant } from '../delivery/delivery-interfaces.js';
 import type { CursorOwner } from '../log/cursor-owner-interface.js';
 import type { StoredAt } from '../log/message-position.js';
+import { OffsetRanges } from '../log/offset-ranges.js';
 import type { ShardReader } from '../log/shard-reader.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
@@ -39,6 +40,16 @@ export interface ReplayFields {
   readonly until: number | undefined;
 }
 
+/** Matches the records of a shard for many replays: new ones (shard-replays.ts), or its history (replay-scan.ts). */
+export interface Followed {
+  /** The offset after the last record that it has matched. */
+  readonly end: number;
+  onUnfollowed(replay: ReplayCursor): void;
+}
+
+/** Bounds a follower's list of unread offsets to a kilobyte. */
+const UNREAD_RANGES_MAX = 64;
+
 export class ReplayCursor implements AssignmentOwner, CursorOwner {
   readonly consumer: string;
   readonly session: Session;
@@ -48,8 +59,10 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
   cursorState: CursorOwner['cursorState'] = 'kept';
   committedAt: CursorOwner['committedAt'];
   record: SubscriptionRecord;
-  /** The next offset to deliver; undefined until the start position is resolved. */
-  position: number | undefined;
+  #position: number | undefined;
+  #followed: Followed | undefined;
+  /** The messages below the end of `#followed` that the replay has yet to deliver. */
+  #unread: OffsetRanges | undefined;
   until: number | undefined;
   /** Settles when the first position lookup has finished. */
   positioned: Promise<void> | undefined;
@@ -83,6 +96,66 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
     this.#shards = shards;
     this.#onProgress = onProgress;
     this.#resentOffsets = resentOffsets;
+  }
+
+  /** The next offset to deliver; undefined until the start position is resolved. */
+  get position(): number | undefined {
+    if (this.#followed === undefined) return this.#position;
+    return this.#unread?.first?.from ?? Math.max(this.#position ?? 0, this.#followed.end);
+  }
+
+  set position(position: number | undefined) {
+    this.unfollow();
+    this.#position = position;
+  }
+
+  get followed(): Followed | undefined {
+    return this.#followed;
+  }
+
+  /** The end of the range from `position` on that holds a follower's next messages. Undefined if it has none. */
+  get unreadUntil(): number | undefined {
+    return this.#unread?.first?.to;
+  }
+
+  /** Whether it neither reads by itself nor has a reason to pause. */
+  get mayFollow(): boolean {
+    const mayPause = (this.until ?? this.leavesAt ?? this.before ?? this.record.shard) !== undefined;
+    return !mayPause && this.#followed === undefined && this.findPosition === undefined && !this.reader?.isInFlight;
+  }
+
+  /** Whether the session's resends may have to wait for it. */
+  get hasResends(): boolean {
+    return (this.#resentOffsets[this.shard]?.size ?? 0) > 0;
+  }
+
+  follow(followed: Followed): void {
+    assert(this.mayFollow && (this.#position ?? -1) >= followed.end, 'a follower must not skip records');
+    this.#followed = followed;
+  }
+
+  /** From now on, the replay reads every record from its position on. */
+  unfollow(): void {
+    const followed = this.#followed;
+    if (followed === undefined) return;
+    this.#position = this.position;
+    this.#followed = undefined;
+    this.#unread = undefined;
+    followed.onUnfollowed(this);
+  }
+
+  /** Returns false if the replay is already beyond the offset. */
+  markUnread(offset: number): boolean {
+    if (offset < (this.#position ?? 0)) return false;
+    this.#unread ??= new OffsetRanges();
+    this.#unread.add(offset);
+    if (this.#unread.size > UNREAD_RANGES_MAX) this.#unread.coalesce(UNREAD_RANGES_MAX / 2);
+    return true;
+  }
+
+  /** A follower passes the messages of other topics without reporting its progress. */
+  reportIfCaughtUp(): void {
+    if (this.#followed !== undefined && this.#unread === undefined) this.#onProgress(this);
   }
 
   /** Like `position`, but also known after a move to another stream, which only a connected client completes. */
@@ -145,7 +218,7 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
    * message belongs to this replay, which may have ended while its backlog is counted.
    */
   #isTheOnlyOne(message: OutgoingMessage): boolean {
-    return this.session.groupGrantFor(message) === undefined && this.session.replaysOf(message) <= 1;
+    return !this.session.isMemberFor(message) && this.session.replaysOf(message) <= 1;
   }
 
   get terms(): SubscriptionGrant {
@@ -171,7 +244,9 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
 
   moveTo(position: number): void {
     assert(position >= (this.position ?? 0), 'the position must not decrease');
-    this.position = position;
+    this.#position = position;
+    if (position >= (this.#unread?.end ?? 0)) this.#unread = undefined;
+    else this.#unread?.dropBelow(position);
     this.#onProgress(this);
   }
 

@@ -25,6 +25,7 @@ import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { recordExpiry } from '../delivery/message-expiry.js';
 import { earliest, oldestPublishTime } from '../delivery/oldest-queued-message.js';
+import { PacedWakeups, WAKEUPS_PER_ITERATION } from '../delivery/paced-wakeups.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
 import { withStreamOffset } from '../delivery/stream-offset-property.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
@@ -33,12 +34,15 @@ import type { StoredAt } from '../log/message-position.js';
 import { ShardReader } from '../log/shard-reader.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
+import type { ClientRequestQueue } from '../metadata/client-request-queue.js';
 import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import { type ReplayStart, rangeOf, resolveReplayStart, whyImplausible } from '../protocol/replay-position-parser.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
 import { ReplayCursor, type ReplayFields } from './replay-cursor.js';
+import { ReplayScan } from './replay-scan.js';
+import { ShardReplays } from './shard-replays.js';
 
 export interface ReplaySubscriptionsDeps {
   readonly storage: ShardStorage;
@@ -56,6 +60,7 @@ export interface ReplaySubscriptionsDeps {
   /** Returns the highest log end offset of the shard that this broker has seen. */
   readonly knownEndOf: (shard: number) => number;
   readonly cursors: CursorCommitter;
+  readonly clientRequests: ClientRequestQueue;
 }
 
 export interface ReplayRequest {
@@ -64,15 +69,31 @@ export interface ReplayRequest {
   readonly start: ReplayStart;
 }
 
+interface Scans {
+  readonly all: Set<ReplayScan>;
+  /** By shard. */
+  readonly newest: Map<number, ReplayScan>;
+}
+
+/** A session with more replays is woken in passes, and its replays share their reads of a history. */
+const FEW_REPLAYS = WAKEUPS_PER_ITERATION;
+/** A replay that lags less needs only one read. */
+const SCANNED_OFFSETS_MIN = 256;
+
 export class ReplaySubscriptions {
   readonly #deps: ReplaySubscriptionsDeps;
   readonly #bySession = new Map<Session, Map<string, ReplayCursor>>();
-  readonly #byShard = new Map<number, Set<ReplayCursor>>();
+  readonly #scans = new WeakMap<Session, Scans>();
+  /** The replays of each session that may have messages to read by themselves. */
+  readonly #lagging = new WeakMap<Session, Set<ReplayCursor>>();
+  readonly #byShard = new Map<number, ShardReplays>();
+  readonly #wakeups: PacedWakeups<Session>;
   #size = 0;
   #lastNumbered: { readonly of: OutgoingMessage; readonly numbered: OutgoingMessage } | undefined;
 
   constructor(deps: ReplaySubscriptionsDeps) {
     this.#deps = deps;
+    this.#wakeups = new PacedWakeups(deps.clock, (session) => this.#pumpLagging(session));
   }
 
   /** The number of replay subscriptions. */
@@ -152,7 +173,8 @@ export class ReplaySubscriptions {
   /** Returns whether a resend must wait for a replay of the session. A bridge orders its replays itself. */
   isBefore(session: Session, at: StoredAt): boolean {
     if (isBridge(session.clientId) || at.offset > this.#deps.endOf(at.shard)) return false;
-    return this.allOf(session).some((replay) => replay.isBefore(at));
+    for (const replay of this.#lagging.get(session) ?? []) if (replay.isBefore(at)) return true;
+    return false;
   }
 
   of(session: Session, topicFilter: string): ReplayCursor | undefined {
@@ -218,10 +240,10 @@ export class ReplaySubscriptions {
    * otherwise. `last` is the replay that owned the cursor before. Errors: StorageError.
    */
   async #storeCursor(replay: ReplayCursor, last: ReplayCursor | undefined): Promise<void> {
-    const { cursors } = this.#deps;
+    const { cursors, clientRequests } = this.#deps;
     if (last !== undefined) await cursors.commit(last); // finish its pending commit first
     if (replay.session.lifetime !== 'durable' || replay.state !== 'open') return;
-    await cursors.commitAllShards(replay);
+    await clientRequests.run(replay.session.clientId, () => cursors.commitAllShards(replay));
     if (replay.state === 'open' && cursors.committedOf(replay) === undefined)
       throw new StorageError('UNAVAILABLE', 'the replay cursor could not be stored');
   }
@@ -265,13 +287,43 @@ export class ReplaySubscriptions {
   /** Resumes delivery when the client reconnects or has capacity again. */
   resume(session: Session): void {
     if (this.#size === 0) return;
-    for (const replay of this.#bySession.get(session)?.values() ?? []) this.#pump(replay);
+    const replays = this.#bySession.get(session);
+    if (replays === undefined) return;
+    if (replays.size > FEW_REPLAYS) this.#wakeups.wake(session);
+    else for (const replay of replays.values()) this.#pump(replay);
+  }
+
+  *#pumpLagging(session: Session): Generator<void> {
+    for (const readers of [this.#lagging.get(session), this.#scans.get(session)?.all])
+      for (const one of readers ?? []) {
+        const quota = session.durable?.assignmentQuota ?? session.delivery.assignmentCapacity;
+        if (session.link === undefined || (quota === 0 && session.subscriptionsAtQoS0 === 0)) return;
+        if (one instanceof ReplayScan) one.wake();
+        else this.#pump(one);
+        yield;
+      }
+  }
+
+  #trackLag(replay: ReplayCursor): void {
+    const { session, state, position = -1, shard, until, leavesAt } = replay;
+    const isCaughtUp = replay.followed
+      ? replay.unreadUntil === undefined
+      : (until ?? leavesAt) === undefined && position >= this.#deps.endOf(shard);
+    const lagging = this.#lagging.get(session);
+    if (state === 'ended' || isCaughtUp) lagging?.delete(replay);
+    else if (lagging === undefined) this.#lagging.set(session, new Set([replay]));
+    else lagging.add(replay);
   }
 
   /** Commits the session's replay cursors. Called when the client disconnects. */
   async commit(session: Session): Promise<void> {
     if (this.#size === 0) return;
-    for (const replay of this.#bySession.get(session)?.values() ?? []) await this.#deps.cursors.commit(replay);
+    const { cursors, clientRequests } = this.#deps;
+    const commits = this.allOf(session).map((replay) => {
+      replay.reportIfCaughtUp();
+      return clientRequests.run(session.clientId, () => cursors.commit(replay));
+    });
+    await Promise.all(commits);
   }
 
   /** Releases the replays of a migrating session. The new broker reads their cursors from storage. */
@@ -295,7 +347,7 @@ export class ReplaySubscriptions {
   }
 
   reads(shard: number): boolean {
-    return (this.#byShard.get(shard)?.size ?? 0) > 0;
+    return this.#byShard.has(shard);
   }
 
   /** Delivers a newly dispatched message to the replays that are caught up. */
@@ -304,35 +356,50 @@ export class ReplaySubscriptions {
     if (replays === undefined) return;
     // The message may have expired while it was being stored.
     const isOver = message.isExpiredAt(expiryNow(this.#deps.clock, message));
-    for (const replay of replays) {
-      const { position, reader } = replay;
-      if ((replay.until ?? replay.leavesAt) !== undefined) {
-        this.#pump(replay);
-        continue;
-      }
-      if (position !== offset || reader?.isReading || replay.before !== undefined || this.#isDeferred(replay)) {
+    for (const replay of replays.advance(message.topicName, offset)) {
+      // An earlier delivery may have changed it.
+      if (replay.state === 'ended' || replay.shard !== shard || replay.followed instanceof ReplayScan) continue;
+      if ((replay.until ?? replay.leavesAt) !== undefined) this.#pump(replay);
+      else if (this.#isLive(replay, offset)) this.#deliverLive(replay, message, { offset, isOver });
+      else if ((replay.position ?? offset) < offset) {
         // The replay lags and will read the message from the log. Wake its reader, which may be idle if no record
         // between its position and this message had a receiver.
-        if (position !== undefined && position < offset && !reader?.isInFlight) this.#pump(replay);
-        continue;
+        if (!replay.reader?.isInFlight) this.#pump(replay);
+        if (replay.reader?.isInFlight || !canTake(replay)) replays.park(replay);
       }
-      if (isOver && message.qos > 0 && replay.wants(message, offset))
-        this.#deps.stats.discards.record({
-          queue: replay.session.clientId,
-          cause: 'expired',
-          isExact: !replay.mayRepeat({ shard, offset }),
-        });
-      if (isOver || !replay.wants(message, offset) || this.#offer(replay, message, offset) === 'taken')
-        replay.moveTo(offset + 1);
+      this.#trackLag(replay);
     }
+    replays.reportProgress();
+  }
+
+  #isLive(replay: ReplayCursor, offset: number): boolean {
+    const { position, reader, before } = replay;
+    return position === offset && !reader?.isReading && before === undefined && !this.#isDeferred(replay);
+  }
+
+  #deliverLive(
+    replay: ReplayCursor,
+    message: OutgoingMessage,
+    { offset, isOver }: { readonly offset: number; readonly isOver: boolean },
+  ): void {
+    const isWanted = replay.wants(message, offset);
+    if (isOver && message.qos > 0 && isWanted)
+      this.#deps.stats.discards.record({
+        queue: replay.session.clientId,
+        cause: 'expired',
+        isExact: !replay.mayRepeat({ shard: replay.shard, offset }),
+      });
+    if (isOver || !isWanted || this.#offer(replay, message, offset) === 'taken') replay.moveTo(offset + 1);
   }
 
   onStreamsChanged(): void {
-    for (const replay of [...this.#byShard.values()].flatMap((replays) => [...replays])) {
+    for (const replay of [...this.#byShard.values()].flatMap(({ all }) => [...all])) {
+      replay.unfollow();
       // What a stream had deleted before it became the replay's is no loss.
       const { shard } = this.#deps.streams.covering(replay.filter) ?? replay;
       if (shard !== replay.shard) replay.resumeAtLeast({ shard, offset: at(this.#deps.reader.logStarts, shard) });
       this.#selectStream(replay);
+      this.#trackLag(replay);
       replay.session.durable?.onReplayMoved();
     }
   }
@@ -346,6 +413,7 @@ export class ReplaySubscriptions {
     const former = streams.formerOf(filter).find(({ shard, end }) => at(cursors, shard) < end);
     const { shard } = former ?? streams.covering(filter) ?? replay;
     replay.leavesAt = shard === replay.shard ? former?.end : position;
+    if (replay.leavesAt !== undefined) replay.unfollow();
     if (shard !== replay.shard && at(cursors, replay.shard) === position) {
       this.#moveToShard(replay, shard, cursors);
       const start = { kind: 'offset', offset: at(cursors, shard) } as const;
@@ -355,13 +423,17 @@ export class ReplaySubscriptions {
   }
 
   #moveToShard(replay: ReplayCursor, shard: number, resumesAt: number[]): void {
-    this.#byShard.get(replay.shard)?.delete(replay);
+    this.#unlist(replay);
     Object.assign(replay, { shard, resumesAt, position: undefined });
     this.#list(replay);
   }
 
   close(): void {
-    for (const replays of this.#byShard.values()) for (const { reader } of replays) reader?.cancelRetry();
+    for (const { all } of this.#byShard.values())
+      for (const { reader, followed } of all) {
+        reader?.cancelRetry();
+        if (followed instanceof ReplayScan) followed.close();
+      }
   }
 
   #add(
@@ -398,19 +470,28 @@ export class ReplaySubscriptions {
   }
 
   #list(replay: ReplayCursor): void {
-    this.#byShard.set(replay.shard, (this.#byShard.get(replay.shard) ?? new Set()).add(replay));
+    const replays = this.#byShard.get(replay.shard) ?? new ShardReplays();
+    this.#byShard.set(replay.shard, replays);
+    replays.add(replay);
+    this.#trackLag(replay);
+  }
+
+  #unlist(replay: ReplayCursor): void {
+    const replays = this.#byShard.get(replay.shard);
+    replays?.delete(replay);
+    if (replays?.all.size === 0) this.#byShard.delete(replay.shard);
+    this.#lagging.get(replay.session)?.delete(replay);
   }
 
   #drop(replay: ReplayCursor): void {
-    const { session, shard, record } = replay;
+    const { session, record } = replay;
     assert(replay.state === 'open', 'a replay must end only once');
     replay.state = 'ended';
     replay.reader?.cancelRetry();
     replay.cursorState = 'forgotten'; // a restarted replay reuses the stored cursor
     const ofSession = this.#bySession.get(session);
     if (ofSession?.delete(record.topicFilter) && ofSession.size === 0) this.#bySession.delete(session);
-    const ofShard = this.#byShard.get(shard);
-    if (ofShard?.delete(replay) && ofShard.size === 0) this.#byShard.delete(shard);
+    this.#unlist(replay);
     this.#size--;
     assert(this.#size >= 0, 'the replay count must not be negative');
     if (replay.until !== undefined) this.#onRangesChanged(session);
@@ -459,7 +540,9 @@ export class ReplaySubscriptions {
     const end = () => knownEndOf(shard);
     if (how === 'move') return Math.min(at(replay.resumesAt, shard), end()); // reading records what is deleted
     if (how === 'resume') {
-      const offsets = await storage.committedOffsets(consumer);
+      const offsets = await this.#deps.clientRequests.run(replay.session.clientId, () =>
+        storage.committedOffsets(consumer),
+      );
       if (offsets.length > 0) {
         replay.resumesAt = ids.map((one) => offsets.find((place) => place.shard === one)?.offset ?? 0);
         // The previous broker answers for what is deleted (backlog/retention-monitor.ts).
@@ -489,10 +572,44 @@ export class ReplaySubscriptions {
   }
 
   #pump(replay: ReplayCursor): void {
+    this.#trackLag(replay);
+    const { followed } = replay;
+    if (followed instanceof ReplayScan) followed.wake();
     const isLost = replay.findPosition !== undefined && replay.state === 'open' && canTake(replay);
     if (!isLost && this.#next(replay) === undefined) return;
+    if (this.#joinScan(replay)) return;
     replay.reader ??= this.#openReader(replay);
     replay.reader.start();
+  }
+
+  /** Returns whether a scan reads for the replay. */
+  #joinScan(replay: ReplayCursor): boolean {
+    const { session, shard, position } = replay;
+    const { reader, endOf } = this.#deps;
+    if ((this.#bySession.get(session)?.size ?? 0) <= FEW_REPLAYS || !replay.mayFollow || replay.hasResends)
+      return false;
+    if (position === undefined || endOf(shard) - position < SCANNED_OFFSETS_MIN) return false;
+    const scans: Scans = this.#scans.get(session) ?? { all: new Set(), newest: new Map() };
+    this.#scans.set(session, scans);
+    if (!scans.newest.get(shard)?.add(replay)) {
+      const offer = this.#offerRead.bind(this);
+      const scan = new ReplayScan(replay, { reader, endOf, canTake, offer, onLeft: this.#onLeftScan.bind(this) });
+      scan.add(replay);
+      scans.all.add(scan);
+      scans.newest.set(shard, scan);
+    }
+    this.#byShard.get(shard)?.park(replay);
+    this.#trackLag(replay);
+    return true;
+  }
+
+  #onLeftScan(replay: ReplayCursor, scan: ReplayScan): void {
+    const { session, shard } = replay;
+    const scans = this.#scans.get(session);
+    if (scan.isEmpty && scans?.all.delete(scan) && scans.newest.get(shard) === scan) scans.newest.delete(shard);
+    this.#byShard.get(shard)?.unpark(replay);
+    this.#trackLag(replay);
+    if (this.#lagging.get(session)?.has(replay)) this.#deps.clock.setImmediate(() => this.resume(session));
   }
 
   #openReader(replay: ReplayCursor): ShardReader {
@@ -503,20 +620,22 @@ export class ReplaySubscriptions {
       next: () => this.#next(replay),
       endOfRange: ({ shard, offset }) =>
         replay.shard === shard && replay.position === offset ? this.#next(replay)?.to : undefined,
-      offer: (message, at, nowMs) => {
-        const { offset } = at;
-        if (!replay.wants(message, offset)) return 'taken';
-        if (message.isExpiredAt(nowMs)) {
-          recordExpiry(message, this.#deps.stats, { client: replay.session.clientId, isExact: !replay.mayRepeat(at) });
-          return 'taken';
-        }
-        message.ageTo(nowMs);
-        const outcome = this.#offer(replay, message, offset);
-        if (outcome === 'taken') this.#recordIfDenied(replay, message, offset);
-        return outcome;
-      },
+      offer: (message, at, nowMs) => this.#offerRead(replay, message, at, nowMs),
       moveTo: ({ offset }) => replay.moveTo(offset),
     });
+  }
+
+  #offerRead(replay: ReplayCursor, message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {
+    const { offset } = at;
+    if (!replay.wants(message, offset)) return 'taken';
+    if (message.isExpiredAt(nowMs)) {
+      recordExpiry(message, this.#deps.stats, { client: replay.session.clientId, isExact: !replay.mayRepeat(at) });
+      return 'taken';
+    }
+    message.ageTo(nowMs);
+    const outcome = this.#offer(replay, message, offset);
+    if (outcome === 'taken') this.#recordIfDenied(replay, message, offset);
+    return outcome;
   }
 
   #recordIfDenied({ session, shard, record }: ReplayCursor, { topicName, qos }: OutgoingMessage, offset: number): void {
@@ -528,8 +647,12 @@ export class ReplaySubscriptions {
   /** Returns the next range to read, or undefined if the replay is caught up or its client has no capacity. */
   #next(replay: ReplayCursor): UnreadRange | undefined {
     const { position, shard, state } = replay;
-    if (state === 'ended' || position === undefined || !canTake(replay)) return undefined;
-    const to = Math.min(this.#deps.endOf(shard), replay.until ?? replay.leavesAt ?? Number.POSITIVE_INFINITY);
+    if (state === 'ended' || replay.followed instanceof ReplayScan) return undefined;
+    const end = this.#deps.endOf(shard);
+    this.#byShard.get(shard)?.unpark(replay); // its reader may stop now
+    if (position === undefined || !canTake(replay)) return undefined;
+    if (position < end && replay.unreadUntil === undefined) replay.unfollow(); // it was not told of these records
+    const to = Math.min(end, replay.until ?? replay.leavesAt ?? replay.unreadUntil ?? end);
     return position < to && !this.#isDeferred(replay) ? { shard, offset: position, to } : undefined;
   }
 

@@ -9,6 +9,7 @@ type Offsets = EarlierGrant['since'];
 
 interface Change {
   readonly ended: readonly ActiveSubscription[];
+  /** At least those that overlap an ended subscription or have inherited before. */
   readonly remaining: readonly ActiveSubscription[];
   /** By shard, the session's lowest unacknowledged offset, and the log end. */
   readonly cursors: readonly number[];

@@ -16,6 +16,7 @@ import type { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
 import type { FilterAnnouncer, MigrationKnowledge } from '../cluster/filter-announcer.js';
 import type { FilterKind } from '../cluster/peer-routing-table.js';
+import type { BarrierOutcome } from '../cluster/retained-write-barrier.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import { NO_PACKET } from '../engine-api/engine-contract.js';
@@ -45,6 +46,8 @@ import type { RetainedOnSubscribe } from './retained-on-subscribe.js';
 
 /** Limit on the downgrades remembered per subscription. */
 const EARLIER_MAX = 8;
+/** The filters of a SUBSCRIBE that take effect together, in about ten milliseconds. */
+const PART_FILTERS = 512;
 
 export interface SubscribeHandlerDeps {
   readonly options: ResolvedEngineOptions;
@@ -93,6 +96,26 @@ interface Granted extends ActiveSubscription {
   readonly retained: 'begin' | 'none';
 }
 
+const sendsRetained = ({ retained }: Granted): boolean => retained === 'begin';
+
+/** The result for consecutive filters of a SUBSCRIBE. */
+interface AppliedPart {
+  readonly outcome: 'kept' | 'failed' | 'timedOut';
+  readonly codes: readonly ReasonCode[];
+  readonly reasonString?: string | undefined;
+  /** Empty unless they were kept. */
+  readonly granted: readonly Granted[];
+  readonly catchUp?: Promise<BarrierOutcome> | undefined;
+}
+
+/** What a SUBSCRIBE needs from its connection to take effect over several event-loop iterations. */
+export interface Slicing {
+  /** Holds back the client's later packets. */
+  whilePaused(work: () => Promise<void>): Promise<void>;
+  /** Authorizes the filter at this index again, if permissions have changed. */
+  refusalOf(index: number): ReasonCode | undefined;
+}
+
 /** The inputs to a subscription record that do not come from the client. */
 interface RecordInputs {
   readonly target: SubscriptionTarget;
@@ -133,10 +156,12 @@ export class SubscribeHandler {
     this.#deps = deps;
   }
 
+  /** Without `slicing`, all subscriptions are activated before this returns. */
   async subscribe(
     link: LinkToClient,
     packet: SubscribePacket,
     refusals: readonly (ReasonCode | undefined)[] | undefined,
+    slicing?: Slicing,
   ): Promise<void> {
     const { session } = link;
     assert(session.link === link, 'the subscriber must own the session');
@@ -144,21 +169,14 @@ export class SubscribeHandler {
       link.port.disconnect(ReasonCode.protocolError, 'client', 'No Local is set on a shared subscription'); // [MQTT-3.8.3-4]
       return;
     }
-    this.#deps.onGranting(link.port);
-    const { codes, granted, reasonString } = this.#grantAll(session, packet, refusals);
-    const withRetained = granted.filter(({ retained }) => retained === 'begin');
-    // The barrier follows the new filters on each peer connection, so it need not wait for their confirmation.
-    const started = this.started(session);
-    const catchUp = withRetained.length > 0 ? this.#deps.retained.beginCatchUp(started) : undefined;
-    const kept = granted.length === 0 || (await this.#persist(session, 'a subscription', granted)) === 'kept';
-    const isTimedOut = started !== undefined && (await started) === 'timedOut';
-    if (!kept || isTimedOut) for (const one of granted.reverse()) await this.#rollBack(session, one);
-    // A migration stores the changes itself (session-sender.ts).
-    const isOwner = session.phase === 'connected' || session.phase === 'offline';
-    if (started !== undefined && (kept || isTimedOut) && isOwner)
-      void session.writeChanges(this.#deps.logger, 'subscriptions');
-    if (isTimedOut) return;
-    const reasonCodes = kept ? codes : codes.map((code) => (code < 0x80 ? ReasonCode.unspecifiedError : code));
+    const parts =
+      slicing === undefined || packet.subscriptions.length <= PART_FILTERS
+        ? [await this.#apply(link, packet, refusals)]
+        : await this.#applyInParts(link, packet, refusals, slicing);
+    if (parts.some(({ outcome }) => outcome === 'timedOut')) return await this.#beginAll(session, parts);
+    const kept = parts.every(({ outcome }) => outcome === 'kept');
+    const reasonCodes = parts.flatMap(({ codes }) => codes);
+    const reasonString = parts.find((part) => part.reasonString !== undefined)?.reasonString;
     if (packet.packetId === NO_PACKET) {
       if (reasonCodes.some(isFailure)) this.#logRefusedAutomatic(session, packet, reasonCodes);
     } else if (link.port.version === 3) {
@@ -170,9 +188,66 @@ export class SubscribeHandler {
       if (suback) link.port.writeBuffer.write(suback);
     }
     link.port.observer?.onSubscribed(packet.subscriptions, reasonCodes);
-    if (!kept) return;
-    this.#begin(session, granted);
-    await this.#deps.retainedOnSubscribe.send(session, withRetained, catchUp);
+    await this.#beginAll(session, parts);
+  }
+
+  /** Activates and stores subscriptions, or rolls them back. */
+  async #apply(
+    link: LinkToClient,
+    packet: SubscribePacket,
+    refusals: readonly (ReasonCode | undefined)[] | undefined,
+  ): Promise<AppliedPart> {
+    const { session } = link;
+    this.#deps.onGranting(link.port);
+    const { codes, granted, reasonString } = this.#grantAll(session, packet, refusals);
+    // The barrier follows the new filters on each peer connection, so it need not wait for their confirmation.
+    const started = this.started(session);
+    const catchUp = granted.some(sendsRetained) ? this.#deps.retained.beginCatchUp(started) : undefined;
+    const kept = granted.length === 0 || (await this.#persist(session, 'a subscription', granted)) === 'kept';
+    const isTimedOut = started !== undefined && (await started) === 'timedOut';
+    if (!kept || isTimedOut) for (const one of granted.reverse()) await this.#rollBack(session, one);
+    // A migration stores the changes itself (session-sender.ts).
+    const isOwner = session.phase === 'connected' || session.phase === 'offline';
+    if (started !== undefined && (kept || isTimedOut) && isOwner)
+      void session.writeChanges(this.#deps.logger, 'subscriptions');
+    if (kept && !isTimedOut) return { outcome: 'kept', codes, reasonString, granted, catchUp };
+    const failures = codes.map((code) => (code < 0x80 ? ReasonCode.unspecifiedError : code));
+    return { outcome: isTimedOut ? 'timedOut' : 'failed', codes: failures, reasonString, granted: [] };
+  }
+
+  /** Applies a large packet in time slices, as if it were several. The rest fails if the connection ends. */
+  async #applyInParts(
+    link: LinkToClient,
+    packet: SubscribePacket,
+    refusals: readonly (ReasonCode | undefined)[] | undefined,
+    slicing: Slicing,
+  ): Promise<AppliedPart[]> {
+    const { length } = packet.subscriptions;
+    const starts = Array.from({ length: Math.ceil(length / PART_FILTERS) }, (_, part) => part * PART_FILTERS);
+    const parts: Promise<AppliedPart>[] = [];
+    const applyFrom = async (start: number): Promise<AppliedPart> => {
+      const subscriptions = packet.subscriptions.slice(start, start + PART_FILTERS);
+      if (link.session.link !== link)
+        return { outcome: 'failed', codes: subscriptions.map(() => ReasonCode.unspecifiedError), granted: [] };
+      const current = subscriptions.map((_, i) => refusals?.[start + i] ?? slicing.refusalOf(start + i));
+      return await this.#apply(link, { ...packet, subscriptions }, current);
+    };
+    await slicing.whilePaused(() =>
+      forEachTimeSliced(this.#deps.clock, starts, (start) => {
+        parts.push(applyFrom(start));
+        parts.at(-1)?.catch(() => {}); // reported below
+      }),
+    );
+    return await Promise.all(parts);
+  }
+
+  /** Starts the deliveries that follow SUBACK. */
+  async #beginAll(session: Session, parts: readonly AppliedPart[]): Promise<void> {
+    const sending = parts.map(({ granted, catchUp }) => {
+      this.#begin(session, granted);
+      return this.#deps.retainedOnSubscribe.send(session, granted.filter(sendsRetained), catchUp);
+    });
+    await Promise.all(sending);
   }
 
   /** Resolves when the session's new subscriptions have taken effect. Returns undefined if they have. */
@@ -253,11 +328,14 @@ export class SubscribeHandler {
     const isBehind = (offset: number, shard: number) =>
       subscriptionsAtQoS0 > 0 ? offset < (ends.get(shard) ?? 0) : session.mayStartAfter({ shard, offset });
     if (!cursors.some(isBehind)) return;
-    const readers = [...subscriptions.values()].filter(
-      ({ target: { kind, filter } }) => kind !== 'shared' && kind !== 'replay' && !pendingStarts.has(session, filter),
+    const isReader = ({ target: { kind, filter } }: ActiveSubscription) =>
+      kind !== 'shared' && kind !== 'replay' && !pendingStarts.has(session, filter);
+    const ended = [...topicFilters].flatMap((topicFilter) => subscriptions.get(topicFilter) ?? []).filter(isReader);
+    const filters = ended.map(({ target }) => target.filter);
+    const affected = [...(session.overlapping(filters, session.subscriptionCount) ?? []), ...session.heirs()];
+    const remaining = [...new Map(affected.map((one) => [one.record, one])).values()].filter(
+      (one) => isReader(one) && !topicFilters.has(one.record.topicFilter),
     );
-    const ended = readers.filter(({ record }) => topicFilters.has(record.topicFilter));
-    const remaining = readers.filter(({ record }) => !topicFilters.has(record.topicFilter));
     for (const [{ record, target }, grants] of inheritGrants({ ended, remaining, cursors, ends })) {
       session.amend(record, { earlier: grants.length > 0 ? grants : undefined });
       index.add(target.filter, indexEntryOf(session, record));
@@ -271,13 +349,13 @@ export class SubscribeHandler {
   }
 
   /** Maps the filters that the client has sent to the replacements from a hook or plug-in. */
-  #effectiveFilters({ subscriptions }: Session, { packetId, topicFilters }: UnsubscribePacket): readonly string[] {
+  #effectiveFilters(session: Session, { packetId, topicFilters }: UnsubscribePacket): readonly string[] {
     if (!this.#hasReplacedFilters) return topicFilters;
-    const replaced = new Map<string | undefined, string>();
-    for (const { record } of subscriptions.values()) replaced.set(record.requestedFilter, record.topicFilter);
     // A plug-in's own call names the effective filter, which it sees in `client.subscriptions`.
-    const isEffective = (filter: string) => packetId === NO_PACKET && subscriptions.get(filter) !== undefined;
-    return topicFilters.map((filter) => (isEffective(filter) ? filter : (replaced.get(filter) ?? filter)));
+    const isEffective = (filter: string) => packetId === NO_PACKET && session.subscriptions.has(filter);
+    return topicFilters.map((filter) =>
+      isEffective(filter) ? filter : (session.requestedAs(filter)?.record.topicFilter ?? filter),
+    );
   }
 
   /**
@@ -313,6 +391,29 @@ export class SubscribeHandler {
     // Wait for all of them, because callers rely on every filter having been announced.
     for (const outcome of await Promise.allSettled(activated)) if (outcome.status === 'rejected') throw outcome.reason;
     return dropped;
+  }
+
+  /**
+   * Announces the filters of a large session in time slices before `receive` restores it. That must happen in one
+   * event-loop iteration, and announcing is most of its work.
+   */
+  announcedAhead<Result>(
+    subscriptions: readonly SubscriptionRecord[],
+    receive: () => Promise<Result>,
+  ): Promise<Result> {
+    if (subscriptions.length <= OWN_SUBSCRIPTIONS) return receive();
+    const { clock, announcer } = this.#deps;
+    const held: (readonly [filter: string, kind: FilterKind])[] = [];
+    const announced = forEachTimeSliced(clock, subscriptions, ({ topicFilter, qos }) => {
+      const target = this.#parse(topicFilter);
+      if (target.kind === 'invalid' || target.kind === 'replay') return;
+      const kind = target.kind === 'shared' ? 'shared' : qos > 0 ? 'kept' : 'live';
+      void announcer.hold(target.filter, kind);
+      held.push([target.filter, kind]);
+    });
+    return announced
+      .then(receive)
+      .finally(() => void forEachTimeSliced(clock, held, (one) => announcer.release(...one)));
   }
 
   /** Removes the subscriptions locally, because the session has moved to a peer. */
@@ -418,10 +519,14 @@ export class SubscribeHandler {
    */
   withdrawWhere(
     session: Session,
-    topicFilters: readonly string[],
+    topicFilters: Iterable<string>,
     matches: (held: ActiveSubscription) => boolean,
   ): readonly string[] {
-    const revoked = topicFilters.flatMap((topicFilter) => session.subscriptions.get(topicFilter) ?? []).filter(matches);
+    const revoked: ActiveSubscription[] = [];
+    for (const topicFilter of topicFilters) {
+      const held = session.subscriptions.get(topicFilter);
+      if (held !== undefined && matches(held)) revoked.push(held);
+    }
     if (revoked.length > 0) this.#deps.onEnding(session, revoked, 'revoked');
     for (const { record } of revoked) {
       const { topicFilter } = record;

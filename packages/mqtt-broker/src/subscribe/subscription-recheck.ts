@@ -13,6 +13,7 @@
 //   - A client's queued messages are checked once all its subscriptions have been checked.
 //   - A client that may read only part of a subscription is checked for each message while it is connected.
 
+import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn } from '@robustmq/stdx/pause';
@@ -32,8 +33,10 @@ const WITHDRAWN = 'its subscription has ended because its permission was revoked
 const UNDECIDED = 'the authorizer failed while it checked a subscription';
 const CONTESTED =
   'this broker denies a subscription of the session, but another broker has other access settings: make them equal';
-/** Subscriptions of one session that are checked between two clock reads. */
-const STEP_SUBSCRIPTIONS = 256;
+/** A batch also ends by time, because one filter may visit thousands of rules. */
+const BATCH = { subscriptionsMax: 256, ms: 2 } as const;
+/** A session with at most this many subscriptions is checked without batches. */
+const ONE_PASS_MAX = 16;
 /**
  * Maximum number of times that the batched check is run, so that repeated permission changes cannot lock a client out.
  * After that, the client is checked in one pass.
@@ -122,7 +125,7 @@ export class SubscriptionRecheck {
     previousLogin: string | undefined,
   ): Promise<void> | undefined {
     if (previousLogin !== port.loginPermissions) this.#deps.onLoginChanged(session, previousLogin);
-    if (session.subscriptionCount <= (this.#deps.permissions.checks ? 0 : STEP_SUBSCRIPTIONS)) return undefined;
+    if (session.subscriptionCount <= (this.#deps.permissions.checks ? 0 : ONE_PASS_MAX)) return undefined;
     // An authorizer may forget a client when its connection closes, so a later denial must not delete the queue.
     return this.#checkBeforeAttach({ session, port, isCurrent: isWaiting });
   }
@@ -135,7 +138,7 @@ export class SubscriptionRecheck {
     // More requests could exceed the admission timeout, so those are sent after CONNACK, as are failed ones.
     const isHttpChecked =
       !http ||
-      (session.subscriptionCount <= STEP_SUBSCRIPTIONS &&
+      (session.subscriptionCount <= BATCH.subscriptionsMax &&
         !(await this.#checkInBatches(client, http, ended)).isUndecided);
     for (let round = 0; round < ROUNDS_MAX && this.#prechecked.get(port)?.asOf !== this.#changes; round++) {
       const asOf = this.#changes;
@@ -151,15 +154,19 @@ export class SubscriptionRecheck {
     ended: string[],
   ): Promise<CheckOutcome> {
     const outcome = { ended, isUndecided: false };
-    for (const some of stepsThrough(session)) {
-      const asked = some.flatMap((filter) => session.subscriptions.get(filter) ?? []);
-      const decisions = await Promise.all(asked.map(({ target, record }) => check(port, target.filter, record)));
+    for (const batches = new FilterBatches(session, this.#deps.clock); !batches.isDone; ) {
+      const asked = new Map<string, ReturnType<SubscriptionCheck>>();
+      for (const filter of batches.next()) {
+        const held = session.subscriptions.get(filter);
+        if (held !== undefined) asked.set(filter, check(port, held.target.filter, held.record));
+      }
+      const decisions = await Promise.all(asked.values());
       if (!isCurrent()) break;
-      const byFilter = new Map(asked.map(({ record }, index) => [record.topicFilter, decisions[index]]));
+      const byFilter = new Map(Array.from(asked.keys(), (filter, index) => [filter, decisions[index]]));
       const decide: SyncCheck = (_port, _filter, { topicFilter }) => byFilter.get(topicFilter) ?? 'allow';
-      this.#withdraw({ session, port }, some, decide, outcome);
+      this.#withdraw({ session, port }, asked.keys(), decide, outcome);
       if (outcome.isUndecided) break;
-      if (some.length === STEP_SUBSCRIPTIONS) await nextTurn(this.#deps.clock);
+      if (!batches.isDone) await nextTurn(this.#deps.clock);
     }
     return outcome;
   }
@@ -241,7 +248,7 @@ export class SubscriptionRecheck {
   *#stepsOfAll(): Generator<void> {
     const asOf = this.#changes;
     for (const session of this.#deps.sessions()) {
-      if (session.subscriptionCount > STEP_SUBSCRIPTIONS) yield* this.#stepsOf(session);
+      if (session.subscriptionCount > ONE_PASS_MAX) yield* this.#stepsOf(session);
       else this.recheck(session);
       yield;
     }
@@ -250,25 +257,26 @@ export class SubscriptionRecheck {
   }
 
   *#stepsOf(session: Session): Generator<void> {
-    const { onCapacity } = this.#deps;
+    const { onCapacity, clock } = this.#deps;
     const port = session.link?.port;
     if (port === undefined) return; // offline: checked on reconnect
-    this.#checkPerMessage(port);
     const outcome: CheckOutcome = { ended: [], isUndecided: false };
-    for (const some of stepsThrough(session)) {
-      if (session.link?.port !== port || outcome.isUndecided) break;
-      this.#withdraw({ session, port }, some, this.#decideNow, outcome);
+    for (const batches = new FilterBatches(session, clock); session.link?.port === port; ) {
+      this.#withdraw({ session, port }, batches.next(), this.#decideNow, outcome);
+      if (batches.isDone || outcome.isUndecided) break;
+      this.#checkPerMessage(port);
       yield;
     }
     this.#finish(session, port, outcome);
     this.#scheduleAsyncCheck(session);
     this.#stopCheckingPerMessage(port);
+    this.granting(port);
     onCapacity(session); // a share group may have withheld messages
   }
 
   #withdraw(
     { session, port }: Omit<Client, 'isCurrent'>,
-    topicFilters: readonly string[],
+    topicFilters: Iterable<string>,
     decide: SyncCheck,
     outcome: CheckOutcome,
   ): void {
@@ -311,30 +319,44 @@ export class SubscriptionRecheck {
   }
 }
 
-/** Yields the session's filters in batches. Subscriptions added meanwhile are authorized under the new permissions. */
-function* stepsThrough({ subscriptions }: Session): Generator<readonly string[]> {
-  const filters = [...subscriptions.keys()];
-  for (let from = 0; from < filters.length; from += STEP_SUBSCRIPTIONS)
-    yield filters.slice(from, from + STEP_SUBSCRIPTIONS);
+/** A session's filters. Subscriptions added meanwhile are authorized under the new permissions. */
+class FilterBatches {
+  readonly #filters: readonly string[];
+  readonly #clock: Clock;
+  #next = 0;
+
+  constructor({ subscriptions }: Session, clock: Clock) {
+    this.#filters = [...subscriptions.keys()];
+    this.#clock = clock;
+  }
+
+  get isDone(): boolean {
+    return this.#next === this.#filters.length;
+  }
+
+  /** The caller must check each filter before it takes the next, so that the check counts toward the batch's time. */
+  *next(): Generator<string> {
+    const untilMs = this.#clock.now() + BATCH.ms;
+    for (let left = BATCH.subscriptionsMax; left > 0 && !this.isDone; left--) {
+      yield at(this.#filters, this.#next++);
+      if (this.#clock.now() >= untilMs) return;
+    }
+  }
 }
 
 /**
  * Returns a predicate that accepts a topic if it matches a revoked subscription but none of the remaining
  * subscriptions. Many messages may be queued, so the filter trie is built once, on first use.
  */
-function matcherOfEnded(ended: readonly string[], { subscriptions }: Session): (topicName: string) => boolean {
-  let filters: TopicTrie<'ended' | 'held'> | undefined;
-  const sorted = (): TopicTrie<'ended' | 'held'> => {
-    const trie = new TopicTrie<'ended' | 'held'>();
-    for (const filter of ended) trie.set(filter, 'ended');
-    for (const { target } of subscriptions.values()) trie.set(target.filter, 'held');
-    return trie;
-  };
+function matcherOfEnded(ended: readonly string[], session: Session): (topicName: string) => boolean {
+  if (ended.length === 0) return () => false;
+  const filters = new TopicTrie<true>();
   return (topicName) => {
-    if (ended.length === 0) return false;
-    filters ??= sorted();
-    const found: ('ended' | 'held')[] = [];
+    if (filters.size === 0) for (const filter of ended) filters.set(filter, true);
+    const found: true[] = [];
     filters.collect(topicName, found);
-    return found.includes('ended') && !found.includes('held');
+    if (found.length === 0) return false;
+    const [remaining] = session.matching(topicName);
+    return remaining === undefined;
   };
 }

@@ -61,6 +61,11 @@ export interface StoppedBrokerState {
 
 assert(PENDING_WRITES_MS_MAX + SETTLED_MS_MAX < REPLY_MS_MAX, 'the reply timeout must cover pending writes');
 
+interface ActivatedSession {
+  readonly session: Session;
+  readonly announced: Promise<void>;
+}
+
 export class SessionReceiver {
   readonly #deps: SessionReceiverDeps;
 
@@ -69,10 +74,11 @@ export class SessionReceiver {
   }
 
   /** Activates a session handed over by a peer. Requires the client lock. Errors: SESSION_ELSEWHERE, MetaError. */
-  async receive(
-    clientId: string,
-    moved: TransferredSession,
-  ): Promise<{ readonly session: Session; readonly announced: Promise<void> }> {
+  receive(clientId: string, moved: TransferredSession): Promise<ActivatedSession> {
+    return this.#deps.subscriptions.announcedAhead(moved.subscriptions, () => this.#receive(clientId, moved));
+  }
+
+  async #receive(clientId: string, moved: TransferredSession): Promise<ActivatedSession> {
     const { dispatched, lifecycle, lowWatermarks, writeTimeout } = this.#deps;
     const { ends: endsThere, received } = moved;
     // No announced filter covers the messages from before a downgrade to QoS 0, so the session must read them itself.
@@ -124,7 +130,11 @@ export class SessionReceiver {
    * Adopts a session of a stopped broker. Returns undefined if a peer adopted it first. Requires the client lock.
    * `places` are the session's cursors, if already read. Errors: MetaError, StorageError.
    */
-  async adopt(
+  adopt(stored: StoredSession, state: StoppedBrokerState, places?: readonly number[]): Promise<Session | undefined> {
+    return this.#deps.subscriptions.announcedAhead(stored.subscriptions, () => this.#adopt(stored, state, places));
+  }
+
+  async #adopt(
     stored: StoredSession,
     { lostAtMs, adoptionBeganMs, recovered, lowWatermark, checkpoint }: StoppedBrokerState,
     places?: readonly number[],
@@ -167,10 +177,7 @@ export class SessionReceiver {
    * Activates a received session synchronously, so that no message is dispatched in between. `announced` resolves when
    * all peers know its filters.
    */
-  #activate(
-    stored: PersistedSession,
-    found: RestoredPositions,
-  ): { readonly session: Session; readonly announced: Promise<void> } {
+  #activate(stored: PersistedSession, found: RestoredPositions): ActivatedSession {
     const { lifecycle, factory, subscriptions, pendingRetained } = this.#deps;
     const session = factory.restore(stored, found);
     lifecycle.receive(session, stored.record);

@@ -1,0 +1,60 @@
+// Limits the metadata requests that clients cause per topic filter: for share groups, replays and exclusive filters.
+//
+// One packet may have 8,192 filters, but the node's metadata client rejects requests beyond 1,024, including those of
+// other clients. Session records use up to 512 of them (session-store.ts), and this queue 256. One client gets half of
+// that, and waiting clients take turns. A client's requests start in the order of their submission.
+
+import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
+
+export const REQUESTS_MAX = { node: 256, client: 128 } as const;
+
+interface ClientRequests {
+  running: number;
+  /** Bounded by the client's subscriptions and its pending packets. */
+  readonly waiting: BoundedQueue<() => void>;
+}
+
+export class ClientRequestQueue {
+  readonly #clients = new Map<string, ClientRequests>();
+  /** The clients that wait only for the node's limit, in the order of their turns. */
+  readonly #ready = new Set<ClientRequests>();
+  #running = 0;
+
+  /** Calls `request` at once if there is room. It must not wait for another request of this queue. */
+  async run<Result>(clientId: string, request: () => Promise<Result>): Promise<Result> {
+    const client = this.#clients.get(clientId) ?? { running: 0, waiting: new BoundedQueue(Number.MAX_SAFE_INTEGER) };
+    this.#clients.set(clientId, client);
+    if (this.#running < REQUESTS_MAX.node && client.running < REQUESTS_MAX.client) this.#count(client, 1);
+    else
+      await new Promise<void>((start) => {
+        client.waiting.push(start);
+        this.#enlist(client);
+      });
+    try {
+      return await request();
+    } finally {
+      this.#count(client, -1);
+      if (client.running + client.waiting.length === 0) this.#clients.delete(clientId);
+      this.#enlist(client);
+      this.#startNext();
+    }
+  }
+
+  #count(client: ClientRequests, change: 1 | -1): void {
+    client.running += change;
+    this.#running += change;
+  }
+
+  #enlist(client: ClientRequests): void {
+    if (client.waiting.length > 0 && client.running < REQUESTS_MAX.client) this.#ready.add(client);
+  }
+
+  #startNext(): void {
+    const [client] = this.#ready;
+    if (client === undefined) return;
+    this.#ready.delete(client);
+    this.#count(client, 1);
+    client.waiting.shift()?.();
+    this.#enlist(client);
+  }
+}

@@ -1,0 +1,72 @@
+// The replays of one shard, indexed by filter, so that a new message visits only those that it concerns.
+//
+// A replay that has caught up follows the shard. It is told the offsets of its own messages, and otherwise advances with
+// the shard. If its client is slow or offline, it later reads only those offsets. Any other replay is visited for each
+// message, unless it is parked.
+
+import type { Followed, ReplayCursor } from './replay-cursor.js';
+import { ReplaysByFilter } from './replays-by-filter.js';
+
+/** For each message, this many followers report their progress in turn, so that their stored cursors keep advancing. */
+const REPORTS_PER_MESSAGE = 4;
+
+export class ShardReplays implements Followed {
+  readonly #replays = new ReplaysByFilter();
+  readonly all: ReadonlySet<ReplayCursor> = this.#replays.all;
+  /** The replays that are neither followers nor parked. */
+  readonly #visited = new Set<ReplayCursor>();
+  #reporting = this.all.values();
+  end = 0;
+
+  add(replay: ReplayCursor): void {
+    this.#replays.add(replay);
+    this.#visited.add(replay);
+  }
+
+  delete(replay: ReplayCursor): void {
+    replay.unfollow();
+    this.#replays.delete(replay);
+    this.#visited.delete(replay);
+  }
+
+  /** Stops visiting a lagging replay that something else will wake. */
+  park(replay: ReplayCursor): void {
+    this.#visited.delete(replay);
+  }
+
+  unpark(replay: ReplayCursor): void {
+    if (replay.followed === undefined) this.#visited.add(replay);
+  }
+
+  onUnfollowed(replay: ReplayCursor): void {
+    this.unpark(replay);
+  }
+
+  /** Moves past a new message, and returns the replays to visit. The followers among them have it as unread. */
+  advance(topicName: string, offset: number): ReplayCursor[] {
+    // The followers were not told of the records in between.
+    if (offset !== this.end) for (const replay of this.all) if (replay.followed === this) replay.unfollow();
+    this.end = offset;
+    const due: ReplayCursor[] = [];
+    for (const replay of this.#visited)
+      if (replay.position === offset && replay.mayFollow) {
+        replay.follow(this);
+        this.#visited.delete(replay);
+      } else due.push(replay);
+    for (const replay of this.#replays.matching(topicName))
+      if (replay.followed === this && replay.markUnread(offset)) due.push(replay);
+    this.end = offset + 1;
+    return due;
+  }
+
+  reportProgress(): void {
+    for (let left = Math.min(REPORTS_PER_MESSAGE, this.all.size); left > 0; left--) {
+      let replay = this.#reporting.next().value;
+      if (replay === undefined) {
+        this.#reporting = this.all.values();
+        replay = this.#reporting.next().value;
+      }
+      replay?.reportIfCaughtUp();
+    }
+  }
+}
