@@ -1,6 +1,6 @@
 // Quotas: what they delay and refuse, and the invariants in DESIGN.md.
 
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { KiB } from '@robustmq/stdx/byte-size';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -12,6 +12,7 @@ import { resolveQuotas, selects } from '../src/limits/quota-options.js';
 import { IDLE_ACCOUNTS_MAX, QuotaTable } from '../src/limits/quota-table.js';
 import { PacketType } from '../src/protocol/packets.js';
 import { type ConnectFields, TestBroker, type TestBrokerOptions, type TestClient } from '../src/testing/index.js';
+import { starter } from '../src/testing/test-broker.js';
 
 type Quotas = Record<string, QuotaOptions>;
 
@@ -230,6 +231,18 @@ describe('A storage quota', () => {
     expect(codes(writer)).toEqual([0, 0, 0, 0, 0, 0, 0x97]);
     expect(payloads(reader).join('')).toBe('abcdeghf');
     expect(test.broker.limits.countOf('quota_storage')).toBe(2);
+  });
+
+  it('does not count what is stored only because the lease is uncertain [alone: it has its own lease]', async () => {
+    const { start: open } = starter;
+    jest
+      .spyOn(starter, 'start')
+      .mockImplementationOnce((options, deps) => open(options, { ...deps, leaseExpiresAtMs: () => -1 }));
+    await using test = await start(QUOTAS);
+    const writer = await test.connect();
+    for (const name of 'abcde') send(writer, name);
+    await test.idle();
+    expect([codes(writer), test.broker.stats.messagesStored]).toEqual([[0, 0, 0, 0, 0], 5]);
   });
 
   it('never refuses a will, a deletion of a retained message, a resent QoS 2 packet or the application', async () => {

@@ -8,12 +8,13 @@
 import type { LocalMessage } from '../delivery/in-process-message-types.js';
 import type { PublishPacket } from '../protocol/packets.js';
 
-const NAMESPACE = 'spBv1.0/';
+/** The third character of `spBv1.0/`. Every message is checked, and startsWith() would cost a call. */
+const UPPER_B = 0x42;
 const BIRTH = /^spBv1\.0\/[^/]+\/(?:NBIRTH\/[^/]+|DBIRTH\/[^/]+\/[^/]+)$/;
 
 /** Returns the retained copy of a birth message, or undefined for any other message. */
 export function birthCertificateOf({ topicName, payload, qos, properties }: PublishPacket): LocalMessage | undefined {
-  if (!topicName.startsWith(NAMESPACE) || !BIRTH.test(topicName)) return undefined;
+  if (topicName.length < 3 || topicName.charCodeAt(2) !== UPPER_B || !BIRTH.test(topicName)) return undefined;
   const messageExpiryInterval = properties?.messageExpiryInterval;
   const copied = { payload, qos, retain: true, properties, messageExpiryInterval };
   return { topicName: `$sparkplug/certificates/${topicName}`, ...copied };
