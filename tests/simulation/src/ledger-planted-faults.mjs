@@ -91,4 +91,12 @@ export const LEDGER_PLANTED_FAULTS = [
     file: `${BROKER}/shared-subscriptions/share-backlog.ts`,
     changes: [['this.queue.takeBack(shard, job);', 'void job;']],
   },
+  {
+    name: 'ended-session-stays-counted',
+    from: 8_000_000,
+    seconds: 10,
+    what: 'a session that ends or moves keeps its place in its quota',
+    file: `${BROKER}/session-lifecycle/session-registry.ts`,
+    changes: [['this.#quotas?.forgetSession(session);', '']],
+  },
 ];

@@ -31,7 +31,7 @@ export const ORDER_PLANTED_FAULTS = [
   {
     name: 'restored-message-overtakes',
     from: 9_000_007,
-    timing: 3,
+    timing: 1,
     seconds: 4,
     what: 'after a move, a QoS 2 message is resent before the earlier ones at QoS 1',
     file: `${BROKER}/delivery/persistent-session-delivery.ts`,
@@ -46,9 +46,17 @@ export const ORDER_PLANTED_FAULTS = [
     changes: [['if (!cursors.some(isBehind)) return;', 'if (true) return;']],
   },
   {
+    name: 'refused-message-is-overtaken',
+    from: 8_000_000,
+    seconds: 4,
+    what: 'a small message is stored although a quota has just refused a larger one before it',
+    file: `${BROKER}/limits/client-quota.ts`,
+    changes: [["this.#refusal !== undefined && retry !== 'never'", 'false']],
+  },
+  {
     name: 'held-job-is-forgotten',
     from: 9_000_001,
-    timing: 5,
+    timing: 2,
     what: 'a successor does not learn of the jobs that MQTT workers hold after a crash',
     file: `${BROKER}/shared-subscriptions/forwarded-message-delivery.ts`,
     changes: [['queue: monitoring?.group,', 'queue: undefined,']],

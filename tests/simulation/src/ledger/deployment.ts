@@ -51,6 +51,8 @@ export abstract class Deployment<Own extends Process = Process> {
   readonly settings: Settings;
   readonly processes = new Set<Own>();
   readonly onServing = new Set<(process: Process, broker: RunningBroker) => void>();
+  /** The limits that each broker has reached, also those that have stopped. */
+  readonly limitCounts: RunningBroker['limits'][] = [];
   readonly faults: Record<string, number> = {};
   memoryPressure: 'normal' | 'high' | 'critical' = 'normal';
   /** The calendar time beyond the simulation time. */
@@ -148,6 +150,7 @@ export abstract class Deployment<Own extends Process = Process> {
 
   protected onStarted(process: Own, broker: RunningBroker): void {
     process.broker = broker;
+    if (this.deps.run.features.has('quotas')) this.limitCounts.push(broker.limits);
     for (const listener of this.onServing) listener(process, broker);
   }
 

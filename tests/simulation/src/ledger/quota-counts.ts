@@ -20,6 +20,6 @@ export async function checkQuotaCounts({ deployment, features, count, violate }:
       if (used !== expected) violate(`the quota counts ${used} for ${name}, and a recount ${expected}`);
     }
     count('quota sessions', recount.max_sessions);
-    count('quota delays', broker.limits.countOf('quota_message_rate'));
   });
+  for (const limits of deployment.limitCounts) count('quota delays', limits.countOf('quota_message_rate'));
 }
