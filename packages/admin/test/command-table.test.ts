@@ -139,6 +139,7 @@ const LINES = [
   ],
   ...['nodes list', 'clients list --offline', 'streams list', 'streams show orders'],
   'journal replication',
+  'config history',
   'groups list',
   ...['queues add q --filter q/# --consumer ann', 'queues list', 'queues show q', 'queues dead-letters q'],
   ...['queues retrying q', 'queues retry q --all', 'queues dismiss q --topic q/1', 'queues delete q'],
@@ -151,7 +152,7 @@ it('every command with a result has --json, and every other server command is ru
     .map(nameOf)
     .filter((name) => !LINES.some((line) => `${line} `.startsWith(`${name} `)));
   expect(
-    untested.filter((name) => !/^(members|meta|journal|nodes|bridges|backups|kafka|groups) /.test(name)).sort(),
+    untested.filter((name) => !/^(config|members|meta|journal|nodes|bridges|backups|kafka|groups) /.test(name)).sort(),
   ).toEqual(['stop', 'streams read', 'subscribe', 'trace', 'users provision']);
 });
 

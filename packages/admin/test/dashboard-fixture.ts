@@ -281,8 +281,15 @@ function nodeOf(running: TestBroker, { id, program, set, meta, signal, bridges }
     serving: { broker },
     bridges: { all: [], reports: async () => bridges, orphanedQueues: async () => undefined, problems: () => [] },
   };
-  const reload = async () => ({ applied: [], pending: [], waiting: [], failures: [], say: 'nothing has changed' });
-  reload.preview = async () => ({ config: loaded.config, applied: [], waiting: [] });
+  const reload = async () => ({
+    applied: [],
+    pending: [],
+    waiting: [],
+    unconfirmed: [],
+    failures: [],
+    say: 'nothing has changed',
+  });
+  reload.preview = async () => ({ loaded, own: loaded, applied: [], waiting: [], unconfirmed: [] });
   const node = {
     app: { name: program, version: '1.2.3', pages: [] },
     loaded,

@@ -264,7 +264,7 @@ const CLUSTER: Samples = {
   rebalanceClients: { input: {}, output: { message, nodes: [{ nodeId: 1, disconnectedClients: 2 }] } },
   listSettings: { input: {} },
   getConfigHistory: { input: {} },
-  getConfigRevision: async ({ broker: { meta } }) => {
+  getConfigRevision: async ({ meta }) => {
     await storeRevision(meta, await readStoredState(meta), {
       createdAtMs: 0,
       user: 'root',

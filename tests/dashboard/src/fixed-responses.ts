@@ -215,6 +215,23 @@ const CLUSTER = {
   'GET /backups/status': checked(api.BackupProgress, {}),
   'POST /backups dryRun': preview(`A backup would be created in ${LOCATION}.`),
   'POST /backups': checked(api.BackupRun, RUNNING_BACKUP),
+  'GET /configs/revisions': checked(api.ConfigHistory, {
+    currentRevision: 2,
+    items: [
+      { revision: 2, createdAt: '2026-01-05T09:30:00.000Z', user: 'root', changedSettings: ['mqtt.auth.order'] },
+      {
+        revision: 1,
+        createdAt: '2026-01-02T08:00:00.000Z',
+        user: 'root',
+        changedSettings: ['mqtt.acl.rules', 'bridges.cloud'],
+      },
+    ],
+    brokers: [
+      { nodeId: 1, source: 'stored', revision: 2, restartRequired: [], withheldBridges: {} },
+      { nodeId: 2, source: 'stored', revision: 2, restartRequired: ['mqtt.auth.order'], withheldBridges: {} },
+    ],
+    unreachableNodes: [],
+  }),
   'GET /configs': checked(api.SettingList, {
     respondingNodeId: 1,
     items: [

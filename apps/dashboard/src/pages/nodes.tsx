@@ -11,6 +11,7 @@ import { bytes, formatInteger, plural } from '../format.js';
 import { Members, Replication } from './cluster-status.js';
 import { FaultToleranceSection } from './fault-tolerance.js';
 import { Settings } from './settings.js';
+import { StoredSettings } from './stored-settings.js';
 
 export function Nodes(): JSX.Element {
   const nodes = overview.value?.nodes ?? [];
@@ -27,6 +28,7 @@ export function Nodes(): JSX.Element {
       {nodes.length > 1 && <FaultToleranceSection />}
       <Members />
       <Replication />
+      <StoredSettings />
       {hasRole('admin') && <Settings />}
     </>
   );

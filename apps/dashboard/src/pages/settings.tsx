@@ -6,7 +6,6 @@ import { withHost } from '../components/node-name.js';
 import { change, dryRun } from '../data/api-client.js';
 import type { SettingList } from '../data/api-types.js';
 import { usePolling } from '../data/use-polling.js';
-import { StoredSettings } from './stored-settings.js';
 
 const COLUMNS: readonly Column<SettingList['items'][number]>[] = [
   { name: 'Setting', class: 'setting-name', cell: ({ key }) => <code>{key}</code> },
@@ -18,25 +17,22 @@ const COLUMNS: readonly Column<SettingList['items'][number]>[] = [
 export function Settings(): JSX.Element {
   const { data, error, refetch } = usePolling<SettingList>('/configs');
   return (
-    <>
-      <StoredSettings />
-      <section>
-        <h2>Settings{data && ` of node ${withHost(data.respondingNodeId)}`}</h2>
-        <div class="row">
-          <Confirm
-            label="Reload configuration…"
-            preview={() => dryRun('POST', '/configs/reload')}
-            verb="Reload"
-            act={(_, preview) => change('POST', '/configs/reload', preview?.confirmWith).finally(refetch)}
-          />
-        </div>
-        <ErrorText error={error} />
-        {data?.items.length === 0 && <p class="dim">All settings have their default values.</p>}
-        <DataTable class="stack" columns={COLUMNS} items={data?.items ?? []} keyOf={({ key }) => key} />
-        <p class="dim">
-          To list all settings, including defaults: <code>robust-server config print</code>
-        </p>
-      </section>
-    </>
+    <section>
+      <h2>Settings{data && ` of node ${withHost(data.respondingNodeId)}`}</h2>
+      <div class="row">
+        <Confirm
+          label="Reload configuration…"
+          preview={() => dryRun('POST', '/configs/reload')}
+          verb="Reload"
+          act={(_, preview) => change('POST', '/configs/reload', preview?.confirmWith).finally(refetch)}
+        />
+      </div>
+      <ErrorText error={error} />
+      {data?.items.length === 0 && <p class="dim">All settings have their default values.</p>}
+      <DataTable class="stack" columns={COLUMNS} items={data?.items ?? []} keyOf={({ key }) => key} />
+      <p class="dim">
+        To list all settings, including defaults: <code>robust-server config print</code>
+      </p>
+    </section>
   );
 }

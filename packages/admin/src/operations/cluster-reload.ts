@@ -25,7 +25,7 @@ export const reloadCluster = defineOperation({
     return {
       message: [...previews, ...failures].map(({ message }) => message).join('\n'),
       ...sumOfEffects(previews),
-      ...(previews.some(({ confirmWith }) => confirmWith) && { confirmWith: { confirmed: true } }),
+      ...(previews.some(({ confirmWith }) => confirmWith) && { confirmWith: { confirmed: 'yes' } }),
     };
   },
   run: async ({ confirmed }, context) => {

@@ -12,7 +12,7 @@ const ReloadPreview = ReloadResult.extend(Preview.shape);
 
 export const ReloadInput = z.strictObject({
   confirmed: z
-    .boolean()
+    .literal('yes')
     .optional()
     .describe('Also applies a lower `journal.retention` or size limit, and a stricter `mqtt.acl.default`.'),
 });
@@ -27,8 +27,8 @@ export const reloadConfiguration = defineOperation({
   output: ReloadResult,
   previewOutput: ReloadPreview,
   preview: (_input, context) => previewReload(context),
-  run: async ({ confirmed = false }, { node, audit }) => {
-    const reloaded = await reloadOf(node)('dashboard', { isConfirmed: confirmed }).catch(asRefusal);
+  run: async ({ confirmed }, { node, audit }) => {
+    const reloaded = await reloadOf(node)('dashboard', { isConfirmed: confirmed !== undefined }).catch(asRefusal);
     const { applied, pending, waiting, unconfirmed, failures, say } = reloaded;
     await audit(`reloaded the configuration of node ${node.config.node_id}`); // also if only some changes were applied
     const message = [`Node ${node.config.node_id}: ${say}.`, ...unappliedFilters(node, node.reread.config)].join(' ');
@@ -52,7 +52,7 @@ async function previewReload(context: Context<'node'>): Promise<Omit<z.output<ty
   ];
   return {
     ...(await previewEffects(config, context, { sentences, queues: 'brokers' })),
-    ...(unconfirmed.length > 0 && { confirmWith: { confirmed: true } }),
+    ...(unconfirmed.length > 0 && { confirmWith: { confirmed: 'yes' } }),
     applied: [...applied],
     pending: [],
     restartRequired: [...waiting],

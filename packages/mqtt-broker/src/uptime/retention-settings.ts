@@ -2,22 +2,26 @@
 
 import { at } from '@robustmq/stdx/at';
 import type { ShardStorage } from '@robustmq/storage-adapter';
-import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import { type MessageShards, publisherShardConfig, shardConfig } from '../log/message-shards.js';
+import {
+  type MessageShardOptions,
+  type MessageShards,
+  publisherShardConfig,
+  shardConfig,
+} from '../log/message-shards.js';
 
 /** @internal The options that make a broker delete messages and sessions by their age or size. */
-export type Retention = Pick<
-  ResolvedEngineOptions,
+export type Retention = Record<
   | 'messageRetentionMs'
   | 'messageRetentionBytes'
   | 'messageRetentionTotalBytes'
   | 'retainedAgeSecondsMax'
-  | 'sessionExpirySecondsMax'
+  | 'sessionExpirySecondsMax',
+  number
 >;
 
 interface RetentionSettingsDeps {
   /** The engine's own object, from which its components read the current values. */
-  readonly options: ResolvedEngineOptions;
+  readonly options: MessageShardOptions & Retention;
   readonly storage: ShardStorage;
   readonly shards: MessageShards;
   readonly retained: { onMaxAgeChanged(): void };

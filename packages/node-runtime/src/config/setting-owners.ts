@@ -49,6 +49,9 @@ export function isSecret({ path, value }: Pick<Assignment, 'path' | 'value'>): b
 export function secretOnlyBridges(assignments: readonly Assignment[]): Set<string> {
   const ofBridges = assignments.filter(({ path }) => path[0] === 'bridges');
   const names = new Set(ofBridges.filter(isSecret).map(({ path }) => path[1] ?? ''));
-  for (const one of ofBridges) if (!isSecret(one)) names.delete(one.path[1] ?? '');
+  // A value of another type must reach the validation.
+  const isText = (value: unknown): boolean =>
+    typeof value === 'string' || (typeof value === 'object' && Object.values(value ?? {}).every(isText));
+  for (const one of ofBridges) if (!isSecret(one) || !isText(one.value)) names.delete(one.path[1] ?? '');
   return names;
 }

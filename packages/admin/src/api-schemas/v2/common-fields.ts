@@ -99,7 +99,7 @@ export const Preview = z.object({
     .optional()
     .describe('True if more may be lost than `wouldDelete` counts. `warnings` says why.'),
   confirmWith: z
-    .record(z.string(), z.union([z.string(), z.number(), z.boolean()]))
+    .record(z.string(), z.union([z.string(), z.number()]))
     .optional()
     .describe('Add these fields to the request, so that it deletes no more than this preview has counted.'),
   warnings: z.array(z.string()).optional(),
