@@ -19,8 +19,8 @@ const REVISIONS_PREFIX = 'settings/revisions/';
 export const REVISIONS_MAX = 20;
 export const STORED_BYTES_MAX = 256 * KiB;
 
-/** 0.7.0 quotes a value that is not JSON in its error, if it has at most 40 characters. */
-const MARKER = 'upgrade, or run "config release"';
+/** 0.7.0 quotes a value that is not JSON in its error, if it has at most 20 characters. */
+const MARKER = 'run config release';
 
 const Revision = z.object({
   revision: z.int().min(1),

@@ -18,7 +18,7 @@ const ADOPTED_MS_MAX = 30_000;
 
 /** A file that would delete the clients' subscriptions and messages, if it counted. */
 export const OUTDATED: Settings = {
-  'mqtt.acl.rules': ['deny subscribe t/#', 'allow all #'],
+  'mqtt.acl.rules': ['deny subscribe secret/#', 'deny subscribe t/#', 'allow all #'],
   'journal.retention': '2s',
 };
 
