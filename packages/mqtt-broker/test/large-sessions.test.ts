@@ -9,6 +9,7 @@ import type { Discard } from '../src/index.js';
 import { CachedPageReader } from '../src/log/cached-page-reader.js';
 import { REQUESTS_MAX } from '../src/metadata/client-request-queue.js';
 import { Session } from '../src/session/session.js';
+import { GroupQueue } from '../src/shared-subscriptions/group-queue.js';
 import { ReplayCursor } from '../src/streams/replay-cursor.js';
 import { TestBroker, type TestClient } from '../src/testing/index.js';
 import { threeBrokers } from './cluster-fixture.js';
@@ -93,6 +94,19 @@ describe('A large session [alone: counts work]', () => {
     }
     expect(gateway.payloads).toEqual(['builds the index', 'counted']);
     expect(visits.count).toBeLessThan(10);
+    await cluster.close();
+  });
+
+  it('A member on a peer that leaves a group does not visit its other groups', async () => {
+    const [cluster, , b] = await threeBrokers();
+    const gateway = await cluster.connect(b, durable('gateway'));
+    const topicFilters = topics(40, '$share/g/');
+    for (const filter of topicFilters) gateway.subscribe(filter);
+    await cluster.pass(100);
+    const visits = jest.spyOn(GroupQueue.prototype, 'onMembersChanged');
+    gateway.link.onUnsubscribe({ packetId: 1, topicFilters, properties: undefined });
+    await cluster.pass(100);
+    expect(visits.mock.calls.length).toBe(40);
     await cluster.close();
   });
 
@@ -238,7 +252,6 @@ describe('A large session [alone: counts work]', () => {
     jest.spyOn(Session.prototype, 'hold').mockImplementation(function (this: Session, subscription) {
       hold.call(this, subscription);
       if (this.subscriptionCount !== 512) return;
-      test.clock.advance(5);
       jest.spyOn(test.clock, 'setImmediate').mockImplementationOnce((run) => void immediates.push(run));
     });
     const subscribed = gateway.subscribe(topics(1100));
@@ -251,6 +264,21 @@ describe('A large session [alone: counts work]', () => {
     await test.idle();
     expect((await subscribed).reasonCodes).toEqual([...Array(1099).fill(0), 0x87]);
     expect(messagesOf(gateway)).toMatchObject([{ topicName: 'plant/1098' }]);
+  });
+
+  it('A large UNSUBSCRIBE takes effect in parts, before the next packet, and is stored', async () => {
+    await using test = await TestBroker.start();
+    const gateway = await test.connect(GATEWAY);
+    await gateway.subscribe(topics(1100), { qos: 1 });
+    const unsubscribed = gateway.unsubscribe([...topics(1100).slice(1), 'unknown']);
+    gateway.publish({ topicName: 'plant/1099' });
+    const counts = new Set<number>();
+    for (let turns = 0; turns < 50; turns++, await turn()) counts.add(test.broker.stats.subscriptions);
+    expect([...counts]).toEqual([1100, 588, 76, 1]);
+    expect((await unsubscribed).reasonCodes).toEqual([...Array(1099).fill(0), 0x11]);
+    expect(gateway.pending).toEqual([]);
+    await test.kill();
+    expect(test.broker.stats.subscriptions).toBe(1);
   });
 
   it('A large session moves to another broker with its subscriptions, whose filters end with it', async () => {

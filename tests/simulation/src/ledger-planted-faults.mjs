@@ -8,7 +8,7 @@ export const LEDGER_PLANTED_FAULTS = [
     from: 84,
     what: 'UNSUBSCRIBE discards a backlog without a record',
     file: `${BROKER}/subscribe/subscribe-handler.ts`,
-    changes: [["this.#beforeEnd(session, topicFilters, 'unsubscribed');", '']],
+    changes: [["this.#beforeEnd(session, some, 'unsubscribed');", '']],
   },
   {
     name: 'restart-leaves-no-record',

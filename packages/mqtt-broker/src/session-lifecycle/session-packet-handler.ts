@@ -44,7 +44,7 @@ import type { PublishPath } from '../publish/publish-path.js';
 import { contentOf } from '../session/incoming-packets.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { StartOutcome } from '../subscribe/pending-starts.js';
-import type { Slicing, SubscribeHandler } from '../subscribe/subscribe-handler.js';
+import type { Slicing, SubscribeHandler, SubscribeSlicing } from '../subscribe/subscribe-handler.js';
 import type { WillPublisher } from '../will/will-publisher.js';
 import type { Qos2SessionTracker } from './qos2-session-tracker.js';
 import type { SessionLifecycle } from './session-lifecycle.js';
@@ -74,7 +74,7 @@ export interface SessionPacketHandlerDeps {
 
 /**
  * Why reading is paused: a full backlog, too many pending requests, a pending response from peers, a pending
- * subscription, or a SUBSCRIBE that is applied in time slices.
+ * subscription, or a large packet that is applied in parts.
  */
 type HoldReason = Backlog | 'requests' | 'peers' | 'subscription' | 'slices';
 
@@ -290,35 +290,44 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     const { subscriptions } = this.#deps;
     const mayWait = subscriptions.needsPeers(packet);
     if (mayWait) this.#serve(this.#acquireAndSubscribe(packet, refusals));
-    else this.#serve(subscriptions.subscribe(this, packet, refusals, this.#slicingOf(packet)));
+    else this.#serve(subscriptions.subscribe(this, packet, refusals, this.#subscribeSlicingOf(packet)));
   }
 
   /** A plug-in expects its own call to take effect at once. */
-  #slicingOf(packet: SubscribePacket): Slicing | undefined {
-    if (packet.packetId === NO_PACKET) return undefined;
-    const { permissions } = this.#deps;
-    const asOf = permissions.changes;
-    return {
-      whilePaused: (work) => {
-        this.holdReading('slices');
-        return work().finally(() => this.releaseReading('slices'));
-      },
-      refusalOf: (index) => (permissions.changes === asOf ? undefined : this.#checkSubscription(packet, index)),
+  #slicingOf({ packetId }: SubscribePacket | UnsubscribePacket): Slicing | undefined {
+    const whilePaused: Slicing['whilePaused'] = (work) => {
+      this.holdReading('slices');
+      return work().finally(() => this.releaseReading('slices'));
     };
+    return packetId === NO_PACKET ? undefined : { whilePaused };
+  }
+
+  #subscribeSlicingOf(packet: SubscribePacket): SubscribeSlicing | undefined {
+    const { permissions } = this.#deps;
+    const [slicing, asOf] = [this.#slicingOf(packet), permissions.changes];
+    const refusalOf = (i: number) => (permissions.changes === asOf ? undefined : this.#checkSubscription(packet, i));
+    return slicing && { whilePaused: slicing.whilePaused, refusalOf };
   }
 
   onUnsubscribe(packet: UnsubscribePacket): void {
     if (this.#state === 'retired') return;
     const { subscriptions } = this.#deps;
     const started = packet.packetId !== NO_PACKET && subscriptions.started(this.session);
-    this.#serve(started ? this.#unsubscribeAfter(started, packet) : subscriptions.unsubscribe(this, packet));
+    this.#serve(
+      started
+        ? this.#unsubscribeAfter(started, packet)
+        : subscriptions.unsubscribe(this, packet, this.#slicingOf(packet)),
+    );
   }
 
   /** A client that replaces one filter by another must not be without both. */
   async #unsubscribeAfter(started: Promise<StartOutcome>, packet: UnsubscribePacket): Promise<void> {
     this.holdReading('subscription');
     const isStarted = (await started) === 'started';
-    const unsubscribed = isStarted && this.#state !== 'retired' && this.#deps.subscriptions.unsubscribe(this, packet);
+    const unsubscribed =
+      isStarted &&
+      this.#state !== 'retired' &&
+      this.#deps.subscriptions.unsubscribe(this, packet, this.#slicingOf(packet));
     this.releaseReading('subscription');
     await unsubscribed;
   }

@@ -39,7 +39,7 @@ import {
   type GroupUpdate,
   type MemberLimits,
 } from '../cluster/share-group-frames.js';
-import { type Consumer, QUEUE_MEMBER } from '../delivery/share-group-member.js';
+import { type Consumer, type GroupMember, QUEUE_MEMBER } from '../delivery/share-group-member.js';
 import type { ClientRequestQueue } from '../metadata/client-request-queue.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SharedSubscription } from '../routing/shared-group.js';
@@ -168,6 +168,8 @@ export class GroupCoordinator {
   /** The empty groups whose backlog is neither resumed nor recorded as discarded, by consumer name. */
   readonly #undecided = new Map<string, Omit<AbandonedBacklog, 'from' | 'inMemory'>>();
   readonly #migrating: MigratingMembers;
+  /** The remote member that has last left a group, until the next update of limits. */
+  #lastLeft: GroupMember | undefined;
   #reviewedMs = Number.NEGATIVE_INFINITY;
   /** Number of members that are waiting for their group's cursor to be persisted. */
   #unconfirmed = 0;
@@ -708,11 +710,16 @@ export class GroupCoordinator {
     else if (update.is === 'capacity') {
       const member = members.get(update.clientId);
       if (member === undefined) return;
+      // Such an update follows each group that the client leaves, and must not visit all the others.
+      const isRoutine = member === this.#lastLeft && member.isOnlyRenumbered(update);
+      this.#lastLeft = undefined;
       member.connected(update);
-      shares.onMemberChanged(member);
+      if (!isRoutine) shares.onMemberChanged(member);
       if (update.capacity > 0) shares.onCapacity(member);
-    } else if (update.is === 'left') this.#remove(members, update, update.cause);
-    else {
+    } else if (update.is === 'left') {
+      this.#lastLeft = members.get(update.clientId);
+      this.#remove(members, update, update.cause);
+    } else {
       const { clientId, group, filter, lifetime, age } = update;
       const { qos, retainAsPublished, subscriptionIdentifier } = update;
       const member = members.open(clientId, lifetime);

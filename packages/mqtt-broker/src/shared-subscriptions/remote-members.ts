@@ -257,6 +257,17 @@ export class RemoteMember implements GroupMember {
   }
 
   /** Called when the client connects or disconnects. Clears the cached authorization failures. */
+  /** Whether these limits differ from the known ones only in their connection number, which an UNSUBSCRIBE changes. */
+  isOnlyRenumbered({
+    capacity,
+    connection,
+    packetBytesMax = Number.POSITIVE_INFINITY,
+    isWorker,
+  }: MemberLimits): boolean {
+    const isSame = capacity === this.capacity && packetBytesMax === this.#packetBytesMax && !isWorker === !this.worker;
+    return isSame && (capacity === 0 || connection !== this.connection) && this.#declined === undefined;
+  }
+
   connected({ capacity, connection, packetBytesMax, isWorker }: MemberLimits): void {
     this.worker = isWorker && { epoch: this.#broker.epoch, concurrency: capacity };
     this.#packetBytesMax = packetBytesMax ?? Number.POSITIVE_INFINITY;

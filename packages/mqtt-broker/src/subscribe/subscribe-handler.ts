@@ -9,6 +9,7 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { isBridge, originOf } from '../access/bridge-client-id.js';
@@ -46,8 +47,10 @@ import type { RetainedOnSubscribe } from './retained-on-subscribe.js';
 
 /** Limit on the downgrades remembered per subscription. */
 const EARLIER_MAX = 8;
-/** The filters of a SUBSCRIBE that take effect together, in about ten milliseconds. */
+/** The filters of a packet that take effect together, in about ten milliseconds. */
 const PART_FILTERS = 512;
+/** How long the next part waits for the peers to read the previous one. */
+const PEER_WAIT_MS_MAX = 250;
 
 export interface SubscribeHandlerDeps {
   readonly options: ResolvedEngineOptions;
@@ -108,10 +111,13 @@ interface AppliedPart {
   readonly catchUp?: Promise<BarrierOutcome> | undefined;
 }
 
-/** What a SUBSCRIBE needs from its connection to take effect over several event-loop iterations. */
+/** What a large packet needs from its connection to take effect over several event-loop iterations. */
 export interface Slicing {
   /** Holds back the client's later packets. */
   whilePaused(work: () => Promise<void>): Promise<void>;
+}
+
+export interface SubscribeSlicing extends Slicing {
   /** Authorizes the filter at this index again, if permissions have changed. */
   refusalOf(index: number): ReasonCode | undefined;
 }
@@ -161,7 +167,7 @@ export class SubscribeHandler {
     link: LinkToClient,
     packet: SubscribePacket,
     refusals: readonly (ReasonCode | undefined)[] | undefined,
-    slicing?: Slicing,
+    slicing?: SubscribeSlicing,
   ): Promise<void> {
     const { session } = link;
     assert(session.link === link, 'the subscriber must own the session');
@@ -169,11 +175,15 @@ export class SubscribeHandler {
       link.port.disconnect(ReasonCode.protocolError, 'client', 'No Local is set on a shared subscription'); // [MQTT-3.8.3-4]
       return;
     }
-    const parts =
+    const applied =
       slicing === undefined || packet.subscriptions.length <= PART_FILTERS
         ? [await this.#apply(link, packet, refusals)]
-        : await this.#applyInParts(link, packet, refusals, slicing);
-    if (parts.some(({ outcome }) => outcome === 'timedOut')) return await this.#beginAll(session, parts);
+        : await this.#inParts(link, packet.subscriptions, slicing, (subscriptions, start) => {
+            const current = subscriptions.map((_, i) => refusals?.[start + i] ?? slicing.refusalOf(start + i));
+            return this.#apply(link, { ...packet, subscriptions }, current);
+          });
+    const parts = applied.filter((part): part is AppliedPart => part !== undefined && part.outcome !== 'timedOut');
+    if (parts.length < applied.length) return await this.#beginAll(session, parts); // the connection has ended
     const kept = parts.every(({ outcome }) => outcome === 'kept');
     const reasonCodes = parts.flatMap(({ codes }) => codes);
     const reasonString = parts.find((part) => part.reasonString !== undefined)?.reasonString;
@@ -215,29 +225,30 @@ export class SubscribeHandler {
     return { outcome: isTimedOut ? 'timedOut' : 'failed', codes: failures, reasonString, granted: [] };
   }
 
-  /** Applies a large packet in time slices, as if it were several. The rest fails if the connection ends. */
-  async #applyInParts(
+  /**
+   * Applies a large packet over several event-loop iterations, as if it were several packets. Returns undefined for the
+   * parts that were left when the connection ended.
+   */
+  async #inParts<Filter, Result>(
     link: LinkToClient,
-    packet: SubscribePacket,
-    refusals: readonly (ReasonCode | undefined)[] | undefined,
+    filters: readonly Filter[],
     slicing: Slicing,
-  ): Promise<AppliedPart[]> {
-    const { length } = packet.subscriptions;
-    const starts = Array.from({ length: Math.ceil(length / PART_FILTERS) }, (_, part) => part * PART_FILTERS);
-    const parts: Promise<AppliedPart>[] = [];
-    const applyFrom = async (start: number): Promise<AppliedPart> => {
-      const subscriptions = packet.subscriptions.slice(start, start + PART_FILTERS);
-      if (link.session.link !== link)
-        return { outcome: 'failed', codes: subscriptions.map(() => ReasonCode.unspecifiedError), granted: [] };
-      const current = subscriptions.map((_, i) => refusals?.[start + i] ?? slicing.refusalOf(start + i));
-      return await this.#apply(link, { ...packet, subscriptions }, current);
-    };
-    await slicing.whilePaused(() =>
-      forEachTimeSliced(this.#deps.clock, starts, (start) => {
-        parts.push(applyFrom(start));
+    apply: (part: readonly Filter[], start: number) => Promise<Result>,
+  ): Promise<(Result | undefined)[]> {
+    const { clock, retained } = this.#deps;
+    const parts: (Promise<Result> | undefined)[] = [];
+    await slicing.whilePaused(async () => {
+      for (let start = 0; start < filters.length; start += PART_FILTERS) {
+        if (start > 0) {
+          // Without a round trip, a peer could read the frames of many parts in one event-loop iteration.
+          const roundTrip = retained.beginCatchUp();
+          if (roundTrip !== undefined) await waitAtMost(clock, PEER_WAIT_MS_MAX, roundTrip);
+          await nextTurn(clock);
+        }
+        parts.push(link.session.link === link ? apply(filters.slice(start, start + PART_FILTERS), start) : undefined);
         parts.at(-1)?.catch(() => {}); // reported below
-      }),
-    );
+      }
+    });
     return await Promise.all(parts);
   }
 
@@ -297,26 +308,34 @@ export class SubscribeHandler {
     }
   }
 
-  async unsubscribe(link: LinkToClient, packet: UnsubscribePacket): Promise<void> {
+  /** Without `slicing`, all subscriptions have ended when this returns. */
+  async unsubscribe(link: LinkToClient, packet: UnsubscribePacket, slicing?: Slicing): Promise<void> {
     const { session } = link;
     assert(session.link === link, 'the unsubscriber must own the session');
     const topicFilters = this.#effectiveFilters(session, packet);
-    this.#passOnBacklog(session, new Set(topicFilters));
-    this.#beforeEnd(session, topicFilters, 'unsubscribed');
-    const reasonCodes: ReasonCode[] = topicFilters.map((topicFilter) =>
-      this.#withdraw(session, topicFilter) ? ReasonCode.success : ReasonCode.noSubscriptionExisted,
-    );
-    // If the broker crashes before this write, the subscription is restored. That is safe, because the client has
-    // received no UNSUBACK and retries. The write includes earlier changes that could not be stored.
-    const kept = (await this.#persist(session, 'the end of a subscription')) === 'kept';
-    const codes = kept ? reasonCodes : reasonCodes.map(() => ReasonCode.unspecifiedError);
+    const reasonCodes: ReasonCode[] = [];
+    const end = (some: readonly string[]) => {
+      this.#passOnBacklog(session, new Set(some));
+      this.#beforeEnd(session, some, 'unsubscribed');
+      for (const topicFilter of some)
+        reasonCodes.push(this.#withdraw(session, topicFilter) ? ReasonCode.success : ReasonCode.noSubscriptionExisted);
+      // If the broker crashes before this write, the subscription is restored. That is safe, because the client has
+      // received no UNSUBACK and retries. The write includes earlier changes that could not be stored.
+      return this.#persist(session, 'the end of a subscription');
+    };
+    const outcomes =
+      slicing === undefined || topicFilters.length <= PART_FILTERS
+        ? [await end(topicFilters)]
+        : await this.#inParts(link, topicFilters, slicing, end);
+    const kept = outcomes.every((outcome) => outcome === 'kept');
+    const codes = kept ? reasonCodes : topicFilters.map(() => ReasonCode.unspecifiedError);
     if (topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
     if (!kept && link.port.version !== 5) {
       link.port.disconnect(ReasonCode.unspecifiedError, 'broker'); // no failure code in MQTT 3
       return;
     }
     if (packet.packetId !== NO_PACKET) sendUnsuback(link, packet, codes);
-    link.port.observer?.onUnsubscribed(topicFilters);
+    link.port.observer?.onUnsubscribed(topicFilters.slice(0, reasonCodes.length));
   }
 
   /** Lets the remaining subscriptions keep what they share with those that are about to end. */
