@@ -45,9 +45,20 @@ const SECTIONS = {
   wear: 45,
   backlog: 45,
   failover: 15,
+  'large-clients': 60,
 };
 /** Slow sections that run only when they are named. */
-const ON_REQUEST = ['backlog', 'backup', 'silence', 'quota-cost', 'million', 'ageing', 'wear', 'failover'];
+const ON_REQUEST = [
+  'backlog',
+  'backup',
+  'silence',
+  'quota-cost',
+  'million',
+  'ageing',
+  'wear',
+  'failover',
+  'large-clients',
+];
 const ROUNDS = 5;
 /** The fewest rounds whose median excludes an outlier. */
 const PUBLISHED_ROUNDS_MIN = 3;
