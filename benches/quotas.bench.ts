@@ -11,7 +11,7 @@ import { median, Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
 
 const ROWS = {
-  idle: { title: 'is idle, ms', clients: 0, inFlight: 0, subscribers: 0 },
+  idle: { title: 'The other user is idle, ms', clients: 0, inFlight: 0, subscribers: 0 },
   one: { title: 'has one client, with 1,000 messages in flight, ms', clients: 1, inFlight: 1000, subscribers: 0 },
   many: { title: 'has 200 clients, with 20 in flight each, ms', clients: 200, inFlight: 20, subscribers: 0 },
   deep: { title: 'has 200 clients, with 1,000 in flight each, ms', clients: 200, inFlight: 1000, subscribers: 0 },
@@ -43,7 +43,7 @@ export async function run({ quick, rounds }: BenchContext): Promise<Report> {
         samples.recorder(name, round)(row, await measure(broker, row, quick ? 10 : 60));
         await broker.remove();
       });
-  return { markdown: samples.byContender('The other user') };
+  return { markdown: samples.byContender('Limit') };
 }
 
 /** Returns the median time to the PUBACK of a stored message. The flood has a process of its own. */
