@@ -1,8 +1,8 @@
 /** A number of milliseconds, or a string such as `500ms`, `90s`, `10m`, `1h` or `7d`. */
 export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
 
-/** The shape of a duration, for a JSON Schema. parseDuration() also checks the units and their order. */
-export const DURATION = /^(\d+(\.\d+)? ?(m|[mM][sSiI][A-Za-z]*|[sShHdDwW][A-Za-z]*) ?)+$/;
+/** The shape of any duration, for a JSON Schema. parseDuration() also checks the units and their order. */
+export const DURATION_SHAPE = /^(\d+(\.\d+)? ?(m|[mM][sSiI][A-Za-z]*|[sShHdDwW][A-Za-z]*) ?)+$/;
 
 const PART = /(\d+(?:\.\d+)?) ?([a-z]+)(?: (?=\d))?/giy;
 const UNITS: readonly (readonly [names: RegExp, ms: number])[] = [
@@ -14,6 +14,16 @@ const UNITS: readonly (readonly [names: RegExp, ms: number])[] = [
   [/^(s|secs?|seconds?)$/i, 1000],
   [/^(ms|msecs?|milliseconds?)$/i, 1],
 ];
+
+const AMOUNT = String.raw`\d+(?:\.\d+)?`;
+const UNIT_NAMES = UNITS.map(([{ source, ignoreCase }]) =>
+  source
+    .replace(/[$^()]/g, '')
+    .replace(/[a-z]/g, (letter) => (ignoreCase ? `[${letter}${letter.toUpperCase()}]` : letter)),
+).join('|');
+
+/** Matches a duration. If it is an amount with one unit symbol, such as `90s`, those are the groups. */
+export const DURATION = new RegExp(`^(?:(${AMOUNT})(ms|s|m|h|d)|(?:${AMOUNT} ?(?:${UNIT_NAMES})(?: (?=\\d))?)+)$`);
 
 /**
  * Parses a duration such as `90s`, `1.5h`, `1h30m` or `2 weeks` into milliseconds. Returns undefined for any other

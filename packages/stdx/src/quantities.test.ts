@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { parseByteSize, sizeAmbiguity } from './byte-size.js';
-import { DURATION, durationAmbiguity, parseDuration } from './duration.js';
+import { DURATION, DURATION_SHAPE, durationAmbiguity, parseDuration } from './duration.js';
 import { parseTime } from './time-parser.js';
 
 const [MINUTE, DAY] = [60_000, 86_400_000];
@@ -18,7 +18,7 @@ it.each([
   ['30 days', 30 * DAY],
 ])('%s is a duration, also for editors and as a time', (text, ms) => {
   expect(parseDuration(text)).toBe(ms);
-  expect(text).toMatch(DURATION);
+  for (const pattern of [DURATION, DURATION_SHAPE]) expect(text).toMatch(pattern);
   expect(parseTime(`${text} ago`, { nowMs: 1e12 })).toEqual({ kind: 'time', timestampMs: 1e12 - ms });
 });
 
@@ -37,6 +37,12 @@ it.each([
 ])('%s is refused with its cause', (text, cause) => {
   expect(durationAmbiguity(text)).toContain(cause);
   expect(parseTime(text, { nowMs: 1e12 })).toEqual({ kind: 'invalid', why: expect.stringContaining(cause) });
+});
+
+it('DURATION captures the amount and the unit, and matches only durations', () => {
+  expect(DURATION.exec('1.5ms')?.slice(1)).toEqual(['1.5', 'ms']);
+  expect(DURATION.exec('1h30m')?.slice(1)).toEqual([undefined, undefined]);
+  for (const text of ['3 sheep', '1M']) expect(text).not.toMatch(DURATION);
 });
 
 it('parses sizes, and nothing that is ambiguous', () => {

@@ -1,6 +1,6 @@
 // The `bridges.NAME` settings: connections to external systems. The operator chooses the names.
 
-import { DURATION, durationAmbiguity, parseDuration } from '@robustmq/stdx/duration';
+import { DURATION_SHAPE, durationAmbiguity, parseDuration } from '@robustmq/stdx/duration';
 import * as z from 'zod';
 import { setting, TABLE_NAME } from './setting-declaration.js';
 
@@ -31,7 +31,7 @@ const duration = z
     const advice = durationAmbiguity(text) ?? 'for no limit, omit it';
     context.addIssue(`must be a duration such as 90s, 10m, 24h or 7d, not ${JSON.stringify(text)}: ${advice}`);
   })
-  .meta({ pattern: DURATION.source });
+  .meta({ pattern: DURATION_SHAPE.source });
 
 const text = () => z.string().min(1, 'must not be empty').optional();
 

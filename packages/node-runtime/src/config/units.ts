@@ -2,7 +2,7 @@
 // the code reads that. Users write the name without the unit and the value with one: `retention = "30d"`.
 
 import { GiB, KiB, MiB, parseByteSize, sizeAmbiguity } from '@robustmq/stdx/byte-size';
-import { DURATION, durationAmbiguity, parseDuration } from '@robustmq/stdx/duration';
+import { DURATION_SHAPE, durationAmbiguity, parseDuration } from '@robustmq/stdx/duration';
 import { DAY_MS, HOUR_MS } from './setting-declaration.js';
 
 export interface Unit {
@@ -24,7 +24,7 @@ const UNITS: readonly Unit[] = [
 
 export const QUANTITIES = {
   duration: {
-    pattern: DURATION,
+    pattern: DURATION_SHAPE,
     symbols: { d: DAY_MS, h: HOUR_MS, m: 60_000, s: 1000, ms: 1 },
     zero: '0s',
     parse: parseDuration,
