@@ -1,4 +1,5 @@
 import type { MetricSample, MetricsRegistry } from '@robustmq/stdx/metrics';
+import { UNKNOWN_FREE_BYTES } from '@robustmq/wal';
 import type { NodeReplication } from './cluster/replication-wiring.js';
 import type { JournalDisk } from './disk/journal-disk.js';
 import type { DiskReport, NodeDiskSet } from './disk/node-disk-set.js';
@@ -101,10 +102,8 @@ function registerDiskMetrics(metrics: MetricsRegistry, disks: NodeDiskSet): void
     'Shards that this node writes to the disk.',
     report(({ shards }) => shards),
   );
-  gauge(
-    'journal_disk_free_bytes',
-    'Free space of the data directory.',
-    report(({ freeBytes }) => freeBytes),
+  gauge('journal_disk_free_bytes', 'Free space of the data directory. Absent if its file system reports no size.', () =>
+    report(({ freeBytes }) => freeBytes)().filter(({ value }) => value !== UNKNOWN_FREE_BYTES),
   );
   gauge(
     'journal_disk_state',

@@ -1,4 +1,5 @@
 import { type Histogram, type MetricSample, type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
+import { UNKNOWN_FREE_BYTES } from '@robustmq/wal';
 import type { Space } from './driver/member-disk-space.js';
 import type { GroupStatus } from './driver/raft-group-interface.js';
 import type { SnapshotMeasure, SnapshotStatistics } from './driver/snapshot-exchange.js';
@@ -192,7 +193,9 @@ function registerSnapshots(registry: MetricsRegistry, read: () => readonly Group
 function registerDisk(registry: MetricsRegistry, read: () => DiskReadings): void {
   const gauge = (name: string, help: string, value: (disk: DiskReadings) => number) =>
     registry.gauge({ name, help }, () => value(read()));
-  gauge('meta_disk_free_bytes', 'Free space on the metadata disk; -1 if unknown', (disk) => disk.freeBytes ?? -1);
+  gauge('meta_disk_free_bytes', 'Free space on the metadata disk; -1 if unknown', ({ freeBytes = -1 }) =>
+    freeBytes === UNKNOWN_FREE_BYTES ? -1 : freeBytes,
+  );
   gauge('meta_disk_short', '1 while this node is low on disk space', ({ space }) => (space === 'short' ? 1 : 0));
   gauge('meta_log_waiting_bytes', 'Bytes accepted by the Raft log but not yet durable', (disk) => disk.logWaitingBytes);
   gauge(

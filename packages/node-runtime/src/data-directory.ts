@@ -32,6 +32,7 @@ export const DATA_FORMAT = 1;
 const IMPORTED_FORMAT = 2;
 
 const IDENTITY_FILE = 'identity.json';
+const LOCK_NOTICE_MS = 3_000;
 const IDENTITY_BYTES_MAX = 64 * 1024;
 
 /**
@@ -78,6 +79,8 @@ export interface DataDirectory extends AsyncDisposable {
   readonly state: 'new' | 'existing';
   /** @internal False if 0.7.0 or an earlier release created it. Its broker may then have served without a file. */
   readonly inheritsSettings?: boolean;
+  /** @internal Aborts if another machine has taken the directory over. */
+  readonly lost?: AbortSignal | undefined;
   /** Returns a path inside the directory. */
   within(...names: string[]): string;
   /** Releases the lock. */
@@ -91,7 +94,7 @@ export async function openDataDirectory(
 ): Promise<DataDirectory> {
   const { disk, log = nullLogger } = deps;
   const { path } = options;
-  const lock = await lockDataDirectory(path, disk);
+  const lock = await lockDataDirectory(path, disk, deps);
   try {
     const { identity, state } = await withPathErrors(path, () => loadOrCreate(options, deps)); // under the lock
     log.debug({ path, id: identity.id }, `data directory opened (${state})`);
@@ -101,6 +104,7 @@ export async function openDataDirectory(
       id: identity.id,
       state,
       inheritsSettings: identity.inherits === true,
+      lost: lock.lost,
       within: (...names) => join(path, ...names),
       close,
       [Symbol.asyncDispose]: close,
@@ -112,11 +116,15 @@ export async function openDataDirectory(
 }
 
 /** Locks the directory, but gives it no identity. Throws DATA_PATH_UNUSABLE or DATA_PATH_IN_USE. @internal */
-export function lockDataDirectory(path: string, disk: Disk): Promise<DiskLock> {
+export function lockDataDirectory(
+  path: string,
+  disk: Disk,
+  deps: Omit<DataDirectoryDeps, 'disk'> = {},
+): Promise<DiskLock> {
   return withPathErrors(path, async () => {
     await disk.makeDirectory(path);
     await rejectForeignFiles(disk, path); // before anything is written there
-    return takeLock(disk, path);
+    return takeLock(path, { ...deps, disk });
   });
 }
 
@@ -178,12 +186,17 @@ async function rejectForeignFiles(disk: Disk, path: string): Promise<void> {
   );
 }
 
-async function takeLock(disk: Disk, path: string): Promise<DiskLock> {
+async function takeLock(path: string, { disk, clock = systemClock, log }: DataDirectoryDeps): Promise<DiskLock> {
+  const notice = clock.setTimer(LOCK_NOTICE_MS, () =>
+    log?.warn(`waiting for the lock of ${path}. On a network file system, that of a crashed server expires after 20 s`),
+  );
   try {
     return await disk.lock(path);
   } catch (error) {
     if (!(error instanceof CodedError) || error.code !== 'DIRECTORY_IN_USE') throw error;
     throw new RuntimeError('DATA_PATH_IN_USE', `the data directory is locked: ${error.message}`, { cause: error });
+  } finally {
+    notice.cancel();
   }
 }
 

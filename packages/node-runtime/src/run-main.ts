@@ -110,7 +110,13 @@ class Run {
         if (!this.#onHangUp) this.#host.on('SIGHUP', () => this.#onHangUp?.());
         this.#onHangUp = listener;
       },
-      fail: (error) => this.#stop.request({ kind: 'failure', error }),
+      fail: (error) => {
+        if (!(error instanceof RuntimeError && error.code === 'DATA_PATH_IN_USE'))
+          return this.#stop.request({ kind: 'failure', error });
+        // The directory has another owner. Only an exit stops LevelDB's background writes.
+        const { exitCode, lines } = this.#report(error);
+        this.#exit(exitCode, lines);
+      },
       adopt: (parts) => {
         this.#parts = { ...this.#parts, ...parts };
         if (parts.isJsonLog)

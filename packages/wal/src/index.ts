@@ -1,12 +1,13 @@
 export { copyFiles } from './disk/copy-files.js';
 export { directoryHolder, isHeldElsewhere } from './disk/directory-lock.js';
-export type { Disk, DiskFile, DiskLock } from './disk/disk.js';
+export { type Disk, type DiskFile, type DiskLock, UNKNOWN_FREE_BYTES } from './disk/disk.js';
 export {
   DiskSpaceReserve,
   /** @deprecated Use `DiskSpaceReserve`. */
   DiskSpaceReserve as Ballast,
 } from './disk/disk-space-reserve.js';
 export { writeFileDurably, writePrivateFileDurably } from './disk/durable-file.js';
+export { breakFileLock, guardWrite } from './disk/lease.js';
 export { nodeDisk } from './disk/node-disk.js';
 export { nextSpaceLookMs } from './disk/space-check-interval.js';
 export { PendingWrites, StallDetector } from './disk/stall-detector.js';

@@ -125,7 +125,10 @@ async function findServer(loaded: LoadedConfig): Promise<LocalServer | undefined
   const pid = isNamed ? await directoryHolder(dataPath) : undefined;
   if (pid !== undefined) return { pid, dataPath };
   if (isNamed && (await isHeldElsewhere(dataPath)))
-    throw new RuntimeError('USAGE', `the server on ${dataPath} runs in a container: stop it there`);
+    throw new RuntimeError(
+      'USAGE',
+      `the server on ${dataPath} runs in a container or on another machine: stop it there`,
+    );
   if (http.bind === 'off' || isOnlyFromDirectory(loaded, 'http.bind')) return assertDataDirectory(dataPath);
 
   const address = formatAddress(http.bind);

@@ -1,7 +1,7 @@
 // Stores backups in a directory. Only the owner can read the files, because they contain payloads and password hashes.
 
 import { constants } from 'node:fs';
-import { type FileHandle, lchown, lstat, mkdir, open, readdir, rm, statfs } from 'node:fs/promises';
+import { type FileHandle, lchown, lstat, mkdir, open, readdir, rm } from 'node:fs/promises';
 import { dirname, join, resolve, toNamespacedPath } from 'node:path';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { ignoreChownError, serviceAccountOf } from '@robustmq/roles';
@@ -103,8 +103,8 @@ export class DirectoryStore implements BackupStore {
 
   async #assertSpace(bytes: number): Promise<void> {
     if (this.#reserveBytes === 0) return;
-    const { bavail, bsize } = await withPath('read', this.location, statfs(this.location));
-    if (bavail * bsize - bytes >= this.#reserveBytes) return;
+    const freeBytes = await withPath('read', this.location, disk.freeBytes(this.location));
+    if (freeBytes - bytes >= this.#reserveBytes) return;
     throw new RuntimeError(
       'BACKUP_FAILED',
       `not enough space in ${this.location}: it shares a file system with the node's data, so the backup leaves ${Math.ceil(this.#reserveBytes / MiB)} MiB free. Back up to another disk, free space, or retain fewer backups with --keep`,

@@ -1,5 +1,6 @@
 import { MessageChannel } from 'node:worker_threads';
 import { requireSpareDescriptors } from '@robustmq/stdx/file-descriptor-limit';
+import { breakFileLock, guardWrite } from '@robustmq/wal';
 import type { Level } from 'level';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
 import { isShortage, shortageError } from './disk-full-errors.js';
@@ -30,11 +31,16 @@ export async function openLevelDatabase(directory: string): Promise<LevelDatabas
   } catch (error) {
     throw openingFailed(directory, error);
   }
+  await breakFileLock(`${directory}/LOCK`);
   // The constructor fails if the addon is missing, which must not be reported as damage.
   const db = new level.Level<string, Buffer>(directory, { keyEncoding: 'utf8', valueEncoding: 'buffer' });
   await db.open().catch((error: unknown) => {
     throw openingFailed(directory, error);
   });
+  for (const name of ['batch', 'clear', 'compactRange']) {
+    const write = Reflect.get(db, name).bind(db);
+    Reflect.set(db, name, (...args: unknown[]) => guardWrite(directory, () => write(...args)));
+  }
   return Object.assign(db, { freeValues });
 }
 

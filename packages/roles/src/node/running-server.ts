@@ -135,7 +135,8 @@ async function explainUnknownAddress(dataPath: string, server: RunningServer | u
   if (server)
     return `the address of process ${server.pid} on ${dataPath} is unknown: it is still starting, or this user cannot read that directory`;
   try {
-    if (await isHeldElsewhere(dataPath)) return `the server on ${dataPath} runs in a container: run this command there`;
+    if (await isHeldElsewhere(dataPath))
+      return `the server on ${dataPath} runs in a container or on another machine: run this command there`;
   } catch (error) {
     return `${dataPath} cannot be read (${errorMessage(error)}): run this command as the user that runs the server`;
   }

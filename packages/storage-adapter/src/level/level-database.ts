@@ -13,7 +13,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { DESCRIPTOR_ADVICE, isOutOfDescriptors, requireSpareDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import { makePrivateDirectory } from '@robustmq/stdx/private-files';
-import { type DiskLock, nodeDisk } from '@robustmq/wal';
+import { breakFileLock, type DiskLock, guardWrite, nodeDisk } from '@robustmq/wal';
 import type { Level } from 'level';
 import { StorageError } from '../contract/errors.js';
 import type { KeyRange } from './level-keys.js';
@@ -61,6 +61,7 @@ export class LevelDatabase {
     try {
       const directory = await realpath(options.directory);
       lock = await nodeDisk().lock(directory);
+      await breakFileLock(join(directory, 'LOCK'));
       await undoInterruptedCreation(directory);
       requireSpareDescriptors();
       const database = new LevelDatabase({ ...options, directory }, clock, chosen, lock); // starts opening immediately
@@ -118,7 +119,7 @@ export class LevelDatabase {
   /** Frees the space of deleted keys. LevelDB by itself may never revisit a range that gets no more writes. */
   async compact({ gte, lt }: KeyRange): Promise<void> {
     type Compactable = { compactRange?(start: Buffer, end: Buffer): Promise<void> }; // the type of `level` omits it
-    await this.#reading(async (level) => (level as Compactable).compactRange?.(gte, lt));
+    await this.#reading((level) => this.#writing(async () => (level as Compactable).compactRange?.(gte, lt)));
   }
 
   /** Returns undefined if the file system does not report its free space. */
@@ -129,7 +130,7 @@ export class LevelDatabase {
   }
 
   async clear(range: KeyRange): Promise<void> {
-    await this.#level.clear(range);
+    await this.#writing(() => this.#level.clear(range));
   }
 
   /**
@@ -137,7 +138,9 @@ export class LevelDatabase {
    * writing again.
    */
   async write(operations: readonly LevelOperation[], durability: 'durable' | 'later'): Promise<void> {
-    await (durability === 'durable' ? this.#level.batch([...operations], SYNCED) : this.#level.batch([...operations]));
+    await this.#writing(() =>
+      durability === 'durable' ? this.#level.batch([...operations], SYNCED) : this.#level.batch([...operations]),
+    );
     // On macOS, LevelDB's fsync leaves the data in the drive's cache. Node uses F_FULLFSYNC, which flushes all of it.
     if (durability === 'durable' && process.platform === 'darwin')
       await nodeDisk().syncDirectory(this.#options.directory);
@@ -153,6 +156,10 @@ export class LevelDatabase {
 
   async close(): Promise<void> {
     await this.#level.close().finally(() => this.#lock.release());
+  }
+
+  #writing(write: () => Promise<void>): Promise<void> {
+    return guardWrite(this.#options.directory, write);
   }
 
   async #reading<T>(read: (level: Level<Buffer, Buffer>) => Promise<T>): Promise<T> {
@@ -174,8 +181,10 @@ export class LevelDatabase {
     } catch (error) {
       throw storageErrorOf(error, `the database in ${this.#options.directory} cannot be opened`);
     }
-    this.#level = this.#create();
-    await this.#open();
+    await this.#writing(() => {
+      this.#level = this.#create();
+      return this.#open();
+    });
   }
 
   async #open(): Promise<void> {

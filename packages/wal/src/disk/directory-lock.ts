@@ -16,11 +16,17 @@
 // On file systems without sockets, and in earlier versions, the file is empty. A contender then checks whether pid,
 // start and boot identify a live process.
 //
-// A contender first creates its own file and then looks for others. If another live process has a lock file, the
-// contender removes its own file and fails. Of two contenders, the one that looks last sees the other, so there is
-// never more than one holder. Simultaneous contenders may both fail.
+// A contender looks for other lock files, creates its own, and looks again. If another live process has one, the
+// contender fails, and removes its own. Of two contenders, the one that looks last sees the other, so there is never
+// more than one holder. Simultaneous contenders may both fail.
 //
-// Not covered: two machines that share a directory, and two containers on a file system without sockets.
+// On a network file system, the holder also has a lease (lease.ts), in the directory
+//
+//   <lock file>.<lease id>.<device>.<pid namespace>
+//
+// The last two tell a contender on the same machine whether its probe of the holder is conclusive.
+//
+// Not covered: two containers on a local file system without sockets, and two machines that do not run Linux or Windows.
 
 import { randomInt, randomUUID } from 'node:crypto';
 import fs from 'node:fs';
@@ -28,12 +34,14 @@ import net from 'node:net';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
+import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { isOutOfDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import { LOADED_TWICE_ADVICE, processWide } from '@robustmq/stdx/module-copies';
 import { WINDOWS_EXCLUSIVE } from '@robustmq/stdx/private-files';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { WalError } from '../errors.js';
 import type { DiskLock } from './disk.js';
+import { type ForeignLease, isOnSharedFileSystem, isRenewed, Lease, takeOver } from './lease.js';
 
 interface Holder {
   readonly pid: number;
@@ -49,14 +57,14 @@ let count = randomInt(2 ** 32);
 const queue = processWide('directoryLockQueue', () => new SerialQueue());
 
 /** Locks the directory for this process. Calls within a process are serialized, so that one of them wins. */
-export function takeDirectoryLock(directory: string): Promise<DiskLock> {
-  return queue.run(() => attemptSeveralTimes(directory));
+export function takeDirectoryLock(directory: string, clock: Clock = systemClock): Promise<DiskLock> {
+  return queue.run(() => attemptSeveralTimes(directory, clock));
 }
 
-async function attemptSeveralTimes(directory: string): Promise<DiskLock> {
+async function attemptSeveralTimes(directory: string, clock: Clock): Promise<DiskLock> {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await contendForDirectory(directory);
+      return await contendForDirectory(directory, clock);
     } catch (error) {
       const taken = error instanceof WalError && error.code === 'DIRECTORY_IN_USE';
       if (!taken || attempt === ATTEMPTS) throw error;
@@ -65,47 +73,118 @@ async function attemptSeveralTimes(directory: string): Promise<DiskLock> {
 }
 
 /** Makes one attempt. Exported for the test that two processes never both hold the lock. */
-export async function contendForDirectory(given: string): Promise<DiskLock> {
+export async function contendForDirectory(given: string, clock: Clock = systemClock): Promise<DiskLock> {
   const directory = await fs.promises.realpath(given); // a link or the working directory may change before the release
   const start = await startOf(process.pid);
   // Names are never reused, so removing a dead process's file cannot affect a live process.
   const name = `LOCK-${process.pid}-${start === 'gone' ? 0 : start}-${await bootId()}-${count++}`;
   assert(parseHolder(name)?.pid === process.pid, 'the lock file name can be parsed');
-  const release = await makeOwnFile(directory, name);
-  const dead: string[] = [];
-  try {
-    for (const other of await fs.promises.readdir(directory)) {
-      const holder = other === name ? undefined : parseHolder(other);
-      if (!holder) continue;
-      if (await holds(directory, other, holder)) throw await inUse(given, holder);
-      dead.push(other);
+  const contention = { given, directory, name, clock, isShared: await isOnSharedFileSystem(directory) };
+  await removeDeadLocks(contention);
+  const lease = contention.isShared ? await addLease(contention) : undefined;
+  let removeFile: Close | undefined;
+  const release = async (): Promise<void> => {
+    try {
+      await removeFile?.();
+    } finally {
+      await lease?.remove();
     }
+  };
+  try {
+    removeFile = await makeOwnFile(directory, name);
+    await removeDeadLocks(contention);
+    await lease?.confirm(path.join(directory, name));
   } catch (error) {
     await release();
     throw error;
   }
-  for (const other of dead) await fs.promises.rm(path.join(directory, other), { force: true });
-  return { release };
+  return { release, lost: lease?.lost };
+}
+
+interface Contention {
+  /** The caller's name of the directory. */
+  readonly given: string;
+  readonly directory: string;
+  /** The contender's lock file. */
+  readonly name: string;
+  readonly isShared: boolean;
+  readonly clock: Clock;
+}
+
+async function addLease({ given, directory, name, clock }: Contention) {
+  const { dev } = await fs.promises.stat(directory);
+  const lease = Lease.on(dev, clock);
+  const leaseDirectory = path.join(directory, [name, lease.id, dev, await pidNamespace()].join('.'));
+  return { lost: lease.lost, ...(await lease.add(leaseDirectory, [directory, path.resolve(given)])) };
+}
+
+/** Rejects with DIRECTORY_IN_USE, and removes nothing, if another process may hold the lock. */
+async function removeDeadLocks({ given, directory, name, isShared, clock }: Contention): Promise<void> {
+  const others = (await listLocks(directory)).filter((other) => other.name !== name);
+  for (const other of others) {
+    const { holder, lease } = other;
+    if (await holds(directory, other.name, holder)) throw await inUse(given, holder);
+    if (lease === undefined) {
+      if (isShared && holder.boot !== (await bootId())) throw mayBeInUse(given, holder);
+    } else if (!(await isProbeConclusive(directory, other)) && !(await takeOver(lease, clock)))
+      throw await inUse(given, holder);
+  }
+  for (const other of others) {
+    await fs.promises.rm(path.join(directory, other.name), { force: true });
+    if (other.lease) await fs.promises.rm(other.lease.directory, { recursive: true, force: true });
+  }
+}
+
+interface LockFile {
+  readonly name: string;
+  readonly holder: Holder;
+  readonly lease: (ForeignLease & { readonly device: string; readonly namespace: string }) | undefined;
+}
+
+async function listLocks(directory: string): Promise<LockFile[]> {
+  const names = fs.existsSync(directory) ? await fs.promises.readdir(directory) : [];
+  return names.flatMap((name): LockFile | [] => {
+    const holder = parseHolder(name);
+    if (!holder) return [];
+    const ofLease = names.find((other) => other.startsWith(`${name}.`));
+    if (ofLease === undefined) return { name, holder, lease: undefined };
+    const [, id = '', device = '', namespace = ''] = ofLease.split('.');
+    return { name, holder, lease: { id, device, namespace, directory: path.join(directory, ofLease) } };
+  });
+}
+
+/** A socket is reachable only through the mount on which it was bound, and a pid is valid only in its namespace. */
+async function isProbeConclusive(directory: string, { name, holder, lease }: LockFile): Promise<boolean> {
+  if (holder.boot === '0' || holder.boot !== (await bootId())) return false;
+  const stat = await fs.promises.lstat(path.join(directory, name)).catch(() => undefined);
+  if (stat?.isSocket()) return lease?.device === String((await fs.promises.stat(directory)).dev);
+  return lease?.namespace !== '0' && lease?.namespace === (await pidNamespace());
+}
+
+async function pidNamespace(): Promise<string> {
+  return /\d+/.exec(await fs.promises.readlink('/proc/self/ns/pid').catch(() => ''))?.[0] ?? '0';
 }
 
 /** Returns the pid of the live process that holds the lock, or undefined if the directory is unlocked or missing. */
 export async function directoryHolder(directory: string): Promise<number | undefined> {
-  const names = fs.existsSync(directory) ? await fs.promises.readdir(directory) : [];
-  for (const name of names) {
-    const holder = parseHolder(name);
-    if (!holder || !(await isAlive(holder))) continue;
+  for (const { name, holder } of await listLocks(directory)) {
+    if (!(await isAlive(holder))) continue;
     // Without a start time, the pid may belong to another process by now.
     if (holder.start !== '0' || (await holds(directory, name, holder))) return holder.pid;
   }
   return undefined;
 }
 
-/** Returns whether a live process in another container holds the lock. Rejects if the directory is not readable. */
+/**
+ * Returns whether a live process in another container or on another machine holds the lock. Rejects if the directory is
+ * not readable.
+ */
 export async function isHeldElsewhere(directory: string): Promise<boolean> {
-  const names = fs.existsSync(directory) ? await fs.promises.readdir(directory) : [];
-  for (const name of names) {
-    const holder = parseHolder(name);
-    if (holder && !(await isAlive(holder)) && (await holds(directory, name, holder))) return true;
+  for (const lock of await listLocks(directory)) {
+    const { name, holder, lease } = lock;
+    if (await isAlive(holder)) continue;
+    if (await holds(directory, name, holder)) return true;
+    if (lease && !(await isProbeConclusive(directory, lock)) && (await isRenewed(lease, systemClock))) return true;
   }
   return false;
 }
@@ -265,8 +344,16 @@ async function inUse(directory: string, holder: Holder): Promise<WalError> {
   const isHere = await isAlive(holder); // in another container, the same pid is a different process
   if (isHere && pid === process.pid)
     return new WalError('DIRECTORY_IN_USE', `${directory} is in use by this process ${pid}. ${LOADED_TWICE_ADVICE}`);
+  const place = holder.boot === (await bootId()) ? 'container' : 'machine';
   return new WalError(
     'DIRECTORY_IN_USE',
-    `${directory} is in use by process ${pid}${isHere ? '' : ' of another container'}. Stop that process or choose another directory`,
+    `${directory} is in use by process ${pid}${isHere ? '' : ` of another ${place}`}. Stop that process or choose another directory`,
+  );
+}
+
+function mayBeInUse(directory: string, { pid, start, boot }: Holder): WalError {
+  return new WalError(
+    'DIRECTORY_IN_USE',
+    `${directory} is on a network file system, and may be in use by process ${pid} of another machine, or of this one before a reboot. That lock has no lease, as with release 0.7.0 or earlier, so it cannot be checked. Stop that process; or, if it has ended, delete its locks: find '${directory}' -name 'LOCK-${pid}-${start}-${boot}-*' -delete`,
   );
 }

@@ -4,6 +4,9 @@
 // A write is durable only after a later datasync() of the same file has resolved. A creation, rename or removal is
 // durable only after syncDirectory() of the parent directory has resolved.
 
+/** The free space of a file system that reports no size. Only a failed write shows that it is full. */
+export const UNKNOWN_FREE_BYTES = Number.MAX_SAFE_INTEGER;
+
 export interface DiskFile {
   readonly path: string;
   /**
@@ -30,6 +33,8 @@ export interface DiskFile {
 /** A directory lock, held until it is released or the process exits for any reason. */
 export interface DiskLock {
   release(): Promise<void>;
+  /** On a network file system, aborts if another process has taken the lock over. Writes fail from then on. */
+  readonly lost?: AbortSignal | undefined;
 }
 
 export interface Disk {
@@ -43,7 +48,10 @@ export interface Disk {
   rename(from: string, to: string): Promise<void>;
   remove(path: string): Promise<void>;
   syncDirectory(directory: string): Promise<void>;
-  /** Returns the bytes available to this process on the file system that holds `path`. */
+  /**
+   * Returns the bytes available to this process on the file system that holds `path`, or Number.MAX_SAFE_INTEGER if it
+   * reports no size.
+   */
   freeBytes(path: string): Promise<number>;
   /** Locks the directory for this process. Rejects with DIRECTORY_IN_USE, naming the holder. */
   lock(directory: string): Promise<DiskLock>;

@@ -6,6 +6,7 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { contendForDirectory, directoryHolder, isHeldElsewhere } from './directory-lock.js';
+import { UNKNOWN_FREE_BYTES } from './disk.js';
 import { availableBytes, nodeDisk, writeFully } from './node-disk.js';
 
 const disk = nodeDisk();
@@ -20,10 +21,16 @@ afterEach(() => {
 });
 
 it('free space is counted in blocks, regardless of the preferred I/O size', () => {
-  const ofContainer = { type: 0x65735546, bavail: 1_000, bsize: 1_048_576 };
+  const ofContainer = { type: 0x65735546, blocks: 9_000, bavail: 1_000, bsize: 1_048_576 };
   expect(availableBytes({ ...ofContainer, frsize: 4_096 })).toBe(4_096_000);
   expect(availableBytes(ofContainer)).toBe(4_096_000); // Node 20 to 25
-  expect(availableBytes({ type: 0xef53, bavail: 1_000, bsize: 1_024 })).toBe(1_024_000);
+  expect(availableBytes({ type: 0xef53, blocks: 9_000, bavail: 1_000, bsize: 1_024 })).toBe(1_024_000);
+});
+
+it('a file system that reports no size is not full', () => {
+  const stats = { type: 0x65735546, bavail: 0, bsize: 512 };
+  expect(availableBytes({ ...stats, blocks: 0 })).toBe(UNKNOWN_FREE_BYTES);
+  expect(availableBytes({ ...stats, blocks: 9_000 })).toBe(0);
 });
 
 describe('files', () => {

@@ -3,7 +3,8 @@ import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { makePrivateDirectory } from '@robustmq/stdx/private-files';
 import { takeDirectoryLock } from './directory-lock.js';
-import type { Disk, DiskFile, DiskLock } from './disk.js';
+import { type Disk, type DiskFile, type DiskLock, UNKNOWN_FREE_BYTES } from './disk.js';
+import { guardWrite, type Lease, leaseOf } from './lease.js';
 
 /** Returns a Disk backed by the real file system. */
 export function nodeDisk(): Disk {
@@ -19,8 +20,10 @@ class NodeDisk implements Disk {
     // O_CLOEXEC is absent on Windows.
     const { O_RDONLY, O_RDWR, O_CREAT, O_CLOEXEC = 0 } = fs.constants as { O_CLOEXEC?: number } & typeof fs.constants;
     const flags = mode === 'read' ? O_RDONLY : O_RDWR | O_CREAT;
+    const lease = mode === 'read' ? undefined : leaseOf(name);
+    await lease?.ensureValid();
     const fd = await call<number>((done) => fs.open(name, flags | O_CLOEXEC, 0o640, done));
-    return new NodeDiskFile(name, fd);
+    return new NodeDiskFile(name, fd, lease);
   }
 
   async exists(name: string): Promise<boolean> {
@@ -48,7 +51,7 @@ class NodeDisk implements Disk {
     const missing: string[] = [];
     for (let at = path.resolve(directory); !(await this.exists(at)); at = path.dirname(at)) missing.unshift(at);
     for (const each of missing) {
-      await fs.promises.mkdir(each, { mode: 0o750 }).catch(async (error: unknown) => {
+      await guardWrite(each, () => fs.promises.mkdir(each, { mode: 0o750 })).catch(async (error: unknown) => {
         const isMeanwhileThere = codeOf(error) === 'EEXIST' && (await fs.promises.stat(each)).isDirectory();
         if (!isMeanwhileThere) throw error;
       });
@@ -57,11 +60,11 @@ class NodeDisk implements Disk {
   }
 
   async rename(from: string, to: string): Promise<void> {
-    await fs.promises.rename(from, to);
+    await guardWrite(to, () => fs.promises.rename(from, to));
   }
 
   async remove(name: string): Promise<void> {
-    await fs.promises.unlink(name);
+    await guardWrite(name, () => fs.promises.unlink(name));
   }
 
   async syncDirectory(directory: string): Promise<void> {
@@ -138,7 +141,7 @@ async function syncAndClose(file: fs.promises.FileHandle): Promise<void> {
   }
 }
 
-interface FileSystemStats extends Pick<fs.StatsFs, 'type' | 'bavail' | 'bsize'> {
+interface FileSystemStats extends Pick<fs.StatsFs, 'type' | 'blocks' | 'bavail' | 'bsize'> {
   /** Available since Node.js 26. */
   readonly frsize?: number;
 }
@@ -150,7 +153,8 @@ const FUSE_BLOCK_BYTES_MAX = 4_096;
  * Returns the available bytes. Block counts are in units of `frsize`, while `bsize` is the preferred I/O size. The two
  * are usually equal, but FUSE and virtiofs report a `bsize` of 1 MiB for host directories in a container.
  */
-export function availableBytes({ type, bavail, bsize, frsize }: FileSystemStats): number {
+export function availableBytes({ type, blocks, bavail, bsize, frsize }: FileSystemStats): number {
+  if (blocks === 0 && bavail === 0) return UNKNOWN_FREE_BYTES;
   return bavail * (frsize ?? (type === FUSE ? Math.min(bsize, FUSE_BLOCK_BYTES_MAX) : bsize));
 }
 
@@ -161,10 +165,12 @@ export function availableBytes({ type, bavail, bsize, frsize }: FileSystemStats)
 class NodeDiskFile implements DiskFile {
   readonly path: string;
   readonly #fd: number;
+  readonly #lease: Lease | undefined;
   /** A second descriptor with O_DSYNC, opened on first use. */
   #throughFd: Promise<number> | undefined;
 
-  constructor(name: string, fd: number) {
+  constructor(name: string, fd: number, lease: Lease | undefined) {
+    this.#lease = lease;
     this.path = name;
     this.#fd = fd;
   }
@@ -184,12 +190,12 @@ class NodeDiskFile implements DiskFile {
 
   write(parts: readonly Uint8Array[], position: number): Promise<void> {
     return writeFully(parts, position, (some, at) =>
-      call<number>((done) => fs.writev(this.#fd, some, at, (error, count) => done(error, count))),
+      this.#change<number>((done) => fs.writev(this.#fd, some, at, (error, count) => done(error, count))),
     );
   }
 
   datasync(): Promise<void> {
-    return call<void>((done) => fs.fdatasync(this.#fd, (error) => done(error, undefined)));
+    return this.#change<void>((done) => fs.fdatasync(this.#fd, (error) => done(error, undefined)));
   }
 
   /**
@@ -207,12 +213,16 @@ class NodeDiskFile implements DiskFile {
     });
     const fd = await this.#throughFd;
     await writeFully(parts, position, (some, at) =>
-      call<number>((done) => fs.writev(fd, some, at, (error, count) => done(error, count))),
+      this.#change<number>((done) => fs.writev(fd, some, at, (error, count) => done(error, count))),
     );
   };
 
   truncate(bytes: number): Promise<void> {
-    return call<void>((done) => fs.ftruncate(this.#fd, bytes, (error) => done(error, undefined)));
+    return this.#change<void>((done) => fs.ftruncate(this.#fd, bytes, (error) => done(error, undefined)));
+  }
+
+  #change<T>(start: Start<T>): Promise<T> {
+    return this.#lease === undefined ? call(start) : this.#lease.guard(() => call(start));
   }
 
   async size(): Promise<number> {
@@ -255,7 +265,9 @@ export async function writeFully(
   }
 }
 
-function call<T>(start: (done: (error: Error | null, value: T) => void) => void): Promise<T> {
+type Start<T> = (done: (error: Error | null, value: T) => void) => void;
+
+function call<T>(start: Start<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     start((error, value) => (error ? reject(error) : resolve(value)));
   });
