@@ -19,6 +19,7 @@ import type { Ban } from './access/ban-record-codec.js';
 import { isBridge } from './access/bridge-client-id.js';
 import type { AccessDifferences } from './access/peer-access.js';
 import { identityOf } from './access/policy-permissions.js';
+import type { ListenerRevocations } from './access/revocation-tracker.js';
 import type { PermissionChanges } from './admin/acl-change-preview.js';
 import type { EngineQueries } from './admin/engine-queries.js';
 import type { QueueAdmin } from './admin/queue-admin.js';
@@ -164,6 +165,8 @@ export class Broker implements AsyncDisposable {
   readonly #listeners: Listener[] = [];
   /** The connection count of each listener, which continues when serve() reopens the listener. */
   readonly #loads: ListenerLoad[] = [];
+  /** The revocation lists of each listener, which also apply to its clients from before a drain. */
+  readonly #revocationLists: (ListenerRevocations | undefined)[] = [];
   /** Detach functions returned by attachWebSocket(). */
   readonly #attached = new Set<() => void>();
   readonly #sockets: OpenSocketLimiter;
@@ -887,8 +890,14 @@ export class Broker implements AsyncDisposable {
     };
     const { clock, logger, refusals, limits, limitReporter } = this.#connectionDeps;
     const origin = { onClosed, listener: listener.auth && listener.name };
+    const lists = this.#revocationLists[index] ?? this.#connectionDeps.revocations?.forListener();
+    this.#revocationLists[index] = lists;
     return this.#openListener(listener, {
-      accept: (transport) => this.#accept(transport, load, origin),
+      accept: (transport) => {
+        lists?.add(transport.peer);
+        this.#accept(transport, load, origin);
+      },
+      onRevocationList: lists?.replace,
       clock,
       logger,
       refusals: refusalLog(refusals, limitReporter),

@@ -27,6 +27,8 @@ export interface CheckBrokerDeps {
   readonly clock: Clock;
   /** Receives warnings, for example about a certificate that expires soon. */
   readonly logger: Logger;
+  /** @internal Receives the problem of TLS files with which a listener would start, but not work. Default: a warning. */
+  readonly onTlsProblem?: ((problem: string) => void) | undefined;
   /** The names of the storages other than the default one. */
   readonly storages: readonly string[];
   /** The streams with which the broker started, if the options are meant for a running broker. */
@@ -91,7 +93,11 @@ async function checkListener(listener: ListenerOptions, deps: CheckBrokerDeps): 
   if (listener.kind !== 'quic') new TrustedAddressSet(listener.proxyProtocol ?? []);
   if (listener.kind === 'ws' || listener.kind === 'wss') new TrustedAddressSet(listener.trustedProxies ?? []);
   if (listener.kind === 'tcp' || listener.kind === 'ws') return;
-  (await TlsCredentials.load(listener.tls, deps)).close();
+  const { clock, logger, onTlsProblem = (problem) => logger.warn(problem) } = deps;
+  const credentials = await TlsCredentials.load(listener.tls, { clock, logger });
+  credentials.close();
+  const { problem } = credentials.files;
+  if (problem !== undefined) onTlsProblem(problem);
 }
 
 /**

@@ -194,7 +194,7 @@ describe('TLS', () => {
     const own = await toFiles({ cert: server.cert, key: server.key });
     const warnings: string[] = [];
     const logger = { ...nullLogger, error: (_fields: unknown, message: string) => warnings.push(message) };
-    const clock = new ManualClock();
+    const clock = new ManualClock({ wallTimeMs: Date.now() });
     const credentials = await TlsCredentials.load({ certificates: [own] }, { clock, logger: logger as never });
     const standards: unknown[] = [];
     credentials.watch((standard) => standards.push(standard.cert));

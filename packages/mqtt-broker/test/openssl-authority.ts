@@ -61,8 +61,8 @@ export class OpensslAuthority {
     return { cert: await this.text(`${name}.pem`), key: await this.text(`${name}.key`) };
   }
 
-  async revoke(name: string): Promise<void> {
-    await this.#ca('intermediate', '-revoke', this.path(`${name}.pem`));
+  async revoke(name: string, signer = 'intermediate'): Promise<void> {
+    await this.#ca(signer, '-revoke', this.path(`${name}.pem`));
   }
 
   /** Creates a revocation list that is valid from `from` to `until`. */

@@ -9,6 +9,8 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
+import mqtt from 'mqtt';
+import type { ClientReader } from '../src/connection/client-reader.js';
 import { createBroker } from '../src/index.js';
 import { TlsCredentials, type TlsOptions } from '../src/transport/tls-credentials.js';
 import { OpensslAuthority } from './openssl-authority.js';
@@ -216,4 +218,144 @@ describe.each([
     await strict.credentials.reload();
     expect((await strict.visit(returning)).outcome).toBe('new'); // OpenSSL has the real clock
   });
+});
+
+describe('New files', () => {
+  async function load(options: Partial<TlsOptions> = {}) {
+    await writeLists(inDays(9));
+    const ca = authority.path('replaced.pem');
+    await writeFile(ca, await authority.chain());
+    const clock = new ManualClock({ wallTimeMs: Date.now() });
+    const given = { ...tls, ca, clientCertificate: 'required', ...options } as const;
+    const restart = () => TlsCredentials.load(given, { clock, logger: nullLogger });
+    return { ca, clock, restart, credentials: await restart() };
+  }
+  const forgeLists = async () => {
+    const [other, dates] = [await OpensslAuthority.create(), { from: inDays(-1), until: inDays(9) }];
+    await writeFile(tls.crl, (await other.list('root', dates)) + (await other.list('intermediate', dates)));
+  };
+
+  it.each<[string, (ca: string) => Promise<void>, RegExp]>([
+    ['an empty CA file', (ca) => writeFile(ca, ''), /every client .* is refused: .* is not a PEM file/],
+    ['a truncated CA file', async (ca) => writeFile(ca, (await authority.chain()).slice(0, -99)), /root.*damaged/],
+    ['an expired list', () => writeLists(inDays(-1)), /revocation list of "intermediate" .* expired on/],
+    ['a missing list', () => writeLists(inDays(9), ['root']), /no revocation list that the CA "intermediate" has/],
+    ['lists of other CAs of the same names', forgeLists, /no revocation list that the CA "intermediate" has/],
+  ])('with %s are refused, but start with a problem', async (_what, spoil, why) => {
+    const { ca, credentials, restart } = await load();
+    expect(credentials.files.problem).toBeUndefined();
+    await spoil(ca);
+    expect(await credentials.reload()).toBe('refused');
+    expect(credentials.files).toMatchObject({ failure: expect.stringMatching(why), problem: undefined });
+    expect((await restart()).files.problem).toMatch(why);
+  });
+
+  it('end the problem of a list that has expired in use, which was announced before', async () => {
+    const { clock, credentials } = await load();
+    await writeLists(inDays(0.1));
+    await credentials.reload();
+    expect(credentials.files.expiry).toMatch(/^the revocation list of "intermediate" .* expires on/);
+    await clock.advance(0.2 * DAY_MS);
+    await credentials.reload();
+    expect(credentials.files.problem).toMatch(/^every client .* is refused: the revocation list .* expired on/);
+    await writeLists(inDays(9));
+    expect(await credentials.reload()).toBe('replaced');
+    expect(credentials.files).toMatchObject({ problem: undefined, expiry: undefined });
+  });
+});
+
+describe.each(['tls', 'wss'] as const)('An open %s connection', (kind) => {
+  it('ends when its certificate or its CA is listed, and only then', async () => {
+    const own = await OpensslAuthority.create();
+    const [ca, crl] = [own.path('chain.pem'), own.path('lists.pem')];
+    await writeFile(ca, await own.chain());
+    const publish = async (until = inDays(9), signers: ('root' | 'intermediate')[] = ['root', 'intermediate']) => {
+      let lists = '';
+      for (const signer of signers) lists += await own.list(signer, { from: inDays(-3), until });
+      await writeFile(crl, lists);
+    };
+    await publish();
+    const options = { ...tls, ca, crl, clientCertificate: 'required' } as const;
+    const listener = { kind, host: '127.0.0.1', port: 0, tls: options };
+    await using broker = await createBroker({
+      logger: nullLogger,
+      listeners: [listener, { ...listener, tls: { ...options, crl: undefined } }],
+    });
+    const login = async (device: object, index = 0) => {
+      const settings = { ...device, rejectUnauthorized: false, protocolVersion: 5, reconnectPeriod: 0 } as const;
+      const client = await mqtt.connectAsync(`${broker.addresses[index]?.url}`, settings);
+      const ended = new Promise((resolve) => client.once('disconnect', ({ reasonCode }) => resolve(reasonCode)));
+      return { ended, works: () => client.publishAsync('a', '', { qos: 1 }) };
+    };
+    const [stolenFiles, keptFiles] = [await own.device('stolen'), await own.device('kept')];
+    const [stolen, kept, unchecked] = [await login(stolenFiles), await login(keptFiles), await login(stolenFiles, 1)];
+
+    let onReader = (_reader: ClientReader) => {};
+    const accepted = new Promise<ClientReader>((resolve) => {
+      onReader = resolve;
+    });
+    const readers = await broker.readers.listen({
+      listeners: [{ ...listener, kind: 'tls' }],
+      connectionsMax: 1,
+      onRefused: () => {},
+      accept: ({ peer }) => onReader(broker.readers.open(peer)),
+    });
+    const consumer = connect({
+      ...stolenFiles,
+      host: '127.0.0.1',
+      port: readers.all[0]?.port ?? 0,
+      rejectUnauthorized: false,
+    });
+    consumer.on('error', () => {});
+    const reader = await accepted;
+    await reader.logIn({ clientId: 'consumer' });
+    const { signal } = reader;
+    const reload = () => Promise.all([broker.reconfigure({ rules: [], limits: {} }), readers.all[0]?.renew?.()]);
+
+    for (const spoil of [() => publish(inDays(-1)), () => publish(inDays(9), ['root'])]) {
+      await spoil();
+      await reload();
+      await stolen.works();
+    }
+    expect(signal.aborted).toBe(false);
+
+    await own.revoke('stolen');
+    await publish();
+    await reload();
+    expect([await stolen.ended, signal.aborted]).toEqual([0x98, true]);
+    await kept.works();
+
+    await own.revoke('intermediate', 'root');
+    await publish();
+    await reload();
+    expect(await kept.ended).toBe(0x98);
+    expect(broker.files[0]?.problem).toMatch(/the CA "intermediate" .* is revoked/);
+    await unchecked.works();
+    consumer.destroy();
+    await readers.close();
+  });
+});
+
+it('A connection ends when an intermediate CA that only its client has is listed', async () => {
+  const own = await OpensslAuthority.create();
+  const [crl, dates] = [own.path('lists.pem'), { from: inDays(-1), until: inDays(9) }];
+  const publish = async () => writeFile(crl, (await own.list('root', dates)) + (await own.list('intermediate', dates)));
+  await publish();
+  const options = { ...tls, ca: own.path('root.pem'), crl, clientCertificate: 'required' } as const;
+  await using broker = await createBroker({
+    logger: nullLogger,
+    listeners: [{ kind: 'tls', host: '127.0.0.1', port: 0, tls: options }],
+  });
+  const { cert, key } = await own.device('meter');
+  const device = { cert: cert + (await own.text('intermediate.pem')), key, rejectUnauthorized: false };
+  const client = await mqtt.connectAsync(`${broker.addresses[0]?.url}`, {
+    ...device,
+    protocolVersion: 5,
+    reconnectPeriod: 0,
+  });
+  const ended = new Promise((resolve) => client.once('disconnect', ({ reasonCode }) => resolve(reasonCode)));
+  await own.revoke('intermediate', 'root');
+  await publish();
+  await broker.reconfigure({ rules: [], limits: {} });
+  expect(await ended).toBe(0x98);
 });

@@ -89,12 +89,17 @@ export function watchExpiry(files: readonly FileInForce[], clock: Clock, logger:
 export function describeExpiry(files: readonly FileInForce[], nowMs: number): string | undefined {
   for (const { file, pem } of files) {
     const [part] = partsOfPem(pem);
-    const state = part && stateOf(part, nowMs);
-    if (state === undefined) continue;
-    const day = new Date(part?.untilMs ?? 0).toISOString().slice(0, 10);
-    return `the certificate ${file} ${state === 'over' ? 'expired' : 'expires'} on ${day}`;
+    const expiry = part && describePartExpiry(`the certificate ${file}`, part, nowMs);
+    if (expiry !== undefined) return expiry;
   }
   return undefined;
+}
+
+/** Returns undefined unless the part has expired or expires soon. @internal */
+export function describePartExpiry(name: string, part: PemPart, nowMs: number): string | undefined {
+  const state = stateOf(part, nowMs);
+  if (state === undefined) return undefined;
+  return `${name} ${state === 'over' ? 'expired' : 'expires'} on ${new Date(part.untilMs ?? 0).toISOString().slice(0, 10)}`;
 }
 
 function stateOf({ fromMs, untilMs }: PemPart, nowMs: number): 'soon' | 'over' | undefined {

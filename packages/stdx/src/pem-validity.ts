@@ -34,7 +34,7 @@ const VERSION = 0xa0;
 export function partsOfPem(pem: Buffer): readonly PemPart[] {
   return Array.from(pem.toString('latin1').matchAll(BLOCK), ([block, label, base64 = '']): PemPart | undefined => {
     const kind = label === 'X509 CRL' ? 'revocation list' : 'certificate';
-    const fields = fieldsOf(Buffer.from(base64, 'base64'));
+    const fields = derFieldsOf(Buffer.from(base64, 'base64'));
     const dated = kind === 'certificate' ? certificateFields(fields) : listFields(fields);
     return dated && { kind, pem: block, ...dated };
   }).filter((part) => part !== undefined);
@@ -55,7 +55,7 @@ type Fields = readonly DerValue[];
 
 function certificateFields(given: Fields) {
   const [, , , validity, subject] = given[0]?.tag === VERSION ? given.slice(1) : given;
-  const [from, until] = (validity && valuesIn(validity.content)) ?? [];
+  const [from, until] = (validity && derValuesIn(validity.content)) ?? [];
   return subject && datesOf({ subject, from, until });
 }
 
@@ -88,25 +88,28 @@ function timeOf(value: DerValue | undefined): number | undefined {
 
 /** Returns the last value of a Name (SEQ of SET of SEQ { type, value }), which is usually the common name. */
 function lastNameIn(name: Buffer): string {
-  const set = valuesIn(name).at(-1);
-  const pair = set && valuesIn(set.content)[0];
-  return (pair && valuesIn(pair.content)[1]?.content.toString('utf8')) ?? '';
+  const set = derValuesIn(name).at(-1);
+  const pair = set && derValuesIn(set.content)[0];
+  return (pair && derValuesIn(pair.content)[1]?.content.toString('utf8')) ?? '';
 }
 
-/** Returns the fields of the signed part. */
-function fieldsOf(der: Buffer): Fields {
-  const [whole] = valuesIn(der);
-  const [signed] = whole?.tag === SEQUENCE ? valuesIn(whole.content) : [];
-  return signed?.tag === SEQUENCE ? valuesIn(signed.content) : [];
+/** Returns the fields of the signed part. @internal */
+export function derFieldsOf(der: Buffer): readonly DerValue[] {
+  const [whole] = derValuesIn(der);
+  const [signed] = whole?.tag === SEQUENCE ? derValuesIn(whole.content) : [];
+  return signed?.tag === SEQUENCE ? derValuesIn(signed.content) : [];
 }
 
-interface DerValue {
+/** @internal */
+export interface DerValue {
   readonly tag: number;
   readonly content: Buffer;
+  /** With the tag and the length. */
+  readonly encoding: Buffer;
 }
 
-/** Parses consecutive DER values, stopping at the first truncated one. */
-function valuesIn(bytes: Buffer): readonly DerValue[] {
+/** Parses consecutive DER values, stopping at the first truncated one. @internal */
+export function derValuesIn(bytes: Buffer): readonly DerValue[] {
   const values: DerValue[] = [];
   for (let at = 0; at + 2 <= bytes.length; ) {
     const tag = bytes.readUInt8(at);
@@ -116,7 +119,7 @@ function valuesIn(bytes: Buffer): readonly DerValue[] {
     if (more > 4 || start > bytes.length) break;
     const length = more === 0 ? first & 0x7f : bytes.readUIntBE(at + 2, more);
     if (start + length > bytes.length) break;
-    values.push({ tag, content: bytes.subarray(start, start + length) });
+    values.push({ tag, content: bytes.subarray(start, start + length), encoding: bytes.subarray(at, start + length) });
     at = start + length;
   }
   return values;

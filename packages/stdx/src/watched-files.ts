@@ -1,6 +1,8 @@
 // Keeps a value, such as a certificate or a list of users, current with the files that it is parsed from.
 //
 //   - The value is replaced atomically. If the files fail to load, it stays in effect, and `failure` has the cause.
+//   - Files that load, but have a problem, are used at startup, because there are no others. Later ones are refused if
+//     they add a problem.
 //   - Files are polled and compared by content. Renewal tools replace files, directories or symlinks in different ways,
 //     and file system events miss some of them.
 
@@ -17,12 +19,23 @@ const POLL_INTERVAL_MS = 10_000;
 /** The content of each file, by path. */
 export type FileContents = ReadonlyMap<string, Buffer>;
 
+/** A reason why files that can be loaded do not work. */
+export interface FileProblem {
+  /** The same for the same problem in another version of the files. */
+  readonly kind: string;
+  readonly message: string;
+  /** The files withdraw credentials, so they apply despite this problem. */
+  readonly isWithdrawal?: boolean;
+}
+
 export interface WatchedFilesOptions<Value> {
   /** Names the files in messages, such as `the password file`. */
   readonly what: string;
   readonly read: () => Promise<FileContents>;
   /** Throws if the contents are invalid. */
   readonly parse: (contents: FileContents) => Value;
+  /** Called at each poll, because time adds and removes problems. Must not reject. */
+  readonly problemsOf?: (value: Value) => Promise<readonly FileProblem[]>;
   /** Returns a message if the value has expired or expires soon. */
   readonly expiryOf?: (value: Value) => string | undefined;
   readonly clock: Clock;
@@ -35,7 +48,9 @@ export type ReloadOutcome = 'replaced' | 'same' | 'refused';
 export interface FileStatus {
   /** Why the last reload failed. Undefined while the value matches the files. */
   readonly failure: string | undefined;
-  /** Set if a certificate in use has expired or expires soon. */
+  /** Why the files in use make connections fail. */
+  readonly problem?: string | undefined;
+  /** Set if a certificate, CA or revocation list in use has expired or expires soon. */
   readonly expiry?: string | undefined;
   /** Returns the files that were reloaded since the previous call, also by polling. */
   takeReloaded(): string[];
@@ -53,6 +68,7 @@ export class WatchedFiles<Value> implements FileStatus {
   #isClosed = false;
   value: Value;
   failure: string | undefined;
+  problem: string | undefined;
   /** Called after each reload, with the value that was in effect before it. Must not throw. */
   onReload: ((outcome: ReloadOutcome, before: Value) => void) | undefined;
 
@@ -64,16 +80,24 @@ export class WatchedFiles<Value> implements FileStatus {
 
   /** Rejects with the error of `read` or `parse`. */
   static async load<Value>(options: WatchedFilesOptions<Value>): Promise<WatchedFiles<Value>> {
-    return new WatchedFiles(options, await options.read());
+    const files = new WatchedFiles(options, await options.read());
+    files.problem = await files.#problemInUse();
+    return files;
+  }
+
+  /** The contents in use. @internal */
+  get contents(): FileContents {
+    return this.#contents;
   }
 
   get expiry(): string | undefined {
     return this.#options.expiryOf?.(this.value);
   }
 
-  /** Starts polling. */
+  /** Logs the problem of the files, if any, and starts polling. */
   watch(): void {
     assert(this.#timer === undefined, 'files must be watched only once');
+    if (this.problem !== undefined) this.#options.logger.error(this.problem);
     const poll = (): void => {
       if (!this.#isClosed)
         this.#timer = this.#options.clock.setTimer(POLL_INTERVAL_MS, () => void this.reload().then(poll));
@@ -92,6 +116,9 @@ export class WatchedFiles<Value> implements FileStatus {
       const before = this.value;
       const outcome = await this.#replace();
       this.onReload?.(outcome, before);
+      const problem = await this.#problemInUse();
+      if (problem !== undefined && problem !== this.problem) this.#options.logger.error(problem);
+      this.problem = problem;
       return outcome;
     });
   }
@@ -108,26 +135,46 @@ export class WatchedFiles<Value> implements FileStatus {
     return this.#digests.get(path);
   }
 
+  async #problemInUse(): Promise<string | undefined> {
+    return describe((await this.#options.problemsOf?.(this.value)) ?? []);
+  }
+
+  /** Returns the problems that a value has, and the one in use has not. */
+  async #addedProblems(value: Value): Promise<readonly FileProblem[]> {
+    const { problemsOf = async () => [] } = this.#options;
+    const known = new Set((await problemsOf(this.value)).map(({ kind }) => kind));
+    return (await problemsOf(value)).filter(({ kind, isWithdrawal }) => !known.has(kind) && !isWithdrawal);
+  }
+
   async #replace(): Promise<ReloadOutcome> {
-    const { what, read, parse, logger } = this.#options;
+    const { read, parse } = this.#options;
     try {
       const contents = await read();
       const changed = [...contents].filter(([file, bytes]) => this.#contents.get(file)?.equals(bytes) !== true);
-      if (changed.length > 0) this.value = parse(contents);
+      if (changed.length > 0) {
+        const value = parse(contents);
+        const problem = describe(await this.#addedProblems(value));
+        if (problem !== undefined) return this.#refuse(problem);
+        this.value = value;
+      }
       this.#contents = contents;
       if (changed.length > 0) this.#digests.clear();
       this.failure = undefined;
       for (const [file] of changed) this.#reloaded.add(file);
       return changed.length > 0 ? 'replaced' : 'same';
     } catch (cause) {
-      const [message, error] = [
-        `${what} cannot be loaded, so the previous version remains in use`,
-        errorMessage(cause),
-      ];
-      const failure = `${message}: ${error}`;
-      if (failure !== this.failure) logger.error({ error }, message);
-      this.failure = failure;
-      return 'refused';
+      return this.#refuse(errorMessage(cause));
     }
   }
+
+  #refuse(error: string): 'refused' {
+    const message = `${this.#options.what} cannot be loaded, so the previous version remains in use`;
+    const failure = `${message}: ${error}`;
+    if (failure !== this.failure) this.#options.logger.error({ error }, message);
+    this.failure = failure;
+    return 'refused';
+  }
 }
+
+const describe = (problems: readonly FileProblem[]): string | undefined =>
+  [...new Set(problems.map(({ message }) => message))].join('; ') || undefined;

@@ -156,7 +156,10 @@ export class ClientReader implements ClientIdentity {
   #whyExcluded(username: string | undefined): string | undefined {
     const { bans, revocations } = this.#deps.connections;
     const ban = bans?.find({ clientId: this.clientId, username, address: this.peer.address });
-    if (ban === undefined) return revocations?.reasonSince(this.#revocationGeneration, username, this.#keyId);
+    if (ban === undefined)
+      return (
+        revocations?.reasonFor(this.peer) ?? revocations?.reasonSince(this.#revocationGeneration, username, this.#keyId)
+      );
     bans?.count(ban);
     return bannedBecause(ban);
   }

@@ -630,7 +630,11 @@ export class Connection
   }
 
   get revocation(): string | undefined {
-    return this.#deps.revocations?.reasonSince(this.#revocationGeneration, this.username, this.#auth?.keyId);
+    const { revocations } = this.#deps;
+    return (
+      revocations?.reasonFor(this.peer) ??
+      revocations?.reasonSince(this.#revocationGeneration, this.username, this.#auth?.keyId)
+    );
   }
 
   #setKeepAlive(seconds: number): void {

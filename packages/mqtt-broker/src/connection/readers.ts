@@ -51,7 +51,7 @@ export const createReaders = (streams: StreamReader, deps: ClientReaderDeps): Re
   },
   permissionChanges: () => deps.connections.permissions?.changes ?? 0,
   async listen({ listeners, connectionsMax, onRefused, accept }) {
-    const { clock, logger, limits, refusals, limitReporter } = deps.connections;
+    const { clock, logger, limits, refusals, limitReporter, revocations } = deps.connections;
     const sockets = new OpenSocketLimiter(connectionsMax, onRefused);
     const all: Listener[] = [];
     const close = async (): Promise<void> => {
@@ -60,7 +60,6 @@ export const createReaders = (streams: StreamReader, deps: ClientReaderDeps): Re
       await Promise.all(closing);
     };
     const listenerDeps = {
-      accept,
       clock,
       logger,
       refusals: refusalLog(refusals, limitReporter),
@@ -71,7 +70,15 @@ export const createReaders = (streams: StreamReader, deps: ClientReaderDeps): Re
       packetBytes: { afterConnect: 0, beforeConnect: 0 }, // only for WebSocket
     };
     try {
-      for (const options of listeners) all.push(await openListener(resolveListener(options, ''), listenerDeps));
+      for (const options of listeners) {
+        const lists = revocations?.forListener();
+        const take: Accept = (transport) => {
+          lists?.add(transport.peer);
+          accept(transport);
+        };
+        const ofListener = { ...listenerDeps, accept: take, onRevocationList: lists?.replace };
+        all.push(await openListener(resolveListener(options, ''), ofListener));
+      }
     } catch (error) {
       await close();
       throw error;

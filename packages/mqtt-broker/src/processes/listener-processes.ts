@@ -84,10 +84,14 @@ export class ListenerProcesses {
     const shared = { ...deps, reusePort: true, ticketKeys: this.#ticketKeys };
     const listener = { number: ++this.#lastListener, options, deps: shared };
     const here = this.#options.here === 'listens' ? await openListener(options, shared) : undefined;
-    // The main process reports the state of the TLS files, so it reads them even if it does not listen.
+    // The main process reports the state of the TLS files and closes revoked clients, so it reads them even if it does not listen.
     const credentials =
       here === undefined && (options.kind === 'tls' || options.kind === 'wss')
-        ? await TlsCredentials.load(options.tls, { clock: deps.clock, logger: nullLogger })
+        ? await TlsCredentials.load(options.tls, {
+            clock: deps.clock,
+            logger: nullLogger,
+            onRevocationList: deps.onRevocationList,
+          })
         : undefined;
     credentials?.watch(() => {});
     this.#listeners.set(listener.number, listener); // also for a process that restarts meanwhile

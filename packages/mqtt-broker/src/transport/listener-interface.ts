@@ -13,7 +13,7 @@ import { MqttError } from '../protocol/errors.js';
 import type { ResolvedListener } from './listener-options.js';
 import type { SocketAcceptor } from './socket-acceptor.js';
 import type { TlsCredentials } from './tls-credentials.js';
-import { addressOf, type ClientTransport } from './transport.js';
+import { addressOf, type ClientTransport, type OnRevocationList } from './transport.js';
 
 /** An open endpoint that accepts client connections. */
 export interface Listener {
@@ -53,6 +53,8 @@ export interface OpenListenerDeps {
   readonly exclusive?: boolean | undefined;
   /** TLS session ticket keys shared by those processes. */
   readonly ticketKeys?: Buffer | undefined;
+  /** @internal */
+  readonly onRevocationList?: OnRevocationList | undefined;
   /** Maximum packet size in bytes for accepted clients and for unauthenticated clients. */
   readonly packetBytes: { readonly afterConnect: number; readonly beforeConnect: number };
 }

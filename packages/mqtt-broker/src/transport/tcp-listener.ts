@@ -1,8 +1,8 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
+import { createServer as createTlsServer, type DetailedPeerCertificate, type TLSSocket } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
-import type { Clock } from '@robustmq/stdx/clock';
 import { trackOwnPort } from '@robustmq/stdx/own-ports';
+import { type CertificateId, certificateIdOf } from '@robustmq/stdx/revocation-lists';
 import { subjectAltNameOf } from './certificate-selection.js';
 import { type Accept, type Address, bindError, type ListenDeps, type Listener } from './listener-interface.js';
 import { pskIdentityOf } from './pre-shared-keys.js';
@@ -44,11 +44,11 @@ function plainServer({ accept, peerOf }: Clients): Server {
 }
 
 function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients): Server {
-  const { credentials, refusals, clock } = deps;
+  const { credentials, refusals } = deps;
   const handshakeTimeout = handshakeTimeoutMs(deps.connectTimeoutMs);
   assert(credentials !== undefined, 'a TLS server must have credentials');
   const server = createTlsServer({ ...credentials.serverOptions, handshakeTimeout }, (socket) => {
-    const peer = withCertificate(peerOf(socket), socket, clock);
+    const peer = withCertificate(peerOf(socket), socket, deps);
     if (peer !== undefined) accept(new StreamTransport(socket, 'tls', peer));
     else {
       logUntrusted(refusals, { socket, peer: peerOf(socket) });
@@ -63,11 +63,17 @@ function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients): Server {
   return server;
 }
 
+export type VerifyingListener = Pick<ListenDeps, 'clock'> & Partial<Pick<ListenDeps, 'credentials'>>;
+
 /** Returns the peer with its certificate or PSK identity, or undefined if its certificate is untrusted. */
-export function withCertificate(peer: PeerAddress, socket: TLSSocket, clock: Clock): PeerAddress | undefined {
+export function withCertificate(
+  peer: PeerAddress,
+  socket: TLSSocket,
+  listener: VerifyingListener,
+): PeerAddress | undefined {
   const pskIdentity = pskIdentityOf(socket);
   if (pskIdentity !== undefined) return { ...peer, pskIdentity };
-  const certificate = peerCertificateOf(socket, clock);
+  const certificate = peerCertificateOf(socket, listener);
   if (certificate === undefined) return peer;
   return certificate === 'untrusted' ? undefined : { ...peer, certificate };
 }
@@ -133,20 +139,34 @@ export function hostOfUrl(host: string): string {
  * Returns the names in the client's certificate, or undefined if it presented none. Returns `untrusted` if the
  * certificate is expired, revoked, or not signed by a configured CA.
  */
-function peerCertificateOf(socket: TLSSocket, clock: Clock): PeerCertificate | 'untrusted' | undefined {
+function peerCertificateOf(
+  socket: TLSSocket,
+  { clock, credentials }: VerifyingListener,
+): PeerCertificate | 'untrusted' | undefined {
+  // First, because in Node 20 the next call discards the CA certificates that the client has sent.
+  const detailed = credentials?.checksRevocation ? socket.getPeerCertificate(true) : undefined;
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) return undefined;
   // OpenSSL does not verify the certificate of a resumed session.
   if (socket.isSessionReused() && Date.parse(certificate.validTo) < clock.wallTime())
     Object.assign(socket, { authorized: false, authorizationError: 'CERT_HAS_EXPIRED' });
   if (!socket.authorized) return 'untrusted';
-  const names = socket.getPeerCertificate();
+  const names = detailed ?? socket.getPeerCertificate();
   const commonName: unknown = names.subject?.CN; // an array if there are several; then none is used
   return {
     commonName: typeof commonName === 'string' ? commonName : undefined,
     alternativeNames: alternativeNames(subjectAltNameOf(certificate)),
     fingerprint: certificate.fingerprint256,
+    ...(detailed && { chain: chainOf(detailed) }),
   };
+}
+
+/** Omits the root, which is its own issuer, unless it is the client's certificate. */
+function chainOf(leaf: DetailedPeerCertificate): CertificateId[] {
+  const chain = [certificateIdOf(leaf.raw)];
+  for (let at = leaf.issuerCertificate; at && at.issuerCertificate !== at; at = at.issuerCertificate)
+    chain.push(certificateIdOf(at.raw));
+  return chain;
 }
 
 /**

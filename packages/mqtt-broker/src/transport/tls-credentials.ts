@@ -12,16 +12,23 @@ import { createSecureContext, type SecureContext, type SecureContextOptions, typ
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { CertificateExpiryWarnings, describeExpiry } from '@robustmq/stdx/expiry-report';
+import { CertificateExpiryWarnings } from '@robustmq/stdx/expiry-report';
 import type { Logger } from '@robustmq/stdx/logger';
-import { mistakeInCertificates } from '@robustmq/stdx/pem-mistakes';
 import { partsOfPem } from '@robustmq/stdx/pem-validity';
 import { readPemFile, readTextFile } from '@robustmq/stdx/text-file';
+import { TlsAcceptance } from '@robustmq/stdx/tls-acceptance';
 import { whyUnusablePair } from '@robustmq/stdx/tls-files';
-import { type FileContents, type FileStatus, type ReloadOutcome, WatchedFiles } from '@robustmq/stdx/watched-files';
+import {
+  type FileContents,
+  type FileProblem,
+  type FileStatus,
+  type ReloadOutcome,
+  WatchedFiles,
+} from '@robustmq/stdx/watched-files';
 import { MqttError } from '../protocol/errors.js';
 import { defaultCertificates, type ServerCertificate, selectionWarnings } from './certificate-selection.js';
 import { keyFor, type PreSharedKeys, parsePskFile, pskContext } from './pre-shared-keys.js';
+import type { OnRevocationList } from './transport.js';
 
 export interface TlsOptions {
   /**
@@ -53,10 +60,12 @@ export interface TlsCredentialsDeps {
   readonly logger: Logger;
   /** 48 random bytes shared by several processes, so that a client can resume its TLS session on any of them. */
   readonly ticketKeys?: Buffer | undefined;
+  readonly onRevocationList?: OnRevocationList | undefined;
 }
 
 interface Loaded {
   readonly contents: FileContents;
+  readonly acceptance: TlsAcceptance;
   /** Identifies the files and the options for client verification. */
   readonly digest: string;
   /** When the CA certificates and revocation lists expire, in Unix milliseconds. */
@@ -82,10 +91,12 @@ export class TlsCredentials {
     this.#sessionIdContext = sessionIdContextOf(files.value, deps.clock.wallTime());
     files.onReload = (outcome) => {
       this.#updateContext();
-      if (outcome === 'replaced') this.#reportReload();
-      else this.#logExpiry();
+      if (outcome !== 'replaced') return this.#logExpiry();
+      this.#reportReload();
+      this.#announceRevoked();
     };
     this.#report();
+    this.#announceRevoked();
   }
 
   /** Loads the files. Errors: INVALID_OPTION, which names the invalid file. */
@@ -100,11 +111,11 @@ export class TlsCredentials {
       what: 'the TLS files of a listener',
       read: () => readAll(options),
       parse: (contents) => build(options, contents, deps.ticketKeys),
-      expiryOf: ({ contents, contexts }) =>
-        describeExpiry(
-          contexts.map(({ file }) => ({ file, pem: contents.get(file) ?? Buffer.alloc(0) })),
-          deps.clock.wallTime(),
-        ),
+      problemsOf: async ({ acceptance, keys }) => [
+        ...(await acceptance.problems(deps.clock.wallTime())),
+        ...problemsOfKeys(options, keys),
+      ],
+      expiryOf: ({ acceptance }) => acceptance.expiry(deps.clock.wallTime()),
       clock: deps.clock,
       logger: deps.logger,
     });
@@ -113,6 +124,10 @@ export class TlsCredentials {
 
   get files(): FileStatus {
     return this.#files;
+  }
+
+  get checksRevocation(): boolean {
+    return this.#options.crl !== undefined;
   }
 
   get #loaded(): Loaded {
@@ -158,6 +173,11 @@ export class TlsCredentials {
     this.#onReplaced?.({ ...this.#loaded.standard, sessionIdContext });
   }
 
+  #announceRevoked(): void {
+    const { onRevocationList, clock } = this.#deps;
+    if (this.checksRevocation) onRevocationList?.(this.#loaded.acceptance.revoked(clock.wallTime()));
+  }
+
   #reportReload(): void {
     const { logger } = this.#deps;
     this.#report();
@@ -169,7 +189,7 @@ export class TlsCredentials {
     );
   }
 
-  /** Warns about expiring files and about CA or revocation list problems that would cause clients to be refused. */
+  /** Warns about expiring files and about CA or revocation list problems that would cause some clients to be refused. */
   #report(): void {
     this.#logExpiry();
     const { ca, crl, ciphers = '', clientCertificate = 'none' } = this.#options;
@@ -182,9 +202,6 @@ export class TlsCredentials {
       this.#deps.logger.warn(warning);
     if (ca === undefined || clientCertificate === 'none') return;
     const pem = this.#loaded.contents.get(ca) ?? Buffer.alloc(0);
-    const mistake = mistakeInCertificates({ file: ca, pem });
-    if (mistake !== undefined)
-      this.#deps.logger.warn({ file: ca }, `every client that presents a certificate is refused: ${mistake}`);
     for (const authority of withoutIssuer(pem)) {
       const message =
         'ca lacks the root certificate of an intermediate CA: clients whose certificate chain includes it are refused';
@@ -270,7 +287,18 @@ function build(given: TlsOptions, contents: FileContents, ticketKeys: Buffer | u
   const digest = digestOf(JSON.stringify([given.clientCertificate, ciphers, ca, crl]), ...contents.values());
   const verifying = [ca, crl].flatMap((file) => (file === undefined ? [] : partsOfPem(bytesOf(file))));
   const expiries = verifying.flatMap(({ untilMs }) => untilMs ?? []);
-  return { contents, digest, expiries, keys, standard, contexts: each };
+  const named = (file: string) => ({ file, pem: bytesOf(file) });
+  const verifies = ca !== undefined && (given.clientCertificate ?? 'none') !== 'none';
+  const acceptance = new TlsAcceptance({
+    certificates: certificates.map(({ cert }) => named(cert)),
+    ...(verifies && { ca: named(ca), crl: crl === undefined ? undefined : named(crl) }),
+  });
+  return { contents, acceptance, digest, expiries, keys, standard, contexts: each };
+}
+
+function problemsOfKeys({ certificates, pskFile }: TlsOptions, keys: PreSharedKeys): FileProblem[] {
+  if (certificates.length > 0 || keys.size > 0) return [];
+  return [{ kind: 'no key', message: `every client is refused: ${pskFile} has no key`, isWithdrawal: true }];
 }
 
 /** A session resumes only where this value is the same. OpenSSL allows 32 bytes. */
@@ -317,7 +345,7 @@ function withoutIssuer(pem: Buffer): string[] {
     try {
       return [new X509Certificate(part.pem)];
     } catch {
-      return []; // a revocation list, or an error that mistakeInCertificates() reports
+      return []; // a revocation list, or damage that TlsAcceptance reports
     }
   });
   const subjects = new Set(certificates.map(({ subject }) => subject));

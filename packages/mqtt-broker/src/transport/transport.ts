@@ -1,6 +1,7 @@
 // The transport interface: one client's byte stream over a TCP socket, a WebSocket or an in-memory pair.
 
 import { plainAddress } from '@robustmq/stdx/address-set';
+import type { CertificateId } from '@robustmq/stdx/revocation-lists';
 
 /** The address of a client. */
 export interface PeerAddress {
@@ -27,7 +28,12 @@ export interface PeerCertificate {
   readonly alternativeNames: readonly string[];
   /** The certificate's SHA-256 hash, as `AB:CD:…`. Empty if a load balancer supplied only the common name. */
   readonly fingerprint: string;
+  /** @internal This certificate and its issuers, if the listener has revocation lists. */
+  readonly chain?: readonly CertificateId[];
 }
+
+/** @internal Receives a test for the certificates that a listener's lists name, at startup and after each change. */
+export type OnRevocationList = (isListed: (id: CertificateId) => boolean) => void;
 
 /** Receives the events of a transport. The methods must not throw. */
 export interface TransportReceiver {

@@ -6,7 +6,7 @@ import { TLSSocket } from 'node:tls';
 import { originForm } from '@robustmq/stdx/http-request-target';
 import { WebSocketServer } from 'ws';
 import type { Accept, OpenListenerDeps } from './listener-interface.js';
-import { withCertificate } from './tcp-listener.js';
+import { type VerifyingListener, withCertificate } from './tcp-listener.js';
 import { logUntrusted } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
 import type { TrustedAddressSet } from './trusted-address-set.js';
@@ -70,7 +70,7 @@ export function messageLimits({
 /** Returns an upgrade handler that passes valid clients to `accept` and rejects other requests with a reason. */
 export function upgradesTo(
   accept: Accept,
-  options: UpgradeOptions & Pick<OpenListenerDeps, 'refusals' | 'clock'>,
+  options: UpgradeOptions & Pick<OpenListenerDeps, 'refusals'> & VerifyingListener,
 ): (upgrade: Upgrade, direct: PeerAddress) => void {
   const { refusals, clock, unauthenticatedBytesMax, onTooLarge, trustedProxies } = options;
   const sockets = new WebSocketServer({
@@ -89,7 +89,7 @@ export function upgradesTo(
     const named: PeerAddress = isOfPage
       ? { ...client, scope: 'remote', through: 'a web page of another machine' }
       : client;
-    const peer = isTls ? withCertificate(named, socket, clock) : named;
+    const peer = isTls ? withCertificate(named, socket, options) : named;
     if (peer === undefined) {
       logUntrusted(refusals, { socket, peer: named });
       refuse(stream, UNTRUSTED);

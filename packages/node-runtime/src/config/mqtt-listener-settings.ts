@@ -55,7 +55,7 @@ export const tlsSettings = {
   ca: setting(z.string().min(1).optional(), 'A PEM file with the CA certificates that verify client certificates.'),
   crl: setting(
     z.string().min(1).optional(),
-    "A PEM file with certificate revocation lists. It needs one list for each CA in the client's chain, including the root.",
+    "A PEM file with certificate revocation lists. It needs one list for each CA in the client's chain, including the root. A listed certificate loses its open connections.",
   ),
   client_certificate: setting(
     z.enum(['none', 'optional', 'required']).prefault('none'),
