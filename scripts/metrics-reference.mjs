@@ -11,6 +11,11 @@ const SECTIONS = [
     about: 'The [whole cluster](../cluster.md#fault-tolerance), as this node sees it.',
   },
   { prefix: 'memory_', head: 'Memory', about: 'The [heap limit](memory.md#heap-limit) of this node.' },
+  {
+    prefix: 'tls_',
+    head: 'TLS',
+    about: 'The [checks of the TLS files](security.md#checks-of-tls-files) of this node.',
+  },
   { prefix: 'audit_', head: 'Audit log', about: 'The log of the node has each missing entry.' },
   { prefix: 'backup_', head: 'Backups', about: 'The whole cluster. Every node reports the same value.' },
   { prefix: 'mqtt_', head: 'MQTT broker', about: 'The broker on this node.' },
@@ -132,7 +137,7 @@ const EXPLAINED = {
   journal_tail_cache_bytes: 'Bytes of recent batches cached in memory, by `disk`.',
   journal_replicas: 'Segment replicas, including those that this node writes, by `disk`.',
   journal_shards: 'Shards that this node writes, by `disk`.',
-  journal_disk_free_bytes: 'Free space of the data directory, by `disk`.',
+  journal_disk_free_bytes: 'Free space of the data directory, by `disk`. Absent if its file system reports no size.',
   journal_moved_shards_total: 'Unreplicated shards moved to another local disk because theirs was full or had failed.',
   journal_lost_ranges:
     'Corrupt offset ranges that no reachable disk has intact. Reported as `DATA_LOSS` in `/health/ready`.',

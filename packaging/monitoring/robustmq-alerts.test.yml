@@ -41,6 +41,27 @@ tests:
               description: "Run robust-server status on that node."
   - interval: 1m
     input_series:
+      - { series: 'tls_file_problems{job="robustmq",instance="a",kind="expiring"}', values: 1x5 0x5 }
+      - { series: 'tls_file_problems{job="robustmq",instance="a",kind="unusable"}', values: 0x5 1x5 }
+    alert_rule_test:
+      - { alertname: RobustMQTlsFilesUnusable, eval_time: 4m }
+      - alertname: RobustMQTlsFilesExpire
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { job: robustmq, instance: a, kind: expiring, severity: warning }
+            exp_annotations:
+              summary: "A certificate, CA or revocation list of a expires soon"
+              description: "Run robust-server status on that node, and renew the file that it names."
+      - { alertname: RobustMQTlsFilesExpire, eval_time: 8m }
+      - alertname: RobustMQTlsFilesUnusable
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { job: robustmq, instance: a, kind: unusable, severity: critical }
+            exp_annotations:
+              summary: "A certificate, CA or revocation list of a makes connections fail"
+              description: "Run robust-server status on that node, and replace the file that it names."
+  - interval: 1m
+    input_series:
       - { series: 'meta_raft_leader_known{job="robustmq",instance="a"}', values: 1x5 0x5 }
     alert_rule_test:
       - { alertname: RobustMQNoMetadataLeader, eval_time: 6m }

@@ -23,6 +23,20 @@ groups:
         annotations:
           summary: "A health check of {{ $labels.instance }} is failing or degraded"
           description: "Run robust-server status on that node."
+      - alert: RobustMQTlsFilesUnusable
+        expr: tls_file_problems{job="robustmq",kind="unusable"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A certificate, CA or revocation list of {{ $labels.instance }} makes connections fail"
+          description: "Run robust-server status on that node, and replace the file that it names."
+      - alert: RobustMQTlsFilesExpire
+        expr: tls_file_problems{job="robustmq",kind="expiring"} > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A certificate, CA or revocation list of {{ $labels.instance }} expires soon"
+          description: "Run robust-server status on that node, and renew the file that it names."
       - alert: RobustMQNoMetadataLeader
         expr: meta_raft_leader_known{job="robustmq"} == 0
         for: 30s

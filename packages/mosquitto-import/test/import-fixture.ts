@@ -54,7 +54,7 @@ export class ImportFixture implements Disposable {
       { ...defaults, ...flags },
       {
         load: ({ config, dataPath }) => loadConfig({ file: config, dataPath, environment: readEnvironment({}) }),
-        check: (loaded, warn) => checkConfig({ app: APP, loaded }, warn),
+        check: (loaded, warn) => checkConfig({ app: APP, loaded, toleratesTlsProblems: true }, warn),
         stop,
         print,
         result: (_json, text) => void [text].flat().map(print),

@@ -9,7 +9,7 @@ export { type Address, formatAddress, isLoopback, isWildcard, parseAddress } fro
 export { advertisedBrokerAddress, advertisedGrpcAddress } from './config/advertised-addresses.js';
 export { readEnvironment } from './config/environment.js';
 export { configurationReference } from './config/generate-reference.js';
-export { JOIN_FILE, type JoinRecord, readJoinRecord } from './config/join-record.js';
+export { JOIN_FILE, type JoinRecord, joinRecordDamage, readJoinRecord } from './config/join-record.js';
 export { assertClusterSecret } from './config/join-settings.js';
 export {
   type Config,

@@ -30,7 +30,7 @@ export const importCommand = localCommand({
       result,
       stop,
       auditOffline,
-      check: (loaded, warn) => checkConfig({ app, loaded }, warn),
+      check: (loaded, warn) => checkConfig({ app, loaded, toleratesTlsProblems: true }, warn),
     });
   },
 });

@@ -12,8 +12,9 @@
 //     has_moved     set if a voter has changed its address; it then tells the leader at each start
 //     peers         the addresses of the metadata nodes by id, with this node if it is one
 
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import * as z from 'zod';
 import { parseAddress } from './address.js';
 import { ROLES } from './schema.js';
@@ -43,11 +44,27 @@ const recordSchema = z.object({
 
 export type JoinRecord = z.output<typeof recordSchema>;
 
-/** A damaged file counts as absent: the node rebuilds it from identity.json and the cluster. */
+const read = (file: string): JoinRecord =>
+  recordSchema.parse(JSON.parse(readFileSync(file, 'utf8')), { jitless: true });
+
+/** Returns undefined if the file is absent or damaged. */
 export function readJoinRecord(dataPath: string): JoinRecord | undefined {
   try {
-    return recordSchema.parse(JSON.parse(readFileSync(join(dataPath, JOIN_FILE), 'utf8')), { jitless: true });
+    return read(join(dataPath, JOIN_FILE));
   } catch {
     return undefined;
+  }
+}
+
+/** Describes why an existing file cannot be used. @internal */
+export function joinRecordDamage(dataPath: string): string | undefined {
+  const file = join(dataPath, JOIN_FILE);
+  try {
+    if (existsSync(file)) read(file);
+    return undefined;
+  } catch (error) {
+    if (error instanceof SyntaxError) return `${file} is damaged (not JSON)`;
+    if (!(error instanceof z.ZodError)) return `${file} cannot be read (${errorMessage(error)})`;
+    return `${file} is damaged (${error.issues.map(({ path }) => path.join('.') || 'the object').join(', ')})`;
   }
 }

@@ -18,14 +18,20 @@ export function serviceAccountOf(directory: string): Account | undefined {
   return uid === 0 ? undefined : { uid, gid };
 }
 
+interface Ownership extends Disposable {
+  transfer(): void;
+  /** Throws the error. If another process holds the directory, its files keep their owner. */
+  cancelIfRefused(error: unknown): never;
+}
+
 /**
  * Call this before writing into the directories of a node. On disposal or exit, and on each `transfer()`, root's files
  * under each such directory are transferred to that directory's owner. A new or empty journal directory goes to the
  * owner of the data directory.
  */
-export function preserveOwnership({ data_path: path, journal }: Config): Disposable & { transfer(): void } {
+export function preserveOwnership({ data_path: path, journal }: Config): Ownership {
   const service = serviceAccountOf(path);
-  const targets = [path, ...journal.data_dirs].flatMap((directory) => {
+  let targets = [path, ...journal.data_dirs].flatMap((directory) => {
     const owner = serviceAccountOf(directory);
     const account = owner ?? service;
     if (account === undefined || !(isUnused(directory) || (owner && isOfNode(directory)))) return [];
@@ -37,6 +43,10 @@ export function preserveOwnership({ data_path: path, journal }: Config): Disposa
   process.once('exit', transfer); // a second signal or a missed deadline skips the disposal
   return {
     transfer,
+    cancelIfRefused: (error) => {
+      if (error instanceof RuntimeError && error.code === 'DATA_PATH_IN_USE') targets = [];
+      throw error;
+    },
     [Symbol.dispose]() {
       process.off('exit', transfer);
       transfer();

@@ -12,6 +12,7 @@ import {
   defaultReplicationFactor,
   JOIN_FILE,
   type JoinRecord,
+  joinRecordDamage,
   type LoadedConfig,
   lockDataDirectory,
   type RpcServer,
@@ -31,8 +32,8 @@ import { isRetryable } from '../rpc-clients/retry-until-ready.js';
 import { servicesOf } from '../rpc-clients/service-list.js';
 import { unlessInterrupted } from '../terminal/interruption.js';
 import { ClusterConnection, type ConnectionDeps } from './cluster-connection.js';
+import { assertJoinRecordUsable } from './damaged-record.js';
 import { findAssignment, type JoiningNode } from './find-assignment.js';
-import { certificateWarning } from './own-address.js';
 import { readRaftIdentity, STANDING_QUERY, type Standing, sortedList, standingOf } from './standing.js';
 
 export interface JoinDeps extends ConnectionDeps {
@@ -52,12 +53,14 @@ const REPEAT_WARNING_MS = 30_000;
 export async function awaitAssignment(deps: JoinDeps): Promise<void> {
   const { loaded, disk, log, signal } = deps;
   const path = loaded.config.data_path;
-  const lock = await lockDataDirectory(path, disk);
+  const lock = await lockDataDirectory(path, disk, deps);
   await using _lock = { [Symbol.asyncDispose]: () => lock.release() };
   await removeStaleServerFile(disk, path);
+  assertJoinRecordUsable(loaded, (warning) => log.warn(warning));
   const stored = readJoinRecord(path);
   let node = await readJoiningNode(loaded.config, stored, disk);
-  if (stored === undefined && node.nodeId === undefined) await writeJsonFile(disk, path, JOIN_FILE, node.record);
+  if (stored === undefined && node.nodeId === undefined && !node.isRecordDamaged)
+    await writeJsonFile(disk, path, JOIN_FILE, node.record);
   const own = { processId: node.processId, list: node.record.list, hasMetaRole: node.roles.includes('meta') };
   await using _rpc = await listen(() => standingOf(node, own), deps);
   await using cluster = new ClusterConnection(deps);
@@ -69,10 +72,12 @@ export async function awaitAssignment(deps: JoinDeps): Promise<void> {
     if (JSON.stringify(record) !== JSON.stringify(readJoinRecord(path)))
       await writeJsonFile(disk, path, JOIN_FILE, record);
     node = { ...node, record };
-    if (record.assignment === undefined) return 'waiting for an id';
+    if (record.assignment === undefined) {
+      if (warning) log.warn(warning);
+      return 'waiting for an id';
+    }
     const missing = await missingJournalNodes(loaded, record, cluster.lastMeta);
-    if (missing === undefined)
-      for (const text of [warning, certificateWarning(record.assignment, deps.tls)]) if (text) log.warn(text);
+    if (missing === undefined && warning) log.warn(warning);
     return missing;
   };
   await repeat(attempt, deps);
@@ -125,6 +130,7 @@ async function readJoiningNode(config: Config, stored: JoinRecord | undefined, d
       cluster_id: stored?.cluster_id,
       assignment: stored?.assignment,
     },
+    isRecordDamaged: joinRecordDamage(path) !== undefined,
     nodeId: identity?.node_id,
     raft: await readRaftIdentity(path),
     known: await readKnownMembers(path),

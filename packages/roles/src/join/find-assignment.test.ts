@@ -188,3 +188,35 @@ describe('an empty node', () => {
     expect((await attempt(beside(undefined), { bootstrap: true })).record?.assignment?.is_founder).toBe(true);
   });
 });
+
+describe('a damaged join.json', () => {
+  const answers = { 'a:1': member(1), 'b:1': member(2), 'c:1': member(3) };
+  const roles = ['broker' as const];
+  async function clusterWith(directoryId: string) {
+    const meta = createMemoryMeta({ clock: new ManualClock() });
+    await recordJoinedNode(meta, 1001, { directoryId, address: 'detected:1', machine: 'here', roles });
+    return { meta, membership: membersOf(PEERS, [1, 2, 3]), roles, processId: 'unlisted' };
+  }
+
+  it('gets back the id with which its node had not started yet', async () => {
+    const situation = await clusterWith('lost');
+    expect((await attempt(answers, { ...situation, isRecordDamaged: true })).record?.id).toBe('lost');
+  });
+
+  it('loses an id that contradicts identity.json and the cluster', async () => {
+    const assignment = {
+      node_id: 1003,
+      roles,
+      address: 'detected:1',
+      is_detected: true,
+      is_founder: false,
+      peers: PEERS,
+    };
+    const { record, warning } = await attempt(answers, {
+      ...(await clusterWith('directory')),
+      assignment,
+      nodeId: 1001,
+    });
+    expect([record?.assignment, warning]).toEqual([undefined, expect.stringContaining('join.json is damaged')]);
+  });
+});

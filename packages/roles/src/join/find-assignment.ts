@@ -31,6 +31,8 @@ export type OwnAddress = Pick<Assignment, 'address' | 'is_detected'>;
 export interface JoiningNode extends DirectoryState {
   /** With the current settings, and the assignment of an earlier start. */
   readonly record: JoinRecord;
+  /** Whether join.json was unreadable, so that `record` lacks what an earlier start has stored. */
+  readonly isRecordDamaged?: boolean;
   readonly processId: string;
   readonly roles: Roles;
   readonly bootstrap: boolean;
@@ -93,9 +95,23 @@ async function attemptCase(search: Search): Promise<Attempt> {
     return decision.kind === 'join' ? await enroll(search) : found(search, decision.nodeId);
   }
   const membership = await membershipOf(search);
+  if (await hasWrongId(search, membership))
+    return {
+      record: { ...record, assignment: undefined },
+      warning: `join.json is damaged: it names node ${nodeId}, but identity.json and the cluster name node ${node.nodeId}. It is rebuilt`,
+    };
   await assertStillMember(search, nodeId, membership);
   const isVoter = hasMetaRole && (record.assignment ? nodeId in record.assignment.peers : raft !== undefined);
   return isVoter ? resumeVoter(search, nodeId, membership) : await resumeNonVoter(search, nodeId, membership);
+}
+
+/** If join.json and identity.json disagree, the cluster knows which one is damaged. */
+async function hasWrongId({ node, environment }: Search, membership: MembershipStatus | undefined): Promise<boolean> {
+  const { record, nodeId } = node;
+  const isDisputed = record.assignment !== undefined && nodeId !== undefined && nodeId !== record.assignment.node_id;
+  if (!isDisputed || membership?.leader === undefined) return false;
+  const joined = await listJoinedNodes(environment.meta(membership));
+  return joined.some(({ id, directoryId }) => id === nodeId && directoryId === record.id);
 }
 
 function found({ node: { record, roles }, entry }: Search, id: number): Attempt {
@@ -133,6 +149,12 @@ async function enroll(search: Search): Promise<Attempt> {
   const self = joinedNodeOf(record.id, { ...own, roles }, node.machine);
   const joined = await listJoinedNodes(meta);
   const earlier = joined.find(({ directoryId }) => directoryId === record.id);
+  // The damaged file may have had an id with which the node had not started yet.
+  const lost =
+    node.isRecordDamaged &&
+    !earlier &&
+    joined.find((other) => other.directoryId !== '' && other.address === self.address && isPredecessor(other, self));
+  if (lost && !(await hasRun(meta, lost.id))) return { record: { ...record, id: lost.directoryId } };
   // A node stores its id before it runs, so this directory is not the one that ran.
   if (earlier && (await hasRun(meta, earlier.id))) throw copiedImage(earlier.id, earlier.address);
   // Either this node has a new address after a crash, or a copy of it is joining right now.

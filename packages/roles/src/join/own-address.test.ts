@@ -1,8 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { loadConfig } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { deriveCertificates } from '@robustmq/stdx/derived-certificates';
-import { certificateWarning, findOwnAddress, localHostTowards } from './own-address.js';
+import { findOwnAddress, localHostTowards } from './own-address.js';
 
 /** `routes` has the local address towards each metadata node. The first one leads. */
 async function addressWith(routes: Record<string, string>): Promise<string> {
@@ -28,11 +27,4 @@ it('a node beside the leader advertises a loopback address only if the list has 
 it('names grpc.bind if the metadata is reachable only over IPv6', async () => {
   const found = localHostTowards({ host: '::1', port: 1 }, { host: '0.0.0.0', port: 1228 }, new ManualClock());
   await expect(found).rejects.toThrow('set grpc.bind to [::]:1228');
-});
-
-it('names advertise_host if the certificate is not valid for a detected address', async () => {
-  const pem = await deriveCertificates('test', ['the secret of the test']);
-  const own = { address: '10.0.0.4:1228', is_detected: true };
-  expect(certificateWarning(own, { pem, checksHostName: true })).toContain('set advertise_host');
-  expect(certificateWarning(own, { pem, checksHostName: false })).toBeUndefined();
 });

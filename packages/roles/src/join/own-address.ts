@@ -1,6 +1,5 @@
 // Finds the address of a node that is not a voter.
 
-import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { type MembershipStatus, MetaError } from '@robustmq/meta-raft/client';
 import {
@@ -11,7 +10,6 @@ import {
   type LoadedConfig,
   parseAddress,
 } from '@robustmq/node-runtime';
-import type { ClusterTls } from '@robustmq/node-runtime/tls';
 import { peerAddresses } from '@robustmq/stdx/address-cache';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -77,15 +75,3 @@ export async function localHostTowards(peer: Address, bind: Address, clock: Cloc
 
 export const ipv6Advice = (host: string, bind: Address): string =>
   `${host} has only IPv6 addresses, but this node listens on ${formatAddress(bind)}: set grpc.bind to [::]:${bind.port}`;
-
-/** Returns a warning if the peers will reject this node's certificate at its detected address. */
-export function certificateWarning(
-  own: OwnAddress,
-  tls: Pick<ClusterTls, 'pem' | 'checksHostName'> | undefined,
-): string | undefined {
-  const host = parseAddress(own.address)?.host;
-  if (!own.is_detected || !tls?.checksHostName || host === undefined) return undefined;
-  const certificate = new X509Certificate(tls.pem.cert);
-  if (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) return undefined;
-  return `this node advertises ${host}, for which grpc.tls.cert is not valid, so other nodes cannot connect to it: set advertise_host to a name in the certificate (${certificate.subjectAltName ?? certificate.subject})`;
-}

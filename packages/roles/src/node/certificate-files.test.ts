@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
 import { createLogger, Health, loadConfig } from '@robustmq/node-runtime';
 import { loadClusterTls } from '@robustmq/node-runtime/tls';
-import { ManualClock } from '@robustmq/stdx/clock';
+import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { watchGrpcCertificates, watchHttpCertificate } from './certificate-files.js';
 import { type Reloadable, reloadOnSighup } from './config-reload.js';
@@ -22,9 +22,10 @@ function renew(days = 30): void {
 it('renewed HTTP and gRPC certificates are used, and both report a missing key', async () => {
   renew();
   const set = ['http', 'grpc'].flatMap((table) => [`${table}.tls.cert=${cert}`, `${table}.tls.key=${key}`]);
-  const { config } = loadConfig({ set: [...set, `grpc.tls.ca=${cert}`] });
+  const loaded = loadConfig({ set: [...set, `grpc.tls.ca=${cert}`] });
+  const { config } = loaded;
   const reloadable: Reloadable[] = [];
-  const node = { config, clock: new ManualClock(), log: nullLogger, reloadable, tls: await loadClusterTls(config) };
+  const node = { loaded, clock: systemClock, log: nullLogger, reloadable, tls: await loadClusterTls(config) };
   const used: Buffer[] = [];
   using _http = await watchHttpCertificate(node, (pem) => used.push(pem.cert));
   using _grpc = await watchGrpcCertificates(node);

@@ -1,19 +1,27 @@
-// Watches the certificates of the HTTP and gRPC servers.
+// Checks and watches the certificates of the HTTP server and of the ports between nodes.
 
-import type { Config } from '@robustmq/node-runtime';
+import { advertisedBrokerAddress, advertisedGrpcAddress, type Config, type LoadedConfig } from '@robustmq/node-runtime';
 import { type ClusterTls, loadTlsFiles } from '@robustmq/node-runtime/tls';
 import type { Clock } from '@robustmq/stdx/clock';
-import { CertificateExpiryWarnings, describeExpiry } from '@robustmq/stdx/expiry-report';
+import { CertificateExpiryWarnings } from '@robustmq/stdx/expiry-report';
 import type { Logger } from '@robustmq/stdx/logger';
+import { TlsAcceptance } from '@robustmq/stdx/tls-acceptance';
 import type { TlsFiles, TlsPem } from '@robustmq/stdx/tls-files';
-import { WatchedFiles } from '@robustmq/stdx/watched-files';
+import { type FileStatus, WatchedFiles } from '@robustmq/stdx/watched-files';
 import type { Reloadable } from './config-reload.js';
 
-interface WatchingNode {
-  readonly config: Config;
+interface CheckingNode {
+  readonly loaded: LoadedConfig;
   readonly clock: Clock;
   readonly log: Logger;
+}
+
+interface WatchingNode extends CheckingNode {
   readonly reloadable: Reloadable[];
+}
+
+interface Accepted extends TlsPem {
+  readonly acceptance: TlsAcceptance;
 }
 
 /** Passes each renewed certificate to `use`. A reload can also name other files. */
@@ -21,18 +29,13 @@ export async function watchHttpCertificate(
   node: WatchingNode,
   use: (pem: { readonly cert: Buffer; readonly key: Buffer }) => void,
 ): Promise<Disposable | undefined> {
-  let paths = node.config.http.tls;
+  let paths = node.loaded.config.http.tls;
   if (paths.cert === undefined) return undefined;
-  const files = await loadWatched(node, 'http.tls', () => paths);
-  const expiry = new CertificateExpiryWarnings(node.clock, node.log);
-  files.onReload = (outcome) => {
-    const { cert, key } = files.value;
-    if (cert === undefined || key === undefined) return;
-    expiry.check([{ file: paths.cert ?? '', pem: cert }]);
-    if (outcome !== 'replaced') return;
-    use({ cert, key });
+  const files = await loadCertificates(node, 'http.tls', () => paths);
+  watch(node, files, ({ cert, key }) => {
+    if (cert && key) use({ cert, key });
     node.log.info({ file: paths.cert }, 'the HTTP certificate was reloaded');
-  };
+  });
   node.reloadable.push({
     settings: [],
     apply: async ({ http: { tls } }) => {
@@ -48,49 +51,77 @@ export async function watchHttpCertificate(
 export async function watchGrpcCertificates(
   node: WatchingNode & { readonly tls: ClusterTls | undefined },
 ): Promise<Disposable | undefined> {
-  const paths = node.config.grpc.tls;
+  const paths = node.loaded.config.grpc.tls;
   if (paths.cert === undefined) return undefined;
-  const files = await loadWatched(node, 'grpc.tls', () => ({ cert: paths.cert, key: paths.key, ca: paths.ca }));
-  const expiry = new CertificateExpiryWarnings(node.clock, node.log);
-  const use = (outcome?: string) => {
-    const { cert, key, ca } = files.value;
-    if (cert === undefined || key === undefined || ca === undefined) return;
-    expiry.check([
-      { file: paths.cert ?? '', pem: cert },
-      { file: paths.ca ?? '', pem: ca },
-    ]);
-    if (outcome !== 'replaced') return;
-    node.tls?.renew({ cert, key, ca });
+  const files = await loadCertificates(node, 'grpc.tls', () => paths);
+  watch(node, files, ({ cert, key, ca }) => {
+    if (cert && key && ca) node.tls?.renew({ cert, key, ca });
     node.log.info({ file: paths.cert }, 'the gRPC certificates were reloaded');
-  };
-  use();
-  files.onReload = use;
+  });
   node.reloadable.push({ settings: [], apply: async () => void (await files.reload()), files: () => [files] });
   return { [Symbol.dispose]: () => files.close() };
 }
 
-function expiryOf({ clock }: WatchingNode, { cert: file }: TlsFiles, { cert: pem }: TlsPem): string | undefined {
-  return file && pem && describeExpiry([{ file, pem }], clock.wallTime());
+/** Reads the files of a table once. Errors: CONFIG_UNREADABLE, CONFIG_INVALID. */
+export async function checkCertificates(node: CheckingNode, table: Table): Promise<FileStatus | undefined> {
+  const { grpc, http } = node.loaded.config;
+  const paths = table === 'grpc.tls' ? grpc.tls : http.tls;
+  return paths.cert === undefined ? undefined : await loadCertificates(node, table, () => paths);
 }
 
-async function loadWatched(node: WatchingNode, table: string, paths: () => TlsFiles): Promise<WatchedFiles<TlsPem>> {
-  let pem: TlsPem = {};
-  const files = await WatchedFiles.load({
+type Table = 'grpc.tls' | 'http.tls';
+
+function watch({ clock, log }: CheckingNode, files: WatchedFiles<Accepted>, use: (pem: TlsPem) => void): void {
+  const warnings = new CertificateExpiryWarnings(clock, log);
+  const logExpiry = () => warnings.check(Array.from(files.contents, ([file, pem]) => ({ file, pem })));
+  logExpiry();
+  files.onReload = (outcome) => {
+    logExpiry();
+    if (outcome === 'replaced') use(files.value);
+  };
+  files.watch();
+}
+
+function loadCertificates(node: CheckingNode, table: Table, paths: () => TlsFiles): Promise<WatchedFiles<Accepted>> {
+  const { clock, log, loaded } = node;
+  let [given, pem]: [TlsFiles, TlsPem] = [{}, {}];
+  const named = (name: keyof TlsFiles) => {
+    const [file, content] = [given[name], pem[name]];
+    return file === undefined || content === undefined ? [] : [{ file, pem: content }];
+  };
+  return WatchedFiles.load<Accepted>({
     what: 'the TLS files of the server',
     read: async () => {
-      const given = paths();
+      given = paths();
       pem = await loadTlsFiles(given, table); // also validates them
-      return new Map(
-        (['cert', 'key', 'ca'] as const).flatMap((name) =>
-          given[name] && pem[name] ? [[given[name], pem[name]] as const] : [],
-        ),
-      );
+      return new Map((['cert', 'key', 'ca'] as const).flatMap(named).map((one) => [one.file, one.pem]));
     },
-    parse: () => pem,
-    expiryOf: (inUse) => expiryOf(node, paths(), inUse),
-    clock: node.clock,
-    logger: node.log,
+    parse: () => {
+      const asNode = table === 'grpc.tls' && pem.key ? { key: pem.key, hosts: advertisedHosts(loaded) } : undefined;
+      return {
+        ...pem,
+        acceptance: new TlsAcceptance({ certificates: named('cert'), ca: named('ca')[0], node: asNode }),
+      };
+    },
+    problemsOf: ({ acceptance }) => acceptance.problems(clock.wallTime()),
+    expiryOf: ({ acceptance }) => acceptance.expiry(clock.wallTime()),
+    clock,
+    logger: log,
   });
-  files.watch();
-  return files;
 }
+
+/** Returns the hosts at which other nodes connect to this one, as far as they are known. */
+function advertisedHosts({ config, given, origins }: LoadedConfig): string[] {
+  const isConfigured = given.has('advertise_host') || given.has('grpc.advertise');
+  const isKnown = config.join === undefined ? !isStandalone(config) : origins.has('node_id');
+  if (!isConfigured && !isKnown) return [];
+  const { roles, meta, node_id: id, mqtt } = config;
+  return [
+    advertisedGrpcAddress(config, 0),
+    roles.includes('meta') && meta.peers.size > 1 ? meta.peers.get(id) : undefined,
+    roles.includes('broker') && mqtt.cluster.brokers !== 'one' ? advertisedBrokerAddress(config, 0) : undefined,
+  ].flatMap((address) => address?.host ?? []);
+}
+
+const isStandalone = ({ roles, meta }: Config): boolean =>
+  meta.backend !== 'etcd' && meta.peers.size <= 1 && roles.includes('meta') && roles.includes('broker');

@@ -1,6 +1,7 @@
 // Reloads the configuration on SIGHUP, on a request, or for a new shared file. The whole configuration is validated first; if it is
 // invalid, nothing changes and the error is logged. Changed settings that require a restart are listed. A failed
-// reload, a file that cannot be loaded and an expiring certificate are health problems until they are repaired.
+// reload, a file that cannot be loaded, and TLS files that do not work or expire soon are health problems until they
+// are repaired.
 
 import type { MessageShardControl, StreamsStatus } from '@robustmq/mqtt-broker';
 import {
@@ -247,14 +248,24 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
 }
 
 function checkReload(node: ReloadingNode, refusal: string | undefined): CheckResult {
-  const [failure, ...more] = fileFailures(node);
-  if (failure !== undefined)
-    return { ok: true, degraded: true, detail: `${[failure, ...more].join('; ')}. Repair this before a restart` };
-  if (refusal !== undefined)
-    return { ok: true, degraded: true, detail: `${refusal}. Correct the configuration, and reload it` };
-  const expiring = [...new Set(filesOf(node).flatMap(({ expiry }) => expiry ?? []))].join('; ');
-  if (expiring === '') return { ok: true };
-  return { ok: true, degraded: true, detail: `${expiring}. Renew it` };
+  const failures = fileFailures(node).join('; ');
+  const { unusable, expiring } = tlsProblems(node);
+  const problems = [
+    ...unusable,
+    failures && `${failures}. Repair this before a restart`,
+    refusal && `${refusal}. Correct the configuration, and reload it`,
+    expiring.length > 0 && `${expiring.join('; ')}. Renew it`,
+  ].filter(Boolean);
+  return problems.length === 0 ? { ok: true } : { ok: true, degraded: true, detail: problems.join('. ') };
+}
+
+/** Describes the TLS files in use that make connections fail, and the others that expire soon. */
+export function tlsProblems(node: ReloadingNode): Record<'unusable' | 'expiring', string[]> {
+  const files = filesOf(node);
+  return {
+    unusable: [...new Set(files.flatMap(({ problem }) => problem ?? []))],
+    expiring: [...new Set(files.flatMap((one) => (one.problem === undefined && one.expiry) || []))],
+  };
 }
 
 export function describeSources({ own: { file }, source }: Pick<Candidate, 'own' | 'source'>): string {

@@ -1,12 +1,6 @@
 // Runs the startup step that finds a node's id. It precedes the others, because they all need that id.
 
-import {
-  type LoadedConfig,
-  loadHttpTls,
-  type NodeLogger,
-  type RunContext,
-  StartupShutdownSequence,
-} from '@robustmq/node-runtime';
+import { type LoadedConfig, type NodeLogger, type RunContext, StartupShutdownSequence } from '@robustmq/node-runtime';
 import { loadClusterTls } from '@robustmq/node-runtime/tls';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -14,6 +8,7 @@ import type { Disk } from '@robustmq/wal';
 import { preserveOwnership } from '../data-directory/file-ownership.js';
 import { awaitAssignment } from '../join/await-assignment.js';
 import { loopbackBindWarning } from '../rpc-clients/loopback-bind.js';
+import { checkCertificates } from './certificate-files.js';
 import { withAllTakenPorts } from './port-conflicts.js';
 import { STEPS } from './startup-step-names.js';
 
@@ -46,8 +41,10 @@ export async function runJoinStep(deps: JoinStepDeps): Promise<LoadedConfig> {
   for (const warning of deps.warnings) log.warn(warning);
   void loopbackBindWarning(config.grpc.bind, config.join ?? []).then((warning) => warning && log.warn(warning));
   const tls = await loadClusterTls(config);
-  if (config.http.bind !== 'off') await loadHttpTls(config.http.tls); // it would fail only after the wait
-  using _ownership = preserveOwnership(config);
+  const problem = (await checkCertificates(deps, 'grpc.tls'))?.problem;
+  if (problem !== undefined) log.error(problem); // it may be the reason for the wait
+  if (config.http.bind !== 'off') await checkCertificates(deps, 'http.tls'); // it would fail only after the wait
+  using ownership = preserveOwnership(config);
   await using steps = new StartupShutdownSequence({
     log,
     clock,
@@ -63,7 +60,7 @@ export async function runJoinStep(deps: JoinStepDeps): Promise<LoadedConfig> {
     };
     note('waiting for the nodes of join');
     return awaitAssignment({ ...deps, tls, signal, onWaiting }).catch(async (error: unknown) => {
-      throw await withAllTakenPorts(error, config);
+      ownership.cancelIfRefused(await withAllTakenPorts(error, config));
     });
   });
   return load();

@@ -15,6 +15,16 @@ export function registerHealthMetric(metrics: NodeMetrics, health: Health): void
   );
 }
 
+export function registerTlsMetric(metrics: NodeMetrics, problems: () => Record<string, readonly string[]>): void {
+  metrics.gauge(
+    {
+      name: 'tls_file_problems',
+      help: 'Problems of the certificates, CAs and revocation lists in use, by `kind`: `unusable` (connections fail), `expiring`.',
+    },
+    async () => Object.entries(problems()).map(([kind, { length }]) => ({ labels: { kind }, value: length })),
+  );
+}
+
 export function registerMemoryMetrics(
   metrics: NodeMetrics,
   memory: Pick<MemoryMonitor, 'liveUsage' | 'limitBytes' | 'residentBytes' | 'residentThreshold'>,

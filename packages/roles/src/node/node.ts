@@ -17,15 +17,17 @@ import {
   openDataDirectory,
   otherStorages,
   type RunContext,
+  RuntimeError,
   readJoinRecord,
   StartupShutdownSequence,
 } from '@robustmq/node-runtime';
 import { type ClusterTls, loadClusterTls } from '@robustmq/node-runtime/tls';
 import { peerAddresses } from '@robustmq/stdx/address-cache';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
-import { type Disk, nodeDisk } from '@robustmq/wal';
+import { type Disk, nodeDisk, UNKNOWN_FREE_BYTES } from '@robustmq/wal';
 import { explainForeignFiles, preserveOwnership, serviceAccountOf } from '../data-directory/file-ownership.js';
 import { removeStaleServerFile, writeServerFile } from '../data-directory/server-address-file.js';
 import type { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
@@ -33,6 +35,7 @@ import type { ClusterHealth } from '../health/cluster-health.js';
 import { DiskMonitor } from '../health/disk-monitor.js';
 import { checkLog, checkLookups } from '../health/machine-health.js';
 import type { MemoryAlarms } from '../health/memory-alarms.js';
+import { assertJoinRecordUsable } from '../join/damaged-record.js';
 import { MemoryMonitor } from '../memory/memory-monitor.js';
 import type { NodeState } from '../node-state/node-state.js';
 import type { PeerMonitor } from '../node-state/peer-monitor.js';
@@ -48,13 +51,14 @@ import type { BackupMonitor } from '../status/backup-monitor.js';
 import type { MetadataStatus } from '../status/status-descriptions.js';
 import { addressesOf, type BrokerInstance, clientCount } from './broker-instance.js';
 import { watchGrpcCertificates } from './certificate-files.js';
-import { type Reload, type Reloadable, type Reread, reloadOnSighup } from './config-reload.js';
+import { type Reload, type Reloadable, type Reread, reloadOnSighup, tlsProblems } from './config-reload.js';
 import {
   registerAuditMetric,
   registerBackupMetric,
   registerFaultToleranceMetric,
   registerHealthMetric,
   registerMemoryMetrics,
+  registerTlsMetric,
 } from './metrics.js';
 import { watchShutdown } from './stalled-shutdown.js';
 
@@ -271,6 +275,7 @@ async function runOnce(options: RunOptions): Promise<'recoveryRequested' | 'stop
     );
 
   // Node-local resources: the certificates and the data directory.
+  assertJoinRecordUsable(loaded, (warning) => log.warn(warning));
   const tls = await loadClusterTls(config);
   const diskMonitor = new DiskMonitor(nodeDisk(), [config.data_path, ...config.journal.data_dirs], {
     clock: systemClock,
@@ -287,8 +292,11 @@ async function runOnce(options: RunOptions): Promise<'recoveryRequested' | 'stop
       id: config.join && readJoinRecord(config.data_path)?.id,
     },
     { disk, log },
-  );
+  ).catch(ownership.cancelIfRefused);
+  const { lost } = directory;
+  if (lost) onAbort(lost, () => ofProcess.fail(new RuntimeError('DATA_PATH_IN_USE', errorMessage(lost.reason))));
   await removeStaleServerFile(disk, config.data_path);
+  for (const path of [config.data_path, ...config.journal.data_dirs]) void warnOfUnknownSize(path, { disk, log });
   await applyRecovery(config, { disk, log });
 
   // A run ends on a signal, a component failure or a recovery request.
@@ -341,6 +349,7 @@ async function runOnce(options: RunOptions): Promise<'recoveryRequested' | 'stop
   if (!embedded) node.facts.memory = new MemoryMonitor(systemClock, closed.signal);
   if (node.facts.memory) registerMemoryMetrics(node.metrics, node.facts.memory);
   registerHealthMetric(node.metrics, node.health);
+  registerTlsMetric(node.metrics, () => tlsProblems(node));
   registerFaultToleranceMetric(node.metrics, node.facts);
   registerAuditMetric(node.metrics, node.facts);
   registerBackupMetric(node.metrics, node.facts);
@@ -352,6 +361,13 @@ async function runOnce(options: RunOptions): Promise<'recoveryRequested' | 'stop
     if (context.stopSignal.aborted) void abortIfStalled(node, stalled, closed.signal);
     await writeServerFile(node, addressesOf(node)); // before closing anything, so that `stop` waits instead of signaling again
   }
+}
+
+async function warnOfUnknownSize(path: string, { disk, log }: Pick<Node, 'disk' | 'log'>): Promise<void> {
+  if ((await disk.freeBytes(path).catch(() => 0)) !== UNKNOWN_FREE_BYTES) return;
+  log.warn(
+    `the file system of ${path} reports no size, so the disk reserve does not apply, and only a failed write shows that it is full. Monitor its space, and set journal.retention_total_size`,
+  );
 }
 
 async function abortIfStalled(node: Node, stalled: AbortController, signal: AbortSignal): Promise<void> {

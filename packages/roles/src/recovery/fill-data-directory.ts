@@ -26,9 +26,9 @@ export async function fillDataDirectory<Result>(
 ): Promise<Result> {
   const { node_id: nodeId, cluster_name: clusterName, data_path: path } = config;
   const disk = nodeDisk();
-  using _ownership = preserveOwnership(config);
+  using ownership = preserveOwnership(config);
   const options = { path, clusterName, nodeId, metadata: config.meta.backend };
-  await using data = await openDataDirectory(options, { disk });
+  await using data = await openDataDirectory(options, { disk }).catch(ownership.cancelIfRefused);
   const journalDirectory = config.journal.data_dirs[0] ?? data.within('journal');
   const metaDirectory = data.within('meta');
   const filled = isMetadataOnly ? [metaDirectory] : [journalDirectory, metaDirectory];

@@ -11,6 +11,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import {
   type Config,
   checkDataDirectory,
+  joinRecordDamage,
   listNodes,
   NotDamaged,
   RuntimeError,
@@ -22,6 +23,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { copyFiles, type Disk } from '@robustmq/wal';
 import { preserveOwnership } from '../data-directory/file-ownership.js';
+import { damagedJoinRecord } from '../join/damaged-record.js';
 import { metaClientFor } from '../rpc-clients/create-meta-client.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
 import { openStandalone } from './standalone-metadata.js';
@@ -66,16 +68,17 @@ const NO_DAMAGE: RepairedMetadata = {
  */
 export async function repairDirectory(config: Config, disk: Disk, what: 'look' | 'repair'): Promise<DirectoryDamage> {
   const { data_path: path } = config;
-  using _ownership = preserveOwnership(config);
-  const lock = await disk.lock(path).catch((error: unknown) => {
-    throw new RuntimeError(
-      'DATA_PATH_IN_USE',
-      `the data directory is in use: ${errorMessage(error)}. Stop that server first`,
-      {
-        cause: error,
-      },
-    );
-  });
+  using ownership = preserveOwnership(config);
+  const lock = await disk
+    .lock(path)
+    .catch((error: unknown) => {
+      throw new RuntimeError(
+        'DATA_PATH_IN_USE',
+        `the data directory is in use: ${errorMessage(error)}. Stop that server first`,
+        { cause: error },
+      );
+    })
+    .catch(ownership.cancelIfRefused);
   const stamp = new Date(systemClock.wallTime()).toISOString().replaceAll(':', '-');
   const copy = join(path, `repair-look-${process.pid}`);
   try {
@@ -154,6 +157,9 @@ class DirectoryRepair {
         !/^DATA_PATH_(CORRUPT|MISMATCH)$/.test(error.code)
       )
         throw error;
+      const damage = joinRecordDamage(path);
+      // The settings then have the default id, which must not replace the node's.
+      if (damage !== undefined) throw damagedJoinRecord(damage);
       return { path: join(path, 'identity.json'), why: 'the node identity in it is unreadable', error };
     }
   }

@@ -19,8 +19,9 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import { isMultiNode } from '../broker-election/broker-mode.js';
+import { writeServerFile } from '../data-directory/server-address-file.js';
 import { impairmentOf } from '../health/degraded-broker-check.js';
-import type { RunningBridges } from '../node/broker-instance.js';
+import { addressesOf, type RunningBridges } from '../node/broker-instance.js';
 import type { Reloadable } from '../node/config-reload.js';
 import { addressKeyOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
@@ -161,6 +162,8 @@ async function startBrokerRole(
     addresses.set(addressKeyOf(listener), formatAddress(broker.addresses[index] ?? listener.bind));
   // Must not throw: the broker is already listening, and nothing would close it.
   const examples = await exampleCommands({ config, addresses }, meta.client).catch(() => []);
+  // A node that reports that it is ready has its addresses on record.
+  if (node.facts.lifecycle === undefined) await writeServerFile(node, addressesOf(node));
   instance.serving = {
     broker,
     settings,

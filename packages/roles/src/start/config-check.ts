@@ -1,5 +1,6 @@
-// `config check`: finds every configuration error that would fail startup. It neither starts the server nor writes
-// files. If a server is running on the same data directory, the command reads its stored access rules, and does not
+// `config check`: finds every configuration error that would fail startup, and TLS files that do not work. It neither
+// starts the server nor writes files.
+// If a server is running on the same data directory, the command reads its stored access rules, and does not
 // report its ports as conflicts. No other server is contacted.
 
 import { checkBroker } from '@robustmq/mqtt-broker';
@@ -8,7 +9,6 @@ import {
   checkDataDirectory,
   collidingListeners,
   type LoadedConfig,
-  loadHttpTls,
   otherStorages,
   type RunContext,
   RuntimeError,
@@ -21,6 +21,8 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { checkServerUrl } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
 import { readRunningServer } from '../data-directory/server-address-file.js';
+import { assertJoinRecordUsable } from '../join/damaged-record.js';
+import { checkCertificates } from '../node/certificate-files.js';
 import type { AppIdentity } from '../node/node.js';
 import { withRunningAddresses } from '../node/running-server.js';
 import { metaClientFor } from '../rpc-clients/create-meta-client.js';
@@ -33,9 +35,17 @@ import { explainUnreachable } from './meta-role.js';
 import { withSetting } from './open-storages.js';
 import { checkPlugins } from './plugins.js';
 
+interface ConfigCheck {
+  readonly app: AppIdentity;
+  readonly loaded: LoadedConfig;
+  readonly context?: RunContext;
+  /** Whether TLS files that load, but do not work, are only a warning. Default false. */
+  readonly toleratesTlsProblems?: boolean;
+}
+
 /** Prints warnings. Rejects with a CONFIG_INVALID error that lists all problems. */
 export async function checkConfig(
-  { app, loaded, context }: { readonly app: AppIdentity; readonly loaded: LoadedConfig; readonly context?: RunContext },
+  { app, loaded, context, toleratesTlsProblems = false }: ConfigCheck,
   print: (line: string) => unknown,
 ): Promise<void> {
   const { config } = loaded;
@@ -45,6 +55,7 @@ export async function checkConfig(
   const check = async (work: () => Promise<unknown>): Promise<void> => {
     await work().catch((error: unknown) => problems.push(errorMessage(error)));
   };
+  await check(async () => assertJoinRecordUsable(loaded, (warning) => print(`warning: ${warning}`)));
   await check(() => checkDataDirectory({ path, clusterName, nodeId, metadata: meta.backend }, disk));
   if (roles.includes('journal')) {
     for (const directory of journal.data_dirs) {
@@ -57,8 +68,17 @@ export async function checkConfig(
   for (const warning of loaded.warnings ?? []) print(`warning: ${warning}`);
   const unreached = explainUnreachable(config);
   if (unreached !== undefined) print(`warning: ${unreached}`);
-  await check(() => loadClusterTls(config));
-  if (config.http.bind !== 'off') await check(() => loadHttpTls(config.http.tls));
+  const onTlsProblem = (problem: string): void => {
+    if (toleratesTlsProblems) print(`warning: ${problem}`);
+    else if (!problems.includes(problem)) problems.push(problem); // listeners often share their files
+  };
+  const checkTls = async (table: 'grpc.tls' | 'http.tls'): Promise<void> => {
+    const { problem, expiry } = (await checkCertificates({ loaded, clock: systemClock, log: nullLogger }, table)) ?? {};
+    if (problem !== undefined) onTlsProblem(`${table}: ${problem}`);
+    else if (expiry !== undefined) print(`warning: ${table}: ${expiry}`);
+  };
+  await check(() => loadClusterTls(config).then(() => checkTls('grpc.tls')));
+  if (config.http.bind !== 'off') await check(() => checkTls('http.tls'));
   if (meta.backend === 'etcd') {
     const deps = { clock: systemClock, prng: createPrng('check'), logger: nullLogger };
     await check(async () => (await metaClientFor(config, deps)).close());
@@ -77,7 +97,8 @@ export async function checkConfig(
   await check(() => loadTlsFiles(filesInUrl(config.storage.postgres.url), 'storage.postgres.url'));
   if (roles.includes('broker')) {
     const logger = warningLogger(print);
-    problems.push(...(await brokerProblems({ app, loaded }, logger)));
+    const ofBroker = await brokerProblems({ app, loaded }, logger, onTlsProblem);
+    problems.push(...ofBroker);
     await check(() => checkPlugins(loaded, logger, context));
     for (const warning of [
       ...(await bridgeWarnings(config)),
@@ -96,11 +117,12 @@ export async function checkConfig(
 export async function brokerProblems(
   { app, loaded }: { readonly app: AppIdentity; readonly loaded: LoadedConfig },
   logger: Logger = nullLogger,
+  onTlsProblem?: (problem: string) => void,
 ): Promise<string[]> {
   const { config } = loaded;
   if (!config.roles.includes('broker')) return [];
   const options = brokerOptions({ app, config, loaded, log: nullLogger });
-  const deps = { clock: systemClock, logger, storages: [...otherStorages(config)] };
+  const deps = { clock: systemClock, logger, onTlsProblem, storages: [...otherStorages(config)] };
   const listeners = [...(options.listeners ?? []), ...kafkaListeners(config)];
   const ofBridges = await checkBridges(config).then(
     () => [],
