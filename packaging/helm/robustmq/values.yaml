@@ -59,7 +59,7 @@ securityContext:
   readOnlyRootFilesystem: true
   capabilities: { drop: [ALL] }
 
-# While a pod is down, a rolling update can stop the healthy ones: see docs/kubernetes.md#upgrade-while-a-pod-is-down.
+# While a pod is down, a rolling update can stop the healthy ones: see docs/reference/installation.md#upgrade-while-a-pod-is-down.
 updateStrategy:
   type: RollingUpdate # or OnDelete
 

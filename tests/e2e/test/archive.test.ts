@@ -61,6 +61,7 @@ describe('the archive', () => {
     );
     for (const file of ['robust-server.toml', 'cluster-node.toml']) {
       const check = await runCommand(['config', 'check', '--config', join(home, 'config', file)], {
+        env: { ROBUSTMQ_GRPC__SECRET: 'a secret of this test alone' }, // join refuses the sample secret
         launcher: join(home, 'bin/robust-server'),
       });
       expect({ file, code: check.code, stderr: check.stderr }).toEqual({ file, code: 0, stderr: '' });

@@ -61,10 +61,13 @@ it('the guides name only existing commands and flags', () => {
   expect(lines.filter(({ line }) => !isValid(line))).toEqual([]);
 });
 
-it('the reference shows config/cluster-node.toml', () => {
-  const shown = inLanguage('toml').find(({ page }) => page === 'docs/reference/explicit-ids.md')?.text ?? '';
-  const withoutTitle = (text: string) => text.replace(/^#.*\n/, '');
-  expect(withoutTitle(shown)).toBe(withoutTitle(read('config/cluster-node.toml')));
+it.each(['cluster-node.toml', 'robust-server.toml'])('config/%s can join a cluster', async (name) => {
+  const file = join(scratch, name);
+  const uncommented = read(`config/${name}`).replace(/^# (?=join =|grpc\.secret =)/gm, '');
+  writeFileSync(file, uncommented.replace('replace-this-with-a-long-random-text', 'a secret of this test alone'));
+  const { code, stdout, stderr } = await runCommand(['config', 'print', '--config', file]);
+  expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+  expect(stdout).toMatch(/^join = \["node1/m);
 });
 
 describe('the server accepts each configuration', () => {

@@ -145,7 +145,7 @@ async function startNginx(locations: readonly string[]): Promise<string[]> {
   'behind nginx, a path names the right client and topic, or is refused',
   async () => {
     const documented =
-      blocksIn(repositoryRoot, 'docs/dashboard.md').find((one) => one.language === 'nginx')?.text ?? '';
+      blocksIn(repositoryRoot, 'docs/reference/operations.md').find((one) => one.language === 'nginx')?.text ?? '';
     const plain = 'location / { proxy_pass http://127.0.0.1:8080; }';
     const withUriPart = (text: string) => text.replace(':8080;', ':8080/;'); // makes nginx decode and normalize the path
     const proxies = await startNginx([documented, plain, withUriPart(documented), withUriPart(plain)]);

@@ -15,7 +15,9 @@ import { repositoryRoot, runCommand } from '../src/server-process.js';
 
 const it = itWith('helm', 'the Helm chart');
 const PAGE = 'docs/kubernetes.md';
-const COMMANDS = [PAGE, 'docs/reference/explicit-ids.md'].flatMap((page) => commandsIn(repositoryRoot, page));
+const COMMANDS = [PAGE, 'docs/reference/installation.md', 'docs/reference/explicit-ids.md'].flatMap((page) =>
+  commandsIn(repositoryRoot, page),
+);
 const commandWith = (text: string) => COMMANDS.find((line) => line.includes(text)) ?? '';
 
 let directory = '';

@@ -37,6 +37,7 @@ const TYPED_ELSEWHERE = {
   'docs/install.md: systemctl': ['debian'],
   'docs/reference/rotate-credentials.md: ': ['credential-rotation'],
   'docs/kubernetes.md: helm': ['kubernetes'],
+  'docs/reference/installation.md: helm': ['kubernetes'],
   'docs/reference/explicit-ids.md: helm': ['kubernetes'],
   'docs/reference/explicit-ids.md: kubectl exec robustmq-0': ['kubernetes'],
 } as const;
@@ -215,7 +216,7 @@ it('Configure: check and print', async () => {
   await reader.type('docs/configure.md', setVariable);
   const own = { 'robust-server config': `${setVariable}; robust-server config` }; // each command has its own shell
   expect(await reader.type('docs/configure.md', 'robust-server config check', { own })).toContain('is valid');
-  expect(await reader.type('docs/configure.md', 'robust-server config print', { own })).toContain('\nnode_id = 1');
+  expect(await reader.type('docs/configure.md', 'robust-server config print', { own })).toContain('\ndata_path = ');
   await reader.type('docs/configure.md', 'robust-server config print >');
   expect(await readFile(join(directory, 'new-server.toml'), 'utf8')).toContain('\n# node_id = 1');
 }, 30_000);
@@ -378,10 +379,27 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     }
   }, 120_000);
 
-  it('three nodes on one machine, of which one is drained and stopped for an upgrade', async () => {
-    await arrive('three');
+  it('three nodes on one machine are configured, and one is drained and stopped for an upgrade', async () => {
+    const directory = await arrive('three');
     const [first] = await startLocalNodes('docs/tutorial.md');
-    const isRoutine = (line: string) => /^robust-server (nodes (?!delete)|clients|status)/.test(line);
+    const onFirst = (line: string) =>
+      reader.type(PAGE, line, { own: { [line]: `${line.replace(/ +#.*/, '')} --data-path node1` } });
+    const [dryRun = '', apply = '', exportFile = '', history = '', rollback = ''] = commandsIn(root, PAGE).filter(
+      (line) => line.startsWith('robust-server config'),
+    );
+    const file = join(directory, 'cluster.toml');
+    const shared = blocksIn(root, PAGE).find(({ text }) => text.startsWith('# cluster.toml'))?.text ?? '';
+    await writeFile(file, shared);
+    expect(await onFirst(dryRun)).toContain('journal.retention');
+    expect(await onFirst(apply)).toContain(apply.split('# ')[1]);
+    await onFirst(exportFile);
+    expect(await readFile(file, 'utf8')).toBe(shared);
+    await writeFile(file, `${shared}[quotas.devices]\nmessages_per_second = 50\n`);
+    await onFirst(apply);
+    expect(await onFirst(history)).toContain('quotas.devices');
+    expect(await onFirst(rollback)).toContain('Revision 3 is stored');
+
+    const isRoutine = (line: string) => /^robust-server (nodes (?!delete)|clients|status|topics)/.test(line);
     for (const page of [REFERENCE, PAGE])
       for (const line of commandsIn(root, page).filter(isRoutine))
         await reader.type(page, line, { own: { [line]: `${line.replace(/ +#.*/, '')} --data-path node1` } });

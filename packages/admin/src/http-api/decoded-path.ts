@@ -92,5 +92,5 @@ async function topicsWith(matching: string, cluster: PeerQueryFanOut): Promise<s
 
 const refusal = (detail: string): OperationError =>
   new OperationError('INVALID_REQUEST', detail, {
-    hint: 'Pass the id in the query, as in /clients/-?clientId=ID, or configure the proxy as in docs/dashboard.md#reverse-proxy.',
+    hint: 'Pass the id in the query, as in /clients/-?clientId=ID, or configure the proxy as in docs/reference/operations.md#reverse-proxy.',
   });

@@ -24,9 +24,8 @@ const COMMON_SETTINGS = {
   'streams.NAME.retention': 'how long they are stored',
   'backup.location': 'where backups go',
   'log.level': 'how much is logged',
-  node_id: 'the id of this node in a cluster',
-  'meta.peers': 'the addresses of the nodes',
-  'grpc.bind': 'the port for traffic between nodes',
+  join: 'the nodes that form a [cluster](../cluster.md)',
+  roles: 'what this node of the cluster runs',
   'grpc.secret': 'the secret that the nodes share',
 };
 
