@@ -95,6 +95,7 @@ it('one command changes all brokers, and stores no secret', async () => {
   const apply = async (text: string, ...flags: string[]) =>
     runOn(2, 'config', 'apply', await write('cluster.toml', text), ...flags);
 
+  expect(await run('config', 'apply', 'missing.toml')).toEqual(result(78, /path given with `config apply`/));
   expect(await apply('mqtt.acl.rules = ["alow all #"]')).toEqual(
     result(78, /Nothing was changed.\s+Nodes 1, \d+: .*alow/),
   );

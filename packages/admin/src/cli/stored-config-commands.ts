@@ -83,7 +83,7 @@ export const storedConfigCommands: readonly AdminCommand[] = [
       { typed: 'config apply cluster.toml', does: 'exits with 78 if a broker refuses the file, or does not adopt it' },
     ],
     run: async ({ file: name, ...flags }, context) => {
-      const file = { name, text: readConfigFile(name) };
+      const file = { name, text: readConfigFile(name, '`config apply`') };
       parseSharedFile(file); // so that a secret does not leave this process
       return change((await operations()).applySettings, file, flags, context);
     },

@@ -64,7 +64,7 @@ function isToml(text: string): boolean {
 
 /** Throws CONFIG_UNREADABLE. */
 export const readFileContents = (file: string, warn: Warn): FileContents =>
-  parseFileContents(file, readConfigFile(file), warn);
+  parseFileContents(file, readConfigFile(file, '--config or ROBUSTMQ_CONFIG'), warn);
 
 /** `file` is the name in messages. Throws CONFIG_UNREADABLE. */
 export function parseFileContents(file: string, original: string, warn: Warn): FileContents {
@@ -89,15 +89,15 @@ function hasThousandsSeparator(line: string | undefined, path: readonly string[]
   return [...numbers].some(([, key, digits]) => key === path.at(-1) && digits === String(value));
 }
 
-/** Throws CONFIG_UNREADABLE. @internal */
-export function readConfigFile(file: string): string {
+/** `namedBy` says how the user gave the path. Throws CONFIG_UNREADABLE. @internal */
+export function readConfigFile(file: string, namedBy: string): string {
   try {
     return readTextFileSync(file);
   } catch (error) {
     if (error instanceof TextError) throw new RuntimeError('CONFIG_UNREADABLE', error.message, { cause: error });
     throw new RuntimeError(
       'CONFIG_UNREADABLE',
-      `cannot read the configuration file ${file}: ${errorMessage(error)}. Check the path given with --config or ROBUSTMQ_CONFIG, and the file's permissions`,
+      `cannot read the configuration file ${file}: ${errorMessage(error)}. Check the path given with ${namedBy}, and the file's permissions`,
       { cause: error },
     );
   }
