@@ -9,7 +9,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { readAndWatch } from '@robustmq/meta-raft/internal';
-import { type CheckResult, type Config, type LoadedConfig, overriddenSettings } from '@robustmq/node-runtime';
+import {
+  type CheckResult,
+  type Config,
+  type LoadedConfig,
+  overriddenSettings,
+  RuntimeError,
+} from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
@@ -175,12 +181,12 @@ export class SharedSettings {
     return { source: 'own', ...this.#announced, config };
   }
 
-  /** Errors: CONFIG_UNREADABLE, CONFIG_INVALID, and an Error that says why no broker could start with this source. */
+  /** Errors: CONFIG_UNREADABLE, and CONFIG_INVALID, which says why no broker could start with this source. */
   async resolveUsable(own: LoadedConfig, source: SharedSource | undefined): Promise<ResolvedSettings> {
     const resolved = await resolveSettings(own, source);
     const { loaded, lacking, withheldBridges } = resolved;
     const problems = lacking === undefined ? await this.#deps.problemsOf(loaded, withheldBridges) : [lacking];
-    if (problems.length > 0) throw new Error(problems.join('; '));
+    if (problems.length > 0) throw new RuntimeError('CONFIG_INVALID', problems.join('; '));
     return resolved;
   }
 
