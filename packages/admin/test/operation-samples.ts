@@ -230,6 +230,7 @@ const CLUSTER: Samples = {
     return { input: { group: 'unused' } };
   },
   listQueues: withDeadLetter(() => ({})),
+  getQueueHistory: withDeadLetter((name) => ({ name })),
   getQueue: withDeadLetter((name) => ({ name })),
   addQueue: { input: { name: 'mail', topicFilter: 'mail/#' } },
   removeQueue: withDeadLetter((name) => ({ name })),

@@ -10,7 +10,7 @@ import {
 } from '../src/operations/dead-letters.js';
 import { getDiagnosis } from '../src/operations/diagnosis.js';
 import { getMessageFlow } from '../src/operations/message-flow.js';
-import { listQueues } from '../src/operations/queue-status.js';
+import { getQueueHistory, listQueues } from '../src/operations/queue-status.js';
 import { addQueue, declareQueue, deleteQueue } from '../src/operations/queues.js';
 import { listShareGroups, resendGroupDeadLetters } from '../src/operations/share-groups.js';
 import { DashboardFixture } from './dashboard-fixture.js';
@@ -118,6 +118,27 @@ it('dismisses only the dead letters that its preview has counted', async () => {
   await failJobs(api, ['jobs/later']);
   await api.call(dismissDeadLetters, { ...input, ...confirmWith });
   expect((await api.broker.broker.queues.deadLetters(group)).items).toMatchObject([{ topicName: 'jobs/later' }]);
+});
+
+it("records a queue's backlog, returns it from every node, and forgets it with the queue", async () => {
+  await using api = await DashboardFixture.start({ nodes: 2 });
+  await api.logIn();
+  const { broker } = api.broker;
+  const sample = async () => {
+    for (const { clock } of api.brokers) await clock.advanceAndSettle('5s');
+  };
+  const history = async (range: string) => (await api.call(getQueueHistory, { name: group, range }, { node: 2 })).body;
+  await broker.queues.add(group, { filter: 'jobs/#' });
+  for (const jobs of [0, 2, 3]) {
+    for (let job = 0; job < jobs; job++) await broker.publish({ topicName: 'jobs/a', payload: '', qos: 1 });
+    await api.broker.idle();
+    await sample();
+  }
+  expect(await history('15m')).toMatchObject({ intervalSeconds: 5, points: [{ mean: 0 }, { mean: 2 }, { mean: 5 }] });
+  expect(await history('24h')).toMatchObject({ intervalSeconds: 300, points: [{ min: 0, max: 5 }] });
+  await broker.queues.delete(group);
+  await sample();
+  expect((await history('15m')).code).toBe('NOT_FOUND');
 });
 
 it('lists the retrying jobs by page and by topic', async () => {

@@ -119,21 +119,22 @@ const UNKNOWN: Metrics = {
   slowestNodeMeanPubackLatencyMs: null,
 };
 
+export const historyRange = z
+  .enum(['15m', '24h'])
+  .default('15m')
+  .describe('`15m` in steps of 5 seconds, or `24h` in steps of 5 minutes.');
+export const SPAN_OF_RANGE = { '15m': '15min', '24h': 'day' } as const;
+
 export const getMetricsHistory = defineOperation({
   summary: 'Returns past metrics of the cluster',
   method: 'GET',
   path: '/metrics/history',
   role: 'view',
   needs: 'cluster',
-  input: z.strictObject({
-    range: z
-      .enum(['15m', '24h'])
-      .default('15m')
-      .describe('`15m` in steps of 5 seconds, or `24h` in steps of 5 minutes.'),
-  }),
+  input: z.strictObject({ range: historyRange }),
   output: MetricsHistory,
   run: async ({ range }, services) => {
-    const span = range === '15m' ? '15min' : 'day';
+    const span = SPAN_OF_RANGE[range];
     const { everyMs, steps } = SPANS[span];
     const { answers, missing } = await queryHistory(span, services);
     const samples = sumSamples(answers);

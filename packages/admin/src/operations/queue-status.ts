@@ -1,11 +1,14 @@
-// Lists the declared queues, from the status of their share groups.
+// Lists the declared queues, from the status of their share groups, and returns the history of their backlogs.
 
 import * as z from 'zod';
-import { toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
-import { Queue, QueueList, type ShareGroup } from '../api-schemas/v2/index.js';
+import { toTimestamp, toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
+import { Queue, QueueHistory, QueueList, type ShareGroup } from '../api-schemas/v2/index.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
+import { mergeSteps, SPANS, type TimeSeriesStep, wholeSteps } from '../peer-queries/time-series.js';
 import { itemOperation } from './item-operation.js';
 import { defineOperation } from './operation.js';
+import { notFound } from './operation-error.js';
+import { historyRange, SPAN_OF_RANGE } from './overview.js';
 import { pageOf } from './paging.js';
 import { discardWarning } from './queues.js';
 import { findCoordinator, findGroups, queueName } from './share-groups.js';
@@ -29,6 +32,36 @@ export const getQueue = itemOperation(listQueues, {
   input: z.strictObject({ name: queueName }),
   output: Queue,
   find: async ({ name }, { cluster }) => (await findQueues(name, cluster)).queues[0],
+});
+
+export const getQueueHistory = defineOperation({
+  summary: 'Returns the past backlog of a queue',
+  method: 'GET',
+  path: '/queues/{name}/history',
+  role: 'view',
+  needs: 'cluster',
+  input: z.strictObject({ name: queueName, range: historyRange }),
+  output: QueueHistory,
+  run: async ({ name, range }, { cluster, clock }) => {
+    const span = SPAN_OF_RANGE[range];
+    // Each broker has the periods in which it was the coordinator.
+    const { answers, missing } = await cluster.query('queue history', { queue: name, span });
+    const byTime = new Map<number, TimeSeriesStep>();
+    for (const { nowMs, steps } of answers)
+      for (const step of steps) {
+        const atMs = step.atMs + wholeSteps(clock.wallTime() - nowMs, span); // corrects that node's clock skew
+        byTime.set(atMs, mergeSteps(byTime.get(atMs), { ...step, atMs }));
+      }
+    if (byTime.size === 0 && (await findQueues(name, cluster)).queues.length === 0)
+      throw notFound(`There is no queue ${JSON.stringify(name)}.`);
+    return {
+      intervalSeconds: SPANS[span].everyMs / 1000,
+      points: [...byTime.values()]
+        .sort((one, other) => one.atMs - other.atMs)
+        .map(({ atMs, value, least, most }) => ({ time: toTimestamp(atMs), mean: value, min: least, max: most })),
+      unreachableNodes: toUnreachableNodes(missing),
+    };
+  },
 });
 
 async function findQueues(name: string | undefined, cluster: PeerQueryFanOut) {
@@ -74,4 +107,4 @@ const toQueue = (group: ShareGroup): Queue =>
     warnings: [...(group.warnings ?? []), ...discardWarning(group.group, group)],
   } satisfies Queue);
 
-export const queueStatusOperations = { listQueues, getQueue };
+export const queueStatusOperations = { listQueues, getQueue, getQueueHistory };

@@ -6,7 +6,7 @@ import { timeInput, toTimestamp } from '../api-schemas/v2/common-fields.js';
 import { TopicHistory } from '../api-schemas/v2/index.js';
 import { numberIn } from '../peer-queries/extract-payload-number.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
-import { SPANS, type TimeSeriesStep, wholeSteps } from '../peer-queries/time-series.js';
+import { mergeSteps, SPANS, type TimeSeriesStep, wholeSteps } from '../peer-queries/time-series.js';
 import { defineOperation } from './operation.js';
 import { invalidField, OperationError } from './operation-error.js';
 
@@ -112,18 +112,6 @@ async function fromMemory(
     steps.set(index, mergeSteps(steps.get(index), { ...step, atMs: Math.max(step.atMs, readMs) }));
   }
   return { ...historyOf(steps), recordedMs: startedMs, sampled: isSampled };
-}
-
-function mergeSteps(one: TimeSeriesStep | undefined, other: TimeSeriesStep): TimeSeriesStep {
-  if (one === undefined) return other;
-  const count = one.count + other.count;
-  return {
-    atMs: Math.min(one.atMs, other.atMs),
-    value: (one.value * one.count + other.value * other.count) / count,
-    least: Math.min(one.least, other.least),
-    most: Math.max(one.most, other.most),
-    count,
-  };
 }
 
 function historyOf(steps: ReadonlyMap<number, TimeSeriesStep>): Pick<TopicHistory, 'points' | 'messageCount'> {

@@ -1,4 +1,4 @@
-// Records one day of this node's metrics, and of the topic values that users have viewed.
+// Records one day of this node's metrics, of its queues' backlogs, and of the topic values that users have viewed.
 
 import type { EngineStats } from '@robustmq/mqtt-broker';
 import { clientCount, type Node, runningBroker } from '@robustmq/roles';
@@ -38,6 +38,8 @@ export class MetricsHistory {
     out: new TimeSeries(),
     ackMs: new TimeSeries(),
   };
+  /** By queue. The limit on declared queues bounds it. */
+  readonly #backlogs = new Map<string, TimeSeries>();
   /** The last two counter readings. */
   #readings: readonly (Reading | undefined)[] = [];
   /** The last two readings of the CPU time. */
@@ -69,6 +71,12 @@ export class MetricsHistory {
       ackMs: ackMs.get(atMs) ?? null,
     }));
     return { sinceMs: this.#sinceMs - lagMs, nowMs: nowMs - lagMs, points };
+  }
+
+  /** Returns the backlog of a queue at the steps during which this node was its coordinator. */
+  backlogOf({ queue, span }: Input<'queue history'>): QueryResult<'queue history'> {
+    const nowMs = this.#time.now();
+    return { nowMs, steps: this.#backlogs.get(queue)?.steps(span, nowMs) ?? [] };
   }
 
   /** Returns the rates over the last five to ten seconds. */
@@ -109,6 +117,17 @@ export class MetricsHistory {
     for (const name of SERIES) {
       const value = figures[name];
       if (value !== null) this.#series[name].add(value, atMs);
+    }
+    this.#recordBacklogs(atMs);
+  }
+
+  #recordBacklogs(atMs: number): void {
+    const groups = runningBroker(this.#node)?.admin.shareGroups;
+    if (groups === undefined) return;
+    for (const queue of this.#backlogs.keys()) if (!groups.declaration(queue)) this.#backlogs.delete(queue);
+    for (const [queue, backlog] of groups.queueBacklogs()) {
+      if (!this.#backlogs.has(queue)) this.#backlogs.set(queue, new TimeSeries());
+      this.#backlogs.get(queue)?.add(backlog, atMs);
     }
   }
 

@@ -72,6 +72,7 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
   'resume topics': async ({ filter }) => ({ resumed: await brokerOf(node).admin.silence.resume(filter) }),
   'forget topics': async ({ filter }) => ({ forgotten: await brokerOf(node).admin.silence.forget(filter) }),
   history: ({ span }) => node.history.of(span),
+  'queue history': (input) => node.history.backlogOf(input),
   numbers: (input) => node.history.topics.of(brokerOf(node), input),
   'kafka groups': async ({ method, argument }) => {
     const admin = node.facts.brokerInstance?.kafkaGroups?.admin;

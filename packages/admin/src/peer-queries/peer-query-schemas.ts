@@ -37,6 +37,11 @@ const topicRow = TopicRow.extend({
 /** Messages per second, and the acknowledgement latency. */
 const rates = z.object({ in: z.number(), out: z.number(), ackMs: z.number().nullable() });
 
+const span = z.enum(['15min', 'day']);
+const steps = z.array(
+  z.object({ atMs: z.number(), value: z.number(), least: z.number(), most: z.number(), count: z.number() }),
+);
+
 const deliveryOutcome = z.enum([
   'got',
   'behind',
@@ -118,6 +123,8 @@ export const QUERIES = {
       isDrained: z.boolean().optional(),
       /** Details from health checks that pass. */
       remarks: z.array(z.string()).optional(),
+      /** The one of `remarks` that is about the shared settings. Several brokers often have the same. */
+      settingsRemark: z.string().optional(),
       /** Why the node is not ready or its writes fail, each with a remedy, most serious first. */
       problems: z.array(z.string()).optional(),
       /** Whether the node leads the metadata. */
@@ -133,7 +140,7 @@ export const QUERIES = {
   },
   /** The node's metrics at each step of a span, oldest first. */
   history: {
-    input: z.object({ span: z.enum(['15min', 'day']) }),
+    input: z.object({ span }),
     answer: z.object({
       /** When the node started recording. */
       sinceMs: z.number(),
@@ -151,10 +158,13 @@ export const QUERIES = {
       nowMs: z.number(),
       /** When a message was last skipped because of the sampling limits. */
       skippedMs: z.number().optional(),
-      steps: z.array(
-        z.object({ atMs: z.number(), value: z.number(), least: z.number(), most: z.number(), count: z.number() }),
-      ),
+      steps,
     }),
+  },
+  /** The backlog of a queue, oldest first. `nowMs` is the current time on the clock of the steps. */
+  'queue history': {
+    input: z.object({ queue: z.string(), span }),
+    answer: z.object({ nowMs: z.number(), steps }),
   },
   /** The bridges that the node currently runs. */
   bridges: {

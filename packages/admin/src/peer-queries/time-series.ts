@@ -24,6 +24,18 @@ export interface TimeSeriesStep {
   readonly count: number;
 }
 
+export function mergeSteps(one: TimeSeriesStep | undefined, other: TimeSeriesStep): TimeSeriesStep {
+  if (one === undefined) return other;
+  const count = one.count + other.count;
+  return {
+    atMs: Math.min(one.atMs, other.atMs),
+    value: (one.value * one.count + other.value * other.count) / count,
+    least: Math.min(one.least, other.least),
+    most: Math.max(one.most, other.most),
+    count,
+  };
+}
+
 export class TimeSeries {
   readonly #rings = { '15min': new Ring(SPANS['15min']), hour: new Ring(SPANS.hour), day: new Ring(SPANS.day) };
 

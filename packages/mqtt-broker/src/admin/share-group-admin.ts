@@ -318,6 +318,14 @@ export class ShareGroupAdmin {
     return Array.from(this.#names().values(), (name) => this.#statusOf(name));
   }
 
+  /** @internal Extrapolates the backlog of each queue that this broker coordinates. */
+  queueBacklogs(): Map<string, number> {
+    const known = this.#deps.queues.all.filter((queue) => this.#backlogOf(queue)?.isDurable);
+    return new Map(
+      known.map((queue) => [queue.group, this.#extrapolate(queue).backlog + this.#storedRetriesOf(queue)]),
+    );
+  }
+
   /** @internal Returns advice for a broker whose CPU is saturated, if it dispatches a busy queue alone. */
   dispatcherAdvice(): string | undefined {
     const { log, shares, shards, sharePolicies } = this.#deps;

@@ -79,6 +79,7 @@ export {
   DeadLetterList,
   DeadLetterSummary,
   Queue,
+  QueueHistory,
   QueueList,
   RetryingJob,
   RetryingJobList,

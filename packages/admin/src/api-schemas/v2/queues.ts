@@ -34,6 +34,15 @@ export const QueueList = listOf(Queue)
   .describe('Sorted by name. The workers of unreachable nodes are missing.');
 export type QueueList = z.infer<typeof QueueList>;
 
+export const QueueHistory = z.object({
+  intervalSeconds: z.number(),
+  points: z
+    .array(z.object({ time: timestamp, mean: z.number(), min: z.number(), max: z.number() }))
+    .describe('The unfinished jobs, oldest first. An interval that no responding node has recorded is missing.'),
+  unreachableNodes,
+});
+export type QueueHistory = z.infer<typeof QueueHistory>;
+
 export const RetryingJob = z.object({
   id: z.string(),
   topic: z.string().optional().describe('Like `lastError`, it may be absent if the job last failed in release 0.6.'),
