@@ -91,3 +91,11 @@ it('reports a failed or overdue backup, but not the absence of backups', () => {
     { id: 'backup-failed', details: 'Cause: disk full.', oneTimeEventAt: failedAt },
   ]);
 });
+
+it('reports the restarts that a revision awaits once, not for each broker', () => {
+  const text = 'restart nodes 1, 2 for mqtt.auth.order';
+  const reports = [1, 2].map((node) => ({ node, remarks: [text], settingsRemark: text }));
+  expect(alarmsOf([], reports)).toMatchObject([
+    { message: 'Check the settings of nodes 1, 2', details: 'Restart nodes 1, 2 for mqtt.auth.order.' },
+  ]);
+});

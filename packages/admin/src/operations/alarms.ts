@@ -16,7 +16,7 @@ import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { DROP_ADVICE, DROPS, sentence } from '../peer-queries/status-descriptions.js';
 
 /** The fields of a node's report that alarms are derived from. */
-type NodeReport = Pick<QueryResult<'node'>, 'remarks' | 'problems' | 'losing' | 'pendingStreams'> & {
+type NodeReport = Pick<QueryResult<'node'>, 'remarks' | 'settingsRemark' | 'problems' | 'losing' | 'pendingStreams'> & {
   readonly node: number;
 };
 
@@ -46,8 +46,11 @@ export function alarmsOf(
     ...(underReplicatedSegments === 0 ? [] : [underReplicated(underReplicatedSegments, links)]),
     ...full.map(diskFull),
     ...pendingStreamChange(reports),
-    ...reports.flatMap(({ node, remarks = [], problems = [] }) =>
-      remarks.filter((text) => !problems.includes(text)).map((text) => healthWarnings(node, text)),
+    ...settingsWarnings(reports),
+    ...reports.flatMap(({ node, remarks = [], settingsRemark, problems = [] }) =>
+      remarks
+        .filter((text) => text !== settingsRemark && !problems.includes(text))
+        .map((text) => healthWarnings(node, text)),
     ),
     ...dropping.slice(0, DROPPING_CLIENTS_MAX).map(droppingClient),
   ];
@@ -179,6 +182,20 @@ function healthWarnings(node: number, text: string): Alarm {
     message: `Node ${node}: ${message}`,
     recommendations: command === undefined ? recommendations : [{ message: 'Show the details.', command }],
   };
+}
+
+/** Brokers with the same remark, such as the restarts that a revision awaits, appear as one alarm. */
+function settingsWarnings(reports: readonly NodeReport[]): Alarm[] {
+  const nodesOf = new Map<string, number[]>();
+  for (const { node, settingsRemark: text, problems = [] } of reports)
+    if (text !== undefined && !problems.includes(text)) nodesOf.set(text, [...(nodesOf.get(text) ?? []), node]);
+  return Array.from(nodesOf, ([text, nodes]) => ({
+    id: `node-${nodes[0]}-settings`,
+    severity: 'warning',
+    message: `Check the settings of ${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}`,
+    details: sentence(text),
+    recommendations: [],
+  }));
 }
 
 /** A health check message gives the cause in its first sentence and the remedy in the rest. */

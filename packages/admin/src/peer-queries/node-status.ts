@@ -44,6 +44,7 @@ export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'no
   const pending = broker?.streams.status.pending;
   const { phase, isHealthy = false } = nodeStateOf({ state, nodeState });
   const advice = history.cpuCores() >= BUSY_CORES ? broker?.admin.shareGroups.dispatcherAdvice() : undefined;
+  const { settings } = checks;
   const isReady = phase === 'running' && isHealthy;
   return {
     isReady,
@@ -60,6 +61,7 @@ export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'no
     remarks: Object.values(checks)
       .flatMap((check) => (check.ok && check.detail !== undefined ? [check.detail] : []))
       .concat(advice ?? []),
+    settingsRemark: settings?.ok ? settings.detail : undefined,
     problems: healthProblems({ checks }),
     isLeader: facts.members?.().leader === config.node_id,
     pendingStreams: pending && describePending(pending),
