@@ -1,20 +1,16 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { type Flow, type FlowOutcome, layOut } from '../src/charts/flow-layout.js';
-import { linePath, runsOf, ticksOf } from '../src/charts/line-geometry.js';
+import { countTicksOf, linePath, runsOf, ticksOf } from '../src/charts/line-geometry.js';
 
-const BOX = { width: 300, height: 40, margin: 3, minSpan: 0.07 };
+const BOX = { width: 300, height: 40, margin: 3 };
 
 describe('a line chart', () => {
   test('ends where its values end', () => expect(linePath([1, 2], BOX)).toBe('M0.0 37.0L300.0 3.0'));
   test('has a gap where a value is missing', () => expect(linePath([1, null, 2], BOX)).toBe('M0.0 37.0M300.0 3.0'));
-  test('is flat for noise', () => {
-    const heights =
-      linePath([1000, 1001, 1000], BOX)
-        .match(/ [\d.]+/g)
-        ?.map(Number) ?? [];
-    expect(Math.max(...heights) - Math.min(...heights)).toBeLessThan(1);
-  });
+  test('follows an axis that starts at zero', () =>
+    expect(linePath([5, 10], { ...BOX, top: 10 })).toBe('M0.0 20.0L300.0 3.0'));
+  test('is in the middle for a constant', () => expect(linePath([0, 0], BOX)).toBe('M0.0 20.0L300.0 20.0'));
   test('draws nothing for a single value', () => expect(linePath([null, 5], BOX)).toBe(''));
 });
 
@@ -27,6 +23,15 @@ test.each([
   expect(found.ticks.map((tick) => Number(tick.toFixed(6)))).toEqual(ticks);
   expect(found.decimals).toBe(decimals);
 });
+
+test('the axis of a count has whole ticks from zero to at least the largest value', () =>
+  fc.assert(
+    fc.property(fc.array(fc.oneof(fc.nat(12), fc.double({ min: 0, max: 1e9, noNaN: true }))), (values) => {
+      const { ticks } = countTicksOf(values);
+      expect([ticks[0], ticks.every(Number.isInteger)]).toEqual([0, true]);
+      expect(ticks.at(-1)).toBeGreaterThanOrEqual(Math.max(1, ...values) * (1 - 1e-8));
+    }),
+  ));
 
 test.each([
   ['a pause', [0, 5, 10, 100, 105], [3, 2]],

@@ -216,8 +216,9 @@ const CLUSTER = {
   'POST /backups dryRun': preview(`A backup would be created in ${LOCATION}.`),
   'POST /backups': checked(api.BackupRun, RUNNING_BACKUP),
   'GET /configs/revisions': checked(api.ConfigHistory, {
-    currentRevision: 2,
+    currentRevision: 3,
     items: [
+      { revision: 3, createdAt: AT, user: 'ann', changedSettings: ['mqtt.auth.order'], rollbackTo: 1 },
       { revision: 2, createdAt: '2026-01-05T09:30:00.000Z', user: 'root', changedSettings: ['mqtt.auth.order'] },
       {
         revision: 1,
@@ -227,8 +228,9 @@ const CLUSTER = {
       },
     ],
     brokers: [
-      { nodeId: 1, source: 'stored', revision: 2, restartRequired: [], withheldBridges: {} },
-      { nodeId: 2, source: 'stored', revision: 2, restartRequired: ['mqtt.auth.order'], withheldBridges: {} },
+      { nodeId: 1, source: 'stored', revision: 3, restartRequired: [], withheldBridges: {} },
+      { nodeId: 2, source: 'stored', revision: 3, restartRequired: ['mqtt.auth.order'], withheldBridges: {} },
+      { nodeId: 4, source: 'stored', revision: 2, restartRequired: [], withheldBridges: {} },
     ],
     unreachableNodes: [],
   }),

@@ -105,6 +105,13 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
       unreachableNodes: [],
     }),
   'GET /metrics/history': (scene) => checked(api.MetricsHistory, metricsHistoryOf(scene)),
+  'GET /queues/{name}/history': (_, input) => {
+    const intervalSeconds = input.get('range') === '24h' ? 300 : 5;
+    const points = [120, 900, intervalSeconds * 10].map((mean, index) => {
+      return { time: timeOf(Date.now() - (2 - index) * intervalSeconds * 1000), mean, min: mean, max: mean };
+    });
+    return checked(api.QueueHistory, { intervalSeconds, points, unreachableNodes: [] });
+  },
   'GET /clients': ({ clients }, input) => {
     const found = search(clients, input, ({ clientId }) => clientId);
     const inState = found.filter(({ deliveryState: state }) => state === (input.get('deliveryState') ?? state));

@@ -417,6 +417,75 @@ inBrowser('the everyday jobs', () => {
     await page.context().close();
   });
 
+  test('the Nodes page shows the revision of each broker, and the history', async () => {
+    server.show('silent-node');
+    const { page } = await open(browser, server.url, desk);
+    await page.goto(`${server.url}/#/nodes`);
+    for (const name of [
+      'node 1 revision 3 in effect',
+      'node 2 revision 3 awaits a restart for mqtt.auth.order',
+      'node 4 revision 2 lacks revision 3',
+      /^revision 3 \(current\) .* ann rollback to revision 1: mqtt.auth.order$/,
+    ])
+      await page.getByRole('region', { name: 'Cluster configuration' }).getByRole('row', { name }).waitFor();
+    await page.getByRole('region', { name: 'Cluster configuration' }).getByText('No response from node 3.').waitFor();
+    await page.context().close();
+  });
+
+  test('a queue without workers is marked, and its backlog is charted from zero', async () => {
+    server.show('silent-node');
+    const { page, faults } = await open(browser, server.url, desk);
+    await page.goto(server.url);
+    await page.getByText('2 dead letters').waitFor();
+    expect(await page.getByText(/no worker/i).count()).toBe(0);
+    await page.route('**/api/v2/queues?*', async (route) => {
+      const list = await (await route.fetch()).json();
+      await route.fulfill({ json: { ...list, items: [{ ...list.items[0], connectedWorkerCount: 0, workers: [] }] } });
+    });
+    await page.reload();
+    await page.getByRole('link', { name: 'Queues no workers' }).waitFor();
+    await page.getByText('No worker is connected for 329 jobs in the queue workers.').getByRole('link').click();
+    const chart = page.getByRole('img', { name: /^Backlog: between 50 and 900/ });
+    await chart.waitFor();
+    expect(await chart.locator('g text').allTextContents()).toEqual(['0', '500', '1,000']);
+    await page.getByRole('button', { name: '1 day' }).click();
+    await page.getByRole('img', { name: /^Backlog: .* now 3000/ }).waitFor();
+    expect([await barriers(page), faults]).toEqual([[], []]);
+    await page.context().close();
+  });
+
+  test('losses are marked until they are confirmed', async () => {
+    server.show('garden');
+    const { page } = await open(browser, server.url, desk);
+    await page.route('**/losses/confirm*', async (route, request) => {
+      if (!request.url().includes('dryRun'))
+        await page.route('**/losses?*', (list) => list.fulfill({ json: { items: [] } }));
+      await route.fulfill({ json: { message: 'One loss.', wouldDelete: {} } });
+    });
+    await page.goto(server.url);
+    await page.getByText('1 unconfirmed loss.').getByRole('link').click();
+    await page.getByRole('link', { name: 'Losses 1 unconfirmed' }).waitFor();
+    await page.getByRole('button', { name: 'Confirm all…' }).click();
+    await page.getByRole('button', { name: 'Confirm the losses' }).click();
+    await page.getByRole('link', { name: 'Losses', exact: true }).waitFor();
+    await page.context().close();
+  });
+
+  test('the overview has axes, and offers to delete a backlog only on request', async () => {
+    server.show('garden');
+    const { page } = await open(browser, server.url, desk);
+    await page.goto(server.url);
+    await page.getByText('Reconnect its client, or let it catch up.').waitFor();
+    const axes = page.locator('.figure', { hasText: 'Messages in' }).locator('.plot span span');
+    const time = expect.stringMatching(/\d\d:\d\d$/);
+    expect(await axes.allTextContents()).toEqual(['20k', '0', time, time]);
+    const command = page.getByText('clients delete');
+    expect(await command.isVisible()).toBe(false);
+    await page.getByText('If the messages are not needed').click();
+    await command.waitFor();
+    await page.context().close();
+  });
+
   test.each(['fails', 'hangs'])('the Nodes page marks stale data when a request %s', async (fault) => {
     server.show('garden');
     const { page } = await open(browser, server.url, desk);

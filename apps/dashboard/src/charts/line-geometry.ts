@@ -5,18 +5,15 @@ export interface LineBox {
   readonly height: number;
   /** The padding above and below the line. */
   readonly margin: number;
-  /**
-   * The minimum range of the y axis, as a fraction of the largest value. It makes noise look flat, while an outage
-   * stays visible.
-   */
-  readonly minSpan: number;
+  /** The top of a y axis that starts at zero. Without it, the line fills the height. */
+  readonly top?: number;
 }
 
 /** Returns the SVG path for the values. A missing value (`null`) leaves a gap. */
 export function linePath(values: readonly (number | null)[], box: LineBox): string {
   const known = values.filter((value) => value !== null);
   if (known.length < 2) return '';
-  const { low, high } = scaleOf(known, box.minSpan);
+  const { low, high } = box.top === undefined ? scaleOf(known) : { low: 0, high: box.top };
   const x = (index: number): number => (index * box.width) / (values.length - 1);
   const y = (value: number): number => box.margin + (box.height - 2 * box.margin) * (1 - (value - low) / (high - low));
   let path = '';
@@ -28,13 +25,10 @@ export function linePath(values: readonly (number | null)[], box: LineBox): stri
   return path;
 }
 
-function scaleOf(values: readonly number[], minSpan: number): { low: number; high: number } {
+function scaleOf(values: readonly number[]): { low: number; high: number } {
   const low = Math.min(...values);
   const high = Math.max(...values);
-  const least = Math.max(Math.abs(high) * minSpan, 1e-9);
-  if (high - low >= least) return { low, high };
-  const middle = (low + high) / 2;
-  return { low: middle - least / 2, high: middle + least / 2 };
+  return high > low ? { low, high } : { low: low - 1, high: high + 1 };
 }
 
 /**
@@ -70,6 +64,13 @@ export function ticksOf(values: readonly number[]): { ticks: number[]; decimals:
   const last = Math.max(Math.ceil(highest / step - 1e-9), first + 1);
   const ticks = Array.from({ length: last - first + 1 }, (_, index) => (first + index) * step);
   return { ticks, decimals: [0, 1, 2, 3, 4, 5, 6].find((count) => isWhole(step * 10 ** count)) ?? 7 };
+}
+
+/** Returns the ticks of an axis that starts at zero. They are whole numbers. */
+export function countTicksOf(values: readonly number[]): { ticks: number[]; decimals: number } {
+  const highest = Math.max(1, ...values);
+  const { ticks, decimals } = ticksOf([0, highest]);
+  return { ticks: decimals === 0 ? ticks : [0, Math.ceil(ticks.at(-1) ?? highest)], decimals: 0 };
 }
 
 const isWhole = (value: number): boolean => Math.abs(value - Math.round(value)) < 1e-6;

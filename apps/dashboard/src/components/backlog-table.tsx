@@ -10,7 +10,19 @@ import { describeUnreachable } from './node-name.js';
 const about = ({ isEstimated }: Backlog): string => (isEstimated ? 'about ' : '');
 
 const pageOf = ({ kind, name }: Backlog): string =>
-  kind === 'session' ? link('clients', { id: name }) : link(kind === 'bridge' ? 'bridges' : 'queues');
+  kind === 'session'
+    ? link('clients', { id: name })
+    : kind === 'bridge'
+      ? link('bridges')
+      : link('queues', kind === 'queue' ? { name } : {});
+
+/** `deletion` introduces the backlog's command. */
+const REMEDIES: Readonly<Record<Backlog['kind'], { readonly delivery: string; readonly deletion: string }>> = {
+  session: { delivery: 'Reconnect its client, or let it catch up.', deletion: 'Delete the session:' },
+  bridge: { delivery: 'Restore its connection.', deletion: 'Remove the bridge, and then delete its queue:' },
+  queue: { delivery: 'Start or add workers.', deletion: 'Delete the queue:' },
+  group: { delivery: 'Start or add workers.', deletion: 'Delete the sessions of the members that this lists:' },
+};
 
 const COLUMNS: readonly Column<Backlog>[] = [
   {
@@ -26,12 +38,17 @@ const COLUMNS: readonly Column<Backlog>[] = [
   { name: 'Messages', isNumeric: true, cell: (one) => `${about(one)}${formatInteger(one.messages)}` },
   { name: 'Oldest message', isNumeric: true, cell: ({ oldestMessageAgeMs }) => duration(oldestMessageAgeMs) },
   {
-    name: 'To free the space',
-    cell: ({ advice, command }) => (
-      <>
-        <div class="dim">{advice.replaceAll('`', '"')}:</div>
-        <code>{truncateMiddle(command, 72)}</code> <CopyButton text={() => command} label="Copy" />
-      </>
+    name: 'What to do',
+    class: 'remedy',
+    cell: ({ kind, command }) => (
+      <div>
+        {REMEDIES[kind].delivery}
+        <details>
+          <summary class="dim">If the messages are not needed</summary>
+          <div>{REMEDIES[kind].deletion}</div>
+          <code>{truncateMiddle(command, 72)}</code> <CopyButton text={() => command} label="Copy" />
+        </details>
+      </div>
     ),
   },
 ];
@@ -43,10 +60,11 @@ export function BacklogTable(): JSX.Element | null {
   return (
     <section>
       <h2>Largest and oldest backlogs</h2>
+      {/* The filters of a group share its name. Other rows keep their key, and so their open details. */}
       <DataTable
         columns={COLUMNS}
         items={data.backlogs}
-        keyOf={({ kind, name, bytes }) => `${kind} ${bytes} ${name}`}
+        keyOf={({ kind, name, bytes }) => `${kind} ${kind === 'group' ? bytes : ''} ${name}`}
       />
       {data.unreachableNodes.length > 0 && <p class="dim after">{describeUnreachable(data.unreachableNodes)}</p>}
     </section>

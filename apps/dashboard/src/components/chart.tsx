@@ -1,7 +1,7 @@
 import type { ComponentChildren, JSX, TargetedPointerEvent } from 'preact';
 import { useState } from 'preact/hooks';
-import { runsOf, ticksOf } from '../charts/line-geometry.js';
-import { clockSeconds, clockTime } from '../format.js';
+import { countTicksOf, runsOf, ticksOf } from '../charts/line-geometry.js';
+import { clockSeconds, clockTime, formatInteger } from '../format.js';
 import { useSize } from './use-element-size.js';
 
 export interface Point {
@@ -18,6 +18,8 @@ interface ChartProps {
   readonly points: readonly Point[];
   readonly fromMs: number;
   readonly toMs: number;
+  /** Whether the values are counts, whose axis starts at zero. */
+  readonly isCount?: boolean;
 }
 
 interface ChartBoxProps extends ChartProps {
@@ -30,16 +32,16 @@ const RIGHT = { min: 52, character: 7 } as const;
 const BELOW = 22;
 
 /** A time series chart that shows the value under the pointer. */
-export function Chart({ label, points, fromMs, toMs, children }: ChartBoxProps): JSX.Element {
+export function Chart({ children, ...chart }: ChartBoxProps): JSX.Element {
   const [ref, { width, height }] = useSize<HTMLDivElement>();
   const [pointerX, setPointerX] = useState<number>();
   const move = (event: TargetedPointerEvent<HTMLDivElement>): void =>
     setPointerX(event.clientX - event.currentTarget.getBoundingClientRect().left);
   return (
     <div class="chart" ref={ref} onPointerMove={move} onPointerLeave={() => setPointerX(undefined)}>
-      {points.length < 2 && <p>{children}</p>}
-      {width > 0 && points.length > 1 && (
-        <Drawing {...{ label, points, fromMs, toMs, pointerX, width, height: height - BELOW }} />
+      {chart.points.length < 2 && <p>{children}</p>}
+      {width > 0 && chart.points.length > 1 && (
+        <Drawing {...chart} pointerX={pointerX} width={width} height={height - BELOW} />
       )}
     </div>
   );
@@ -51,12 +53,12 @@ interface DrawingProps extends ChartProps {
   readonly height: number;
 }
 
-function Drawing({ label, points, fromMs, toMs, pointerX, width: whole, height }: DrawingProps): JSX.Element {
+function Drawing({ label, points, fromMs, toMs, isCount, pointerX, width: whole, height }: DrawingProps): JSX.Element {
   const values = points.flatMap(({ value, min = value, max = value }) => [min, max]);
-  const { ticks, decimals } = ticksOf(values);
-  const width =
-    whole - Math.max(RIGHT.min, ...ticks.map((tick) => 10 + tick.toFixed(decimals).length * RIGHT.character));
-  const parts = width < 260 ? 1 : 3;
+  const { ticks, decimals } = (isCount ? countTicksOf : ticksOf)(values);
+  const tickText = (tick: number): string => (isCount ? formatInteger(tick) : tick.toFixed(decimals));
+  const width = whole - Math.max(RIGHT.min, ...ticks.map((tick) => 10 + tickText(tick).length * RIGHT.character));
+  const parts = width < 340 ? 1 : 3;
   const lowest = ticks[0] ?? 0;
   const span = (ticks.at(-1) ?? 1) - lowest;
   const y = (value: number): number => 6 + (height - 12) * (1 - (value - lowest) / span);
@@ -79,7 +81,7 @@ function Drawing({ label, points, fromMs, toMs, pointerX, width: whole, height }
         <g key={tick}>
           <line class="base" x2={width} y1={y(tick)} y2={y(tick)} />
           <text x={width + 8} y={y(tick) + 4}>
-            {tick.toFixed(decimals)}
+            {tickText(tick)}
           </text>
         </g>
       ))}

@@ -13,7 +13,7 @@ export function withHost(id: number | undefined): string {
   return host === undefined ? `${id ?? ''}` : `${id} (${host})`;
 }
 
-export const describeUnreachable = (nodes: readonly UnreachableNode[]): string =>
+export const describeUnreachable = (nodes: readonly Pick<UnreachableNode, 'nodeId'>[]): string =>
   nodes.length === 0 ? '' : `No response from ${nodes.map(({ nodeId }) => `node ${withHost(nodeId)}`).join(', ')}.`;
 
 /** The first cell of a row. */

@@ -11,7 +11,7 @@ interface SparklineProps {
 export function Sparkline({ values, width = 56, height = 16 }: SparklineProps): JSX.Element {
   return (
     <svg viewBox={`0 0 ${width} ${height}`} aria-hidden="true">
-      <path class="spark" d={linePath(values, { width, height, margin: 2, minSpan: 0 })} />
+      <path class="spark" d={linePath(values, { width, height, margin: 2 })} />
     </svg>
   );
 }

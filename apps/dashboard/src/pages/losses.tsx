@@ -1,4 +1,5 @@
 import type { JSX } from 'preact';
+import { useContext } from 'preact/hooks';
 import { Confirm } from '../components/confirm-button.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
@@ -6,6 +7,7 @@ import { ErrorText } from '../components/error-text.js';
 import { SegmentedControl } from '../components/segmented-control.js';
 import { change, dryRun } from '../data/api-client.js';
 import type { DataLoss, DataLossList } from '../data/api-types.js';
+import { AttentionContext } from '../data/attention.js';
 import { hasRole } from '../data/login-state.js';
 import { enumParam } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
@@ -31,7 +33,10 @@ const COLUMNS: readonly Column<DataLoss>[] = [
       count !== undefined && `${isExact ? '' : 'up to '}${formatInteger(count)}`,
   },
   { name: 'Cause', cell: ({ type, details, message }) => <bdi>{type === 'deletedMessages' ? details : message}</bdi> },
-  { name: 'Status', cell: ({ routine }) => (routine ? <span class="dim">routine</span> : 'unconfirmed') },
+  {
+    name: 'Status',
+    cell: ({ routine }) => (routine ? <span class="dim">routine</span> : <span class="st lost">unconfirmed</span>),
+  },
 ];
 
 export const LossTable = ({ losses }: { losses: readonly DataLoss[] }): JSX.Element => (
@@ -45,6 +50,7 @@ export function Losses(): JSX.Element {
     order: 'desc',
     limit: ROWS_MAX,
   });
+  const { refetchLosses } = useContext(AttentionContext);
   return (
     <>
       <div class="title">
@@ -58,7 +64,9 @@ export function Losses(): JSX.Element {
             label="Confirm all…"
             verb="Confirm the losses"
             preview={() => dryRun('POST', '/losses/confirm', {})}
-            act={(_, preview) => change('POST', '/losses/confirm', preview?.confirmWith).finally(refetch)}
+            act={(_, preview) =>
+              change('POST', '/losses/confirm', preview?.confirmWith).finally(refetch).finally(refetchLosses)
+            }
           />
         )}
       </div>

@@ -1,12 +1,12 @@
 import type { JSX, TargetedPointerEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { linePath } from '../charts/line-geometry.js';
+import { countTicksOf, linePath } from '../charts/line-geometry.js';
+import { AttentionNotices } from '../components/attention-notices.js';
 import { BacklogTable } from '../components/backlog-table.js';
 import { closest } from '../components/closest-ancestor.js';
 import { Command } from '../components/copyable-command.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
-import { DeadLetterNotice } from '../components/dead-letter-notice.js';
 import { EventLog } from '../components/event-log.js';
 import { FlowDiagram, FlowLegend } from '../components/flow-diagram.js';
 import { NodeName, withHost } from '../components/node-name.js';
@@ -16,6 +16,7 @@ import type { BrokerEvent, Metrics, MetricsHistory } from '../data/api-types.js'
 import { demo, startDemo, stopDemo } from '../data/demo-publisher.js';
 import { clientOptions } from '../data/example-command-options.js';
 import { diagramOf, EXAMPLE, flow } from '../data/flow-diagram-model.js';
+import { HISTORY_RANGES, type HistoryRange, RANGE_MS } from '../data/history-range.js';
 import { subscribe } from '../data/live-stream.js';
 import { hasRole } from '../data/login-state.js';
 import { overview, type OverviewState as State, toHistory } from '../data/overview.js';
@@ -51,7 +52,7 @@ function Welcome({ state }: { state: State }): JSX.Element {
       <h1>
         {state.nodes.some(({ status }) => status === 'ready') && 'The broker is running. '}No client is connected.
       </h1>
-      <DeadLetterNotice />
+      <AttentionNotices />
       <FirstSteps state={state} />
       {state.backup?.lastSuccess && <LastBackup backup={state.backup} />}
       <BacklogTable />
@@ -118,7 +119,7 @@ function ActiveOverview({ state }: { state: State }): JSX.Element {
     <>
       <h1 class="unseen">Overview</h1>
       <FigureRow state={state} />
-      <DeadLetterNotice />
+      <AttentionNotices />
       <section>
         <div class="title">
           <h2>Publishers and subscribers</h2>
@@ -203,21 +204,14 @@ const FIGURES: readonly FigureKind[] = [
   { name: 'slowestNodeMeanPubackLatencyMs', label: 'PUBACK latency', unit: 'ms', page: 'nodes', show: formatCompact },
 ];
 
-type Span = '15min' | 'day';
-const SPANS: readonly (readonly [Span, string])[] = [
-  ['15min', '15 minutes'],
-  ['day', '1 day'],
-];
-const LENGTH_MS = { '15min': 900_000, day: 86_400_000 } as const;
-
 function FigureRow({ state }: { state: State }): JSX.Element {
-  const [span, setSpan] = useState<Span>('15min');
+  const [span, setSpan] = useState<HistoryRange>('15m');
   return (
     <section class="figures" aria-label="Cluster metrics">
-      {span === 'day' ? <DayFigures state={state} /> : <Trends state={state} lengthMs={LENGTH_MS[span]} />}
+      {span === '24h' ? <DayFigures state={state} /> : <Trends state={state} lengthMs={RANGE_MS[span]} />}
       <div class="under">
-        <SegmentedControl label="Time" choices={SPANS} chosen={span} onPick={setSpan} />
-        <p>{historyNote(state, LENGTH_MS[span])}</p>
+        <SegmentedControl label="Time" choices={HISTORY_RANGES} chosen={span} onPick={setSpan} />
+        <p>{historyNote(state, RANGE_MS[span])}</p>
       </div>
     </section>
   );
@@ -226,11 +220,13 @@ function FigureRow({ state }: { state: State }): JSX.Element {
 function DayFigures({ state }: { state: State }): JSX.Element {
   const { data } = usePolling<MetricsHistory>('/metrics/history', { range: '24h' }, 60_000);
   const history = data ? toHistory(data, state) : { ...state.history, points: [] };
-  return <Trends state={{ ...state, history }} lengthMs={LENGTH_MS.day} />;
+  return <Trends state={{ ...state, history }} lengthMs={RANGE_MS['24h']} />;
 }
 
 /** Describes how far back the history is complete. A node holds its history in memory, and loses it on restart. */
 function historyNote({ history, nodes }: State, lengthMs: number): string {
+  const down = nodes.filter(({ status }) => status === 'unreachable').map(({ nodeId }) => `node ${withHost(nodeId)}`);
+  if (down.length > 0) return `The charts may lack the share of ${down.join(', ')}`;
   const late = history.recentlyStartedNodes.filter(({ startedAt }) => Date.parse(startedAt) > nowMs.value - lengthMs);
   const last = late.toSorted((one, other) => Date.parse(other.startedAt) - Date.parse(one.startedAt))[0];
   if (!last) return '';
@@ -243,7 +239,7 @@ function historyNote({ history, nodes }: State, lengthMs: number): string {
 function Trends({ state, lengthMs }: { state: State; lengthMs: number }): JSX.Element {
   const [read, setRead] = useState<number | undefined>();
   const move = (event: TargetedPointerEvent<HTMLElement>): void => {
-    const figure = closest(event, '.figure')?.getBoundingClientRect();
+    const figure = closest(event, '.figure')?.querySelector('svg')?.getBoundingClientRect();
     setRead(figure && Math.max(0, Math.min(1, (event.clientX - figure.left) / figure.width)));
   };
   return (
@@ -255,7 +251,7 @@ function Trends({ state, lengthMs }: { state: State; lengthMs: number }): JSX.El
   );
 }
 
-const TREND = { width: 300, height: 40, margin: 3, minSpan: 0.07 };
+const TREND = { width: 300, height: 40, margin: 0 };
 
 interface FigureProps {
   readonly kind: FigureKind;
@@ -279,27 +275,39 @@ function Figure({ kind, state, lengthMs, read }: FigureProps): JSX.Element {
   );
   const index = read === undefined ? -1 : Math.round(read * (values.length - 1));
   const then = values[index];
-  const time = clockTime(endMs - (values.length - 1 - index) * intervalMs, endMs);
+  const timeAt = (at: number): string => clockTime(endMs - (values.length - 1 - at) * intervalMs, endMs);
+  const top = countTicksOf(values.filter((value) => value !== null)).ticks.at(-1) ?? 1;
   const x = (read ?? 0) * TREND.width;
   return (
     <a class="figure" href={link(kind.page)}>
       <span class="label">
         <span>{kind.label}</span>
-        <span>{then != null && `${kind.show(then)} at ${time}`}</span>
+        <span>{then != null && `${kind.show(then)} at ${timeAt(index)}`}</span>
       </span>
       <strong>
         {now === null ? '–' : kind.show(now)}
         {kind.unit && now !== null && <small>{kind.unit}</small>}
       </strong>
-      <svg viewBox="0 0 300 40" preserveAspectRatio="none" aria-hidden="true">
-        <line class="base" x2="300" y1="39.5" y2="39.5" />
-        {values.some((value) => value) && <path class="spark" d={linePath(values, TREND)} />}
-        {outagesMs.map((atMs) => {
-          const markX = TREND.width * (1 - (endMs - atMs) / intervalMs / (values.length - 1));
-          return markX > 0 && <line class="mark" key={atMs} x1={markX} x2={markX} y2="40" />;
-        })}
-        {read !== undefined && <line class="hair" x1={x} x2={x} y2="40" />}
-      </svg>
+      <span class="plot" aria-hidden="true">
+        <svg viewBox="0 0 300 40" preserveAspectRatio="none" aria-hidden="true">
+          <line class="base" x2="300" />
+          <line class="base" x2="300" y1="40" y2="40" />
+          <path class="spark" d={linePath(values, { ...TREND, top })} />
+          {outagesMs.map((atMs) => {
+            const markX = TREND.width * (1 - (endMs - atMs) / intervalMs / (values.length - 1));
+            return markX > 0 && <line class="mark" key={atMs} x1={markX} x2={markX} y2="40" />;
+          })}
+          {read !== undefined && <line class="hair" x1={x} x2={x} y2="40" />}
+        </svg>
+        <span class="y-axis">
+          <span>{top < 10 ? top : formatCompact(top).replace('.0', '')}</span>
+          <span>0</span>
+        </span>
+        <span class="x-axis">
+          <span>{timeAt(0)}</span>
+          <span>{timeAt(values.length - 1)}</span>
+        </span>
+      </span>
     </a>
   );
 }

@@ -5,10 +5,12 @@ import { Warnings } from '../components/error-text.js';
 import { describeUnreachable } from '../components/node-name.js';
 import { PolledSection } from '../components/polled-section.js';
 import type { Queue, QueueList } from '../data/api-types.js';
+import { lacksWorkers } from '../data/attention.js';
 import { link, route } from '../data/router.js';
 import { useWholeList } from '../data/use-polling.js';
 import { duration, formatCompact, formatInteger } from '../format.js';
 import { DeadLetters } from './dead-letters.js';
+import { QueueBacklogChart } from './queue-backlog-chart.js';
 import { RetryingJobs } from './retrying-jobs.js';
 import { describeOptions, MemberTable, ShareGroups, shortened, WARNINGS_MAX } from './share-groups.js';
 
@@ -28,9 +30,8 @@ const columnsFor = (chosen: Queue | undefined): Column<Queue>[] => [
   {
     name: 'Workers',
     isNumeric: true,
-    cell: ({ connectedWorkerCount: workers, jobs }) => (
-      <span class={workers === 0 && jobs?.waiting ? 'wait-t' : ''}>{workers}</span>
-    ),
+    cell: (queue) =>
+      queue.connectedWorkerCount || <span class={`st ${lacksWorkers(queue) ? 'wait' : 'off'}`}>none</span>,
   },
   {
     name: 'Waiting',
@@ -98,13 +99,14 @@ function QueueDetail({ queue, onChange }: { queue: Queue; onChange: () => void }
               {describeOptions(queue)} Consumers:{' '}
               {consumers === undefined ? 'any reader' : consumers.join(', ') || 'no MQTT client'}.
             </p>
+            {queue.connectedWorkerCount === 0 && (
+              <p class={`summary after st ${lacksWorkers(queue) ? 'wait' : 'off'}`}>
+                Jobs wait until a worker subscribes to <code>{subscription}</code> at QoS 1.
+              </p>
+            )}
+            <QueueBacklogChart name={name} />
             <div class="after">
               <MemberTable title="Worker" members={workers} />
-              {workers.length === 0 && (
-                <p class="summary">
-                  Jobs wait until a worker subscribes to <code>{subscription}</code> at QoS 1.
-                </p>
-              )}
             </div>
           </>
         )}

@@ -29,7 +29,7 @@ export function Settings(): JSX.Element {
       </div>
       <ErrorText error={error} />
       {data?.items.length === 0 && <p class="dim">All settings have their default values.</p>}
-      <DataTable class="stack" columns={COLUMNS} items={data?.items ?? []} keyOf={({ key }) => key} />
+      <DataTable class="stack after" columns={COLUMNS} items={data?.items ?? []} keyOf={({ key }) => key} />
       <p class="dim">
         To list all settings, including defaults: <code>robust-server config print</code>
       </p>

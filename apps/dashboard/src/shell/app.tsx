@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { Problems } from '../components/problem-banner.js';
+import { AttentionContext, usePolledAttention } from '../data/attention.js';
 import { outage, startLive, subscribe } from '../data/live-stream.js';
 import { login } from '../data/login-state.js';
 import { startOverview } from '../data/overview.js';
@@ -60,6 +61,7 @@ export function App(): JSX.Element | null {
 function Console(): JSX.Element {
   const { page, query } = route.value;
   const { title, View, subscribes } = VIEWS[page];
+  const attention = usePolledAttention();
   const main = useRef<HTMLElement>(null);
   useEffect(() => {
     const ended = startLive();
@@ -82,12 +84,14 @@ function Console(): JSX.Element {
       <button type="button" class="skip" onClick={() => main.current?.focus()}>
         Skip to content
       </button>
-      <Sidebar page={page} />
-      <Header page={page} />
-      <main id="main" tabIndex={-1} ref={main}>
-        <Problems key={page} all={page === 'overview'} />
-        <View />
-      </main>
+      <AttentionContext.Provider value={attention}>
+        <Sidebar page={page} />
+        <Header page={page} />
+        <main id="main" tabIndex={-1} ref={main}>
+          <Problems key={page} all={page === 'overview'} />
+          <View />
+        </main>
+      </AttentionContext.Provider>
       <KeysDialog />
     </div>
   );
