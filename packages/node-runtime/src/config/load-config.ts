@@ -158,8 +158,7 @@ function loadAll(sources: ConfigSources): LoadedConfig {
   warnings.push(...unusedSecrets);
   const used = assignments.filter(({ path: [table, name = ''] }) => table !== 'bridges' || !incomplete.has(name));
   const hasSharedSettings =
-    (sources.file !== undefined && inFile.length === 0) ||
-    used.some(({ path }) => isSharedSetting(path.join('.')));
+    (sources.file !== undefined && inFile.length === 0) || used.some(({ path }) => isSharedSetting(path.join('.')));
 
   const { valid, problems: ofValues } = validate(
     used,
