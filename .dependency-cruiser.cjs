@@ -184,7 +184,6 @@ module.exports = {
     },
     ...order('mqtt-broker', [
       'protocol',
-      'client',
       'diagnostics',
       'limits',
       'transport',
@@ -218,6 +217,7 @@ module.exports = {
       'admin',
       'connection',
       'workers',
+      'client',
       'sys',
       'aedes',
     ]),

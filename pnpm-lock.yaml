@@ -484,9 +484,6 @@ importers:
       '@robustmq/stdx':
         specifier: workspace:*
         version: link:../stdx
-      ws:
-        specifier: 'catalog:'
-        version: 8.23.0
     devDependencies:
       '@jest/globals':
         specifier: 'catalog:'
@@ -497,9 +494,6 @@ importers:
       '@types/pg':
         specifier: 'catalog:'
         version: 8.23.1
-      '@types/ws':
-        specifier: 'catalog:'
-        version: 8.18.1
       fast-check:
         specifier: 'catalog:'
         version: 4.10.2

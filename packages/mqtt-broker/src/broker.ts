@@ -53,7 +53,7 @@ import type {
   MessageShardControl,
   StreamControl,
 } from './engine-api/engine-contract.js';
-import type { ApplicationMessage, InProcessPubSub } from './in-process-pubsub.js';
+import type { InProcessPubSub } from './in-process-pubsub.js';
 import { ConnectLimiter, type LimitRefusal, type ListenerLoad } from './limits/connect-limiter.js';
 import type { LimitName } from './limits/limit-violation-reporter.js';
 import { OpenSocketLimiter } from './limits/open-socket-limiter.js';
@@ -63,6 +63,7 @@ import type { AccountQuery, QuotaTable } from './limits/quota-table.js';
 import { refusalLog } from './limits/refused-connection-log.js';
 import { registerBrokerMetrics, registerListenerMetrics, registerQuotaMetrics } from './metrics.js';
 import { connectionLimits, type LimitOptions, type ResolvedBrokerOptions, resolveLimits } from './options.js';
+import type { ApplicationMessage } from './protocol/application-message.js';
 import { bridgedTopicOf, originalTopicOf } from './protocol/dead-letter-format.js';
 import { requireDelayedTopic } from './protocol/delayed-topic.js';
 import { check, checkStrings, MqttError } from './protocol/errors.js';

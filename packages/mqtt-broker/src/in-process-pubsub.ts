@@ -1,43 +1,18 @@
-// Validates in-process publishes and subscriptions like those of clients. A malformed message would disconnect every
-// client that receives it, including later subscribers if it is retained.
+// Validates in-process publishes and subscriptions like those of clients.
 
-import { inspect } from 'node:util';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { PendingCalls } from '@robustmq/stdx/pending-calls';
 import { type Durability, StorageError } from '@robustmq/storage-adapter';
 import { PRESENCE } from './access/reserved-topics.js';
-import { bytesOf, canBeSent } from './connection/hook-result-validation.js';
 import type { LocalMessage, MessageListener, SubscriptionScope } from './delivery/in-process-message-types.js';
 import type { SessionEngine } from './engine-api/engine-contract.js';
 import { RateLimitedEventLog } from './limits/rate-limited-event-log.js';
+import { type ApplicationMessage, checkedMessage, shown, whyUnwanted } from './protocol/application-message.js';
 import { isGroupDeadLetter } from './protocol/dead-letter-format.js';
 import { check, MqttError } from './protocol/errors.js';
-import { TEXT_BYTES_MAX } from './protocol/packet-writer.js';
-import { type MessageProperties, type QoS, VARIABLE_BYTE_INTEGER_MAX } from './protocol/packets.js';
-import { checkTopicName, parseTopicFilter, type TopicLimits } from './protocol/topic-filter.js';
-
-/** A message for broker.publish(). */
-export interface ApplicationMessage {
-  readonly topicName: string;
-  /** A string is sent as UTF-8. */
-  readonly payload: string | Uint8Array;
-  /** Default 0. */
-  readonly qos?: QoS | undefined;
-  /** Default false. */
-  readonly retain?: boolean | undefined;
-  /** MQTT 5 properties. Default: none. */
-  readonly properties?: MessageProperties | undefined;
-  /** The message lifetime in seconds. Default: no expiry. */
-  readonly messageExpiryInterval?: number | undefined;
-}
-
-/** The maximum remaining length of a packet [MQTT-1.5.5-1], minus the longest topic name and its length prefix. */
-const PAYLOAD_BYTES_MAX = VARIABLE_BYTE_INTEGER_MAX - (TEXT_BYTES_MAX + 2);
-const EXPIRY_SECONDS_MAX = 0xffff_ffff;
-/** Characters that are also rejected in strings from clients (protocol/decode-utf8.ts). */
-const UNWANTED = /[\p{Cc}\p{Cs}\p{Noncharacter_Code_Point}]/u;
+import { parseTopicFilter, type TopicLimits } from './protocol/topic-filter.js';
 
 export interface InProcessPubSubDeps {
   readonly limits: TopicLimits;
@@ -158,53 +133,9 @@ function markHandled(published: Promise<void>): Promise<void> {
   return published;
 }
 
-function checkedMessage(message: ApplicationMessage, limits: TopicLimits): LocalMessage {
-  if (typeof message !== 'object' || message === null || Array.isArray(message))
-    throw new MqttError(
-      'INVALID_OPTION',
-      "publish() takes one object, such as the message { topicName: 'a/b', payload: 'text' }",
-    );
-  const { topicName, payload: given } = message;
-  const qos = message.qos ?? 0; // JSON and databases use null for absent values
-  const retain = message.retain ?? false;
-  const properties = message.properties ?? undefined;
-  const seconds = message.messageExpiryInterval ?? undefined;
-  const why = whyInvalidName(topicName, limits);
-  if (why !== undefined) throw new MqttError('TOPIC_NAME_INVALID', `publish() to ${shown(topicName)}: ${why}`);
-  const refused = (text: string) => new MqttError('INVALID_OPTION', `publish() to ${shown(topicName)}: ${text}`);
-  if (qos !== 0 && qos !== 1 && qos !== 2) throw refused(`qos is ${shown(qos)}: expected 0, 1 or 2`);
-  if (typeof retain !== 'boolean') throw refused(`retain is ${shown(retain)}: expected true or false`);
-  const payload = bytesOf(given);
-  if (payload === undefined)
-    throw refused(`payload is ${given === null ? 'null' : typeof given}: expected a string, a Buffer or a Uint8Array`);
-  if (payload.length > PAYLOAD_BYTES_MAX)
-    throw new MqttError(
-      'PACKET_TOO_LARGE',
-      `publish() to ${shown(topicName)}: ${payload.length} bytes exceed the maximum packet size`,
-    );
-  if (seconds !== undefined && !(Number.isSafeInteger(seconds) && seconds >= 0 && seconds <= EXPIRY_SECONDS_MAX))
-    throw refused(`messageExpiryInterval is ${shown(seconds)}: expected whole seconds from 0 to ${EXPIRY_SECONDS_MAX}`);
-  if (!canBeSent(properties)) throw refused('properties contain a value that is invalid in MQTT');
-  return { topicName, payload, qos, retain, properties, messageExpiryInterval: seconds };
-}
-
-function whyInvalidName(topicName: unknown, limits: TopicLimits): string | undefined {
-  if (typeof topicName !== 'string') return 'the topic name must be a string';
-  return checkTopicName(topicName, limits)?.why ?? whyUnwanted(topicName);
-}
-
 function whyInvalidFilter(topicFilter: string, limits: TopicLimits): string | undefined {
   const target = parseTopicFilter(topicFilter, limits);
   if (target.kind === 'invalid') return target.why;
   if (target.kind !== 'plain') return `prefixes such as $share/ and $replay/ are for clients; consume() reads streams`;
   return whyUnwanted(topicFilter);
-}
-
-const whyUnwanted = (text: string): string | undefined =>
-  UNWANTED.test(text) ? 'it contains a control character or an unpaired surrogate' : undefined;
-
-/** Formats a value for an error message, truncated to 100 characters. */
-function shown(value: unknown): string {
-  const text = typeof value === 'string' ? JSON.stringify(value) : inspect(value, { depth: 0 });
-  return text.length > 100 ? `${text.slice(0, 100)}…` : text;
 }

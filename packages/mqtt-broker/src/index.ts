@@ -108,11 +108,6 @@ export type {
 } from './import/import-source.js';
 /** @internal */
 export type { ImportStores } from './import/write-import.js';
-export type {
-  ApplicationMessage,
-  /** @deprecated Use `ApplicationMessage`. */
-  ApplicationMessage as ProgramMessage,
-} from './in-process-pubsub.js';
 export type { ConnectLimit, RefusalCause } from './limits/connect-refusal.js';
 export type { FlappingOptions } from './limits/flap-detector.js';
 export type { LimitName } from './limits/limit-violation-reporter.js';
@@ -138,6 +133,11 @@ export {
 } from './options-from-settings.js';
 /** @internal */
 export { type ImportOptions, type PlannedImport, planImport } from './plan-import.js';
+export type {
+  ApplicationMessage,
+  /** @deprecated Use `ApplicationMessage`. */
+  ApplicationMessage as ProgramMessage,
+} from './protocol/application-message.js';
 export { MQTT_ERRORS, MqttError, type MqttErrorCode, type MqttErrorOptions } from './protocol/errors.js';
 export type {
   MessageProperties,

@@ -127,6 +127,6 @@ export {
   localTime,
 } from './status/status-descriptions.js';
 export { createTerminal, type Terminal, type TerminalFlags } from './terminal/command-terminal.js';
-export { commandOf, shellQuoted } from './terminal/format-shell-command.js';
+export { commandOf } from './terminal/format-shell-command.js';
 export { interrupted, NOTHING_CHANGED, prompt, unlessInterrupted } from './terminal/interruption.js';
 export { type Row, rows } from './terminal/text-table.js';

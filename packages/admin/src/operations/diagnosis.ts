@@ -3,8 +3,8 @@
 // text.
 
 import { allowRuleFor } from '@robustmq/mqtt-broker/access';
-import { shellQuoted } from '@robustmq/roles';
 import { pause } from '@robustmq/stdx/pause';
+import { shellQuoted } from '@robustmq/stdx/shell-quoting';
 import * as z from 'zod';
 import { toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { type BrokerEvent, Diagnosis, type DiagnosisCheck, type Recommendation } from '../api-schemas/v2/index.js';

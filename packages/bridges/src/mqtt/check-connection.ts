@@ -35,7 +35,8 @@ export async function checkConnection(
   for (const filter of options.in.filters) {
     // Do not join the share group, which would take messages away from running bridges.
     const topicFilter = unshared(filter);
-    const [code = ReasonCode.unspecifiedError] = await connection.subscribe([requestFor(topicFilter, 'none')]);
+    const { reasonCodes } = await connection.subscribe([requestFor(topicFilter, 'none')]);
+    const [code = ReasonCode.unspecifiedError] = reasonCodes;
     const isAllowed = code < ReasonCode.unspecifiedError;
     found.push(
       `it ${isAllowed ? 'allows' : 'rejects'} the subscription to ${topicFilter}${isAllowed ? '' : `: ${describeReason(code)}`}`,

@@ -10,7 +10,12 @@ import {
 } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { maskUrl } from '@robustmq/stdx/url-secrets';
-import { ClientConnection, type ConnectionEvents, describeReason } from '../client/client-connection.js';
+import {
+  type ClientConnection,
+  type ConnectionEvents,
+  createConnection,
+  describeReason,
+} from '../client/client-connection.js';
 import { tryEachAddress } from '../contract/address-failover.js';
 import type { Preset } from '../contract/cloud-broker-limits.js';
 import { BridgeError } from '../errors.js';
@@ -126,7 +131,7 @@ async function tryConnect(
   const onClosed = (why: BridgeError) => {
     if (isAccepted) deps.events.onClosed(why);
   };
-  const connection = new ClientConnection(stream, variant.version, {
+  const connection = createConnection(stream, variant.version, {
     clock: deps.clock,
     events: { ...deps.events, onClosed },
   });

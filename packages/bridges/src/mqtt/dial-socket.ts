@@ -1,9 +1,8 @@
 // Opens the transport to a broker: mqtt://, mqtts://, ws:// or wss://. Certificate files are read for each connection,
 // so that a renewed certificate applies from the next one.
 
-import { connect, isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { type ConnectionOptions, connect as connectTls } from 'node:tls';
+import { type DialOptions, dialSocket as dialAddress, dialUrl, isMqttUrl } from '@robustmq/mqtt-broker/client/internal';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { maskUrl } from '@robustmq/stdx/url-secrets';
 import { readTlsFiles, type TlsFiles } from '../contract/tls-files.js';
@@ -16,13 +15,9 @@ export interface TlsOptions extends TlsFiles {
 
 export type Dial = (url: string, files: TlsOptions) => Promise<Duplex>;
 
-const PORTS: Readonly<Record<string, number>> = { 'mqtt:': 1883, 'mqtts:': 8883, 'ws:': 80, 'wss:': 443 };
-const CONNECT_MS = 10_000;
-const TCP_KEEP_ALIVE_MS = 60_000;
-
 /** Whether the URL has an MQTT scheme. Throws INVALID_URL if it cannot be parsed. */
 export function isBrokerUrl(url: string): boolean {
-  return parse(url).protocol in PORTS;
+  return isMqttUrl(parse(url));
 }
 
 function parse(url: string): URL {
@@ -49,48 +44,26 @@ function hasStrayAt({ protocol, pathname, search, hash }: URL): boolean {
 }
 
 /** Errors: UNREACHED, INVALID_URL. */
-export const dial: Dial = async (url, files) => {
-  const { protocol, hostname, port: written, href } = parse(url);
-  const port = written === '' ? (PORTS[protocol] ?? 0) : Number(written); // isBrokerUrl() excludes other schemes
-  const host = hostname.replace(/^\[(.*)\]$/, '$1');
-  const tls = protocol === 'mqtts:' || protocol === 'wss:' ? files : undefined;
-  if (protocol !== 'ws:' && protocol !== 'wss:') return await dialSocket({ host, port }, tls);
-  try {
-    return await dialWebSocket(href, tls && (await optionsOf(host, tls)));
-  } catch (error) {
-    throw new BridgeError('UNREACHED', errorMessage(error), { cause: error });
-  }
+export const dial: Dial = async (text, files) => {
+  const url = parse(text);
+  const { protocol } = url;
+  const tls = protocol === 'mqtts:' ? files : protocol === 'wss:' ? { ...files, alpn: undefined } : undefined;
+  return await open(tls, (options) => dialUrl(url, options));
 };
 
 /** Opens a TCP connection, with TLS if `tls` is set. Errors: UNREACHED. */
-export async function dialSocket(
-  { host, port }: { readonly host: string; readonly port: number },
+export function dialSocket(
+  address: { readonly host: string; readonly port: number },
   tls: TlsOptions | undefined,
 ): Promise<Duplex> {
+  return open(tls, (options) => dialAddress(address, options));
+}
+
+async function open(files: TlsOptions | undefined, act: (options: DialOptions) => Promise<Duplex>): Promise<Duplex> {
   try {
-    const options = tls && { ...(await optionsOf(host, tls)), ...(tls.alpn && { ALPNProtocols: [tls.alpn] }) };
-    const socket = options === undefined ? connect({ host, port }) : connectTls({ ...options, host, port });
-    await opened(socket, options === undefined ? 'connect' : 'secureConnect');
-    return socket.setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS).setTimeout(0);
+    const tls = files && { ...(await readTlsFiles(files)), ...(files.alpn && { ALPNProtocols: [files.alpn] }) };
+    return await act({ tls });
   } catch (error) {
     throw new BridgeError('UNREACHED', errorMessage(error), { cause: error });
   }
-}
-
-async function optionsOf(host: string, files: TlsFiles): Promise<ConnectionOptions> {
-  return { ...(isIP(host) === 0 ? { servername: host } : {}), ...(await readTlsFiles(files)) };
-}
-
-async function dialWebSocket(url: string, tls: ConnectionOptions | undefined): Promise<Duplex> {
-  const { createWebSocketStream, WebSocket } = await import('ws');
-  const socket = new WebSocket(url, 'mqtt', { handshakeTimeout: CONNECT_MS, ...tls });
-  await new Promise((resolve, reject) => socket.once('open', resolve).once('error', reject));
-  return createWebSocketStream(socket);
-}
-
-function opened(socket: ReturnType<typeof connect>, event: 'connect' | 'secureConnect'): Promise<void> {
-  return new Promise((resolve, reject) => {
-    socket.setTimeout(CONNECT_MS, () => socket.destroy(new Error(`no connection within ${CONNECT_MS / 1000} seconds`)));
-    socket.once(event, resolve).once('error', reject);
-  });
 }

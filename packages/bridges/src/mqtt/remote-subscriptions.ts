@@ -104,7 +104,8 @@ export class RemoteSubscriptions {
   }
 
   async #subscribe(filter: string): Promise<void> {
-    const [code = ReasonCode.unspecifiedError] = await this.#sides.remote.subscribe([requestFor(filter, 'all')]);
+    const { reasonCodes } = await this.#sides.remote.subscribe([requestFor(filter, 'all')]);
+    const [code = ReasonCode.unspecifiedError] = reasonCodes;
     if (code >= ReasonCode.unspecifiedError)
       throw new BridgeError(
         'REFUSED',

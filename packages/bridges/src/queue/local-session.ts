@@ -10,7 +10,12 @@ import type { Duplex } from 'node:stream';
 import { type BridgeSessions, type PublishPacket, ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { hash32 } from '@robustmq/stdx/hash32';
-import { ClientConnection, type ConnectionEvents, describeReason } from '../client/client-connection.js';
+import {
+  type ClientConnection,
+  type ConnectionEvents,
+  createConnection,
+  describeReason,
+} from '../client/client-connection.js';
 import { deadLetterPrefix, fromDeadLetter, isInbound } from '../contract/dead-letter-format.js';
 import type { ReadStream, StreamEntry } from '../contract/stream-reader-interface.js';
 import { BridgeError } from '../errors.js';
@@ -91,7 +96,7 @@ export async function connectLocal(
     else if (isInbound(packet)) connection.acknowledge(packet.packetId);
     else events.onPublish(fromDeadLetter(name, packet));
   };
-  const connection = new ClientConnection(stream, 5, {
+  const connection = createConnection(stream, 5, {
     clock,
     peer: 'the local broker',
     events: { ...events, onPublish },
@@ -117,10 +122,11 @@ export async function subscribeLocal(
   local: ClientConnection,
   { topicFilter, qos = 1, isIdentified = false, noLocal = true }: LocalSubscription,
 ): Promise<void> {
-  const [code = ReasonCode.unspecifiedError] = await local.subscribe(
+  const { reasonCodes } = await local.subscribe(
     [{ topicFilter, qos, noLocal, retainAsPublished: true, retainHandling: 1 }],
     isIdentified ? { subscriptionIdentifiers: [identifierOf(topicFilter)] } : undefined,
   );
+  const [code = ReasonCode.unspecifiedError] = reasonCodes;
   if (code >= ReasonCode.unspecifiedError)
     throw new BridgeError('UNREACHED', `the local broker rejected the subscription to ${topicFilter}`);
 }

@@ -7,8 +7,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ConnectPacket as GivenConnect, PublishPacket as GivenPublish, Subscription } from 'aedes';
 import type { MessageChange } from '../connection/broker-hooks.js';
-import { canBeSent, changedRequest } from '../connection/hook-result-validation.js';
+import { changedRequest } from '../connection/hook-result-validation.js';
 import type { DeliveredMessage, DeliveryChange, LocalMessage } from '../delivery/in-process-message-types.js';
+import { canBeSent } from '../protocol/application-message.js';
 import type { ConnectPacket, Properties, PublishPacket, SubscriptionRequest, Will } from '../protocol/packets.js';
 import { checkTopicName } from '../protocol/topic-filter.js';
 import { isUnread } from './lazy-field.js';

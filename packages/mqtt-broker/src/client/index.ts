@@ -1,5 +1,6 @@
-// Codec for MQTT clients such as the load generator, bridges and tests. It handles bytes only and opens no sockets.
+// connect(), the client of a server's queues, and the codec for other MQTT clients. It loads no part of the broker.
 
+export type { ApplicationMessage } from '../protocol/application-message.js';
 export { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-loop-detection.js';
 export type {
   BridgeReplay,
@@ -77,3 +78,7 @@ export {
   type TemplateLevel,
   type TopicTemplate,
 } from '../protocol/topic-template.js';
+export { PermanentJobError } from '../workers/permanent-job-error.js';
+export type { QueueWorker, WorkContext, WorkHandler, WorkMessage } from '../workers/worker-types.js';
+export type { Client, ClientWorkOptions, ConnectOptions } from './client-types.js';
+export { connect } from './connect.js';

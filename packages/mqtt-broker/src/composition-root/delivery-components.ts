@@ -115,9 +115,9 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
   );
   // Where the messages of offline subscribers are in the log.
   const offlineIndex = new OfflineIndex({ clock, logger }, ids.length);
-  // Queues and monitors the share group messages of each local member.
-  const inboxes = new MemberInboxes({ clock, stats, options: { inflightMax, queuedBytesMax } });
   const jobIds = new JobIds(shards.ids);
+  // Queues and monitors the share group messages of each local member.
+  const inboxes = new MemberInboxes({ clock, stats, jobIds, options: { inflightMax, queuedBytesMax } });
   // The attempts and due times of the jobs that have failed.
   const jobStore = new JobStore({
     tenant,

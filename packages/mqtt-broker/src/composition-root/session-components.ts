@@ -2,6 +2,7 @@
 
 import { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
+import { RemoteWorkers } from '../queues/remote-workers.js';
 import { Qos2SessionLog } from '../session/qos2-session-log.js';
 import { StaleRecordCleanup } from '../session/stale-record-cleanup.js';
 import { ClientIdTakeover } from '../session-lifecycle/client-id-takeover.js';
@@ -97,6 +98,7 @@ export function createSessionComponents(
     sinceFor: (session, requests) => startOffsetsFor(session, requests, { shards, cursors, dispatched }),
     groups,
     queues,
+    remoteWorkers: new RemoteWorkers({ sharePolicies: deps.sharePolicies, inboxes, options }),
     replays,
     announcer: cluster.announcer,
     changedSubscriptions,

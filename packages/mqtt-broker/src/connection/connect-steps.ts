@@ -11,6 +11,7 @@ import { type Ban, bannedBecause, reasonOfBan } from '../access/ban-record-codec
 import { isBridge } from '../access/bridge-client-id.js';
 import { isOwnState } from '../access/reserved-topics.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
+import type { RemoteWorker } from '../delivery/session-connection-interface.js';
 import type { PacketTraces } from '../diagnostics/packet-traces.js';
 import { CLOSED_BEFORE_CONNACK, type LinkToSession } from '../engine-api/engine-contract.js';
 import type { LimitRefusal } from '../limits/connect-limiter.js';
@@ -22,6 +23,7 @@ import type { ConnectPacket, Properties, Will } from '../protocol/packets.js';
 import { quoted } from '../protocol/quote-client-text.js';
 import { ReasonCode, reasonForConnack } from '../protocol/reason-codes.js';
 import { checkTopicName } from '../protocol/topic-filter.js';
+import { hasWorkerProperty, WORKER_PROPERTY } from '../protocol/worker-protocol.js';
 import { isTransient } from '../session/session-record-writer.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
 import type { PeerAddress } from '../transport/transport.js';
@@ -40,6 +42,7 @@ export interface ConnectingOwner extends ExtendedConnection {
   username: string | undefined;
   claimedName: string | undefined;
   loginPermissions?: string;
+  remoteWorker?: RemoteWorker | undefined;
   readonly phase: 'awaiting-connect' | ConnectSteps['phase'] | 'attached' | 'closing' | 'closed';
   readonly profile: WireProfile;
   /** Properties that enhanced authentication adds to CONNACK. */
@@ -296,7 +299,12 @@ export class ConnectSteps {
   #sendConnack(link: LinkToSession, sessionPresent: boolean): boolean {
     const owner = this.#owner;
     assert(this.link === link, 'the client must attach to the claimed session');
-    const named = this.#clusterId === undefined ? {} : { userProperties: [[BRIDGE_PATH, this.#clusterId] as const] };
+    // A worker's jobs must return with its connection, so its session may not outlive that.
+    const isClean = this.#negotiated.sessionExpirySeconds === 0 && !sessionPresent;
+    if (isClean && hasWorkerProperty(this.#connect.properties)) owner.remoteWorker = {};
+    const echoed =
+      this.#clusterId === undefined ? owner.remoteWorker && WORKER_PROPERTY : ([BRIDGE_PATH, this.#clusterId] as const);
+    const named = echoed && { userProperties: [echoed] };
     const properties = { ...this.#negotiated.properties, ...owner.authProperties, ...named };
     const connack = encodeConnack({ sessionPresent, reasonCode: ReasonCode.success, properties }, owner.profile);
     owner.onAttached(this, link);

@@ -195,6 +195,7 @@ export class Connection
 
   declare closeCause?: CloseCause;
   declare closeText?: string;
+  declare remoteWorker?: SessionPort['remoteWorker'];
 
   get isLeaving(): boolean {
     return this.writeBuffer.closed || this.#packets.isFinishing;

@@ -4,18 +4,11 @@
 //     example, `{ allow: false }` is invalid and is not treated as an empty change, because its author meant to deny.
 //   - Every value must be one that a client could have sent. Otherwise storage or delivery would fail later.
 
-import { isDeepStrictEqual } from 'node:util';
-import { isUint8Array } from 'node:util/types';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
-import { decodeProperties } from '../protocol/decode-properties.js';
-import { PacketReader } from '../protocol/packet-reader.js';
-import { PacketWriter } from '../protocol/packet-writer.js';
-import type { Properties, PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
-import { PropertyScope } from '../protocol/property-rules.js';
+import { bytesOf, canBeSent, WIRE_LIMITS } from '../protocol/application-message.js';
+import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { checkTopicName, parseTopicFilter } from '../protocol/topic-filter.js';
-
-const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 
 export function changedPacket(packet: PublishPacket, answer: unknown): PublishPacket | 'deny' | undefined {
   // Copy the packet, because the hook may have modified it in place.
@@ -25,7 +18,7 @@ export function changedPacket(packet: PublishPacket, answer: unknown): PublishPa
   const { topicName, payload: given, retain, properties } = { ...packet, ...answer };
   const payload = bytesOf(given);
   if (typeof topicName !== 'string' || payload === undefined || typeof retain !== 'boolean') return undefined;
-  if (topicName !== packet.topicName && checkTopicName(topicName, LIMITS) !== undefined) return undefined;
+  if (topicName !== packet.topicName && checkTopicName(topicName, WIRE_LIMITS) !== undefined) return undefined;
   if (properties !== packet.properties && !canBeSent(properties)) return undefined;
   return { ...packet, topicName, payload, retain, properties };
 }
@@ -70,38 +63,12 @@ export function changedDelivery(message: DeliveredMessage, answer: unknown): Del
   const { topicName = message.topicName, payload: given = message.payload, retain = message.retain } = answer;
   const payload = bytesOf(given);
   if (typeof topicName !== 'string' || payload === undefined || typeof retain !== 'boolean') return undefined;
-  if (topicName !== message.topicName && checkTopicName(topicName, LIMITS) !== undefined) return undefined;
+  if (topicName !== message.topicName && checkTopicName(topicName, WIRE_LIMITS) !== undefined) return undefined;
   if (!('properties' in answer) || answer.properties === message.properties) return { topicName, payload, retain };
   const { properties } = answer;
   return canBeSent(properties) ? { topicName, payload, retain, properties } : undefined;
 }
 
-/** Encodes a string as UTF-8. Returns undefined for a value that is not a payload. */
-export function bytesOf(payload: unknown): Buffer | undefined {
-  if (Buffer.isBuffer(payload)) return payload;
-  if (typeof payload === 'string') return Buffer.from(payload);
-  if (!isUint8Array(payload)) return undefined;
-  return Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
-}
-
-const isFilter = (text: string): boolean => parseTopicFilter(text, LIMITS).kind !== 'invalid';
+const isFilter = (text: string): boolean => parseTopicFilter(text, WIRE_LIMITS).kind !== 'invalid';
 
 const isUpToTwo = (value: unknown): boolean => value === 0 || value === 1 || value === 2;
-
-/** Returns whether a client could have sent these properties, by checking that they survive encoding and decoding. */
-export function canBeSent(properties: Properties | undefined): boolean {
-  if (properties === undefined) return true;
-  if (typeof properties !== 'object' || properties === null) return false;
-  const given = Object.fromEntries(Object.entries(properties).filter(([, value]) => value !== undefined));
-  const reader = new PacketReader();
-  try {
-    reader.buffer = new PacketWriter().begin().properties(properties, PropertyScope.publishFromClient).body();
-    reader.end = reader.buffer.length;
-    return isDeepStrictEqual(
-      decodeProperties(reader, PropertyScope.publishFromClient, Number.POSITIVE_INFINITY) ?? {},
-      given,
-    );
-  } catch {
-    return false; // rejected by the encoder or decoder
-  }
-}

@@ -32,6 +32,12 @@ export interface ClientObserver {
  */
 export type CloseCause = 'orderly' | 'client' | 'broker' | 'operator';
 
+/** Marks the connection of a worker that times its own jobs (protocol/worker-protocol.ts). */
+export interface RemoteWorker {
+  /** Set by its subscription. */
+  queue?: { readonly group: string; readonly filter: string };
+}
+
 /** The interface through which a session uses its current connection. */
 export interface SessionPort extends ClientIdentity {
   /** Maximum number of unacknowledged QoS 1 and 2 messages to the client. [MQTT-3.3.4-9] */
@@ -74,6 +80,7 @@ export interface SessionPort extends ClientIdentity {
   readonly closeCause?: CloseCause | undefined;
   /** The Reason String of the client's DISCONNECT. */
   readonly closeText?: string | undefined;
+  readonly remoteWorker?: RemoteWorker | undefined;
   /** Undefined if no quota has selected the client. */
   readonly quota?: ClientQuota | undefined;
   /** The keep alive interval; 0 disables it. */

@@ -2,9 +2,9 @@ import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { ShareMember } from '../routing/share-strategy.js';
 import type { Assignment, OfferOutcome } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
-import type { CloseCause } from './session-connection-interface.js';
+import type { CloseCause, RemoteWorker } from './session-connection-interface.js';
 
-/** Describes a worker of work(). It times its own jobs, and a job can end the process of its broker. */
+/** Describes an embedded worker of work(). It times its own jobs, and a job can end the process of its broker. */
 export interface WorkerTraits {
   /** The epoch of that broker. */
   readonly epoch: number;
@@ -57,6 +57,7 @@ export interface ConsumerChannel {
   readonly closeCause?: CloseCause | undefined;
   /** The Reason String of the client's DISCONNECT. */
   readonly closeText?: string | undefined;
+  readonly remoteWorker?: RemoteWorker | undefined;
 }
 
 export const isConsumer = (member: GroupMember): member is Consumer => 'channel' in member;

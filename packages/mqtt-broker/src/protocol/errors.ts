@@ -29,7 +29,7 @@ export const MQTT_ERRORS = {
   },
   UNSUPPORTED_PROTOCOL_VERSION: {
     next: 'never',
-    when: 'CONNECT names a protocol or a version other than MQTT 3.1, 3.1.1 and 5.0',
+    when: 'CONNECT names a protocol or a version other than MQTT 3.1, 3.1.1 and 5.0, or a server is too old for the client',
     reasonCode: ReasonCode.unsupportedProtocolVersion,
   },
   CLIENT_IDENTIFIER_NOT_VALID: {
@@ -117,6 +117,11 @@ export const MQTT_ERRORS = {
     when: 'a limit on retained messages, subscriptions, queues or queued bytes is reached',
     reasonCode: ReasonCode.quotaExceeded,
   },
+  REQUEST_REFUSED: {
+    next: 'later',
+    when: 'a server refused a request of the client for another reason, such as failed storage; see `reasonCode`',
+    reasonCode: ReasonCode.unspecifiedError,
+  },
   RATE_EXCEEDED: {
     next: 'later',
     when: 'a client exceeded its message or byte rate limit and is disconnected',
@@ -124,7 +129,7 @@ export const MQTT_ERRORS = {
   },
   ENGINE_CLOSED: {
     next: 'elsewhere',
-    when: 'the broker is closing and accepts no new requests',
+    when: 'the broker or client is closing and accepts no new requests',
     reasonCode: ReasonCode.serverShuttingDown,
   },
   CONNECTION_CLOSED: {

@@ -111,7 +111,8 @@ export class ForwardedMessageDelivery {
       for (const [number, { consumer, queue, handover }] of assignments) {
         if (queue !== undefined && cluster.allSupport(handover === undefined ? 'heldJobs' : 'jobState')) continue;
         assignments.delete(number);
-        if (consumer.worker !== undefined) consumer.evict('broker', 'the node that dispatched its jobs has failed');
+        if ((consumer.worker ?? consumer.channel?.remoteWorker) !== undefined)
+          consumer.evict('broker', 'the node that dispatched its jobs has failed');
       }
       if (assignments.size === 0) this.#open.delete(epoch);
     }

@@ -16,19 +16,23 @@ import {
   type Assignment,
   type AssignmentOwner,
   type ConnectionLoss,
-  type Monitoring,
+  handlerRejection,
   type OfferOutcome,
   rejectionText,
+  type Undelivered,
 } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
 import type { Consumer, ConsumerChannel } from '../delivery/share-group-member.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
+import { JOB_PROPERTIES, WORKER_CODES } from '../protocol/worker-protocol.js';
+import type { JobIds } from './job-id.js';
 
 export interface MemberInboxDeps {
   readonly clock: Clock;
   readonly stats: DeliveryStats;
+  readonly jobIds: JobIds;
   readonly options: { readonly inflightMax: number; readonly queuedBytesMax: number };
 }
 
@@ -36,6 +40,8 @@ export interface MemberInboxDeps {
 const ISOLATION_MS_MAX = 5_000;
 /** How long a timeout is extended while the broker has not read the member's packets. */
 const UNREAD_MS_MAX = 60_000;
+/** A remote worker reports a timeout itself, so it is disconnected only if that report is overdue. */
+const WORKER_GRACE_MS = 5_000;
 
 type LossSnapshot = Omit<ConnectionLoss, 'isOldest'> & { readonly oldest: Assignment | undefined };
 
@@ -137,7 +143,7 @@ export class MemberInbox {
     this.returnWaiting();
   }
 
-  /** A worker times each job itself. An MQTT client cannot be told to give up one message. */
+  /** An embedded worker times each job itself. An MQTT client cannot be told to give up one message. */
   #hasTimeout({ monitoring }: Assignment): boolean {
     return (monitoring?.timeoutMs ?? 0) > 0 && this.#consumer.worker === undefined;
   }
@@ -215,13 +221,34 @@ export class MemberInbox {
       this.#suspects.batchMax = Math.min(this.#suspects.batchMax, monitoring.batchMax);
     }
     if (this.#hasTimeout(assignment) && this.#timed.add(assignment).size === 1) this.#timeOldest();
-    const message = monitoring.addsProperties ? withJobProperties(assignment.message, monitoring) : assignment.message;
+    const message = this.#withJobProperties(assignment);
     const outcome = this.#consumer.take(
       { ...assignment, message, owner: this.#monitor(assignment, mayBeAlone) },
       stats,
     );
     if (outcome !== 'taken') this.#forget(assignment);
     return outcome;
+  }
+
+  /** They come last, so that a worker can tell them from a publisher's properties of the same names. */
+  #withJobProperties({ message, at, monitoring }: Assignment): OutgoingMessage {
+    const isWorker = this.#channel?.remoteWorker !== undefined && message.qos > 0;
+    if (monitoring === undefined || !(isWorker || monitoring.addsProperties)) return message;
+    const { jobId = this.#deps.jobIds.of(message, at), failures = 0, timeoutMs } = monitoring;
+    const values = [jobId, 1 + failures, timeoutMs];
+    const added = JOB_PROPERTIES.slice(0, isWorker ? 3 : 2).map((name, i) => [name, String(values[i])] as const);
+    message.own(); // the group keeps the original
+    const { properties } = message;
+    return message.changed({
+      properties: { ...properties, userProperties: [...(properties?.userProperties ?? []), ...added] },
+    });
+  }
+
+  /** A remote worker's rejection is that of a handler. */
+  #outcomeOf(undelivered: Undelivered | undefined): Undelivered | undefined {
+    if (undelivered?.cause !== 'rejected' || this.#channel?.remoteWorker === undefined) return undelivered;
+    const { code, text = 'no reason was given' } = undelivered;
+    return handlerRejection(code === WORKER_CODES.permanent ? 'permanent' : 'retryable', text);
   }
 
   #monitor(assignment: Assignment, mayBeAlone: boolean): AssignmentOwner {
@@ -242,7 +269,7 @@ export class MemberInbox {
       settled: (at, undelivered) => {
         if (undelivered?.cause === 'abandoned') fail();
         this.#forget(assignment);
-        owner.settled(at, undelivered);
+        owner.settled(at, this.#outcomeOf(undelivered));
       },
       returned: () => {
         const failure = fail();
@@ -269,9 +296,10 @@ export class MemberInbox {
 
   #timeOldest(): void {
     const [assignment] = this.#timed.size > 0 ? this.#timed : this.#timedWaiting;
+    const graceMs = this.#channel?.remoteWorker === undefined ? 0 : WORKER_GRACE_MS;
     this.#oldest = assignment && {
       assignment,
-      dueMs: this.#deps.clock.now() + (assignment.monitoring?.timeoutMs ?? 0),
+      dueMs: this.#deps.clock.now() + (assignment.monitoring?.timeoutMs ?? 0) + graceMs,
     };
     if (this.#oldest !== undefined) this.#arm(this.#oldest.dueMs);
   }
@@ -305,14 +333,4 @@ export class MemberInbox {
     const text = `a message was not acknowledged within its share group's ack_timeout of ${timeoutMs} ms`;
     if (this.#consumer.channel === this.#channel) this.#consumer.evict('client', text);
   }
-}
-
-/** They come last, so that a worker can tell them from a publisher's properties of the same names. */
-function withJobProperties(message: OutgoingMessage, { jobId = '', failures = 0 }: Monitoring): OutgoingMessage {
-  message.own(); // the group keeps the original
-  const { properties } = message;
-  const added = [['job-id', jobId] as const, ['attempt', String(1 + failures)] as const];
-  return message.changed({
-    properties: { ...properties, userProperties: [...(properties?.userProperties ?? []), ...added] },
-  });
 }

@@ -23,6 +23,10 @@ export class MemberInboxes {
     return inbox;
   }
 
+  consumers(): Consumer[] {
+    return [...this.#inboxes.keys()].filter(isConsumer);
+  }
+
   canTake(member: GroupMember): boolean {
     return this.#find(member)?.hasCapacity ?? member.canTakeMessage;
   }

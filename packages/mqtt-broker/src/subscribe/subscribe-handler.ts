@@ -31,6 +31,7 @@ import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import { reasonText } from '../protocol/reason-text.js';
 import { parseTopicFilter, type SubscriptionTarget } from '../protocol/topic-filter.js';
 import type { DeclaredQueues } from '../queues/declared-queues.js';
+import type { RemoteWorkers } from '../queues/remote-workers.js';
 import type { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { Subscription } from '../routing/subscription.js';
@@ -74,6 +75,7 @@ export interface SubscribeHandlerDeps {
   readonly pendingStarts: PendingStarts;
   readonly groups: Pick<GroupCoordinator, 'register' | 'joined' | 'left'>;
   readonly queues: Pick<DeclaredQueues, 'grantedQoS'>;
+  readonly remoteWorkers: RemoteWorkers;
   readonly replays: ReplaySubscriptions;
   /** Announces this broker's filters to its peers. */
   readonly announcer: FilterAnnouncer;
@@ -193,7 +195,8 @@ export class SubscribeHandler {
       if (kept) sendMqtt31Suback(link, packet, reasonCodes);
       else link.port.disconnect(ReasonCode.unspecifiedError, 'broker'); // MQTT 3.1 has no failure code
     } else {
-      const properties = reasonString === undefined ? undefined : { reasonString };
+      const properties =
+        reasonString === undefined ? this.#deps.remoteWorkers.subackProperties(link.port) : { reasonString };
       const suback = encodeSuback({ packetId: packet.packetId, reasonCodes, properties }, link.profile);
       if (suback) link.port.writeBuffer.write(suback);
     }
@@ -565,7 +568,7 @@ export class SubscribeHandler {
       return target;
     }
     const before = subscriptionInEitherForm(session, topicFilter, target);
-    const refusal = this.#refusalOf(session, target, before);
+    const refusal = this.#refusalOf(session, target, before) ?? this.#deps.remoteWorkers.admit(session, target);
     if (refusal !== undefined) return refusal;
     const qos =
       target.kind === 'shared' ? this.#deps.queues.grantedQoS(target, session.clientId, request.qos) : request.qos;

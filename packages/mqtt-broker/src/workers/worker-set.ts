@@ -5,19 +5,21 @@ import { check, MqttError } from '../protocol/errors.js';
 import { Worker, type WorkerDeps } from './worker.js';
 import type { QueueWorker, WorkHandler, WorkOptions } from './worker-types.js';
 
-const QUEUE_OPTIONS = ['strategy', 'deliveriesMax', 'retryDelayMs', 'ackTimeoutMs', 'inflightMax'] as const;
+export const QUEUE_OPTIONS = ['strategy', 'deliveriesMax', 'retryDelayMs', 'ackTimeoutMs', 'inflightMax'] as const;
 /** A broker's shutdown has further steps, and Fastify allows a closing hook ten seconds. */
-const CLOSE_TIMEOUT_MS = { worker: 10_000, broker: 3000 };
+const CLOSE_TIMEOUT_MS = { worker: 10_000, client: 10_000, broker: 3000 };
 
 /** @internal The workers that an application has started. */
 export class WorkerSet {
   readonly #deps: WorkerDeps;
-  /** For each worker, the function that closes it with its broker. */
+  readonly #owner: 'broker' | 'client';
+  /** For each worker, the function that closes it with its owner. */
   readonly #workers = new Map<Worker, () => Promise<void>>();
   #isClosed = false;
 
-  constructor(deps: WorkerDeps) {
+  constructor(deps: WorkerDeps, owner: 'broker' | 'client' = 'broker') {
     this.#deps = deps;
+    this.#owner = owner;
   }
 
   /** See Broker.work(). */
@@ -36,7 +38,7 @@ export class WorkerSet {
     unknownOptions.check('work()', options, ['concurrency', 'closeTimeoutMs', ...QUEUE_OPTIONS]);
     for (const option of QUEUE_OPTIONS) if (options[option] != null) Reflect.set(queue, option, options[option]);
     const resets = QUEUE_OPTIONS.filter((option) => options[option] === null);
-    if (this.#isClosed) throw new MqttError('ENGINE_CLOSED', 'work() after close(): this broker is closed');
+    if (this.#isClosed) throw new MqttError('ENGINE_CLOSED', `work() after close(): this ${this.#owner} is closed`);
 
     const worker = new Worker({ queue, resets, concurrency, handler: inCurrentContext(handler) }, this.#deps);
     const release = keepProcessAlive(this.#deps.clock);
@@ -57,7 +59,7 @@ export class WorkerSet {
       },
       [Symbol.asyncDispose]: () => handle.close(),
     };
-    this.#workers.set(worker, () => timedClose ?? close(closeTimeoutMs ?? CLOSE_TIMEOUT_MS.broker));
+    this.#workers.set(worker, () => timedClose ?? close(closeTimeoutMs ?? CLOSE_TIMEOUT_MS[this.#owner]));
     await worker.start().catch(async (error: unknown) => {
       await handle.close({ timeoutMs: 0 });
       throw error;

@@ -8,7 +8,7 @@ import type { ShareStrategyName } from '../routing/share-strategy.js';
 export interface WorkOptions {
   /** The number of handlers that this worker runs at once. 1 to 65,535. Default 1. */
   readonly concurrency?: number | undefined;
-  /** How long closing waits for running handlers. Default: 10,000 for the worker's close(), 3,000 for the broker's. */
+  /** How long closing waits for running handlers. Default: 10,000, or 3,000 when an embedded broker closes. */
   readonly closeTimeoutMs?: number | undefined;
   /** `hash_topic` and `hash_client` handle each topic or publisher in order, one at a time. Default: `shareStrategy`. */
   readonly strategy?: ShareStrategyName | null | undefined;
@@ -28,7 +28,7 @@ export interface WorkMessage {
   /** A message that was published at QoS 0 is neither stored nor retried. */
   readonly qos: 0 | 1;
   readonly properties: MessageProperties | undefined;
-  /** The publisher's client id; empty for a message of publish(). */
+  /** The publisher's client id; empty for a message of the broker's publish(), and for every job of a server. */
   readonly publisherId: string;
 }
 

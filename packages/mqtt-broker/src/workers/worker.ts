@@ -5,22 +5,44 @@ import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
-import { retry, retryUntilAborted } from '@robustmq/stdx/retry';
+import { type RetryOptions, retry, retryUntilAborted } from '@robustmq/stdx/retry';
 import { MqttError } from '../protocol/errors.js';
 import { type Job, JobRunner } from './job-runner.js';
-import type { WorkerConsumer } from './worker-consumer.js';
-import type { WorkerHost, WorkerQueue } from './worker-host.js';
+import type { WorkerQueue } from './worker-host.js';
 import type { WorkHandler } from './worker-types.js';
 
 const RETRY_MS = 500;
 /** Outlasts an election or the start of a peer. */
 const START_TIMEOUT_MS = 30_000;
 
+export interface QueueName {
+  readonly group: string;
+  readonly filter: string;
+}
+
+/** One period in which a worker takes jobs. */
+export interface Membership {
+  /** Resolves with the reason once the handlers are aborted and their jobs returned. */
+  readonly ended: Promise<MqttError>;
+  /** Takes no more jobs. */
+  leave(): void;
+  evict(cause: 'orderly' | 'broker', text: string): void;
+}
+
+/** Where the queues are: in a broker of this process, or on a server. */
+export interface QueueHost {
+  declare(queue: WorkerQueue): Promise<void>;
+  /** Calls `onCreated` before it returns, unless it rejects at once. */
+  join(queue: QueueName, runner: JobRunner, onCreated: (membership: Membership) => void): Promise<void>;
+}
+
 export interface WorkerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Runs `act` on the broker instance that serves. */
-  readonly withHost: (act: (host: WorkerHost) => Promise<void>) => Promise<void>;
+  readonly withHost: (act: (host: QueueHost) => Promise<void>) => Promise<void>;
+  /** Creates the delays between the attempts to join. Default: a constant. */
+  readonly delays?: () => RetryOptions['delays'];
 }
 
 interface WorkerSpec extends WorkerQueue {
@@ -32,7 +54,7 @@ export class Worker {
   readonly #deps: WorkerDeps;
   readonly #log: RateLimitedLog;
   readonly #closing = new AbortController();
-  #membership: { readonly consumer: WorkerConsumer; readonly runner: JobRunner } | undefined;
+  #membership: { readonly consumer: Membership; readonly runner: JobRunner } | undefined;
 
   constructor(spec: WorkerSpec, deps: WorkerDeps) {
     this.#spec = spec;
@@ -45,7 +67,7 @@ export class Worker {
     await retry(() => withHost((host) => host.declare(this.#spec)).then(() => this.#join()), {
       clock,
       signal: this.#closing.signal,
-      delays: RETRY_MS,
+      delays: this.#deps.delays?.() ?? RETRY_MS,
       deadlineMs: clock.now() + START_TIMEOUT_MS,
       isRetryable: (error) => error instanceof CodedError && error.next !== 'never' && error.code !== 'QUOTA_EXCEEDED',
     });
@@ -53,7 +75,7 @@ export class Worker {
   }
 
   async close(timeoutMs: number): Promise<void> {
-    this.#closing.abort(new MqttError('ENGINE_CLOSED', 'the broker was closed before the worker had started'));
+    this.#closing.abort(new MqttError('ENGINE_CLOSED', 'close() was called before the worker had started'));
     if (this.#membership === undefined) return;
     const { consumer, runner } = this.#membership;
     consumer.leave();
@@ -71,7 +93,8 @@ export class Worker {
       const reason = await this.#membership?.consumer.ended;
       if (signal.aborted) return;
       onRetry(reason);
-      await retryUntilAborted(() => this.#join(), { clock: this.#deps.clock, signal, delays: RETRY_MS, onRetry });
+      const delays = this.#deps.delays?.() ?? RETRY_MS;
+      await retryUntilAborted(() => this.#join(), { clock: this.#deps.clock, signal, delays, onRetry });
     }
   }
 
@@ -84,7 +107,7 @@ export class Worker {
         message.qos === 0 ? 'a handler failed, and its QoS 0 message is not retried' : 'a handler failed',
       );
     const runner = new JobRunner(concurrency, { clock, handler, onFailure });
-    const onCreated = (consumer: WorkerConsumer): void => {
+    const onCreated = (consumer: Membership): void => {
       this.#membership = { consumer, runner };
     };
     try {
@@ -94,6 +117,7 @@ export class Worker {
       });
     } catch (error) {
       this.#membership?.consumer.evict('broker', errorMessage(error));
+      this.#closing.signal.throwIfAborted();
       throw error;
     }
   }

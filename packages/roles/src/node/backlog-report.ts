@@ -6,8 +6,8 @@ import { formatByteSize, MiB } from '@robustmq/stdx/byte-size';
 import { ageOf } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { waitAtMost } from '@robustmq/stdx/pause';
+import { shellQuoted } from '@robustmq/stdx/shell-quoting';
 import { formatDuration } from '../status/bridge-status.js';
-import { shellQuoted } from '../terminal/format-shell-command.js';
 import { runningBroker } from './broker-instance.js';
 import type { Node } from './node.js';
 

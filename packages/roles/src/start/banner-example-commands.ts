@@ -10,8 +10,9 @@ import {
   isWildcard,
   parseAddress,
 } from '@robustmq/node-runtime';
+import { shellQuoted } from '@robustmq/stdx/shell-quoting';
 import { addressKeyOf } from '../node/describe-listeners.js';
-import { programOnPath, shellQuoted } from '../terminal/format-shell-command.js';
+import { programOnPath } from '../terminal/format-shell-command.js';
 
 /**
  * Returns a subscribe and a publish command. Returns none if access rules exist, because the rules might deny the

@@ -3,6 +3,7 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, isAbsolute, join, relative, sep } from 'node:path';
 import { type LoadedConfig, publicName, publicValue, readEnvironment } from '@robustmq/node-runtime';
+import { shellQuoted } from '@robustmq/stdx/shell-quoting';
 
 /**
  * Settings that a command needs to connect to the metadata. On metadata nodes, the address comes from the data
@@ -108,11 +109,4 @@ function assignmentsOf(key: string, value: unknown): string[] {
   if (Array.isArray(value)) return [`${key}=${value.join(',')}`];
   if (typeof value !== 'object' || value === null) return [`${publicName(key)}=${publicValue(key, value)}`];
   return Object.entries(value).map(([name, one]) => `${key}.${name}=${one}`);
-}
-
-/** Quotes an argument for this machine's shell. Of the two kinds of quotes, cmd.exe knows only double quotes. */
-export function shellQuoted(text: string): string {
-  if (!IS_WINDOWS) return /^[\w./:=,@+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
-  if (/^[\w./\\:=+-]+$/.test(text)) return text;
-  return `"${text.replace(/(\\+)(?="|$)/g, '$1$1').replaceAll('"', '""')}"`;
 }

@@ -1,6 +1,8 @@
 // Packs outgoing packets into contiguous memory, so that a flush usually needs a single write.
 
-import { ACK_BYTES, DUP, PacketType, type PublishFrame, writeAck } from '@robustmq/mqtt-broker/client';
+import { ACK_BYTES, writeAck } from '../protocol/encode.js';
+import { PacketType } from '../protocol/packets.js';
+import { DUP, type PublishFrame } from '../protocol/publish-frame.js';
 
 const SLAB_BYTES = 64 * 1024;
 

@@ -1,0 +1,345 @@
+// A minimal MQTT client connection. Its owner chooses the class of its errors.
+
+import type { Duplex } from 'node:stream';
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import { ClientFrameDecoder } from '../protocol/client-frame-decoder.js';
+import {
+  encodeAck,
+  encodeConnect,
+  encodeDisconnect,
+  encodeSubscribe,
+  encodeUnsubscribe,
+  PINGREQ,
+  PLAIN_PROFILE,
+} from '../protocol/encode.js';
+import {
+  type ClientPacketHandler,
+  type ConnackPacket,
+  type ConnectPacket,
+  type DisconnectPacket,
+  PacketType,
+  type Properties,
+  type ProtocolVersion,
+  type PublishPacket,
+  type SubscribePacket,
+  type SubscriptionAckPacket,
+  type UnreadablePublish,
+} from '../protocol/packets.js';
+import { frameOfPacket } from '../protocol/publish-frame.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import { WriteBuffer } from './write-buffer.js';
+
+export interface ConnectionEvents<Failure> {
+  onPublish(packet: PublishPacket): void;
+  /** Called with a PUBLISH that cannot be decoded. If absent, such a packet closes the connection. */
+  onUnreadable?(packet: UnreadablePublish): void;
+  onPuback(packetId: number, reasonCode: ReasonCode, properties?: Properties): void;
+  /** Called exactly once, including after close(). */
+  onClosed(why: Failure): void;
+}
+
+/** The timeout for a response to CONNECT, SUBSCRIBE or UNSUBSCRIBE. The connection is closed when it expires. */
+const REQUEST_TIMEOUT_MS = 30_000;
+const GRACEFUL_CLOSE_MS_MAX = 2000;
+/** The packet id of SUBSCRIBE and UNSUBSCRIBE. PUBLISH packets never use it. */
+const REQUEST_ID = 65_535;
+/** The CONNACK of a broker that does not support MQTT 5: return code 1, without properties. */
+const NO_MQTT_5 = Buffer.from([0x20, 2, 0, 1]);
+
+/** Formats a reason code, such as `quota exceeded (0x97)`. */
+export function describeReason(code: ReasonCode): string {
+  const [name = 'reason code'] = Object.entries(ReasonCode).find(([, value]) => value === code) ?? [];
+  return `${name.replace('QoS', 'Qos').replace(/[A-Z]/g, ' $&').toLowerCase()} (0x${code.toString(16)})`;
+}
+
+export interface ConnectionDeps<Failure> {
+  readonly clock: Clock;
+  readonly events: ConnectionEvents<Failure>;
+  /** Creates the error with which the connection ends. `reasonCode` is that of the broker's DISCONNECT. */
+  readonly toError: (why: string, reasonCode?: ReasonCode) => Failure;
+  /** The name of the broker in error messages. Default: `the remote broker`. */
+  readonly peer?: string;
+}
+
+export class ClientConnection<Failure extends Error> implements ClientPacketHandler {
+  readonly #stream: Duplex;
+  readonly #events: ConnectionEvents<Failure>;
+  readonly #toError: ConnectionDeps<Failure>['toError'];
+  readonly #clock: Clock;
+  readonly #peer: string;
+  readonly #decoder: ClientFrameDecoder;
+  readonly version: ProtocolVersion;
+  readonly #writeBuffer = new WriteBuffer();
+  #willFlush = false;
+  #pending: { readonly resolve: (packet: unknown) => void; readonly reject: (error: Error) => void } | undefined;
+  #closedBecause: Failure | undefined;
+  /** The error from the broker's DISCONNECT packet. */
+  #disconnectError: Failure | undefined;
+  #keepAlive: Timer | undefined;
+  #hasReceived = true;
+  /** One callback per outstanding PINGREQ, oldest first. */
+  readonly #pings: (() => void)[] = [];
+  /** Whether a request has timed out. */
+  hasTimedOut = false;
+  /** The Maximum Packet Size from the broker's CONNACK. */
+  packetBytesMax = Number.POSITIVE_INFINITY;
+  /** Called when the stream has drained. */
+  onDrain: (() => void) | undefined;
+
+  constructor(stream: Duplex, version: ProtocolVersion, deps: ConnectionDeps<Failure>) {
+    const { clock, events, toError, peer = 'the remote broker' } = deps;
+    const closed = `${peer} closed the connection`;
+    this.#peer = peer;
+    this.#stream = stream;
+    this.version = version;
+    this.#clock = clock;
+    this.#events = events;
+    this.#toError = toError;
+    this.#decoder = new ClientFrameDecoder(this, version);
+    stream.on('data', (chunk: Buffer) => this.#onBytes(chunk));
+    stream.on('drain', () => this.onDrain?.());
+    stream.on('error', (error: NodeJS.ErrnoException) =>
+      this.#end(error.code === 'ECONNRESET' || error.code === 'EPIPE' ? closed : errorMessage(error)),
+    );
+    stream.on('end', () => this.#end(closed));
+    stream.on('close', () => this.#end('the connection is closed'));
+  }
+
+  get isOpen(): boolean {
+    return this.#closedBecause === undefined;
+  }
+
+  /** Throws the close reason if the connection is closed. */
+  assertOpen(): void {
+    if (this.#closedBecause !== undefined) throw this.#closedBecause;
+  }
+
+  /** Whether the stream signals backpressure. */
+  get isFull(): boolean {
+    return this.#stream.writableNeedDrain;
+  }
+
+  connect(packet: ConnectPacket): Promise<ConnackPacket> {
+    assert(packet.protocolVersion === this.version, 'a connection uses one protocol version');
+    return this.#request<ConnackPacket>(encodeConnect(packet));
+  }
+
+  subscribe(
+    subscriptions: SubscribePacket['subscriptions'],
+    properties?: SubscribePacket['properties'],
+  ): Promise<SubscriptionAckPacket> {
+    const packet = { packetId: REQUEST_ID, subscriptions, properties };
+    return this.#request<SubscriptionAckPacket>(encodeSubscribe(packet, this.version));
+  }
+
+  async unsubscribe(topicFilters: readonly string[]): Promise<void> {
+    const packet = { packetId: REQUEST_ID, topicFilters, properties: undefined };
+    await this.#request<SubscriptionAckPacket>(encodeUnsubscribe(packet, this.version));
+  }
+
+  publish(packet: PublishPacket, bytesMax = Number.POSITIVE_INFINITY): 'written' | 'too large' {
+    const frame = frameOfPacket(packet, this.version);
+    if (frame.bytes > bytesMax) return 'too large';
+    this.#writeBuffer.addPublish(frame, packet);
+    this.#flushSoon();
+    return 'written';
+  }
+
+  acknowledge(packetId: number): void {
+    this.#writeBuffer.addPuback(packetId);
+    this.#flushSoon();
+  }
+
+  /** Sends a PUBACK with a failure. */
+  reject(packetId: number, reasonCode: ReasonCode, reasonString: string | undefined): void {
+    const properties = reasonString === undefined ? undefined : { reasonString };
+    const profile = { ...PLAIN_PROFILE[this.version], maximumPacketBytes: this.packetBytesMax };
+    const puback = encodeAck(PacketType.puback, { packetId, reasonCode, properties }, profile);
+    if (puback !== undefined) this.#write(puback);
+  }
+
+  /** Sends PINGREQ periodically, and closes the connection if nothing is received for 1.5 keep-alive intervals. */
+  keepAlive(seconds: number): void {
+    if (seconds === 0 || !this.isOpen) return;
+    const check = (): void => {
+      if (!this.#hasReceived) {
+        this.close(`nothing was received for ${seconds} seconds`);
+        return;
+      }
+      this.#hasReceived = false;
+      this.ping(() => {});
+      this.keepAlive(seconds);
+    };
+    // After a pause of this process, the bytes that have arrived are read first.
+    this.#keepAlive = this.#clock.setTimer((seconds * 1000 * 3) / 4, () =>
+      this.#hasReceived ? check() : this.#clock.setImmediate(check),
+    );
+  }
+
+  /** Calls back when the broker has read everything written so far. Never calls back if the connection closes first. */
+  ping(onResponse: () => void): void {
+    this.#pings.push(onResponse);
+    this.#write(PINGREQ);
+  }
+
+  pause(): void {
+    this.#stream.pause();
+  }
+
+  resume(): void {
+    this.#stream.resume();
+  }
+
+  /** Sends DISCONNECT and closes the connection. `why` is logged. */
+  close(why: string): void {
+    if (!this.isOpen) return;
+    this.#disconnect();
+    this.#end(why);
+  }
+
+  /** Like close(), but waits for the broker to close its side, so that it has read the last acknowledgements. */
+  async closeGracefully(why: string): Promise<void> {
+    if (!this.isOpen) return;
+    const closed = new Promise((resolve) => this.#stream.once('close', resolve));
+    this.#disconnect();
+    await waitAtMost(this.#clock, GRACEFUL_CLOSE_MS_MAX, closed);
+    this.#end(why);
+  }
+
+  #disconnect(): void {
+    const disconnect = encodeDisconnect(
+      { reasonCode: ReasonCode.normalDisconnection },
+      PLAIN_PROFILE[this.version],
+      'client',
+    );
+    if (disconnect !== undefined) this.#writeBuffer.add(disconnect);
+    this.#flush();
+    this.#stream.end();
+  }
+
+  #request<Answer>(bytes: Buffer): Promise<Answer> {
+    assert(this.#pending === undefined, 'only one request is in flight');
+    return new Promise<Answer>((resolve, reject) => {
+      if (this.#closedBecause !== undefined) {
+        reject(this.#closedBecause);
+        return;
+      }
+      const timeout = this.#clock.setTimer(REQUEST_TIMEOUT_MS, () => {
+        this.hasTimedOut = true;
+        this.close(`no response within ${REQUEST_TIMEOUT_MS / 1000} seconds`);
+      });
+      this.#pending = {
+        resolve: (packet) => {
+          timeout.cancel();
+          resolve(packet as Answer); // only one request is outstanding
+        },
+        reject: (error) => {
+          timeout.cancel();
+          reject(error);
+        },
+      };
+      this.#write(bytes);
+    });
+  }
+
+  #onResponse(packet: unknown): void {
+    const pending = this.#pending;
+    this.#pending = undefined;
+    pending?.resolve(packet);
+  }
+
+  #write(bytes: Buffer): void {
+    this.#writeBuffer.add(bytes);
+    this.#flushSoon();
+  }
+
+  /** Coalesces the writes of the current task into one flush. */
+  #flushSoon(): void {
+    if (this.#willFlush) return;
+    this.#willFlush = true;
+    queueMicrotask(() => this.#flush());
+  }
+
+  #flush(): void {
+    this.#willFlush = false;
+    const all = this.#writeBuffer.take();
+    if (!this.#stream.writable) return;
+    if (all.length > 1) this.#stream.cork();
+    for (const bytes of all) this.#stream.write(bytes);
+    if (all.length > 1) this.#stream.uncork();
+  }
+
+  #onBytes(chunk: Buffer): void {
+    if (!this.isOpen) return;
+    this.#hasReceived = true;
+    if (this.version === 5 && chunk.equals(NO_MQTT_5)) {
+      this.#onResponse({ sessionPresent: false, reasonCode: ReasonCode.unsupportedProtocolVersion });
+      return;
+    }
+    try {
+      this.#decoder.push(chunk);
+    } catch (error) {
+      this.close(`${this.#peer} violated the protocol: ${errorMessage(error)}`);
+    }
+  }
+
+  #end(why: string): void {
+    if (this.#closedBecause !== undefined) return;
+    const error = this.#disconnectError ?? this.#toError(why);
+    this.#closedBecause = error;
+    this.#keepAlive?.cancel();
+    this.#stream.destroy();
+    this.#pending?.reject(error);
+    this.#pending = undefined;
+    this.#events.onClosed(error);
+  }
+
+  // Called by the decoder.
+
+  onConnack(packet: ConnackPacket): void {
+    this.packetBytesMax = packet.properties?.maximumPacketSize ?? Number.POSITIVE_INFINITY;
+    this.#onResponse(packet);
+  }
+
+  onSuback(packet: SubscriptionAckPacket): void {
+    this.#onResponse(packet);
+  }
+
+  onUnsuback(packet: SubscriptionAckPacket): void {
+    this.#onResponse(packet);
+  }
+
+  onPublish(packet: PublishPacket): void {
+    this.#events.onPublish(packet);
+  }
+
+  onUnreadablePublish(packet: UnreadablePublish): void {
+    if (this.#events.onUnreadable === undefined) this.close(`${this.#peer} violated the protocol: ${packet.why}`);
+    else this.#events.onUnreadable(packet);
+  }
+
+  onPuback(packetId: number, reasonCode: ReasonCode, properties: Properties | undefined): void {
+    this.#events.onPuback(packetId, reasonCode, properties);
+  }
+
+  onPingresp(): void {
+    this.#pings.shift()?.();
+  }
+
+  onPubrec(): void {}
+  onPubrel(): void {}
+  onPubcomp(): void {}
+  onAuth(): void {}
+
+  onDisconnect({ reasonCode, properties }: DisconnectPacket): void {
+    const code = `0x${reasonCode.toString(16)}`;
+    const isTakenOver = reasonCode === ReasonCode.sessionTakenOver;
+    const why = isTakenOver
+      ? `another client took over the client id (${code})`
+      : (properties?.reasonString ?? describeReason(reasonCode));
+    this.#disconnectError = this.#toError(`${this.#peer} disconnected: ${why}`, reasonCode);
+  }
+}

@@ -1,0 +1,55 @@
+import { randomInt } from 'node:crypto';
+import { Backoff } from '@robustmq/stdx/backoff';
+import { systemClock } from '@robustmq/stdx/clock';
+import { toLogger } from '@robustmq/stdx/logger';
+import { createPrng } from '@robustmq/stdx/prng';
+import { loggerForMistakes, UnknownOptions } from '@robustmq/stdx/unknown-options';
+import { check, MqttError } from '../protocol/errors.js';
+import { QUEUE_OPTIONS, WorkerSet } from '../workers/worker-set.js';
+import type { Client, ConnectOptions } from './client-types.js';
+import { dialUrl } from './dial-socket.js';
+import { Publisher } from './publisher.js';
+import { RemoteQueues } from './remote-queues.js';
+import { type Network, ServerConnector } from './server-connector.js';
+
+const RECONNECT_MS = { firstMs: 200, longestMs: 3000 };
+
+/**
+ * Connects to a RobustMQ server, to work on its queues and to publish jobs. It tries each address once. Errors:
+ * CONNECTION_CLOSED, NOT_AUTHORIZED, QUOTA_EXCEEDED, REQUEST_REFUSED, UNSUPPORTED_PROTOCOL_VERSION, INVALID_ARGUMENT.
+ */
+export function connect(options: ConnectOptions): Promise<Client> {
+  return connectOver({ clock: systemClock, dial: dialUrl }, options);
+}
+
+/** @internal */
+export async function connectOver(network: Network, options: ConnectOptions): Promise<Client> {
+  check.object('options', options);
+  const { clock } = network;
+  const logger = loggerForMistakes(toLogger(options.logger));
+  new UnknownOptions(logger).check('connect()', options, ['url', 'username', 'password', 'tls', 'logger']);
+  const connector = new ServerConnector(options, network);
+  const prng = createPrng(randomInt(2 ** 32));
+  const delays = (): Backoff => new Backoff(RECONNECT_MS, prng);
+  const queues = new RemoteQueues({ clock, logger, connector });
+  const workers = new WorkerSet({ clock, logger, delays, withHost: (act) => act(queues) }, 'client');
+  const publisher = new Publisher({ clock, connector, delays });
+  await publisher.connect();
+
+  let closed: Promise<void> | undefined;
+  const close = (): Promise<void> => {
+    closed ??= Promise.resolve(workers.close()).then(() => publisher.close()); // a handler may still publish
+    return closed;
+  };
+  return {
+    work: async (queue, topicFilter, handler, given) => {
+      const option = QUEUE_OPTIONS.find((name) => Reflect.get(Object(given), name) !== undefined);
+      if (option === undefined) return await workers.start(queue, topicFilter, handler, given);
+      const remedy = 'remove it here, and set it with robust-server queues add';
+      throw new MqttError('INVALID_OPTION', `${option} is an option of the queue, which the server has: ${remedy}`);
+    },
+    publish: (message) => publisher.publish(message),
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+}

@@ -1,0 +1,5 @@
+// The connection code that the bridges share with connect(). It is not a public API.
+
+export { tryEachAddress } from './address-failover.js';
+export { ClientConnection, type ConnectionDeps, type ConnectionEvents, describeReason } from './client-connection.js';
+export { type DialOptions, dialSocket, dialUrl, isMqttUrl } from './dial-socket.js';

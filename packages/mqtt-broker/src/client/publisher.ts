@@ -1,0 +1,202 @@
+// Publishes a client's messages on one connection, which it opens again when a message needs it.
+//
+//   - Workers have their own connections, so a quota that delays a PUBLISH delays no acknowledgement of a job.
+//   - A lost connection fails all pending messages, including the unsent ones, which would otherwise overtake the rest.
+
+import { randomBytes } from 'node:crypto';
+import type { Backoff } from '@robustmq/stdx/backoff';
+import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
+import { MiB } from '@robustmq/stdx/byte-size';
+import { type Clock, keepProcessAliveFor, type Timer } from '@robustmq/stdx/clock';
+import { retry } from '@robustmq/stdx/retry';
+import { type ApplicationMessage, checkedMessage, WIRE_LIMITS } from '../protocol/application-message.js';
+import { MqttError } from '../protocol/errors.js';
+import type { Properties, PublishPacket } from '../protocol/packets.js';
+import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
+import { KEEP_ALIVE_SECONDS, refusal, type ServerConnection, type ServerConnector } from './server-connector.js';
+
+const PENDING_MAX = { messages: 1_000_000, bytes: 512 * MiB };
+/** The last packet id belongs to the connection's other requests. */
+const PACKET_ID_MAX = 65_534;
+/** Outlasts the failover of a cluster. */
+const RECONNECT_MS_MAX = 30_000;
+/** Outlasts the longest delay by a quota, which is half the keep alive. */
+const STALL_MS_MAX = 40_000;
+
+interface PublisherDeps {
+  readonly clock: Clock;
+  readonly connector: ServerConnector;
+  readonly delays: () => Backoff;
+}
+
+interface Pending {
+  readonly packet: Omit<PublishPacket, 'packetId'>;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class Publisher {
+  readonly #deps: PublisherDeps;
+  /** The same for all connections, because `hash_client` orders the jobs of a client id. */
+  readonly #clientId = `publisher-${randomBytes(8).toString('hex')}`;
+  readonly #unsent = new BoundedQueue<Pending>(PENDING_MAX.messages);
+  readonly #inflight = new Map<number, Pending>();
+  #pendingBytes = 0;
+  #lastPacketId = 0;
+  #link: { readonly connection: ServerConnection; readonly window: number } | 'connecting' | undefined;
+  #stall: { readonly timer: Timer; hasProgressed: boolean } | undefined;
+  /** Set by close(). */
+  #onIdle: (() => void) | undefined;
+
+  constructor(deps: PublisherDeps) {
+    this.#deps = deps;
+  }
+
+  async connect(): Promise<void> {
+    const { connection, connack } = await this.#deps.connector.open({
+      clientId: this.#clientId,
+      pingSeconds: KEEP_ALIVE_SECONDS,
+      signal: new AbortController().signal,
+      events: {
+        onPublish: ({ qos, packetId }) => {
+          if (qos === 1 && typeof this.#link === 'object') this.#link.connection.acknowledge(packetId); // of an automatic subscription
+        },
+        onPuback: (packetId, reasonCode, properties) => this.#onPuback(packetId, reasonCode, properties),
+        onClosed: (why) => this.#onClosed(why),
+      },
+    });
+    connection.assertOpen();
+    connection.onDrain = () => this.#send();
+    this.#link = { connection, window: Math.min(connack.properties?.receiveMaximum ?? PACKET_ID_MAX, PACKET_ID_MAX) };
+  }
+
+  async publish(message: ApplicationMessage): Promise<void> {
+    if (this.#onIdle !== undefined)
+      throw new MqttError('ENGINE_CLOSED', 'publish() after close(): this client is closed');
+    const packet = packetOf(message);
+    if (this.#unsent.isFull || this.#pendingBytes + packet.payload.length > PENDING_MAX.bytes)
+      throw new MqttError('QUOTA_EXCEEDED', 'too many messages wait for the server: await earlier calls of publish()');
+    this.#pendingBytes += packet.payload.length;
+    await new Promise<void>((resolve, reject) => {
+      this.#unsent.push({ packet, resolve, reject });
+      this.#send();
+    });
+  }
+
+  async close(): Promise<void> {
+    await new Promise<void>((resolve) => {
+      this.#onIdle = resolve;
+      this.#notifyIfIdle();
+    });
+    if (typeof this.#link === 'object') await this.#link.connection.closeGracefully('the client was closed');
+  }
+
+  #send(): void {
+    if (this.#link === undefined && this.#unsent.length > 0) void this.#reconnect();
+    if (typeof this.#link !== 'object') return;
+    const { connection, window } = this.#link;
+    while (this.#inflight.size < window && !connection.isFull) {
+      const pending = this.#unsent.shift();
+      if (pending === undefined) break;
+      const packetId = pending.packet.qos === 0 ? 0 : this.#nextPacketId();
+      if (connection.publish({ ...pending.packet, packetId }, connection.packetBytesMax) === 'too large') {
+        const why = `the message exceeds the server's maximum packet size of ${connection.packetBytesMax} bytes`;
+        this.#settle(pending, new MqttError('PACKET_TOO_LARGE', why));
+      } else if (packetId === 0) this.#settle(pending);
+      else this.#inflight.set(packetId, pending);
+    }
+    this.#watch(connection);
+    this.#notifyIfIdle();
+  }
+
+  async #reconnect(): Promise<void> {
+    const { clock, delays } = this.#deps;
+    this.#link = 'connecting';
+    const connected = retry(() => this.connect(), {
+      clock,
+      delays: delays(),
+      deadlineMs: clock.now() + RECONNECT_MS_MAX,
+      isRetryable: (error) => error instanceof MqttError && error.next !== 'never',
+    });
+    await keepProcessAliveFor(clock, connected).then(
+      () => this.#send(),
+      (error: unknown) => this.#failAll(error),
+    );
+  }
+
+  /** A server that answers pings may still store nothing. */
+  #watch(connection: ServerConnection): void {
+    if (this.#stall !== undefined || this.#isIdle) return;
+    const timer = this.#deps.clock.setTimer(STALL_MS_MAX, () => {
+      const isStalled = !this.#stall?.hasProgressed && !this.#isIdle;
+      this.#stall = undefined;
+      if (isStalled) connection.close(`the server acknowledged nothing for ${STALL_MS_MAX / 1000} seconds`);
+      else this.#watch(connection);
+    });
+    this.#stall = { timer, hasProgressed: false };
+  }
+
+  #nextPacketId(): number {
+    do this.#lastPacketId = (this.#lastPacketId % PACKET_ID_MAX) + 1;
+    while (this.#inflight.has(this.#lastPacketId));
+    return this.#lastPacketId;
+  }
+
+  #onPuback(packetId: number, reasonCode: ReasonCode, properties: Properties | undefined): void {
+    const pending = this.#inflight.get(packetId);
+    if (pending === undefined) return;
+    this.#inflight.delete(packetId);
+    const what = (): string => `the message to ${JSON.stringify(pending.packet.topicName)}`;
+    this.#settle(pending, isFailure(reasonCode) ? refusal(what(), reasonCode, properties) : undefined);
+    this.#send();
+  }
+
+  #onClosed(cause: MqttError): void {
+    const { reasonCode } = cause;
+    const code = reasonCode === ReasonCode.messageRateTooHigh ? 'RATE_EXCEEDED' : cause.code;
+    const text = `${cause.message}; the message may or may not have been stored`;
+    this.#failAll(new MqttError(code, text, { cause, reasonCode }));
+  }
+
+  #failAll(error: unknown): void {
+    this.#link = undefined;
+    this.#stall?.timer.cancel();
+    this.#stall = undefined;
+    for (const pending of this.#inflight.values()) this.#settle(pending, error);
+    this.#inflight.clear();
+    for (let next = this.#unsent.shift(); next !== undefined; next = this.#unsent.shift()) this.#settle(next, error);
+    this.#notifyIfIdle();
+  }
+
+  #settle({ packet, resolve, reject }: Pending, error?: unknown): void {
+    this.#pendingBytes -= packet.payload.length;
+    if (this.#stall !== undefined) this.#stall.hasProgressed = true;
+    if (error === undefined) resolve();
+    else reject(error);
+  }
+
+  get #isIdle(): boolean {
+    return this.#inflight.size + this.#unsent.length === 0;
+  }
+
+  #notifyIfIdle(): void {
+    if (this.#isIdle) this.#onIdle?.();
+  }
+}
+
+/** Errors: INVALID_OPTION, TOPIC_NAME_INVALID, PACKET_TOO_LARGE. */
+function packetOf(message: ApplicationMessage): Pending['packet'] {
+  const { topicName, payload, qos, retain, properties, messageExpiryInterval } = checkedMessage(message, WIRE_LIMITS);
+  if (qos === 2) throw new MqttError('INVALID_OPTION', 'the client does not publish at QoS 2: use QoS 1, as queues do');
+  const hasProperties = (properties ?? messageExpiryInterval) !== undefined;
+  return {
+    topicName,
+    payload: typeof message.payload === 'string' ? payload : Buffer.from(payload), // the caller may reuse its buffer
+    qos,
+    retain,
+    dup: false,
+    properties: hasProperties
+      ? { ...properties, ...(messageExpiryInterval !== undefined && { messageExpiryInterval }) }
+      : undefined,
+  };
+}

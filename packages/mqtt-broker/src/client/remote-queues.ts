@@ -1,0 +1,189 @@
+// Joins workers to the queues of a server. A membership is one connection with a clean session, whose Receive Maximum
+// is the concurrency. It never stops reading, so its keep alive does not depend on the jobs.
+
+import { randomBytes, randomUUID } from 'node:crypto';
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { Rejection } from '../delivery/delivery-interfaces.js';
+import { WIRE_LIMITS } from '../protocol/application-message.js';
+import { MqttError } from '../protocol/errors.js';
+import type { ConnackPacket, PublishPacket, SubscriptionAckPacket } from '../protocol/packets.js';
+import { isFailure } from '../protocol/reason-codes.js';
+import { parseTopicFilter } from '../protocol/topic-filter.js';
+import {
+  hasWorkerProperty,
+  JOB_PROPERTIES,
+  MAX_INFLIGHT,
+  userProperty,
+  WORKER_CODES,
+  WORKER_PROPERTY,
+} from '../protocol/worker-protocol.js';
+import type { JobRunner } from '../workers/job-runner.js';
+import type { Membership, QueueHost, QueueName } from '../workers/worker.js';
+import { refusal, type ServerConnection, type ServerConnector } from './server-connector.js';
+
+/** A broker that has vanished is noticed within 1.5 times this. */
+const PING_SECONDS = 12;
+
+interface RemoteQueuesDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly connector: ServerConnector;
+}
+
+export class RemoteQueues implements QueueHost {
+  readonly #connector: ServerConnector;
+  readonly #log: RateLimitedLog;
+
+  constructor({ clock, logger, connector }: RemoteQueuesDeps) {
+    this.#connector = connector;
+    this.#log = new RateLimitedLog(clock, logger, { level: 'warn' });
+  }
+
+  /** An operator declares the queue, so this only checks its name. Errors: INVALID_OPTION. */
+  async declare({ queue }: { readonly queue: QueueName }): Promise<void> {
+    const target = parseTopicFilter(subscriptionOf(queue), WIRE_LIMITS);
+    if (target.kind === 'shared' && target.group === queue.group) return;
+    const why = target.kind === 'invalid' ? target.why : 'pass a name without a slash';
+    throw new MqttError(
+      'INVALID_OPTION',
+      `work(${JSON.stringify(queue.group)}, ${JSON.stringify(queue.filter)}): ${why}`,
+    );
+  }
+
+  join(queue: QueueName, runner: JobRunner, onCreated: (membership: Membership) => void): Promise<void> {
+    const membership = new RemoteMembership(queue, runner, this.#log);
+    onCreated(membership);
+    return membership.join(this.#connector);
+  }
+}
+
+const subscriptionOf = ({ group, filter }: QueueName): string => `$share/${group}/${filter}`;
+
+class RemoteMembership implements Membership {
+  #onEnded = (_reason: MqttError): void => {};
+  readonly ended = new Promise<MqttError>((resolve) => {
+    this.#onEnded = resolve;
+  });
+  readonly #queue: QueueName;
+  readonly #runner: JobRunner;
+  readonly #log: RateLimitedLog;
+  readonly #connecting = new AbortController();
+  #connection: ServerConnection | undefined;
+  #state: 'joining' | 'member' | 'leaving' | 'ended' = 'joining';
+
+  constructor(queue: QueueName, runner: JobRunner, log: RateLimitedLog) {
+    this.#queue = queue;
+    this.#runner = runner;
+    this.#log = log;
+  }
+
+  async join(connector: ServerConnector): Promise<void> {
+    const { concurrency } = this.#runner;
+    const { connection } = await connector.open({
+      clientId: `worker-${randomBytes(8).toString('hex')}`,
+      properties: { receiveMaximum: concurrency, userProperties: [WORKER_PROPERTY] },
+      pingSeconds: PING_SECONDS,
+      signal: this.#connecting.signal,
+      checkConnack,
+      events: {
+        onPublish: (packet) => this.#onJob(packet),
+        onPuback: () => {},
+        onClosed: (why) => this.#onClosed(why),
+      },
+    });
+    this.#connection = connection;
+    if (this.#state === 'ended') connection.close('the worker was closed');
+    const topicFilter = subscriptionOf(this.#queue);
+    const suback = await connection.subscribe([
+      { topicFilter, qos: 1, noLocal: false, retainAsPublished: false, retainHandling: 0 },
+    ]);
+    this.#checkSuback(suback);
+    if (this.#state === 'joining') this.#state = 'member';
+    const limit = Number(userProperty(suback.properties, MAX_INFLIGHT));
+    if (limit < concurrency)
+      this.#log.log(
+        { queue: this.#queue.group },
+        `the worker runs only ${limit} jobs at once, although its concurrency is ${concurrency}: raise the queue's max_inflight`,
+      );
+  }
+
+  leave(): void {
+    // A lost connection ends the membership by itself.
+    if (this.#state === 'member') this.#connection?.unsubscribe([subscriptionOf(this.#queue)]).catch(() => {});
+    if (this.#state !== 'ended') this.#state = 'leaving';
+  }
+
+  /** Aborts first, so that no job runs twice without a signal. */
+  evict(_cause: unknown, text: string): void {
+    if (this.#state === 'ended') return;
+    const reason = this.#abort(text);
+    if (this.#connection === undefined) this.#connecting.abort(reason);
+    void Promise.resolve(this.#connection?.closeGracefully(text)).then(() => this.#onEnded(reason));
+  }
+
+  #onClosed({ message }: MqttError): void {
+    if (this.#state !== 'ended') this.#onEnded(this.#abort(message));
+  }
+
+  #abort(text: string): MqttError {
+    const reason = new MqttError('CONNECTION_CLOSED', `the worker has left its queue: ${text}`);
+    this.#state = 'ended';
+    this.#runner.abort(reason);
+    return reason;
+  }
+
+  #checkSuback({ reasonCodes: [code], properties }: SubscriptionAckPacket): void {
+    assert(code !== undefined, 'a SUBACK has a reason code');
+    const why = properties?.reasonString ?? `the server refused the queue ${this.#queue.group}`;
+    if (code === WORKER_CODES.undeclared) throw new MqttError('QUEUE_NOT_FOUND', why);
+    if (code === WORKER_CODES.conflict) throw new MqttError('QUEUE_CONFLICT', why);
+    if (isFailure(code)) throw refusal(`the worker of the queue ${this.#queue.group}`, code, properties);
+  }
+
+  /** A job that arrives while the worker leaves returns to the queue with the connection's end. */
+  #onJob({ topicName, payload, qos, packetId, properties }: PublishPacket): void {
+    if (this.#state === 'leaving' || this.#state === 'ended') return;
+    if (qos === 0 && this.#runner.isCongested) {
+      this.#log.log({ queue: this.#queue.group }, 'the worker is too slow, and drops QoS 0 messages: publish at QoS 1');
+      return;
+    }
+    const { userProperties: all = [], messageExpiryInterval: _, correlationData, ...others } = properties ?? {};
+    const ownCount = qos === 0 ? all.length : all.length - JOB_PROPERTIES.length;
+    const [id = randomUUID(), attempt = 1, timeoutMs = 0] = all.slice(ownCount).map(([, value]) => value);
+    const own = {
+      ...others,
+      ...(correlationData && { correlationData: Buffer.from(correlationData) }),
+      ...(ownCount > 0 && { userProperties: all.slice(0, ownCount) }),
+    };
+    this.#runner.add({
+      message: {
+        topicName,
+        payload: Buffer.from(payload), // it is a view of the socket's buffer
+        qos: qos === 0 ? 0 : 1,
+        properties: Object.keys(own).length > 0 ? own : undefined,
+        publisherId: '',
+      },
+      id,
+      attempt: Number(attempt),
+      timeoutMs: Number(timeoutMs),
+      onDone: (rejection) => qos > 0 && this.#acknowledge(packetId, rejection),
+    });
+  }
+
+  #acknowledge(packetId: number, rejection: Rejection | undefined): void {
+    if (rejection === undefined) this.#connection?.acknowledge(packetId);
+    else this.#connection?.reject(packetId, WORKER_CODES[rejection.handler ?? 'retryable'], rejection.text);
+  }
+}
+
+/** An earlier release would send jobs before its SUBACK, and count their return against them. */
+function checkConnack({ properties }: ConnackPacket): void {
+  if (hasWorkerProperty(properties)) return;
+  throw new MqttError(
+    'UNSUPPORTED_PROTOCOL_VERSION',
+    'the server does not support work(): upgrade it to RobustMQ 0.8 or later, or use a stock MQTT client',
+  );
+}

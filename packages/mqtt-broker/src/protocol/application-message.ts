@@ -1,0 +1,109 @@
+// Validates a message that an application publishes like that of a client. A malformed message would disconnect every
+// client that receives it, including later subscribers if it is retained.
+
+import { inspect, isDeepStrictEqual } from 'node:util';
+import { isUint8Array } from 'node:util/types';
+import { decodeProperties } from './decode-properties.js';
+import { MqttError } from './errors.js';
+import { PacketReader } from './packet-reader.js';
+import { PacketWriter, TEXT_BYTES_MAX } from './packet-writer.js';
+import { type MessageProperties, type Properties, type QoS, VARIABLE_BYTE_INTEGER_MAX } from './packets.js';
+import { PropertyScope } from './property-rules.js';
+import { checkTopicName, type TopicLimits } from './topic-filter.js';
+
+/** A message for publish(). */
+export interface ApplicationMessage {
+  readonly topicName: string;
+  /** A string is sent as UTF-8. */
+  readonly payload: string | Uint8Array;
+  /** Default 0. */
+  readonly qos?: QoS | undefined;
+  /** Default false. */
+  readonly retain?: boolean | undefined;
+  /** MQTT 5 properties. Default: none. */
+  readonly properties?: MessageProperties | undefined;
+  /** The message lifetime in seconds. Default: no expiry. */
+  readonly messageExpiryInterval?: number | undefined;
+}
+
+/** The maximum remaining length of a packet [MQTT-1.5.5-1], minus the longest topic name and its length prefix. */
+const PAYLOAD_BYTES_MAX = VARIABLE_BYTE_INTEGER_MAX - (TEXT_BYTES_MAX + 2);
+const EXPIRY_SECONDS_MAX = 0xffff_ffff;
+/** Characters that are also rejected in strings from clients (protocol/decode-utf8.ts). */
+const UNWANTED = /[\p{Cc}\p{Cs}\p{Noncharacter_Code_Point}]/u;
+
+/** What MQTT allows. A broker may allow less. */
+export const WIRE_LIMITS: TopicLimits = { bytesMax: 65_535, levelsMax: 65_535 };
+
+type CheckedMessage = ApplicationMessage & { readonly payload: Buffer; readonly qos: QoS; readonly retain: boolean };
+
+/** Errors: INVALID_OPTION, TOPIC_NAME_INVALID, PACKET_TOO_LARGE. */
+export function checkedMessage(message: ApplicationMessage, limits: TopicLimits): CheckedMessage {
+  if (typeof message !== 'object' || message === null || Array.isArray(message))
+    throw new MqttError(
+      'INVALID_OPTION',
+      "publish() takes one object, such as the message { topicName: 'a/b', payload: 'text' }",
+    );
+  const { topicName, payload: given } = message;
+  const qos = message.qos ?? 0; // JSON and databases use null for absent values
+  const retain = message.retain ?? false;
+  const properties = message.properties ?? undefined;
+  const seconds = message.messageExpiryInterval ?? undefined;
+  const why = whyInvalidName(topicName, limits);
+  if (why !== undefined) throw new MqttError('TOPIC_NAME_INVALID', `publish() to ${shown(topicName)}: ${why}`);
+  const refused = (text: string) => new MqttError('INVALID_OPTION', `publish() to ${shown(topicName)}: ${text}`);
+  if (qos !== 0 && qos !== 1 && qos !== 2) throw refused(`qos is ${shown(qos)}: expected 0, 1 or 2`);
+  if (typeof retain !== 'boolean') throw refused(`retain is ${shown(retain)}: expected true or false`);
+  const payload = bytesOf(given);
+  if (payload === undefined)
+    throw refused(`payload is ${given === null ? 'null' : typeof given}: expected a string, a Buffer or a Uint8Array`);
+  if (payload.length > PAYLOAD_BYTES_MAX)
+    throw new MqttError(
+      'PACKET_TOO_LARGE',
+      `publish() to ${shown(topicName)}: ${payload.length} bytes exceed the maximum packet size`,
+    );
+  if (seconds !== undefined && !(Number.isSafeInteger(seconds) && seconds >= 0 && seconds <= EXPIRY_SECONDS_MAX))
+    throw refused(`messageExpiryInterval is ${shown(seconds)}: expected whole seconds from 0 to ${EXPIRY_SECONDS_MAX}`);
+  if (!canBeSent(properties)) throw refused('properties contain a value that is invalid in MQTT');
+  return { topicName, payload, qos, retain, properties, messageExpiryInterval: seconds };
+}
+
+function whyInvalidName(topicName: unknown, limits: TopicLimits): string | undefined {
+  if (typeof topicName !== 'string') return 'the topic name must be a string';
+  return checkTopicName(topicName, limits)?.why ?? whyUnwanted(topicName);
+}
+
+/** Encodes a string as UTF-8. Returns undefined for a value that is not a payload. */
+export function bytesOf(payload: unknown): Buffer | undefined {
+  if (Buffer.isBuffer(payload)) return payload;
+  if (typeof payload === 'string') return Buffer.from(payload);
+  if (!isUint8Array(payload)) return undefined;
+  return Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
+}
+
+/** Returns whether a client could have sent these properties, by checking that they survive encoding and decoding. */
+export function canBeSent(properties: Properties | undefined): boolean {
+  if (properties === undefined) return true;
+  if (typeof properties !== 'object' || properties === null) return false;
+  const given = Object.fromEntries(Object.entries(properties).filter(([, value]) => value !== undefined));
+  const reader = new PacketReader();
+  try {
+    reader.buffer = new PacketWriter().begin().properties(properties, PropertyScope.publishFromClient).body();
+    reader.end = reader.buffer.length;
+    return isDeepStrictEqual(
+      decodeProperties(reader, PropertyScope.publishFromClient, Number.POSITIVE_INFINITY) ?? {},
+      given,
+    );
+  } catch {
+    return false; // rejected by the encoder or decoder
+  }
+}
+
+export const whyUnwanted = (text: string): string | undefined =>
+  UNWANTED.test(text) ? 'it contains a control character or an unpaired surrogate' : undefined;
+
+/** Formats a value for an error message, truncated to 100 characters. */
+export function shown(value: unknown): string {
+  const text = typeof value === 'string' ? JSON.stringify(value) : inspect(value, { depth: 0 });
+  return text.length > 100 ? `${text.slice(0, 100)}…` : text;
+}
