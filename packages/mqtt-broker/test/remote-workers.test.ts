@@ -66,7 +66,7 @@ describe('work()', () => {
     ['INVALID_OPTION', 'strategy is an option of the queue', 'billing', 'orders/#', { strategy: 'hash_topic' }],
     ['INVALID_ARGUMENT', 'concurrency', 'billing', 'orders/#', { concurrency: 0 }],
   ])('rejects with %s: %s', async (code, text, queue, filter, options) => {
-    const started = (await open()).work(queue, filter, () => {}, options);
+    const started = (await open()).work(queue, filter, () => {}, Object(options));
     await expect(started).rejects.toMatchObject({ code, message: expect.stringContaining(text) });
   });
 
@@ -202,7 +202,7 @@ describe('connect()', () => {
 
 describe('publish()', () => {
   it('keeps the order of more messages than the send window, and of a reused buffer', async () => {
-    await restartWith({ limits: { receiveMaximum: 4 } });
+    await restartWith({ engine: { receiveMaximum: 4 } });
     const seen: number[] = [];
     test.broker.subscribe('n', ({ payload }) => seen.push(payload.readUInt8()));
     const [client, payload] = [await open(), Buffer.alloc(1)];

@@ -6,7 +6,8 @@ import { BridgeMetadataStore } from '../node/bridge-metadata-store.js';
 import { type BridgeNodes, ownerOf, whyNoOwner } from '../node/bridge-owners.js';
 import type { BridgesOfNode } from '../node-table/node-bridges.js';
 import type { BridgeProblem } from '../status/bridge-status.js';
-import type { BridgeNode, BridgeQueueDeps } from './bridge-queues.js';
+import type { BridgeQueueDeps } from './bridge-queues.js';
+import type { BridgeNode } from './bridge-records.js';
 
 /** A bridge has no owner for a moment while it moves. */
 const GRACE_MS = 5000;

@@ -15,15 +15,8 @@ import { assertOwnBridges, readRestoreRecord } from '../node/restore-record.js';
 import type { BridgesOfNode } from '../node-table/node-bridges.js';
 import { type BridgeProblem, type BridgeReport, bridgeReports, lagMsOf } from '../status/bridge-status.js';
 import { BridgeMonitor } from './bridge-monitor.js';
-import {
-  type BridgeNode,
-  type BridgeQueueDeps,
-  closeUnusedQueues,
-  openQueues,
-  ownBridges,
-  queueNames,
-  recordBridges,
-} from './bridge-queues.js';
+import { type BridgeQueueDeps, closeUnusedQueues, openQueues, queueNames } from './bridge-queues.js';
+import { type BridgeNode, ownBridges, recordBridges } from './bridge-records.js';
 
 const TICK_MS = 1000;
 /**

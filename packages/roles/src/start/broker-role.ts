@@ -30,7 +30,7 @@ import type { SettingAgreement } from '../settings/setting-agreement.js';
 import { cachedReplicaCounter } from '../status/actual-replica-count.js';
 import { suggestedCommand } from '../terminal/format-shell-command.js';
 import { exampleCommands } from './banner-example-commands.js';
-import { recordStandbyBridges } from './bridge-queues.js';
+import { recordStandbyBridges } from './bridge-records.js';
 import { checkBridges, checkReloadedBridges, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
 import { type BrokerLifecycleDeps, type BrokerRoleDeps, runBrokers } from './broker-restart-loop.js';
 import { processCount, thisMachine } from './choose-process-count.js';

@@ -6,7 +6,7 @@ import type { StandbyReason } from '../broker-election/election-attempt.js';
 import type { BrokerInstance } from '../node/broker-instance.js';
 import { listenerAddresses } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
-import { recordStandbyBridges } from './bridge-queues.js';
+import { recordStandbyBridges } from './bridge-records.js';
 import { showBanner, standbyBanner } from './startup-banner.js';
 
 /**

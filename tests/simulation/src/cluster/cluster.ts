@@ -3,7 +3,6 @@
 import { at } from '@robustmq/stdx/at';
 import type { Release } from '../simulator.mjs';
 import { ClusterNode, type FaultTolerance, type Role, type Settings } from './cluster-node.js';
-import { Configuration } from './configuration.js';
 import type { Run } from './run.js';
 
 export interface Layout {
@@ -40,7 +39,6 @@ export class Cluster {
   readonly voters: ClusterNode[];
   /** The content of the configuration file. */
   shared: Settings;
-  readonly configuration: Configuration = new Configuration(this);
   activeFaults = 0;
   readonly #explicitIds = new Map<ClusterNode, number>();
   #addresses = 0;

@@ -22,7 +22,15 @@ export const OUTDATED: Settings = {
   'journal.retention': '2s',
 };
 
-export class Configuration {
+const configurations = new WeakMap<Cluster, Configuration>();
+
+export function configurationOf(cluster: Cluster): Configuration {
+  const configuration = configurations.get(cluster) ?? new Configuration(cluster);
+  configurations.set(cluster, configuration);
+  return configuration;
+}
+
+class Configuration {
   readonly #cluster: Cluster;
   #generations = 0;
   /** The generation of each revision that an apply has reported, in order of time. */
@@ -108,7 +116,7 @@ export class Configuration {
 
 /** The command may fail, or be killed with its machine. */
 export function applyConfiguration({ cluster, node, prng }: Site): End {
-  const applying = cluster.configuration.apply(node);
+  const applying = configurationOf(cluster).apply(node);
   if (prng.chance(0.3)) void cluster.run.pause(prng.between(0, 400)).then(() => node.restart('power cut'));
   return () => applying;
 }

@@ -6,6 +6,7 @@
 
 import type { Cluster } from './cluster.js';
 import type { ClusterNode } from './cluster-node.js';
+import { configurationOf } from './configuration.js';
 import type { Fault, Site } from './fault.js';
 import { FAULTS, type FaultName } from './faults.js';
 import type { Traffic } from './traffic.js';
@@ -57,7 +58,7 @@ export class Nemesis {
     await Promise.all([run.pause(ms), isChecked && check(), during?.()]);
     await this.#traffic.checkAccess();
     await end?.();
-    await cluster.configuration.checkRules(this.#traffic);
+    await configurationOf(cluster).checkRules(this.#traffic);
     cluster.activeFaults--;
     run.tell(node.name, `${name} has ended`);
   }

@@ -5,6 +5,7 @@ import { at } from '@robustmq/stdx/at';
 import type { ClusterJob, Release } from '../simulator.mjs';
 import { Cluster } from './cluster.js';
 import type { ClusterNode } from './cluster-node.js';
+import { configurationOf } from './configuration.js';
 import type { Fault } from './fault.js';
 import { FAULTS, type FaultName } from './faults.js';
 import { form, heal } from './healing.js';
@@ -53,7 +54,7 @@ export async function playRandomFaults(run: Run, job: ClusterJob, seconds: numbe
     await run.pause(3_000);
     await playEpisode({ cluster, nemesis, episode, node: installed.get(episode) });
     await heal(cluster, 1, { isUrgent: traffic.mayLoseData });
-    await cluster.configuration.untilAdopted(traffic);
+    await configurationOf(cluster).untilAdopted(traffic);
   }
 
   const node = at(cluster.nodes, plan.lastChoice % cluster.nodes.length);

@@ -7,6 +7,7 @@ import type { ClientPlan } from '../../brokers/sim-client.js';
 import { BackupHistory } from '../backup-history.js';
 import { ALL_ROLES, IDENTICAL, type Layout } from '../cluster.js';
 import { DATA_PATH } from '../cluster-node.js';
+import { configurationOf } from '../configuration.js';
 import { form, heal } from '../healing.js';
 import { BACKUP_PATH, backUp, resumeAfterRestore } from '../operator.js';
 import { Directory, type Inode } from '../runtime/file-system.js';
@@ -46,7 +47,7 @@ const backUpAndRestore =
     await form(cluster, tolerated);
     await traffic.start(plans.slice(0, -2));
     await run.pause(prng.between(1_000, 4_000));
-    if (nodes.length > 1) await cluster.configuration.apply(cluster.node(2));
+    if (nodes.length > 1) await configurationOf(cluster).apply(cluster.node(2));
     // An offline subscriber prevents trimming, so every other seed has none.
     const offlineChance = prng.pick([0, 0.4]);
     for (const client of traffic.clients.filter(() => prng.chance(offlineChance))) traffic.takeOffline(client);
@@ -89,7 +90,7 @@ const backUpAndRestore =
     }
     for (const start of starts) start();
     await heal(cluster, tolerated);
-    await cluster.configuration.checkRules(traffic);
+    await configurationOf(cluster).checkRules(traffic);
 
     const reader = traffic.add(clientPlan('reader', { expirySeconds: 0, filters: [{ filter: 't/#', qos: 0 }] }));
     await run.expect('the restored cluster serves', () => reader.isSettled, WAIT_MS_MAX);

@@ -1,6 +1,6 @@
 // Files that differ, and the stored configuration. configuration.ts and the clients' history have the invariants.
 
-import { OUTDATED } from '../configuration.js';
+import { configurationOf, OUTDATED } from '../configuration.js';
 import { form, heal } from '../healing.js';
 import { CLIENTS } from '../traffic.js';
 import { type Scenario, WAIT_MS_MAX } from './stage.js';
@@ -36,7 +36,7 @@ export const CONFIGURATION: Readonly<Record<string, Scenario>> = {
   'stored-configuration': async (stage) => {
     const { run, prng } = stage;
     const { cluster, traffic, nemesis } = await stage.start();
-    const { configuration } = cluster;
+    const configuration = configurationOf(cluster);
     const both = await Promise.all([1, 2].map((position) => configuration.apply(cluster.node(position))));
     const stored = both.filter(({ exit }) => exit === 0);
     const generation = await configuration.untilAdopted(traffic);
@@ -85,7 +85,7 @@ export const CONFIGURATION: Readonly<Record<string, Scenario>> = {
     const { run, release, previous } = stage;
     if (previous === undefined) return run.tell('cluster', 'the previous release is not built');
     const { cluster, traffic } = stage.install({ releases: [previous] });
-    const { configuration } = cluster;
+    const configuration = configurationOf(cluster);
     await form(cluster);
     // In 0.7.0, QoS 2 messages overtake QoS 1 messages when a session moves.
     await traffic.start(CLIENTS.map((client) => ({ ...client, qos: [0, 2, 2] as const })));
