@@ -5,7 +5,6 @@ import { dirname, join, relative, sep } from 'node:path';
 import { BUNDLED } from './bundling.mjs';
 import { ForeignTypes } from './foreign-types.mjs';
 import { markAsCommonJs, writeBundles } from './library-bundles.mjs';
-import { nativeIn } from './native-addons.mjs';
 
 export const PACKAGES = [
   'stdx',
@@ -24,11 +23,10 @@ const EXTERNAL = [...BUNDLED.external, '@jest/globals'];
 export async function writeLibraries(root, lib) {
   const entries = PACKAGES.flatMap((name) => entriesOf(root, name));
   const inputs = await writeBundles(
-    { modules: join(lib, 'packages'), commonjs: join(lib, 'commonjs') },
+    { modules: join(lib, 'packages'), commonjs: join(lib, 'commonjs'), native: '../../native' },
     {
       external: EXTERNAL,
       entryPoints: Object.fromEntries(entries.map(({ entry, source }) => [entry, source])),
-      plugins: [nativeIn('../../native')],
     },
   );
   const foreign = new ForeignTypes(join(lib, 'types/foreign'));

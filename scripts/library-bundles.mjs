@@ -3,10 +3,11 @@
 // Node loads the ES modules for both import and require(), through the export condition `module-sync`, so a process has
 // one copy of each class. The CommonJS files are for loaders that cannot require() an ES module, such as Jest's.
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join, relative } from 'node:path';
+import { basename, dirname, join, relative, sep } from 'node:path';
 import { build, transform } from 'esbuild';
 import { BUNDLED, builtinWrapper } from './bundling.mjs';
 import { mergedStdx } from './merged-stdx.mjs';
+import { ADDON_LOADER, nativeIn, referenceForTracers } from './native-addons.mjs';
 
 /** webpack replaces a call of an imported createRequire(), and esbuild leaves import.meta empty in CommonJS output. */
 const MODULE_PRELUDE = `const __url = process.getBuiltinModule('node:url');
@@ -38,10 +39,10 @@ const withoutGetters = {
 };
 
 /**
- * Writes the ES modules to `modules` and the CommonJS files to `commonjs`; either is optional. `options` are for esbuild.
- * Returns the paths of the bundled source files.
+ * Writes the ES modules to `modules` and the CommonJS files to `commonjs`; either is optional. `native` is the folder of the
+ * LevelDB addons, relative to a shared file, if they are not a dependency. `options` are for esbuild. Returns the paths of the bundled source files.
  */
-export async function writeBundles({ modules, commonjs }, options) {
+export async function writeBundles({ modules, commonjs, native }, options) {
   const outdir = modules ?? commonjs;
   const { outputFiles, metafile } = await build({
     ...BUNDLED,
@@ -53,7 +54,7 @@ export async function writeBundles({ modules, commonjs }, options) {
     metafile: true,
     write: false,
     ...options,
-    plugins: [withoutGetters, mergedStdx, ...(options.plugins ?? [])],
+    plugins: [withoutGetters, mergedStdx, ...(native ? [nativeIn(native)] : []), ...(options.plugins ?? [])],
   });
   const { target, lineLimit } = BUNDLED;
   // This second copy is minified further. Its stack traces still have the names of functions.
@@ -68,10 +69,20 @@ export async function writeBundles({ modules, commonjs }, options) {
   for (const { path, text } of outputFiles) {
     const prelude = (code) => (NEEDS_PRELUDE.test(text) ? code : '');
     const file = relative(outdir, path);
-    if (modules !== undefined) write(join(modules, file), prelude(MODULE_PRELUDE) + text);
+    const { inputs } = metafile.outputs[relative('.', path).replaceAll(sep, '/')];
+    const loadsAddon = native !== undefined && Object.keys(inputs).some((input) => ADDON_LOADER.test(input));
+    const reference = (declaration) => (loadsAddon ? `${declaration}\n${referenceForTracers(native)}` : '');
+    if (modules !== undefined)
+      write(
+        join(modules, file),
+        prelude(MODULE_PRELUDE) + text + reference("import { join as __join } from 'node:path';"),
+      );
     if (commonjs === undefined) continue;
     const { code } = await transform(text, toCommonJs);
-    write(join(commonjs, file), `'use strict';\n${prelude(COMMONJS_PRELUDE)}${code}`);
+    write(
+      join(commonjs, file),
+      `'use strict';\n${prelude(COMMONJS_PRELUDE)}${code}${reference("const { join: __join } = require('node:path');")}`,
+    );
   }
   if (commonjs !== undefined) markAsCommonJs(commonjs);
   return Object.keys(metafile.inputs);

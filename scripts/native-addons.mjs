@@ -14,6 +14,17 @@ const PREBUILDS = {
   'win32-x64': 'win32-x64/classic-level.node',
 };
 
+/** The file of classic-level that loads its addon. */
+export const ADDON_LOADER = /classic-level[\\/]binding\.js$/;
+
+/**
+ * Returns a statement that never runs, but names the addons for tools that deploy only the files that code refers to.
+ * @vercel/nft and Turbopack both follow `join(__dirname, …)`, and read an unknown part as a wildcard. The file must
+ * import `join` as `__join`.
+ */
+export const referenceForTracers = (folder) =>
+  `if (globalThis.__neverSet) globalThis.__neverSet(__join(__dirname, '${folder}/classic-level-' + globalThis.__neverSet + '.node'));\n`;
+
 export function copyAddons(folder) {
   const fromAdapter = createRequire(new URL('../packages/storage-adapter/package.json', import.meta.url));
   const level = createRequire(fromAdapter.resolve('level'));
@@ -30,7 +41,7 @@ export function copyAddons(folder) {
 export const nativeIn = (folder) => ({
   name: 'native-beside',
   setup(bundler) {
-    bundler.onLoad({ filter: /classic-level[\\/]binding\.js$/ }, () => ({ loader: 'js', contents: loaderFor(folder) }));
+    bundler.onLoad({ filter: ADDON_LOADER }, () => ({ loader: 'js', contents: loaderFor(folder) }));
   },
 });
 
@@ -55,7 +66,7 @@ const loaderFor = (folder) => `
     process.dlopen(module, file);
   } catch (cause) {
     const advice = supported.includes(platform)
-      ? cause.message.split('\\n')[0].trim() + '. Install the complete package for this platform, including native/, and exclude it from any bundle'
+      ? cause.message.split('\\n')[0].trim() + ". Deploy the package with its lib/native directory. If you bundle your application, make robustmq external (serverExternalPackages in Next.js), and put it in node_modules beside the bundle"
       : 'this platform is not supported. The supported platforms are ' + supported.join(', ');
     const refuse = () => {
       throw Object.assign(new Error('the LevelDB native module cannot be loaded on ' + platform + ': ' + advice), { code: 'NATIVE_BINDING', cause });

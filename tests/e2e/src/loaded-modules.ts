@@ -41,6 +41,11 @@ export function testLoadedModules(prefix: 'robustmq' | '@robustmq', installed: (
     { entry: 'meta-raft', filesMax: 40, unused: [] },
     { entry: 'journal-engine/client', filesMax: 45, unused: [] },
     { entry: 'journal-engine', filesMax: 45, unused: [] },
+    {
+      entry: 'mqtt-broker/client',
+      filesMax: 30,
+      unused: [...GRPC, 'http', '@robustmq/meta-raft', '@robustmq/storage-adapter'],
+    },
     { entry: 'mqtt-broker', filesMax: 70, unused: GRPC },
   ])('$entry loads few files, and nothing that it does not use', async ({ entry, filesMax, unused }) => {
     const { packages, builtins } = await loadedBy(`${prefix}/${entry}`, installed());

@@ -7,6 +7,7 @@ import { rm } from 'node:fs/promises';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { pathToFileURL } from 'node:url';
 import { afterAll, expect, it } from '@jest/globals';
 import { cleanUp, cleanups, connect } from '../src/clients.js';
 import { freePort, repositoryRoot, ServerProcess } from '../src/server-process.js';
@@ -77,6 +78,12 @@ async function exercise(command: string[]) {
 
 it.concurrent('The MQTT.js worker loses no job to a kill, a stop, a failure or a server restart', () =>
   exercise([process.execPath, '--input-type=module', '-e', readFileSync(join(EXAMPLE, 'worker.mjs'), 'utf8')]));
+
+it.concurrent("The client's worker loses no job to a kill, a stop, a failure or a server restart", () => {
+  const library = pathToFileURL(join(repositoryRoot, 'packages/mqtt-broker/dist/client/index.js')).href;
+  const source = readFileSync(join(EXAMPLE, 'client-worker.mjs'), 'utf8').replace('robustmq/client', library);
+  return exercise([process.execPath, '--input-type=module', '-e', source]);
+});
 
 (hasPaho ? it.concurrent : it.skip)(
   'The Paho worker loses no job to a kill, a stop, a failure or a server restart',
