@@ -6,6 +6,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { nodeFileTrace } from '@vercel/nft';
 import { Reader } from '../src/manual.js';
 import { freePort, repositoryRoot } from '../src/server-process.js';
 
@@ -39,6 +40,13 @@ it('A broker with a data directory needs only the package', async () => {
   expect([await run(program), await run(program)]).toEqual(['0\n', '1\n']);
 }, 120_000);
 
+it.each(['packages', 'commonjs'])('A file tracer finds the LevelDB addons from lib/%s', async (format) => {
+  const base = await fs.realpath(directory);
+  const { fileList } = await nodeFileTrace([path.join(base, 'lib', format, 'mqtt-broker.js')], { base });
+  const addons = (await fs.readdir(path.join(base, 'lib/native'))).map((file) => path.join('lib/native', file));
+  expect([...fileList]).toEqual(expect.arrayContaining(addons));
+});
+
 it('A copy of the directory of a closed broker has its sessions, queued and retained messages', async () => {
   const port = await freePort();
   const withBroker = (data: string, steps: string) => `
@@ -71,6 +79,7 @@ it('Its types are complete: a strict program that checks them compiles, and gets
     import { createBroker } from './lib/types/mqtt-broker.js';
     import { Aedes, type AuthenticateError, AuthErrorCode } from './lib/types/mqtt-broker/aedes.js';
     export { loadRpcTls } from './lib/types/node-runtime/tls.js';
+    export { connect } from './lib/types/mqtt-broker/client.js';
     export { startJournal } from './lib/types/journal-engine.js';
     const broker = await createBroker({ port: 0 });
     broker.aedes.on('client', ({ id }) => id.toUpperCase());
