@@ -114,6 +114,8 @@ it('one command changes all brokers, and stores no secret', async () => {
   expect((await run('config', 'print')).text).toMatch(/^rules = .*blue.*# revision 1:2$/m);
   expect((await run('status')).text).toMatch(/overrides this node's own mqtt.acl.rules/);
 
+  expect((await apply('')).text).toMatch(/without a confirmation.*removes all of mqtt.acl.rules.*the file is empty/s);
+
   const consumer = await connect(cluster.urlOf(1), DASHBOARD);
   await consumer.subscribeAsync('blue/#', { qos: 1 });
   await consumer.endAsync();

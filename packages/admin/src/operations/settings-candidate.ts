@@ -22,6 +22,8 @@ export const CandidateVerdict = z.object({
   restartRequired: z.array(z.string()),
   /** The lower retentions and expiries, and a stricter default rule. */
   stricter: z.array(z.string()),
+  /** Whether the last access rule goes, which may allow every topic. */
+  removesRules: z.boolean().default(false),
   /** The keys of the secrets that this node has for the file. */
   secrets: z.array(z.string()),
   /** Why it could not run a bridge, by the name of the bridge. */
@@ -63,6 +65,7 @@ export const checkCandidate = defineOperation({
       changes,
       restartRequired: runningBroker(node) ? waiting.map((key) => settingKey(key, 'current')) : [],
       stricter: stricterSettings(before.config, loaded.config).map((key) => settingKey(key, 'current')),
+      removesRules: before.config.mqtt.acl.rules.length > 0 && loaded.config.mqtt.acl.rules.length === 0,
       secrets: [...secrets],
       withheldBridges: Object.fromEntries(withheldBridges),
       closingQueues: closing.map(describeClosingQueue),
@@ -71,7 +74,15 @@ export const checkCandidate = defineOperation({
   },
 });
 
-const NOTHING = { changes: [], restartRequired: [], stricter: [], secrets: [], withheldBridges: {}, closingQueues: [] };
+const NOTHING = {
+  changes: [],
+  restartRequired: [],
+  stricter: [],
+  removesRules: false,
+  secrets: [],
+  withheldBridges: {},
+  closingQueues: [],
+};
 
 function asRefusal(error: unknown): never {
   throw new OperationError('INVALID_CONFIG', errorMessage(error));

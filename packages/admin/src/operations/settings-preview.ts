@@ -70,6 +70,9 @@ export async function previewSettings(
     secrets,
     risks: [
       ...(deleted.length > 0 ? ['it deletes data'] : []),
+      ...(verdicts.some(({ removesRules }) => removesRules) ? ['it removes all of mqtt.acl.rules'] : []),
+      // A failed `config export > FILE` leaves such a file.
+      ...(!isRemedy && file?.text.trim() === '' ? ['the file is empty'] : []),
       ...(stricter.length > 0 ? [`it lowers or tightens ${stricter.join(', ')}`] : []),
       ...dropped.map((key) => `no running broker has ${key} any more (to keep it, ${secretAdvice(key)})`),
     ],
