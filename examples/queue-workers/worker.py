@@ -1,4 +1,4 @@
-"""A worker with Paho for Python 2. It handles one job at a time, and acknowledges it afterwards."""
+"""A worker with Eclipse Paho (paho-mqtt 2 or later). It handles one job at a time, and acknowledges it afterwards."""
 
 import json
 import os
