@@ -345,3 +345,14 @@ it('a newly opened topic takes the slot of a topic that is no longer watched', (
   clock.advance('4s');
   expect(liveTopics.open('ninth')).toBeDefined();
 });
+
+it.each([0, 1, 2] as const)("counts a client's denied messages at QoS %i in its rate", async (qos) => {
+  await using server = await TestBroker.start();
+  await server.broker.reconfigure({ rules: ['deny all #'], limits: {} });
+  const flooder = await server.connect();
+  const query = () => server.broker.admin.clients({ matching: '', limit: 1, top: 'publishes' });
+  await query();
+  for (let i = 0; i < 4; i++) flooder.publish({ topicName: 'plant/7', payload: 'x', qos });
+  await server.advance('2s');
+  expect((await query()).clients).toMatchObject([{ publishes: 2 }]);
+});

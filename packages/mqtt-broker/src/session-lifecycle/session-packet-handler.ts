@@ -235,6 +235,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     if (why !== undefined) this.#refuseTopic(packet, why);
     else if (qos === 0) {
       if (terms?.refusal === undefined) this.#receive(packet, terms);
+      else this.published++;
     } else if (qos === 1) {
       if (terms?.refusal !== undefined) this.#refuse(packet.packetId, 1, terms.refusal);
       else if (this.#isWithinReceiveMaximum(1)) this.#receive(packet, terms);
@@ -512,12 +513,14 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
    * MQTT 3, so that the client does not retry it.
    */
   #refuse(packetId: number, qos: 1 | 2, reason: ReasonCode): void {
+    this.published++; // a flood of refused messages is load too
     if (reason === ReasonCode.notAuthorized) this.acks.acknowledge(packetId, qos, reason);
     else this.acks.refuse({ packetId, qos }, reason);
   }
 
   #refuseTopic({ packetId, qos, topicName }: PublishPacket, why: string): void {
     const reason = ReasonCode.topicNameInvalid;
+    this.published++;
     this.#deps.limitReporter.report('topic', {
       clientId: this.session.clientId,
       topic: topicName,

@@ -45,7 +45,7 @@ export interface LinkToClient extends DeliveryLink, PausablePublisher {
   readonly acks: AckQueue;
   /** Whether CONNACK has been queued or sent. */
   readonly isStarted: boolean;
-  /** Number of messages that the client has published. */
+  /** Number of messages that the client has published, including refused ones. */
   published: number;
   /** Number of subscriptions of the persistent session that this connection discarded. */
   readonly replacedSubscriptions?: number;
