@@ -65,10 +65,10 @@ it("runs the README's worker through trimming and close()", async () => {
   const source = /```ts\n(const onTrimmed.*?)```/s.exec(readme)?.[1]?.replaceAll(': number', '');
   const worker = new Function('storage, shard, handle, console, signal', `return (async () => { ${source} })()`);
   await append('a', 'b', 'c');
-  await storage.commitOffsets('workers', [{ shard: 's', offset: 9 }]);
+  await storage.commitOffsets('search-index', [{ shard: 's', offset: 9 }]);
   await expect(worker(storage, 's', fail, logger)).rejects.toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' });
 
-  await storage.commitOffsets('workers', [{ shard: 's', offset: 1 }]);
+  await storage.commitOffsets('search-index', [{ shard: 's', offset: 1 }]);
   await storage.trim('s', 2);
   const handled: string[] = [];
   const handle = async (payload: Buffer) => {
@@ -106,29 +106,29 @@ it('completes creations that were not awaited', async () => {
 
 it('fails an idle consumer whose commit is rejected', async () => {
   await append('a');
-  await storage.commitOffsets('workers', [], { generation: 1 });
-  const consumer = storage.consume('s', { group: 'workers' });
+  await storage.commitOffsets('search-index', [], { generation: 1 });
+  const consumer = storage.consume('s', { group: 'search-index' });
   await consumer.next();
   await expect(consumer.next()).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
 });
 
 it('commits nothing for a shard that was deleted while a record was handled', async () => {
   await append('a');
-  const consumer = storage.consume('s', { group: 'workers' });
+  const consumer = storage.consume('s', { group: 'search-index' });
   await consumer.next();
   await storage.deleteShard('s');
   await expect(consumer.next()).rejects.toMatchObject({ code: 'SHARD_NOT_FOUND' });
-  expect(await storage.committedOffsets('workers')).toEqual([]);
+  expect(await storage.committedOffsets('search-index')).toEqual([]);
 });
 
 it('moves a consumer past deleted records only with onTrimmed', async () => {
   await append('a', 'b');
-  await storage.commitOffsets('workers', [{ shard: 's', offset: 1 }]);
+  await storage.commitOffsets('search-index', [{ shard: 's', offset: 1 }]);
   await storage.trim('s', 2);
-  await expect(storage.consume('s', { group: 'workers' }).next()).rejects.toMatchObject({
+  await expect(storage.consume('s', { group: 'search-index' }).next()).rejects.toMatchObject({
     code: 'OFFSET_OUT_OF_RANGE',
   });
   const stop = new AbortController();
-  await storage.consume('s', { group: 'workers', signal: stop.signal, onTrimmed: () => stop.abort() }).next();
-  expect(await storage.committedOffsets('workers')).toEqual([{ shard: 's', offset: 2 }]);
+  await storage.consume('s', { group: 'search-index', signal: stop.signal, onTrimmed: () => stop.abort() }).next();
+  expect(await storage.committedOffsets('search-index')).toEqual([{ shard: 's', offset: 2 }]);
 });
