@@ -102,8 +102,8 @@ it('entries that are rewritten as tables keep their messages, and only a new que
     'streams.s = { filter = "s/#", retention = "30d" }\nqueues.old.filter = "jobs/#"\nqueues.new.filter = "mail/#"\njournal.retention = "9d"',
   );
   const { applied, restartRequired } = await json('reload');
-  expect(applied).toContain('queues.new.filter');
-  expect(restartRequired).toEqual(['journal.retention']);
+  expect(applied).toEqual(expect.arrayContaining(['queues.new.filter', 'journal.retention']));
+  expect(restartRequired).toEqual([]);
   const [created, rewritten] = await json('groups', 'list');
   expect(created).toMatchObject({ group: 'new', maxDeliveries: 10, retryDelayMs: 1000 });
   expect([rewritten.group, rewritten.maxDeliveries, rewritten.retryDelayMs]).toEqual(['old', undefined, undefined]);

@@ -45,9 +45,9 @@ function getToken(): Promise<string> {
   return token;
 }
 
-/** These messages have a different last sentence: four warn of a side effect, and one describes `silent resume`. */
+/** These messages have a different end: four warn of a side effect, and two explain more. */
 const EXTENDED =
-  /^(?:User vera saved on all nodes|10-all: 1 rule applied on all nodes|Rule set 10-all removed|Forgot 1 topic|Clients would lose 3 permissions)\./;
+  /^(?:User vera saved on all nodes|10-all: 1 rule applied on all nodes|Rule set 10-all removed|Forgot 1 topic|Clients would lose 3 permissions)\.|^Node 1: configuration reloaded; no reloadable setting has changed/;
 
 function corrected(exchange: Exchange): Record<string, unknown> {
   if ((exchange.body as { detail?: string }).detail === 'Node 9: node 9 not found.')
