@@ -88,6 +88,17 @@ describe('work()', () => {
     await expect(manualWorker(client)).rejects.toMatchObject({ code: 'QUEUE_CONFLICT', message });
   });
 
+  it('says that a rule has ended its subscription, and continues when the rule is corrected', async () => {
+    const jobs = await manualWorker(await open());
+    await test.broker.reconfigure({ rules: ['allow publish #'], limits: {} });
+    await test.broker.publish(job('a'));
+    for (let i = 0; i < 5; i++) await test.advance('1s');
+    expect([jobs.length, JSON.stringify(warn.mock.calls)]).toEqual([0, expect.stringContaining('access rules')]);
+    await test.broker.reconfigure({ rules: ['allow all #'], limits: {} });
+    for (let i = 0; i < 5; i++) await test.advance('1s');
+    expect(jobs).toHaveLength(1);
+  });
+
   it('warns if max_inflight is below its concurrency', async () => {
     await manualWorker(await open(), 17);
     expect(warn).toHaveBeenCalledWith(expect.stringContaining('only 16 jobs at once'), expect.anything());
@@ -223,6 +234,15 @@ describe('publish()', () => {
     ] as const)
       await expect(client.publish({ ...job('a'), ...change })).rejects.toMatchObject({ code });
     await client.publish(job('a'));
+  });
+
+  it('logs a failure that nobody awaits, instead of ending the process', async () => {
+    const client = await open();
+    test.holdAppends();
+    void client.publish(job('a'));
+    await test.idle();
+    await test.kill();
+    expect(warn).toHaveBeenCalledWith('publish() failed', expect.objectContaining({ error: expect.any(String) }));
   });
 
   it('rejects with an unknown outcome if the server stores nothing, and connects again', async () => {

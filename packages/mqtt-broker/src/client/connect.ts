@@ -1,8 +1,10 @@
 import { randomInt } from 'node:crypto';
 import { Backoff } from '@robustmq/stdx/backoff';
 import { systemClock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import { toLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { loggerForMistakes, UnknownOptions } from '@robustmq/stdx/unknown-options';
 import { check, MqttError } from '../protocol/errors.js';
 import { QUEUE_OPTIONS, WorkerSet } from '../workers/worker-set.js';
@@ -34,6 +36,7 @@ export async function connectOver(network: Network, options: ConnectOptions): Pr
   const queues = new RemoteQueues({ clock, logger, connector });
   const workers = new WorkerSet({ clock, logger, delays, withHost: (act) => act(queues) }, 'client');
   const publisher = new Publisher({ clock, connector, delays });
+  const failures = new RateLimitedLog(clock, logger, { level: 'warn' });
   await publisher.connect();
 
   let closed: Promise<void> | undefined;
@@ -48,7 +51,12 @@ export async function connectOver(network: Network, options: ConnectOptions): Pr
       const remedy = 'remove it here, and set it with robust-server queues add';
       throw new MqttError('INVALID_OPTION', `${option} is an option of the queue, which the server has: ${remedy}`);
     },
-    publish: (message) => publisher.publish(message),
+    // As with an embedded broker, a failure that nobody awaits must not end the process.
+    publish: (message) => {
+      const published = publisher.publish(message);
+      published.catch((error: unknown) => failures.log({ error: errorMessage(error) }, 'publish() failed'));
+      return published;
+    },
     close,
     [Symbol.asyncDispose]: close,
   };

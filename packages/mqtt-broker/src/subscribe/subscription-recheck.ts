@@ -316,6 +316,9 @@ export class SubscriptionRecheck {
         'operator',
         `the client is no longer among the consumers of the queue ${closedQueue}`,
       );
+    // A worker has no other subscription, and would wait for jobs for ever.
+    else if (port.remoteWorker !== undefined && ended.length > 0)
+      port.disconnect(ReasonCode.notAuthorized, 'operator', 'the access rules no longer admit the worker to its queue');
   }
 }
 
