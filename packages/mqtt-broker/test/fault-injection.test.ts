@@ -98,8 +98,13 @@ describe('A test broker', () => {
     await reader.subscribe('t', { qos: 1 });
     const device = await broker.connect();
     broker.failAppends('DISK_FULL');
-    device.publish({ topicName: 't', qos: 1 });
-    expect((await device.receive('puback')).reasonCode).toBe(0x97);
+    for (const topicName of ['t', '$delayed/5/t']) {
+      device.publish({ topicName, qos: 1 });
+      expect(await device.receive('puback')).toMatchObject({
+        reasonCode: 0x97,
+        properties: { reasonString: expect.stringContaining('storage is full') },
+      });
+    }
     broker.failAppends(undefined);
     device.publish({ topicName: 't', qos: 1 });
     expect((await device.receive('puback')).reasonCode).toBe(0);

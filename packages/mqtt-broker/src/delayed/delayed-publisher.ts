@@ -42,7 +42,7 @@ import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import { mayBeApplied } from '../log/ambiguous-append-resolver.js';
 import { type AttemptDeps, findEarlierAttempt } from '../log/find-earlier-attempt.js';
 import type { StoredAt } from '../log/message-position.js';
-import { reasonOfFailure } from '../log/storage-reason-code.js';
+import { reasonOfFailure, textOfFailure } from '../log/storage-reason-code.js';
 import type { PacketOrigin, StoredMessage } from '../log/stored-message.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';
@@ -226,7 +226,7 @@ export class DelayedPublisher {
           return;
         }
         this.#unrecorded.delete(key);
-        ack.acks?.fail(ack, reasonOfFailure(error));
+        ack.acks?.fail(ack, reasonOfFailure(error), textOfFailure(error));
       },
     );
   }

@@ -98,11 +98,12 @@ export class AckQueue implements OrderedAcks {
   }
 
   /** Rejects a packet whose ack is already queued. */
-  fail(ack: PendingAck, reason: ReasonCode): void {
+  fail(ack: PendingAck, reason: ReasonCode, text?: string): void {
     assert(ack.acks === this, 'a failed ack must belong to this queue');
     ack.answer = reason;
+    ack.refusal = text;
     if (this.version === 5) this.release();
-    else this.disconnect(reason);
+    else this.disconnect(reason, text);
   }
 
   push(ack: PendingAck): void {

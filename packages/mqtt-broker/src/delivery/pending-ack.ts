@@ -6,7 +6,7 @@ export interface OrderedAcks {
   /** Must be called when the result of a pending ack becomes known. */
   release(): void;
   /** Rejects a packet that was not stored. */
-  fail(ack: PendingAck, reason: ReasonCode): void;
+  fail(ack: PendingAck, reason: ReasonCode, text?: string): void;
   /** Closes the connection without an ack, so that the client resends. */
   disconnect(reason: ReasonCode): void;
 }
@@ -17,8 +17,8 @@ export interface PendingAck {
   readonly qos: 1 | 2;
   /** The ack's reason code. Undefined until the result is known. */
   answer: ReasonCode | undefined;
-  /** Why the packet is refused, if it was never offered to storage. */
-  readonly refusal?: string;
+  /** Why the packet is refused, if the reason code does not say it. */
+  refusal?: string | undefined;
   /** The position of the message, once it is stored. */
   readonly at?: StoredAt | undefined;
   /** The queue that holds this ack. If the client reconnects, the new connection's queue takes over. */

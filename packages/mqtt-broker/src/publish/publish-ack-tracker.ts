@@ -12,7 +12,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { idOfPosition, type MessageDeduplicator } from '../cluster/message-deduplicator.js';
 import { mayBeApplied } from '../log/ambiguous-append-resolver.js';
-import { reasonOfFailure } from '../log/storage-reason-code.js';
+import { reasonOfFailure, textOfFailure } from '../log/storage-reason-code.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import type { AckLatency } from './ack-latency.js';
 import type { PendingPublish } from './pending-publish.js';
@@ -71,7 +71,7 @@ export class PublishAckTracker {
       acks.waitingQoS0--;
       assert(acks.waitingQoS0 >= 0, 'a message must be settled only once');
     } else if (next === 'repeat') acks.disconnect(publication.answer);
-    else if (failure !== undefined) acks.fail(publication, publication.answer);
+    else if (failure !== undefined) acks.fail(publication, publication.answer, textOfFailure(failure));
     else acks.release();
   }
 }
