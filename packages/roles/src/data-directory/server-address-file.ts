@@ -108,3 +108,7 @@ export function isOnlyFromDirectory({ given, origins }: LoadedConfig, setting: B
   const isTyped = (key: string) => origins.get(key)?.startsWith('flag ') === true;
   return given.has('data_path') && (!given.has(setting) || (isTyped('data_path') && !isTyped(setting)));
 }
+
+/** Returns undefined unless the server waits to join its cluster. */
+export const explainWaiting = (dataPath: string, server: RunningServer | undefined): string | undefined =>
+  server?.waitingFor && `the node on ${dataPath} has not joined its cluster yet: ${server.waitingFor}`;

@@ -23,6 +23,7 @@ import { isHeldElsewhere } from '@robustmq/wal';
 import { readAdminToken } from '../data-directory/admin-token.js';
 import {
   EMBEDDED_ADVICE,
+  explainWaiting,
   isNamedByDirectory,
   isOnlyFromDirectory,
   type RunningServer,
@@ -131,7 +132,8 @@ async function noResponse(dataPath: string, server: RunningServer | undefined): 
 
 /** Explains why the server's address is unknown, and what to do. */
 async function explainUnknownAddress(dataPath: string, server: RunningServer | undefined): Promise<string> {
-  if (server?.waitingFor) return `the node on ${dataPath} has not joined its cluster yet: ${server.waitingFor}`;
+  const waiting = explainWaiting(dataPath, server);
+  if (waiting !== undefined) return waiting;
   if (server)
     return `the address of process ${server.pid} on ${dataPath} is unknown: it is still starting, or this user cannot read that directory`;
   try {

@@ -4,6 +4,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
+import { explainWaiting, readRunningServer } from '../data-directory/server-address-file.js';
 import { randomSeed } from './random-seed.js';
 
 /** Runs `work` with a metadata client for the configured cluster. */
@@ -21,6 +22,8 @@ export async function withMetadata<Result>(
     return await work(client);
   } catch (error) {
     if (!(error instanceof CodedError) || !error.message.includes('cannot be reached')) throw error;
+    const waiting = explainWaiting(config.data_path, await readRunningServer(config.data_path));
+    if (waiting !== undefined) throw new RuntimeError('NO_ANSWER', waiting, { cause: error });
     const advice =
       'Is the server running? Specify its data directory (--data-path), or the settings it was started with';
     throw new RuntimeError('NO_ANSWER', `${error.message} ${advice}`, { cause: error });
