@@ -23,8 +23,11 @@ export function builtReleases(folder, { rebuilds }) {
   }
   const previous = earlier(readFileSync(join(root, 'tests/e2e/last-release.txt'), 'utf8').trim());
   if (previous === undefined) process.stderr.write('skipped: nodes of the last release\n');
-  // The recorded commit precedes the one that has set the version.
-  return { release: { version, isEarlier: false, bundle }, previous: previous && { ...previous, version } };
+  return {
+    release: { version, isEarlier: false, bundle },
+    previous: previous && { ...previous, version }, // the recorded commit precedes the one that has set the version
+    beforeStoredSettings: earlier('323a410b'),
+  };
 }
 
 export async function plantedRelease(folder) {

@@ -12,6 +12,8 @@ export interface ClusterJob {
   readonly release: Release;
   /** Runs beside it in some seeds. */
   readonly previous?: Release;
+  /** 0.7.0, the last release without a stored configuration. */
+  readonly beforeStoredSettings?: Release;
   /** The faults to choose from. Default: those that are switched on. */
   readonly faults?: readonly string[];
   /** Replaces the random faults. */

@@ -80,10 +80,10 @@ export const CONFIGURATION: Readonly<Record<string, Scenario>> = {
     await traffic.finish();
   },
 
-  /** An apply waits for the last upgrade, and afterwards a broker of the previous release does not serve. */
+  /** An apply waits for the last upgrade, and afterwards a broker of 0.7.0 does not serve. */
   'apply-during-upgrade': async (stage) => {
-    const { run, release, previous } = stage;
-    if (previous === undefined) return run.tell('cluster', 'the previous release is not built');
+    const { run, release, beforeStoredSettings: previous } = stage;
+    if (previous === undefined) return run.tell('cluster', '0.7.0 is not built');
     const { cluster, traffic } = stage.install({ releases: [previous] });
     const configuration = configurationOf(cluster);
     await form(cluster);
@@ -101,7 +101,7 @@ export const CONFIGURATION: Readonly<Record<string, Scenario>> = {
     const earlier = Object.assign(cluster.add(['broker']), { program: () => previous.bundle, mayBeRefused: true });
     earlier.start();
     await stage.logs([earlier], /config release/);
-    if (await earlier.isReady()) run.violate('a broker of the previous release serves beside stored settings');
+    if (await earlier.isReady()) run.violate('a broker of 0.7.0 serves beside stored settings');
     cluster.remove(earlier);
     await configuration.untilAdopted(traffic);
     await traffic.finish();

@@ -25,11 +25,11 @@ export class Stage {
   readonly run: Run;
   readonly release: Release;
   /** Undefined if it is not built. */
-  readonly previous: Release | undefined;
+  readonly beforeStoredSettings: Release | undefined;
   readonly prng: Prng;
 
-  constructor(run: Run, release: Release, previous?: Release) {
-    this.previous = previous;
+  constructor(run: Run, release: Release, beforeStoredSettings?: Release) {
+    this.beforeStoredSettings = beforeStoredSettings;
     this.run = run;
     this.release = release;
     this.prng = run.prng.fork('scenario');
