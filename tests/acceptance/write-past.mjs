@@ -3,8 +3,8 @@
 //
 // Populates a data directory with the server that LAUNCHER starts (tests/e2e/build-earlier.mjs builds one), and
 // stores it in past/ four times: NAME-killed, NAME-stopped (after a graceful shutdown), NAME-imported (the directory
-// began as the import of a Mosquitto, which must be installed) and NAME-backup. NAME-fleet, NAME-queues and NAME-jobs
-// have the state of the corresponding src/past-*.ts, and NAME-joined ran with a join list.
+// began as the import of a Mosquitto, which must be installed) and NAME-backup. NAME-fleet, NAME-queues, NAME-jobs and
+// NAME-settings have the state of the corresponding src/past-*.ts, and NAME-joined ran with a join list.
 // test/data-directories.test.ts opens them.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -27,6 +27,7 @@ const modules = [
   './src/past-fleet.ts',
   './src/past-queues.ts',
   './src/past-jobs.ts',
+  './src/past-settings.ts',
   './src/programs.ts',
   '@robustmq/e2e/server-process',
 ];
@@ -49,6 +50,7 @@ const {
   GENERATED,
   leaveQueues,
   leaveJobs,
+  leaveSettings,
   leaveBehind,
   leaveFleet,
   leaveInMosquitto,
@@ -67,6 +69,7 @@ const variants = {
   fleet: { signal: 'SIGKILL', populate: leaveFleet, files: [] },
   queues: { signal: 'SIGTERM', populate: leaveQueues, files: [GENERATED.file] },
   jobs: { signal: 'SIGKILL', populate: leaveJobs, files: [] },
+  settings: { signal: 'SIGKILL', populate: leaveSettings, files: [] },
 };
 for (const [variant, options] of Object.entries(variants)) {
   const { signal, prepare, populate = leaveBehind, directory = '1', files = [TOKEN_FILE] } = options;

@@ -30,6 +30,7 @@ import {
 import { BACKEND, DEVICES, FLEET_SETTINGS } from '../src/past-fleet.js';
 import { JOBS_SETTINGS, leaveJobs, VALVE } from '../src/past-jobs.js';
 import { GENERATED } from '../src/past-queues.js';
+import { leaveSettings, REVISIONS } from '../src/past-settings.js';
 import { clientPrograms } from '../src/programs.js';
 
 const archives = fileURLToPath(new URL('../past', import.meta.url));
@@ -38,10 +39,12 @@ const clients = clientPrograms();
 
 const COMMON = { suffix: 'sessions', settings: PAST_SETTINGS, leave: leaveBehind, find: findAgain };
 const JOB_STATE = { suffix: 'jobs', settings: JOBS_SETTINGS, leave: leaveJobs, find: findJobs };
+const STORED = { suffix: 'settings', settings: PAST_SETTINGS, leave: leaveSettings, find: findSettings };
 const VARIANTS = [
   { suffix: 'fleet', settings: FLEET_SETTINGS, find: findFleet },
   { suffix: 'queues', settings: PAST_SETTINGS, find: findQueues },
   JOB_STATE,
+  STORED,
 ];
 
 afterAll(() => Promise.all(clients.map((client) => client.close())));
@@ -75,7 +78,7 @@ it.each(killed)('opens %s with damaged files whose content is stored elsewhere t
   }
 });
 
-it.each([COMMON, JOB_STATE])(
+it.each([COMMON, JOB_STATE, STORED])(
   'opens a directory with $suffix written by this version',
   async ({ settings, leave, find }) => {
     const deployment = await deploy('one node', { settings: PAST_SETTINGS });
@@ -135,6 +138,21 @@ async function findJobs(deployment: Deployment, clients: readonly ClientProgram[
   expect((await deployment.command(['queues', 'dead-letters', 'bills'])).match(/bills\/\w+/g)).toEqual(['bills/dead']);
   await deployment.command(['queues', 'retry', 'bills', '--all']);
   expect(await nextJob('bills')).toMatchObject({ topic: 'bills/dead' });
+}
+
+async function findSettings(deployment: Deployment, clients: readonly ClientProgram[]): Promise<void> {
+  const { broker } = deployment;
+  expect(await deployment.command(['config', 'export'])).toBe(REVISIONS[1]);
+  for (const client of clients.slice(0, 1)) {
+    const worker = await client.listen(broker, { filters: ['$share/mail/mail/#', 'plant/#'], login: ANN });
+    expect(worker.granted.map((code) => code < 0x80)).toEqual([true, false]);
+    expect(await worker.inbox.count(1)).toMatchObject([{ payload: 'kept' }]);
+    expect(await deployment.command(['quotas', 'list'])).toMatch(/devices.*ann/);
+    await deployment.command(['config', 'rollback']);
+    const reader = await client.listen(broker, { filters: ['plant/#'], login: ANN });
+    expect(reader.granted[0]).toBeLessThan(0x80);
+    for (const { leave } of [worker, reader]) await leave();
+  }
 }
 
 async function findFleet(deployment: Deployment, clients: readonly ClientProgram[]): Promise<void> {
