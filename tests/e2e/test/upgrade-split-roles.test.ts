@@ -1,6 +1,7 @@
-// A cluster of 0.6.0 with split roles is upgraded node by node under traffic, with an unchanged configuration, and is
-// then downgraded in the same way.
+// A cluster with split roles is upgraded node by node under traffic, with an unchanged configuration, and is then
+// downgraded in the same way.
 
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -19,23 +20,45 @@ const SETTINGS = { 'mqtt.cluster.drain_delay_seconds': '0', 'journal.compaction_
 const JOBS = ['a', 'b', 'c', 'd', 'e'];
 /** Compaction removes at least half of this, because a round starts after 16 MiB. */
 const TRAFFIC_MIB = 40;
-const launcher = launcherOf('38cb1336') ?? '';
+const env = { ROBUSTMQ_GRPC__SECRET: 'a-secret-of-this-test-0123456789-abcdefgh' };
+const BROKER_FILE = 'mqtt.acl.rules = ["deny all secret/#", "allow all #"]\njournal.retention = "30d"\n';
+const RELEASES = [
+  { version: '0.6.0', ids: 'explicit ids', launcher: launcherOf('38cb1336') ?? '' },
+  { version: '0.7.0', ids: 'join', launcher: launcherOf('323a410b') ?? '' },
+];
 
 afterEach(cleanUp);
 
 const hasAllJobs = (payloads: readonly string[]) => JOBS.every((job) => payloads.includes(job));
 const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes.includes(node))?.[0] ?? '';
 
-(launcher ? it : it.skip)(
-  'compacted segments, waiting retries and dead letters survive a rolling upgrade from 0.6.0, and a downgrade',
-  async () => {
+(RELEASES.every(({ launcher }) => launcher) ? it : it.skip).each(RELEASES)(
+  'rules, compacted segments, waiting retries and dead letters survive an upgrade from $version with $ids, and a downgrade',
+  async ({ ids, launcher }) => {
     await using cluster = await ServingTogether.prepare(ORDER);
     const [first, second] = [cluster.urlOf(7), cluster.urlOf(8)];
+    const file = join(cluster.directory, 'broker.toml');
+    await writeFile(file, BROKER_FILE);
+    const isJoined = ids === 'join';
     const start = (node: number, version: { launcher?: string }) =>
-      cluster.run(node, { ...SETTINGS, roles: roleOf(node) }, { ...version, peers: ROLES.meta });
+      cluster.run(
+        node,
+        {
+          ...SETTINGS,
+          roles: roleOf(node),
+          ...(isJoined && { join: ROLES.meta.map((voter) => cluster.grpcOf(voter)).join() }),
+        },
+        {
+          ...version,
+          ...(isJoined ? { peers: 'join', env } : { peers: ROLES.meta }),
+          args: roleOf(node) === 'broker' ? ['--config', file] : [],
+        },
+      );
     const journals = () => ROLES.journal.map((node) => cluster.http.get(node) ?? '');
     const run = async (...args: string[]) => {
-      const { code, stdout, stderr } = await runCommand([...args, '--data-path', cluster.pathOf(1)]);
+      const { code, stdout, stderr } = await runCommand([...args, '--data-path', cluster.pathOf(1)], {
+        env: isJoined ? env : {},
+      });
       if (code !== 0) throw new Error(`${args.join(' ')} exited with ${code}: ${stdout}${stderr}`);
       return stdout;
     };
@@ -76,6 +99,14 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
       };
     };
 
+    /** Leaves revisions in the metadata, and ends with the step that a downgrade needs. */
+    const storeAndRelease = async () => {
+      const stored = join(cluster.directory, 'cluster.toml');
+      await writeFile(stored, `${BROKER_FILE}journal.compaction_interval = "2s"\nquotas.all.max_connections = 100\n`);
+      expect(await run('config', 'apply', stored, '--no-json')).toContain('2 of 2 brokers');
+      await run('config', 'release', '--yes');
+    };
+
     for (const nodes of Object.values(ROLES)) await Promise.all(nodes.map((node) => start(node, { launcher })));
     await untilReplicated(journals());
     const brokers = ROLES.broker.map((node) => cluster.mqtt.get(node) ?? '');
@@ -89,6 +120,9 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
         await load.allGoOn();
       }
       await expectBacklog();
+      for (const url of [first, second])
+        await expect(publish(url, 'secret/1', ['denied'])).rejects.toThrow('Not authorized');
+      if (step === 'upgrade' && isJoined) await storeAndRelease();
     }
     expect((await load.end()).faults).toEqual([]);
   },
