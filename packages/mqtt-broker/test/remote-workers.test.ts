@@ -247,8 +247,11 @@ describe('publish()', () => {
 
   it('rejects with an unknown outcome if the server stores nothing, and connects again', async () => {
     const client = await open();
-    const release = test.holdAppends();
-    await expect(settled(test, client.publish(job('a')))).rejects.toMatchObject({ code: 'CONNECTION_CLOSED' });
+    await settled(test, client.publish(job('stored')));
+    await settled(test, pause(test.clock, 5_000));
+    const [release, startMs] = [test.holdAppends(), test.clock.now()];
+    const failed = client.publish(job('a')).catch(({ code }) => ({ code, waitedMs: test.clock.now() - startMs }));
+    expect(await settled(test, failed)).toEqual({ code: 'CONNECTION_CLOSED', waitedMs: 40_000 });
     release();
     await settled(test, client.publish(job('b')));
   });

@@ -44,7 +44,9 @@ export class Publisher {
   #pendingBytes = 0;
   #lastPacketId = 0;
   #link: { readonly connection: ServerConnection; readonly window: number } | 'connecting' | undefined;
-  #stall: { readonly timer: Timer; hasProgressed: boolean } | undefined;
+  #stallTimer: Timer | undefined;
+  /** Since when the pending messages have waited for an acknowledgement. */
+  #progressAtMs = 0;
   /** Set by close(). */
   #onIdle: (() => void) | undefined;
 
@@ -67,6 +69,7 @@ export class Publisher {
     });
     connection.assertOpen();
     connection.onDrain = () => this.#send();
+    this.#progressAtMs = this.#deps.clock.now();
     this.#link = { connection, window: Math.min(connack.properties?.receiveMaximum ?? PACKET_ID_MAX, PACKET_ID_MAX) };
   }
 
@@ -77,6 +80,7 @@ export class Publisher {
     if (this.#unsent.isFull || this.#pendingBytes + packet.payload.length > PENDING_MAX.bytes)
       throw new MqttError('QUOTA_EXCEEDED', 'too many messages wait for the server: await earlier calls of publish()');
     this.#pendingBytes += packet.payload.length;
+    if (this.#isIdle) this.#progressAtMs = this.#deps.clock.now();
     await new Promise<void>((resolve, reject) => {
       this.#unsent.push({ packet, resolve, reject });
       this.#send();
@@ -126,14 +130,14 @@ export class Publisher {
 
   /** A server that answers pings may still store nothing. */
   #watch(connection: ServerConnection): void {
-    if (this.#stall !== undefined || this.#isIdle) return;
-    const timer = this.#deps.clock.setTimer(STALL_MS_MAX, () => {
-      const isStalled = !this.#stall?.hasProgressed && !this.#isIdle;
-      this.#stall = undefined;
-      if (isStalled) connection.close(`the server acknowledged nothing for ${STALL_MS_MAX / 1000} seconds`);
-      else this.#watch(connection);
+    if (this.#stallTimer !== undefined || this.#isIdle) return;
+    const { clock } = this.#deps;
+    const remainingMs = (): number => this.#progressAtMs + STALL_MS_MAX - clock.now();
+    this.#stallTimer = clock.setTimer(Math.max(0, remainingMs()), () => {
+      this.#stallTimer = undefined;
+      if (this.#isIdle || remainingMs() > 0) this.#watch(connection);
+      else connection.close(`the server acknowledged nothing for ${STALL_MS_MAX / 1000} seconds`);
     });
-    this.#stall = { timer, hasProgressed: false };
   }
 
   #nextPacketId(): number {
@@ -160,8 +164,8 @@ export class Publisher {
 
   #failAll(error: unknown): void {
     this.#link = undefined;
-    this.#stall?.timer.cancel();
-    this.#stall = undefined;
+    this.#stallTimer?.cancel();
+    this.#stallTimer = undefined;
     for (const pending of this.#inflight.values()) this.#settle(pending, error);
     this.#inflight.clear();
     for (let next = this.#unsent.shift(); next !== undefined; next = this.#unsent.shift()) this.#settle(next, error);
@@ -170,7 +174,7 @@ export class Publisher {
 
   #settle({ packet, resolve, reject }: Pending, error?: unknown): void {
     this.#pendingBytes -= packet.payload.length;
-    if (this.#stall !== undefined) this.#stall.hasProgressed = true;
+    this.#progressAtMs = this.#deps.clock.now();
     if (error === undefined) resolve();
     else reject(error);
   }

@@ -57,7 +57,7 @@ const ERROR_CODES: ReadonlyMap<ReasonCode, MqttErrorCode> = new Map([
 
 const REMEDIES: Partial<Record<MqttErrorCode, string>> = {
   NOT_AUTHORIZED: '; check the login and its permissions',
-  QUOTA_EXCEEDED: '; try again later, or raise the limit on the server',
+  QUOTA_EXCEEDED: '; if this persists, ask the operator of the server',
   UNSUPPORTED_PROTOCOL_VERSION: '; the client needs a RobustMQ server',
 };
 
