@@ -1,5 +1,6 @@
 import { tmpdir } from 'node:os';
 import { expect, it } from '@jest/globals';
+import { hashPassword } from '@robustmq/mqtt-broker';
 import { runAsPlugin } from '@robustmq/mqtt-broker/internal';
 import { formatDiagnosis } from '../src/cli/diagnostic-commands.js';
 import { getDiagnosis } from '../src/operations/diagnosis.js';
@@ -155,6 +156,20 @@ it('the "why" route names the reason and a remedy', async () => {
     'Current checks',
     '  - Access rules: An access rule denies x/#. Decided by rule 1 of mqtt.acl.rules.',
   ]);
+});
+
+it('"why" judges a client that has left as its last user, and suggests a rule for that user alone', async () => {
+  const auth = { users: { ann: await hashPassword('secret') }, acl: { rules: ['allow all user=ann plant/#'] } };
+  await using api = await DashboardFixture.start({ broker: { auth } });
+  await api.logIn();
+  const pump = await api.broker.connect({ clientId: 'pump', username: 'ann', password: Buffer.from('secret') });
+  pump.disconnect();
+  await api.broker.idle();
+  const why = async (clientId: string, topic: string) =>
+    (await api.call(getDiagnosis, { action: 'publish', clientId, topic })).body;
+  expect((await why('pump', 'plant/1')).message).toBe('pump may publish to plant/1.');
+  expect((await why('pump', 'x')).recommendations.at(-1)?.command).toContain('allow publish user=ann client=pump x');
+  expect((await why('ghost', 'plant/1')).checks.at(-1)?.message).toContain('checked as anonymous');
 });
 
 it('"why" warns that new rules will delete the queue of an offline client', async () => {

@@ -184,7 +184,11 @@ it('A quoted topic is read back unchanged, and without a warning', () => {
       expect(resolveStreamPolicies([`s ${quoteTopic(`${topic}/#`)}`])[0]?.topicFilter).toBe(`${topic}/#`);
       expect(TopicRewrite.of(rewrite)?.topicName(topic, CLIENT)).toBe(`${topic}/x`);
       if (topic.includes('"') && topic.includes("'")) return;
-      expect(parseAclRule(allowRuleFor(topic, 'all', topic))).toMatchObject({ clientId: topic, topicFilter: topic });
+      expect(parseAclRule(allowRuleFor(topic, 'all', topic, topic))).toMatchObject({
+        username: topic,
+        clientId: topic,
+        topicFilter: topic,
+      });
     }),
     { ...RUNS, numRuns: 500 },
   );

@@ -21,15 +21,17 @@ export const diagnosticCommands: readonly AdminCommand[] = [
       },
       topic: { type: 'string', describe: 'the topic or filter; omit for connect' },
     },
+    flags: { user: { type: 'string', describe: 'the user name, if the client has no session' } },
     examples: [
       { typed: 'why app-9 receive garden/valve', does: 'show why app-9 does not receive these messages' },
       { typed: 'why sensor-8 publish plant/recipe', does: 'show the rule that denies the publish' },
     ],
-    run: async ({ client: clientId, does, topic }, { client, result, warn, times }) => {
+    run: async ({ client: clientId, does, topic, user: username }, { client, result, warn, times }) => {
       const { getDiagnosis } = await import('../operations/diagnosis.js');
       const { toV1Why } = await import('../http-api/v1/clients.js');
       const diagnosis = await client.call(getDiagnosis, {
         clientId,
+        username,
         action: does === 'get' ? 'receive' : does,
         topic,
       });

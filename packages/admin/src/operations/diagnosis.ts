@@ -65,7 +65,10 @@ async function diagnose(query: DiagnosisQuery, context: Context<'cluster'>): Pro
   if (action !== 'connect' && !topic) throw invalidField('topic', 'the topic is required');
   if (action !== 'receive' && !client) throw invalidField('clientId', 'the client is required');
   const found = client === undefined ? { client: undefined, missing: [] } : await findClient(cluster, client);
-  const request = { client, user: query.username ?? found.client?.user, topic: topic ?? '' };
+  const needsUser = (action === 'publish' || action === 'subscribe') && !found.client && query.username === undefined;
+  const [last] = needsUser ? (await findEvents(cluster, { client, kind: 'connected', limit: 1 })).items : [];
+  const request = { client, user: query.username ?? found.client?.user ?? last?.username, topic: topic ?? '' };
+  const assumptions = needsUser ? assumedUser(last) : [];
   const verdict = await {
     connect: () => explainNoConnection(request, found.client, cluster),
     publish: () => explainRejection(request, 'publish', cluster),
@@ -86,13 +89,20 @@ async function diagnose(query: DiagnosisQuery, context: Context<'cluster'>): Pro
   const { message, checks, recommendations = [] } = withPluginRefusal(limited, query, ofTopic?.items ?? []);
   return {
     message,
-    checks,
+    checks: [...checks, ...assumptions],
     recommendations: recommendations.map((one) => withProgramName(program, one)),
     recentEvents: events.sort((a, b) => b.lastOccurredAt.localeCompare(a.lastOccurredAt)).slice(0, EVENTS_MAX),
     discards: action === 'receive' ? await findDiscards(request, context) : undefined,
     eventHistoryCompleteSince: ofClient?.historyCompleteSince ?? ofTopic?.historyCompleteSince,
     unreachableNodes: [...new Map(unreachable.map((one) => [one.nodeId, one])).values()],
   };
+}
+
+/** A client without a session has no user, although rules may depend on it. */
+function assumedUser(lastConnection: BrokerEvent | undefined): DiagnosisCheck[] {
+  if (lastConnection === undefined) return [{ result: 'pending', name: 'User', message: UNKNOWN_USER }];
+  const { username } = lastConnection;
+  return username === undefined ? [] : [passed('User', `Its last connection had the user ${username}.`)];
 }
 
 /** Adds the rate limit or quota that has delayed or refused the client's messages in the last hour. */
@@ -116,6 +126,9 @@ const LOGIN_ADVICE: Recommendation = {
   message: 'Correct the rules that the token issuer or the HTTP authenticator supplies, and reconnect the client.',
 };
 const UNKNOWN_LOGIN = 'The client has no session, so the rules and claims of its login were not considered.';
+
+const UNKNOWN_USER =
+  'The client has no session and no recent connection, so it was checked as anonymous. If it logs in, specify its user.';
 
 const isByPlugin = (reason = ''): boolean => /(^|: )plug-in /.test(reason);
 
@@ -283,7 +296,7 @@ function permissionAdvice(
   request: DiagnosisRequest,
   action: 'publish' | 'subscribe',
 ): Recommendation[] {
-  const { client = '', topic } = request;
+  const { client = '', user, topic } = request;
   if (ban !== undefined) return [banAdvice(ban, request)];
   if (decision === 'invalid') return [{ message: 'Use a topic that is valid in MQTT, also after rewriting.' }];
   if (closedQueue !== undefined)
@@ -300,9 +313,8 @@ function permissionAdvice(
       command: 'robust-server acls list',
     },
     {
-      message:
-        'Add an allow rule before the rule that denies it: in mqtt.acl.rules if that rule is there, or else with a command.',
-      command: `robust-server acls add ${shellQuoted(`00-${client}`)} ${shellQuoted(allowRuleFor(client, action, topic))}`,
+      message: `Add an allow rule before the rule that denies it: in mqtt.acl.rules if that rule is there, or else with a command.${user ? '' : ' Without user=, it applies to anyone who takes this client id.'}`,
+      command: `robust-server acls add ${shellQuoted(`00-${client}`)} ${shellQuoted(allowRuleFor(client, action, topic, user))}`,
     },
   ];
 }

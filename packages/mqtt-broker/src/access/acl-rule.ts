@@ -83,11 +83,15 @@ function parseForMetadata(line: string): ReturnType<typeof parse> {
 export const appliesToUser = (ofRule: AclRule['username'], username: string | undefined): boolean =>
   ofRule === undefined || ofRule === (username ?? '');
 
-/** Returns the text of a rule that gives one client access to one topic. */
-export function allowRuleFor(clientId: string, action: AclRule['action'], topic: string): string {
-  const quote = clientId.includes('"') ? "'" : '"';
-  const client = /^[\w.:@/-]+(?<!:)$/.test(clientId) ? clientId : quote + clientId + quote;
-  return `allow ${action} client=${client} ${quoteTopic(topic, 'plain')}`;
+/** Returns the text of a rule that gives one client access to one topic. Without `username`, any user can take that id. */
+export function allowRuleFor(clientId: string, action: AclRule['action'], topic: string, username?: string): string {
+  const user = username ? ` user=${quoteName(username)}` : '';
+  return `allow ${action}${user} client=${quoteName(clientId)} ${quoteTopic(topic, 'plain')}`;
+}
+
+function quoteName(name: string): string {
+  const quote = name.includes('"') ? "'" : '"';
+  return /^[\w.:@/-]+(?<!:)$/.test(name) ? name : quote + name + quote;
 }
 
 function parse(line: string) {
