@@ -28,6 +28,7 @@ it('lists the accounts of all nodes by their nearest limit, and `why` names the 
     { account: 'calm', nodeId: 1, limits: [{ limit: 'stored_per_day', used: 256, allowed: 1024, state: 'ok' }, {}] },
   ]);
   expect((await api.call(listQuotaAccounts, { quota: 'device' })).status).toBe(400);
+  expect((await api.call(listQuotaAccounts, { search: 'every' })).body.total).toBe(2); // one account on each node
 
   const publishing = await api.call(getDiagnosis, { action: 'publish', clientId: 'pump', topic: 'a' });
   expect(publishing.body).toMatchObject({

@@ -106,6 +106,7 @@ it.each([
   ['queues.a.max_deliveries = 0', 'or "off"'],
   ['queues.a.retry_delay_ms = 100', 'a [queues.NAME] table takes filter, '],
   ['queues.a.retention = "30d"', 'unknown setting queues.a.retention; set journal.retention,'],
+  ['quota.a.users = ["ann"]', 'did you mean [quotas.a]?'],
   ['[[streams]]', 'a [streams.NAME] table takes filter, retention, max_size, store'],
   ['queues.a.retry_delay = 0', 'or "off", not 0'],
   ['mqtt.topics.streams = ["__proto__ a"]', 'cannot be the name of a table'],

@@ -12,7 +12,11 @@ export const listQuotaAccounts = defineOperation({
   needs: 'cluster',
   input: z.strictObject({
     quota: z.string().max(64).optional().describe('The name of a quota. Default: all.'),
-    search: z.string().max(1024).default('').describe('A part of the name of the account.'),
+    search: z
+      .string()
+      .max(1024)
+      .default('')
+      .describe('A part of the name of the account, or of its quota if all share one.'),
     limit: PAGE.limit,
   }),
   output: QuotaAccountList,

@@ -205,7 +205,8 @@ export class QuotaTable implements ClientQuotaDeps {
       if (name !== (quota ?? name)) continue;
       await forEachTimeSliced(this.clock, accounts.values(), (account) => {
         const nowMs = this.clock.now();
-        if (!account.name.includes(matching) || this.#dropIfUnused(account, nowMs)) return;
+        const searched = account.quota.per === 'all' ? name : account.name;
+        if (!searched.includes(matching) || this.#dropIfUnused(account, nowMs)) return;
         total++;
         const limits = account.usage(nowMs, nowMs + offsetMs).sort(byUrgency);
         nearest.offer({ quota: name, account: account.name, per: account.quota.per, limits });

@@ -43,6 +43,7 @@ export function explainUnknownKey({ path, value, origin }: Assignment): string {
   const table = SMALL_TABLES.find((one) => path.slice(0, 2).some((part) => part === one || `${part}s` === one));
   if (table === 'queues' && publicName(path.at(-1) ?? '') === 'retention')
     return `${unknown}; set journal.retention, which applies to all queues and sessions`;
+  if (table === `${path[0]}s` && path.length > 2) return `${unknown}; did you mean [${table}.${path[1]}]?`;
   if (table !== undefined) {
     const settings = allSettings().flatMap((one) => (one.path[0] === table ? { ...one, path: one.path.slice(2) } : []));
     const [nearest] = path.length > 2 ? nearestSettings(path.slice(-1), settings) : [];
