@@ -338,9 +338,17 @@ export class Broker implements AsyncDisposable {
     check.string('name', name);
     checkStrings('rules', rules);
     if (limit !== Number.POSITIVE_INFINITY) check.integer('limit', limit);
+    return await this.previewPermissions({ name, rules }, limit);
+  }
+
+  /** @internal Without `name`, `rules` replace the configured rules. */
+  async previewPermissions(
+    change: { readonly name?: string; readonly rules: readonly string[]; readonly default?: AclDefault },
+    limit: number,
+  ): Promise<PermissionChanges> {
     const { permissions: before } = this.#connectionDeps;
     if (before === undefined) return { lost: [], gained: [], more: 0 };
-    const { acl, changed } = this.#access.rulesWith(name, rules);
+    const { acl, changed } = this.#access.rulesWith(change.name, change.rules, change.default);
     return await this.admin.comparePermissions({ before, after: before.under(acl), changed, limit });
   }
 

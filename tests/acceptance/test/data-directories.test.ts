@@ -148,6 +148,11 @@ async function findSettings(deployment: Deployment, clients: readonly ClientProg
     expect(worker.granted.map((code) => code < 0x80)).toEqual([true, false]);
     expect(await worker.inbox.count(1)).toMatchObject([{ payload: 'kept' }]);
     expect(await deployment.command(['quotas', 'list'])).toMatch(/devices.*ann/);
+    const empty = join(deployment.root, 'empty.toml');
+    await writeFile(empty, '');
+    expect(await deployment.command(['config', 'apply', empty, '--dry-run'])).toContain(
+      'The queue mail keeps its jobs',
+    );
     await deployment.command(['config', 'rollback']);
     const reader = await client.listen(broker, { filters: ['plant/#'], login: ANN });
     expect(reader.granted[0]).toBeLessThan(0x80);

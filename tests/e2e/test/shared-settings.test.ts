@@ -113,11 +113,15 @@ it('one command changes all brokers, and stores no secret', async () => {
   expect(await run('config', 'export')).toEqual({ code: 0, text: first });
   expect((await run('config', 'print')).text).toMatch(/^rules = .*blue.*# revision 1:2$/m);
   expect((await run('status')).text).toMatch(/overrides this node's own mqtt.acl.rules/);
+  expect((await run('reload')).text).toMatch(/from revision 1, which overrides its own mqtt.acl.rules/);
 
   expect((await apply('')).text).toMatch(/without a confirmation.*removes all of mqtt.acl.rules.*the file is empty/s);
 
   const consumer = await connect(cluster.urlOf(1), DASHBOARD);
   await consumer.subscribeAsync('blue/#', { qos: 1 });
+  expect((await apply(rules('red', 'blue/a') + bridge)).text).toMatch(
+    /would receive only part of blue\/#.*without a confirmation: clients lose permissions/s,
+  );
   await consumer.endAsync();
   await mayPublish(2, 'blue/2');
   const narrower = `${rules('red')}mqtt.auth.session_takeover = "same-user"\n${bridge}`;

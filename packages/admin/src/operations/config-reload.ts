@@ -6,7 +6,7 @@ import { Preview, ReloadResult } from '../api-schemas/v2/index.js';
 import { closingBridgeQueues, describeClosingQueue } from './bridge-removal.js';
 import { type Context, defineOperation } from './operation.js';
 import { OperationError, unavailable } from './operation-error.js';
-import { previewEffects, unappliedFilters } from './settings-effects.js';
+import { lostPermissions, previewEffects, unappliedFilters } from './settings-effects.js';
 
 const ReloadPreview = ReloadResult.extend(Preview.shape);
 
@@ -49,6 +49,7 @@ async function previewReload(context: Context<'node'>): Promise<Omit<z.output<ty
     ...(waiting.length > 0 ? [`A restart is required for ${waiting.join(', ')}.`] : []),
     ...(unconfirmed.length > 0 ? [`A confirmation is required for ${unconfirmed.join(', ')}.`] : []),
     ...(await closingBridgeQueues(config, [nodeId], context)).map(describeClosingQueue),
+    ...(await lostPermissions(node, config)),
   ];
   return {
     ...(await previewEffects(config, context, { sentences, queues: 'brokers' })),

@@ -8,7 +8,7 @@ import { Preview } from '../api-schemas/v2/index.js';
 import { closingBridgeQueues, describeClosingQueue } from './bridge-removal.js';
 import { defineOperation } from './operation.js';
 import { OperationError, unavailable } from './operation-error.js';
-import { previewEffects } from './settings-effects.js';
+import { lostPermissions, previewEffects } from './settings-effects.js';
 
 export const SettingChange = z.object({
   type: z.enum(['added', 'removed', 'changed']),
@@ -30,6 +30,8 @@ export const CandidateVerdict = z.object({
   withheldBridges: z.record(z.string(), z.string()),
   /** Sentences about the queues of removed bridges. */
   closingQueues: z.array(z.string()),
+  /** Sentences about the clients that the access rules would deny something. */
+  lostPermissions: z.array(z.string()),
   effects: Preview.omit({ dryRun: true }),
 });
 export type CandidateVerdict = z.infer<typeof CandidateVerdict>;
@@ -69,6 +71,7 @@ export const checkCandidate = defineOperation({
       secrets: [...secrets],
       withheldBridges: Object.fromEntries(withheldBridges),
       closingQueues: closing.map(describeClosingQueue),
+      lostPermissions: await lostPermissions(node, loaded.config),
       effects: { ...effects, warnings: [...ofFile, ...(effects.warnings ?? [])] },
     };
   },
@@ -82,6 +85,7 @@ const NOTHING = {
   secrets: [],
   withheldBridges: {},
   closingQueues: [],
+  lostPermissions: [],
 };
 
 function asRefusal(error: unknown): never {

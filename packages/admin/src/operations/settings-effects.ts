@@ -4,11 +4,13 @@ import type { Config } from '@robustmq/node-runtime';
 import { configuredQueues, configuredQuotas, effectiveStreams, type Node, runningBroker } from '@robustmq/roles';
 import { formatByteSize } from '@robustmq/stdx/byte-size';
 import type { Preview } from '../api-schemas/v2/index.js';
-import { plural } from '../peer-queries/status-descriptions.js';
+import { describePermission, plural } from '../peer-queries/status-descriptions.js';
 import { ON_RECONNECT, previewDeletion, withDeletion } from './message-deletion.js';
 import type { Context } from './operation.js';
 
 export type Effects = Omit<Preview, 'dryRun'>;
+
+const PERMISSIONS_NAMED_MAX = 5;
 
 /** 0 stands for no limit. */
 const isLower = (next: number, current: number): boolean => next > 0 && (current === 0 || next < current);
@@ -28,6 +30,7 @@ export async function previewEffects(
     ...sentences,
     ...shardRaiseEffects(node, config),
     ...unappliedFilters(node, config),
+    ...remainingQueues(before, config),
     ...(await quotaEffects(node, config)),
     ...expiring.map(
       ({ stream, messages, isExact }) =>
@@ -53,11 +56,33 @@ export async function previewEffects(
     const deletion = await previewDeletion({ change: 'trim', ends }, cluster, here);
     effects = withDeletion(effects, deletion, 'They are older than the new journal.retention.');
   }
-  const [{ rules, default: byDefault }, old] = [config.mqtt.acl, before.mqtt.acl];
-  if (byDefault === old.default && rules.join('\n') === old.rules.join('\n')) return effects;
+  if (hasSameRules(config, before)) return effects;
+  const { rules, default: byDefault } = config.mqtt.acl;
   const deletion = await previewDeletion({ change: 'rules', rules: [...rules], default: byDefault }, cluster, here);
   return withDeletion(effects, deletion, ON_RECONNECT);
 }
+
+const hasSameRules = ({ mqtt: { acl: one } }: Config, { mqtt: { acl: other } }: Config): boolean =>
+  one.default === other.default && one.rules.join('\n') === other.rules.join('\n');
+
+/** Names what this node's clients use, and other access rules would deny. A narrowed subscription gets no error. */
+export async function lostPermissions(node: Node, next: Config): Promise<string[]> {
+  const broker = runningBroker(node);
+  if (broker === undefined || hasSameRules(next, node.reread.config ?? node.config)) return [];
+  const { lost } = await broker.previewPermissions(next.mqtt.acl, PERMISSIONS_NAMED_MAX + 1);
+  return lost.map(({ clientId: client, username: user, ...change }, rank) =>
+    rank < PERMISSIONS_NAMED_MAX
+      ? describePermission({ client, user, ...change })
+      : `More permissions would be lost on node ${node.config.node_id}.`,
+  );
+}
+
+const remainingQueues = (before: Config, next: Config): string[] =>
+  Object.entries(before.queues).flatMap(([name, { filter }]) =>
+    filter === undefined || Object.hasOwn(next.queues, name)
+      ? []
+      : `The queue ${name} keeps its jobs and takes new ones, until \`queues delete\` removes it.`,
+  );
 
 /** Adds up the effects on several nodes. */
 export function sumOfEffects(all: readonly Effects[]): Omit<Effects, 'message'> {

@@ -44,6 +44,7 @@ export async function previewSettings(
   const unique = (texts: readonly string[]) => [...new Set(texts)].filter((text) => text !== '');
   const deleted = Object.entries(wouldDelete).filter(([, count]) => count > 0);
   const stricter = unique(verdicts.flatMap((one) => one.stricter));
+  const lost = unique(verdicts.flatMap((one) => one.lostPermissions));
   // Its value is not in the file, so only this shows that a login service would be switched off.
   const dropped = file ? secretsInUse.filter((key) => key.startsWith('mqtt.') && !secrets.includes(key)) : [];
   const restarts = describeByNode(
@@ -53,6 +54,7 @@ export async function previewSettings(
   const lines = [
     ...describeChanges(verdicts),
     ...unique(verdicts.flatMap(({ closingQueues }) => closingQueues)),
+    ...lost,
     ...unique(verdicts.map(({ effects }) => effects.message.replace(/ ?This would delete.*/s, '').trim())),
     ...(deleted.length > 0 ? [`This would delete ${deleted.map(describeCount).join(', ')}.`] : []),
     ...(restarts.length > 0 ? [`Afterwards, restart ${restarts.join(', and ')}.`] : []),
@@ -70,6 +72,7 @@ export async function previewSettings(
     secrets,
     risks: [
       ...(deleted.length > 0 ? ['it deletes data'] : []),
+      ...(lost.length > 0 ? ['clients lose permissions that they use'] : []),
       ...(verdicts.some(({ removesRules }) => removesRules) ? ['it removes all of mqtt.acl.rules'] : []),
       // A failed `config export > FILE` leaves such a file.
       ...(!isRemedy && file?.text.trim() === '' ? ['the file is empty'] : []),

@@ -40,13 +40,16 @@ export function checkSettings(report: SettingsReport): CheckResult {
   return detail === '' ? { ok: true } : { ok: true, detail };
 }
 
-function describeDifferences({ differences, isStored, offline }: SettingsReport): string | undefined {
+function describeDifferences({ differences, isStored, offline, restarts }: SettingsReport): string | undefined {
   if (differences.length === 0) return undefined;
   const nodes = describeByNode(
     differences.map(({ broker, keys }) => [broker.node, keys]),
     'in',
   );
   const down = differences.find(({ broker }) => offline.includes(broker.node))?.broker.node;
+  const awaited = restarts.flatMap(([, settings]) => settings);
+  if (isStored && down === undefined && differences.every(({ keys }) => keys.every((key) => awaited.includes(key))))
+    return `this broker differs from ${nodes.join(', and from ')}`; // the restarts that follow are the remedy
   const advice = isStored
     ? 'Give all brokers the same copies of files, and see `config history`'
     : 'Give all brokers the same settings and files, then run `reload --all`, or store them with `config apply FILE`';

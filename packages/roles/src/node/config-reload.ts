@@ -11,6 +11,7 @@ import {
   type Health,
   type LoadedConfig,
   type NodeLogger,
+  overriddenSettings,
   type RunContext,
   type SettingForm,
   settingKey,
@@ -268,10 +269,14 @@ export function tlsProblems(node: ReloadingNode): Record<'unusable' | 'expiring'
   };
 }
 
-export function describeSources({ own: { file }, source }: Pick<Candidate, 'own' | 'source'>): string {
+export function describeSources({ own, source, loaded }: Pick<Candidate, 'own' | 'source' | 'loaded'>): string {
+  const { file } = own;
   const ofNode =
     file === undefined ? 'it has no configuration file, because it was started without one' : `it read ${file}`;
-  return source === undefined ? ofNode : `${ofNode}, and has its shared settings from ${source.name}`;
+  if (source === undefined) return ofNode;
+  const ignored = overriddenSettings(own, loaded.config);
+  const overrides = ignored.length > 0 ? `, which overrides its own ${ignored.join(', ')}` : '';
+  return `${ofNode}, and has its shared settings from ${source.name}${overrides}`;
 }
 
 /** Names a bridge that is added or removed, instead of each of its settings. */
