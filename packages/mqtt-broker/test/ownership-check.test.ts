@@ -107,3 +107,19 @@ it('a client is recorded as offline even if it was refused meanwhile', async () 
   const kept = await new SessionStore(meta, 'default', { clock, logger: nullLogger }).read('press');
   expect(kept?.record.offlineSinceMs).toBeDefined();
 });
+
+it('the broker closes while the ownership check of a CONNECT has no outcome', async () => {
+  const clock = new ManualClock();
+  const storage = new TroubledStorage({ clock });
+  const { broker, passBy } = await startSoleBroker(clock, storage);
+  await passBy();
+  clock.advance(SOLE_UNTIL_MS);
+  Object.assign(storage, { shards: 'session-log', trouble: 'not stored, answer lost', reads: 'refused' });
+  const connecting = passBy().catch(() => 'closed');
+  while (storage.trouble !== 'none') await clock.advanceAndSettle(10);
+  const closing = broker.close().then(() => 'closed');
+  await clock.advanceAndSettle(10_000);
+  const outcome = await Promise.race([closing, 'pending']);
+  storage.reads = 'answered';
+  expect([outcome, await connecting]).toEqual(['closed', 'closed']);
+});

@@ -155,6 +155,7 @@ export async function closeEngine(
     () => engine.resender.close(),
     () => engine.presence.stop(),
     () => void finishAppends(), // during a storage outage, retries would block the wills behind them
+    () => void engine.sessionLog.stopRetriesAndDrain(), // a CONNECT may wait for it, and step 4 waits for that CONNECT
     () => engine.adoption.close(),
     () => engine.backlogScan.close(),
     () => engine.compaction.close(),
