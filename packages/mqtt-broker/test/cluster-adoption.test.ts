@@ -190,3 +190,18 @@ it('A session that has removed its last subscription is resumed after a crash', 
   expect((await cluster.connect(b, device(1))).sessionPresent).toBe(true);
   await cluster.close();
 });
+
+it('a broker closes while an adoption waits for a peer to confirm its filters', async () => {
+  const cluster = new Cluster();
+  const [a, b] = [await cluster.start(1), await cluster.start(2)];
+  await createFleet(cluster, a, 1);
+  const { announcer } = b.cluster;
+  const hold = announcer.hold.bind(announcer);
+  const unconfirmed = jest
+    .spyOn(announcer, 'hold')
+    .mockImplementation((...given) => hold(...given).then(() => new Promise(() => {})));
+  cluster.kill(a);
+  await cluster.during(pause(cluster.clock, 5000), 200);
+  expect(unconfirmed).toHaveBeenCalledWith('to/0', 'kept');
+  await expect(cluster.stop(b)).resolves.toBeUndefined();
+});

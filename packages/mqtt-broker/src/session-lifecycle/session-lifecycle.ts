@@ -148,7 +148,7 @@ export class SessionLifecycle {
     this.#deps = deps;
     this.#registry = registry;
     this.#wills = deps.wills;
-    setMaxListeners(0, this.#closed.signal); // one for each session whose claim is retried
+    setMaxListeners(0, this.#closed.signal); // one for each session whose claim waits or is retried
     this.#refusals = new RateLimitedLog(clock, logger, { level: 'warn' });
     this.#failures = new RateLimitedLog(clock, logger, { level: 'error' });
     this.#expiries = new ExpiryTimers(clock, {
@@ -160,6 +160,18 @@ export class SessionLifecycle {
 
   get isClosed(): boolean {
     return this.#closed.signal.aborted;
+  }
+
+  /** For a wait under a client lock that may never end, because close() needs that lock. Errors: MetaError. */
+  async unlessClosed(pending: Promise<void>): Promise<void> {
+    const { signal } = this.#closed;
+    signal.throwIfAborted();
+    let onClosed = (): void => {};
+    await new Promise<void>((resolve, reject) => {
+      onClosed = () => reject(signal.reason);
+      signal.addEventListener('abort', onClosed);
+      pending.then(resolve, reject);
+    }).finally(() => signal.removeEventListener('abort', onClosed));
   }
 
   #move(session: Session, transition: keyof typeof TRANSITIONS): void {

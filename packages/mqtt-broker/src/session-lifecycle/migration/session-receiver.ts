@@ -152,7 +152,7 @@ export class SessionReceiver {
     try {
       // The stopped broker's low watermark no longer protects the session once the record names this broker.
       if (session.durable !== undefined) await writeTimeout.waitFor(lowWatermarks.lowerTo(session.durable.needed()));
-      await announced;
+      await lifecycle.unlessClosed(announced); // a broker that was evicted never learns that a peer is gone
       await this.#logState(session);
       await lifecycle.adopt(
         session,
