@@ -40,6 +40,8 @@ export class Cluster {
   /** The content of the configuration file. */
   shared: Settings;
   activeFaults = 0;
+  /** The ids of the machines that were switched off for good, perhaps without having left the cluster. */
+  readonly abandoned = new Set<number>();
   readonly #explicitIds = new Map<ClusterNode, number>();
   #addresses = 0;
 

@@ -77,7 +77,7 @@ function replaceRefusedDirectories({ nodes, run }: Cluster): void {
 }
 
 /** Runs the first new command that `status` or a log names. */
-async function followAdvice({ nodes, run }: Cluster, tried: Set<string>): Promise<boolean> {
+async function followAdvice({ nodes, run, abandoned }: Cluster, tried: Set<string>): Promise<boolean> {
   const texts: string[] = [];
   const ready: ClusterNode[] = [];
   for (const node of nodes) {
@@ -85,7 +85,8 @@ async function followAdvice({ nodes, run }: Cluster, tried: Set<string>): Promis
     if (await node.isReady()) ready.push(node);
     else texts.push(...(node.server?.lines.slice(-RECENT_LINES).map(messageOf) ?? []));
   }
-  const named = COMMANDS.flatMap((command) => texts.flatMap((text) => command.exec(text)?.[0] ?? []));
+  const commands = [...COMMANDS, ...Array.from(abandoned, (id) => new RegExp(`nodes delete ${id}\\b`))];
+  const named = commands.flatMap((command) => texts.flatMap((text) => command.exec(text)?.[0] ?? []));
   const command = named.find((one) => !tried.has(one));
   const node = ready[0] ?? nodes.find(({ id }) => id !== undefined);
   if (command === undefined || node === undefined) return false;

@@ -77,9 +77,12 @@ export function addBroker(cluster: Cluster, { hasFile }: { readonly hasFile: boo
   const broker = Object.assign(cluster.add(['broker']), { hasFile, mayBeRefused: !hasFile });
   broker.start();
   return async () => {
+    // A broker that has crashed or is cut off cannot leave the cluster.
+    const { id, isRunning } = broker;
     broker.hold('SIGTERM');
-    await broker.server?.exited;
+    const exit = isRunning ? await broker.server?.exited : undefined;
     cluster.remove(broker);
+    if ((typeof exit !== 'number' || cluster.activeFaults > 1) && id !== undefined) cluster.abandoned.add(id);
   };
 }
 
