@@ -82,6 +82,7 @@ it('a cluster adds, changes and removes bridges under traffic, beside a broker w
       ]),
     { intervalMs: 1000, timeoutMs: 30_000 },
   );
-  const health = await (await fetch(`http://${cluster.http.get(3)}/health/ready`)).text();
-  expect(health).toContain('no node runs the bridge lost');
+  // Each node has its own grace period, so node 3 may report the bridge after node 1.
+  const health = async () => (await fetch(`http://${cluster.http.get(3)}/health/ready`)).text();
+  await eventually(async () => expect(await health()).toContain('no node runs the bridge lost'), { timeoutMs: 30_000 });
 }, 120_000);
