@@ -119,6 +119,22 @@ describe('work()', () => {
     ]);
   });
 
+  it('gets the jobs that an embedded worker forwards, with their properties and in order', async () => {
+    await using application = await TestBroker.start();
+    const { broker } = application;
+    await broker.queues.add('billing', { filter: 'orders/#' });
+    const properties = { contentType: 'text/plain', userProperties: [['customer', '7']] } as const;
+    for (const payload of 'abc') await broker.publish({ ...job(payload), properties, messageExpiryInterval: 60 });
+    const client = await open();
+    await broker.work('billing', 'orders/#', (job) => client.publish({ ...job, qos: 1 })); // docs/work-queues.md
+    for (let i = 0; i < 3; i++) await Promise.all([application.advance('1s'), test.advance('1s')]);
+    expect(await broker.queues.get('billing')).toMatchObject({ jobs: { waiting: 0, running: 0, retrying: 0 } });
+
+    await test.advance('2m'); // the expiry is not forwarded
+    const jobs = await manualWorker(client, 3);
+    expect(jobs.map((one) => [`${one.payload}`, one.properties])).toEqual([...'abc'].map((one) => [one, properties]));
+  });
+
   it('keeps its connection through a job of ten keep alive periods', async () => {
     const client = await open();
     const jobs = await manualWorker(client);
