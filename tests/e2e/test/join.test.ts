@@ -76,8 +76,9 @@ it.concurrent(
     const args = typed.replace('node1,node2,node3', list.join()).split(' ').slice(2);
     const [first, second] = [start(a, args), start(b, args)];
     await says(first, new RegExp(`^waiting for ${c}: no connection`));
-    expect(await command(a, 'status')).toContain(`has not joined its cluster yet: waiting for ${c}`);
-    expect(await command(a, 'config', 'history', '--set', `join=${list}`)).toContain('has not joined its cluster yet');
+    // The second command asks only the missing node, so that the reason cannot come from a response.
+    for (const words of [['status'], ['config', 'history', '--set', `join=${c}`]])
+      expect(await command(a, ...words)).toContain(`has not joined its cluster yet: waiting for ${c}`);
     const third = start(c, args);
     expect(await Promise.all([first, second, third].map(idOf))).toEqual([1, 2, 3]);
     const expectMessage = await queueMessage(second);

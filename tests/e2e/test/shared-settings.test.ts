@@ -80,6 +80,16 @@ it('a broker without a file inherits the retention, and serves only while no fil
   });
 });
 
+it('the preview of a reload names a narrowed subscription, and a queue that outlasts its table', async () => {
+  const { cluster, write, run } = await found(`${rules('red')}queues.mail.filter = "red/mail/#"\n`);
+  const consumer = await connect(cluster.urlOf(1), DASHBOARD);
+  await consumer.subscribeAsync('red/#', { qos: 1 });
+  await write('1.toml', rules('red/mail'));
+  expect(await run('reload', '--dry-run')).toEqual(
+    result(0, /would receive only part of red\/#.*The queue mail keeps its jobs and takes new ones/s),
+  );
+});
+
 it('one command changes all brokers, and stores no secret', async () => {
   const requests: string[] = [];
   const webhook = createServer((request, response) => {
