@@ -17,6 +17,7 @@ const SLOW_LOOKUP_MS = 5_000;
 const always = () => true;
 /** The cluster forgets a broker that stores nothing. */
 const storesData = (node: ClusterNode) => node.has('meta') || node.has('journal');
+const comparesClocks = (node: ClusterNode) => node.has('broker');
 
 /** Sets properties until the result is called. */
 function change<Target extends object>(target: Target, values: Partial<Target>): () => void {
@@ -182,8 +183,8 @@ export const FAULTS = {
   },
 
   // Clocks
-  'clock ahead': { kind: 'failure', isReported: always, begin: clockError(HOUR_MS) },
-  'clock behind': { kind: 'failure', isReported: always, begin: clockError(-HOUR_MS) },
+  'clock ahead': { kind: 'failure', isReported: comparesClocks, begin: clockError(HOUR_MS) },
+  'clock behind': { kind: 'failure', isReported: comparesClocks, begin: clockError(-HOUR_MS) },
   'clock unset at boot': { kind: 'failure', begin: atStart(clockError(-Date.UTC(2025, 11, 31))) },
 
   // The commands of the manual

@@ -2,7 +2,7 @@
 //
 // Invariants:
 //   - If the cluster says that it tolerates a failure, it serves during any one.
-//   - A fault that lasts 30 s is a problem in the health checks, which `status` shows.
+//   - A fault that lasts 30 s is reported in the health checks, which `status` shows.
 
 import type { Cluster } from './cluster.js';
 import type { ClusterNode } from './cluster-node.js';
@@ -81,7 +81,9 @@ export class Nemesis {
     const reports = await Promise.all(nodes.map((node) => (node.server?.isPaused ? undefined : node.health())));
     const checks = reports.flatMap((health) => Object.values(health?.checks ?? {}));
     run.count('checks of the health');
-    if (checks.length > 0 && checks.every(({ ok, degraded }) => ok && !degraded))
+    // `status` shows clock skew, but not as a problem, because no node can tell which clock is wrong.
+    const hasSkew = reports.some((health) => health?.checks['clock']?.detail !== undefined);
+    if (checks.length > 0 && !hasSkew && checks.every(({ ok, degraded }) => ok && !degraded))
       run.violate(`no node reports a problem 30 s after the ${fault}`);
   }
 }
