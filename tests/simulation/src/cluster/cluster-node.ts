@@ -79,6 +79,8 @@ export class ClusterNode {
   fileOverrides: Settings = {};
   /** Whether the operator has given the server a reason to exit, such as a copied directory. */
   mayBeRefused = false;
+  /** Its id when the cluster was last healthy. */
+  idWhenHealthy: number | undefined;
   /** Returns the additional globals of a server that is about to start. */
   globals: ((server: () => SimProcess) => object) | undefined;
   server: SimProcess | undefined;

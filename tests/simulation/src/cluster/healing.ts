@@ -9,6 +9,8 @@ import { type ClusterNode, DATA_PATH, lastWords, messageOf } from './cluster-nod
 
 /** How long the operator waits for the cluster before following its advice. */
 const PATIENCE_MS = 60_000;
+/** The default of mqtt.cluster.forget_after. */
+const FORGET_AFTER_MS = 120_000;
 const REMEDIES_MAX = 6;
 const POLL_MS = 2_000;
 const RECENT_LINES = 30;
@@ -40,6 +42,7 @@ async function untilHealthy(cluster: Cluster, tolerated: number, withinMs = PATI
     return problem === undefined;
   };
   await cluster.run.until(isHealthy, withinMs, POLL_MS);
+  if (problem === undefined) for (const node of cluster.nodes) node.idWhenHealthy = node.id;
   return problem;
 }
 
@@ -56,13 +59,18 @@ export async function heal(cluster: Cluster, tolerated = 1, { isUrgent = false }
     const problem = await untilHealthy(cluster, tolerated, isHurried ? POLL_MS : PATIENCE_MS);
     if (problem === undefined) break;
     if (tried.size < REMEDIES_MAX && (await followAdvice(cluster, tried))) continue;
-    if (!isHurried) throw new Error(`the cluster does not heal, and names no remedy that works: ${problem}`);
-    isHurried = false;
+    if (isHurried) isHurried = false;
+    else if (cluster.nodes.some(isReplacedBroker) && !(await untilHealthy(cluster, tolerated, FORGET_AFTER_MS))) break;
+    else throw new Error(`the cluster does not heal, and names no remedy that works: ${problem}`);
   }
   await checkMembers(cluster);
   for (const node of cluster.nodes) node.mayBeRefused = false;
   cluster.run.tell('cluster', 'is healthy');
 }
+
+/** A broker that stores nothing has no successor, so its old id is unreachable until the cluster forgets it. */
+const isReplacedBroker = ({ roles, id, idWhenHealthy = id }: ClusterNode): boolean =>
+  roles.join() === 'broker' && id !== idWhenHealthy;
 
 function replaceRefusedDirectories({ nodes, run }: Cluster): void {
   const refused = nodes.filter(
