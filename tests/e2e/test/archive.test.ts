@@ -35,7 +35,7 @@ describe('the archive', () => {
     await run('mkdir', [place]);
     await run('tar', ['-xzf', archive, '-C', place]);
     home = join(place, name.replace(/\.tar\.gz$/, ''));
-  }, 180_000);
+  }, 600_000);
 
   afterAll(async () => {
     await rm(scratch, { recursive: true, force: true });

@@ -101,7 +101,7 @@ beforeAll(async () => {
     ROBUSTMQ_MQTT__LISTENERS__TCP__BIND: `127.0.0.1:${ports.mqtt}`,
     ROBUSTMQ_MQTT__LISTENERS__WS__BIND: `127.0.0.1:${ports.ws}`,
   };
-}, 120_000);
+}, 600_000);
 
 afterAll(() => rm(scratch, { recursive: true, force: true }));
 

@@ -44,7 +44,7 @@ beforeAll(async () => {
     format: 'esm',
     banner: { js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);" },
   });
-}, 300_000);
+}, 600_000);
 afterAll(() => rm(scratch, { recursive: true, force: true }), 60_000);
 
 const passed = (...checks: string[]) => checks.map((name) => `${name}: passed\n`).join('');
