@@ -1,6 +1,10 @@
+import crypto from 'node:crypto';
 import { once } from 'node:events';
+import { syncBuiltinESMExports } from 'node:module';
 import { setImmediate } from 'node:timers/promises';
+import { createPrng } from '@robustmq/stdx/prng';
 import { plant } from './fault-switch.js';
+import { randomFunctions } from './random-functions.js';
 import type { Job, SeedReport } from './simulator.mjs';
 
 export interface SeedOptions extends Pick<Job, 'cluster' | 'plant'> {
@@ -37,6 +41,10 @@ async function runJob(simulate: Simulate, job: Job): Promise<void> {
 
 /** An unhandled rejection is a violation too. */
 async function runSeed(simulate: Simulate, options: SeedOptions): Promise<SeedReport> {
+  // Random ids affect a run, because they are hashed and sorted.
+  const { randomBytes, randomInt, randomUUID } = randomFunctions(createPrng(options.seed).fork('crypto'));
+  Object.assign(crypto, { randomBytes, randomInt, randomUUID });
+  syncBuiltinESMExports();
   let unhandled: string | undefined;
   const onRejection = (reason: unknown) => {
     unhandled ??= `nobody handled ${String(reason)}`;

@@ -17,10 +17,11 @@ const EXERCISED = [
 
 const simulate = sharedSimulator<LedgerReport>('order');
 
-it(`subscribers and workers end with the last published value for ${SEEDS} seeds`, async () => {
+it(`subscribers and workers end with the last published value for ${SEEDS} seeds, deterministically`, async () => {
   const reports = await simulate({ seeds: SEEDS });
   expect(violationsOf(reports)).toEqual([]);
   expect(EXERCISED.filter((name) => !reports.some(({ calls }) => calls[name]))).toEqual([]);
+  expect(await simulate({ from: 5 })).toEqual([reports[4]]); // in this seed, a worker's random id affects the run
 });
 
 it('quotas that delay and refuse messages keep their order', async () => {

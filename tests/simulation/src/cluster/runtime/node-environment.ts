@@ -7,6 +7,7 @@ import os from 'node:os';
 import { createHistogram } from 'node:perf_hooks';
 import { Readable, Writable } from 'node:stream';
 import { onAbort } from '@robustmq/stdx/on-abort';
+import { randomFunctions } from '../../random-functions.js';
 import { fsModule, USER_ID } from './fs-module.js';
 import { http2Module } from './http2-module.js';
 import { levelAddon } from './level-addon.js';
@@ -43,7 +44,7 @@ export function nodeEnvironment(owner: SimProcess, invocation: Invocation): Node
   const startMs = machine.now();
   const now = () => machine.now() - startMs;
   const [timers, network, fs] = [timersModule(owner), networkModules(owner), fsModule(owner)];
-  const [process, random] = [processObject(owner, invocation, now), randomFunctions(owner)];
+  const [process, random] = [processObject(owner, invocation, now), randomFunctions(owner.prng)];
   const performance = {
     now,
     timeOrigin: machine.wallTime(),
@@ -187,23 +188,6 @@ function timeClasses({ machine }: SimProcess, timers: TimersModule): object {
     AbortSignal: new Proxy(AbortSignal, {
       get: (real, name) => (Object.hasOwn(statics, name) ? statics[name] : Reflect.get(real, name)),
     }),
-  };
-}
-
-function randomFunctions({ prng }: SimProcess) {
-  const randomBytes = (size: number) => {
-    const block = Buffer.from(Array.from({ length: Math.min(size, 256) }, () => prng.between(0, 255)));
-    return size > block.length ? Buffer.alloc(size, block) : block;
-  };
-  const fill = <View extends ArrayBufferView>(view: View): View => {
-    new Uint8Array(view.buffer, view.byteOffset, view.byteLength).set(randomBytes(view.byteLength));
-    return view;
-  };
-  return {
-    ...{ randomBytes, randomFillSync: fill, getRandomValues: fill },
-    randomInt: (low: number, high?: number) =>
-      high === undefined ? prng.between(0, low - 1) : prng.between(low, high - 1),
-    randomUUID: () => 'xxxxxxxx-xxxx-4xxx-8xxx-xxxxxxxxxxxx'.replace(/x/g, () => prng.between(0, 15).toString(16)),
   };
 }
 
