@@ -21,7 +21,7 @@ it(`subscribers and workers end with the last published value for ${SEEDS} seeds
   const reports = await simulate({ seeds: SEEDS });
   expect(violationsOf(reports)).toEqual([]);
   expect(EXERCISED.filter((name) => !reports.some(({ calls }) => calls[name]))).toEqual([]);
-  expect(await simulate({ from: 5 })).toEqual([reports[4]]); // in this seed, a worker's random id affects the run
+  expect(await simulate({ from: 5 })).toEqual([reports[4]]); // random ids affect this seed
 });
 
 it('quotas that delay and refuse messages keep their order', async () => {

@@ -59,9 +59,14 @@ export async function heal(cluster: Cluster, tolerated = 1, { isUrgent = false }
     const problem = await untilHealthy(cluster, tolerated, isHurried ? POLL_MS : PATIENCE_MS);
     if (problem === undefined) break;
     if (tried.size < REMEDIES_MAX && (await followAdvice(cluster, tried))) continue;
-    if (isHurried) isHurried = false;
-    else if (cluster.nodes.some(isReplacedBroker) && !(await untilHealthy(cluster, tolerated, FORGET_AFTER_MS))) break;
-    else throw new Error(`the cluster does not heal, and names no remedy that works: ${problem}`);
+    if (isHurried) {
+      isHurried = false;
+      continue;
+    }
+    const mustForget = cluster.nodes.some(isReplacedBroker);
+    const remaining = mustForget ? await untilHealthy(cluster, tolerated, FORGET_AFTER_MS) : problem;
+    if (remaining === undefined) break;
+    throw new Error(`the cluster does not heal, and names no remedy that works: ${remaining}`);
   }
   await checkMembers(cluster);
   for (const node of cluster.nodes) node.mayBeRefused = false;
