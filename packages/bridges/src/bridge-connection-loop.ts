@@ -17,6 +17,7 @@ export interface OpenSession {
   readonly hasPending: boolean;
   /** The reason why some messages are being retried, and the time of the next retry. */
   readonly stalled?: { readonly kind?: 'held'; readonly why: string; readonly untilMs: number } | undefined;
+  readonly refusal?: string | undefined;
   retryNow?(): void;
   close(why: string): void;
 }
@@ -93,6 +94,11 @@ export class Bridge {
   get state(): BridgeState {
     const stalled = this.#session?.stalled;
     return stalled === undefined ? this.#state : { kind: 'waiting', ...stalled };
+  }
+
+  /** Names the inbound filters that the remote broker refuses, while the other routes work. */
+  get refusal(): string | undefined {
+    return this.#session?.refusal;
   }
 
   /** Skips the current backoff delay. */

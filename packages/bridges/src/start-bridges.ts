@@ -42,6 +42,8 @@ export interface BridgeSettings extends SinkSettings {
   readonly out: readonly string[];
   readonly in: readonly string[];
   readonly alpn?: string | undefined;
+  readonly server_name?: string | undefined;
+  readonly clean_session?: boolean | undefined;
   readonly client_id?: string | undefined;
   readonly keep_alive_seconds: number;
   readonly notify: boolean;
@@ -74,7 +76,13 @@ export function checkBridge(settings: BridgeSettings): void {
   const filters = settings.preset === 'azure-event-grid' ? [] : all;
   const violation = presetViolation(PRESETS[settings.preset], { username: settings.username, filters });
   if (violation !== undefined) throw new BridgeError('REFUSED', `preset ${settings.preset}: ${violation}`);
-  if (settings.url.map(isBrokerUrl).every(Boolean)) return; // map() validates every URL
+  const isBroker = settings.url.map(isBrokerUrl).every(Boolean); // map() validates every URL
+  const hasTls = settings.url.some((url) => ['mqtts:', 'wss:'].includes(new URL(url).protocol));
+  if (settings.server_name !== undefined && settings.url.length > 0 && !hasTls)
+    throw new BridgeError('INVALID_URL', 'server_name requires an mqtts or wss URL');
+  if (isBroker) return;
+  if (settings.clean_session)
+    throw new BridgeError('INVALID_URL', 'clean_session requires an MQTT broker as the target');
   if (settings.in.length > 0)
     throw new BridgeError('INVALID_ROUTE', '"in" routes require an MQTT broker as the target');
   checkSink(settings);
@@ -194,7 +202,8 @@ function optionsOf(name: string, settings: BridgeSettings, clusterId: string) {
     notify: settings.notify,
     username,
     password,
-    tls: { ca, cert, key, alpn },
+    tls: { ca, cert, key, alpn, serverName: settings.server_name },
+    isCleanSession: settings.clean_session ?? false,
     out: TopicRoutes.of(settings.out),
     in: TopicRoutes.of(settings.in),
     clusterId,
@@ -204,6 +213,9 @@ function optionsOf(name: string, settings: BridgeSettings, clusterId: string) {
     maxAgeMs: maxAge === undefined ? undefined : milliseconds(maxAge as Duration), // validated by the schema
   };
 }
+
+/** How often the same warning is logged. */
+const WARNING_INTERVAL_MS = 3_600_000;
 
 function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesDeps): Bridge {
   const { clock, prng, logger, broker, clusterId, isOwner } = deps;
@@ -216,6 +228,13 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
     refused.log({ bridge: name, topic }, `a message was rejected: ${why}`);
   const stalled = new RateLimitedLog(clock, logger, { level: 'warn', linesMax: 3, windowMs: 600_000 });
   const onStalled = (why: string) => stalled.log({ bridge: name }, `a bridge cannot deliver some messages: ${why}`);
+  const warnedMs = new Map<string, number>();
+  const onWarning = (warning: string) => {
+    for (const [earlier, atMs] of warnedMs) if (clock.now() - atMs >= WARNING_INTERVAL_MS) warnedMs.delete(earlier);
+    if (warnedMs.has(warning)) return;
+    warnedMs.set(warning, clock.now());
+    logger.warn({ bridge: name }, `a bridge is connected, but ${warning}`);
+  };
   const newSink = deps.createSink ?? createSink;
   const resend = new DeadLetterResender(name, options.out, deps);
   let current: Queue | undefined;
@@ -257,7 +276,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
         isDraining,
       };
       if (urls.every(isBrokerUrl))
-        return await MqttSession.open(reading, { ...session, dial: deps.dial ?? dial }, signal);
+        return await MqttSession.open(reading, { ...session, onWarning, dial: deps.dial ?? dial }, signal);
       const sink = newSink(settings, { reader: `${clusterId}-${queue.name}`, clock });
       return await SinkSession.open(reading, { ...session, sink }, signal);
     },

@@ -1,11 +1,11 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { PRESETS } from '../src/contract/cloud-broker-limits.js';
-import { TopicRoutes } from '../src/index.js';
+import { type BridgeSettings, TopicRoutes } from '../src/index.js';
 import { checkConnection } from '../src/mqtt/check-connection.js';
 import { isBrokerUrl } from '../src/mqtt/dial-socket.js';
 import { ScriptedBroker } from './scripted-broker.js';
-import { TwoBrokers } from './two-brokers.js';
+import { TwoBrokers, texts } from './two-brokers.js';
 
 it.each<[string, ScriptedBroker['answer'], number[]]>([
   [
@@ -53,17 +53,74 @@ it.each([
   expect(named).toEqual([alpn]);
 });
 
-it('a check leaves no session on the remote broker', async () => {
+const CHECKED = {
+  ...{ urls: ['mqtt://cloud'], clientId: 'edge-cloud', username: undefined, password: undefined, tls: {} },
+  ...{ keepAliveSeconds: 60, notify: true, clusterId: 'edge', preset: PRESETS.none, pathId: 'edge' },
+  ...{ out: TopicRoutes.of([]), in: TopicRoutes.of(['x']) },
+};
+
+it('a check leaves no session on the remote broker, and keeps that of the bridge', async () => {
   await using two = await TwoBrokers.start();
-  const login = { urls: ['mqtt://cloud'], clientId: 'a', username: undefined, password: undefined, tls: {} };
-  const options = { ...login, keepAliveSeconds: 60, notify: true, clusterId: 'edge', preset: PRESETS.none };
+  await two.startBridge({ in: ['x'] });
   const deps = { clock: new ManualClock(), dial: async () => two.cloud.openStream() };
-  expect(await checkConnection({ ...options, in: TopicRoutes.of(['x']) }, deps)).toContain(
+  expect(await checkConnection(CHECKED, deps)).toContain('it allows the subscription to x');
+  await two.cloud.broker.publish({ topicName: 'x', payload: '1', qos: 1 });
+  await two.idle();
+  expect(two.cloud.broker.stats).toMatchObject({ sessions: 1, retainedMessages: 0 });
+  expect([two.bridge.stats.received, two.logged]).toEqual([1, ['a bridge is connected']]);
+});
+
+it('a check tells a broker that needs a clean session from a wrong password', async () => {
+  const other = new ScriptedBroker();
+  const deps = { clock: new ManualClock(), dial: other.dial };
+  other.answer = () => ((other.connects.at(-1)?.readUInt8(9) ?? 0) & 2 ? 0 : 0x87);
+  await expect(checkConnection(CHECKED, deps)).rejects.toThrow('set clean_session = true');
+  expect(await checkConnection({ ...CHECKED, isCleanSession: true }, deps)).toContain(
     'it allows the subscription to x',
   );
-  await two.idle();
-  expect(two.cloud.broker.stats).toMatchObject({ sessions: 0, retainedMessages: 0 });
+  other.answer = () => 0x87;
+  await expect(checkConnection(CHECKED, deps)).rejects.toThrow(/^(?!.*clean_session).*password is wrong/);
 });
+
+it('with clean_session, queues outbound messages and keeps newer retained ones', async () => {
+  await using two = await TwoBrokers.start();
+  await two.cloud.broker.publish({ topicName: 'x', payload: 'old', qos: 1, retain: true });
+  await two.startBridge({ out: ['x'], in: ['x'], clean_session: true });
+  two.cut();
+  await two.idle();
+  expect(two.cloud.broker.stats.sessions).toBe(0);
+  await two.edge.broker.publish({ topicName: 'x', payload: 'new', qos: 1, retain: true });
+  await two.advance(10_000);
+  const readers = [await two.edge.connect(), await two.cloud.connect()];
+  for (const reader of readers) await reader.subscribe('x');
+  await two.idle();
+  expect([two.bridge.stats.sent, ...readers.map(texts)]).toEqual([1, ['new'], ['new']]);
+});
+
+it.each<[number, Partial<BridgeSettings>, boolean]>([
+  [4, { out: ['a/#'], in: ['a/+/set'] }, true],
+  [4, { out: [`a/+/# -> b/\${1}/\${2}`], in: ['b/c/d/e'] }, true],
+  [4, { out: [`a/# -> b/\${1}`], in: ['a/#'] }, false],
+  [4, { out: ['a/up/#'], in: ['-a/up/#', 'a/#'] }, false],
+  [4, { out: ['-a/down/#', 'a/#'], in: ['a/down/#'] }, false],
+  [5, { out: ['a/#'], in: ['a/#'], path: false }, false],
+  [5, { out: ['a/#'], in: ['$share/g/a/#'] }, false],
+  [5, { out: ['a/#'], in: ['$share/g/a/#'], path: false }, true],
+])('with protocol level %d and %j, warns of an echo: %s', async (supported, settings, warns) => {
+  await using two = await TwoBrokers.start();
+  const other = new ScriptedBroker();
+  other.answer = (_, level) => (level === supported ? 0 : undefined);
+  await two.startBridge(settings, { dial: other.dial });
+  expect([two.bridge.state.kind, two.logged.some((line) => line.includes('can echo'))]).toEqual(['connected', warns]);
+});
+
+it.each<Partial<BridgeSettings>>([{ server_name: 'a' }, { url: ['https://erp.example'], clean_session: true }])(
+  'rejects a setting that would have no effect: %j',
+  async (settings) => {
+    await using two = await TwoBrokers.start();
+    await expect(two.startBridge({ out: ['x'], ...settings })).rejects.toThrow(/(server_name|clean_session) requires/);
+  },
+);
 
 it.each([
   ...['postgres://ann:se#cret@db/plant', 'mqtt://ann:12#cret@host', 'mqtt://ann:12/cret@host', 'ann:cret@host'],

@@ -158,3 +158,49 @@ describe('an inbound message', () => {
     expect(here?.subscriptions.map(({ filter }) => filter)).toEqual(['$bridge/in/b/#']);
   });
 });
+
+describe('an inbound filter', () => {
+  async function refusing(refused: Set<string>): Promise<TwoBrokers> {
+    const maySubscribe = (_: unknown, filter: string) => (refused.has(filter) ? 'deny' : 'allow');
+    const authorizer = { mayPublish: () => 'allow' as const, maySubscribe };
+    return await TwoBrokers.start({ cloud: { hooks: { authorizer } } });
+  }
+  const remoteFilters = async ({ cloud }: TwoBrokers) =>
+    (await cloud.broker.admin.client('edge-cloud'))?.subscriptions.map(({ filter, qos }) => `${filter} ${qos}`);
+
+  it.each([
+    ['b/#', ['a/# 1', 'b/# 1']],
+    ['#', ['# 1']],
+  ])('that is refused is reported and retried, while the other routes work: %s', async (filter, afterwards) => {
+    const refused = new Set([filter]);
+    await using two = await refusing(refused);
+    await two.startBridge({ out: ['up'], in: [filter, 'a/#'] });
+    await two.advance(30_000);
+    await two.cloud.broker.publish({ topicName: 'a/1', payload: 'x', qos: 0 });
+    await two.edge.broker.publish({ topicName: 'up', payload: 'x', qos: 1 });
+    await two.idle();
+    expect(two.bridge.stats).toMatchObject({ sent: 1, received: 1 });
+    expect(two.bridge.refusal).toContain(`subscription to ${filter}: not authorized`);
+    refused.clear();
+    await two.advance(90_000);
+    expect([two.bridge.refusal, await remoteFilters(two)]).toEqual([undefined, afterwards]);
+    expect(two.logged).toEqual([expect.stringContaining('rejected the subscription'), 'a bridge is connected']);
+  });
+
+  it('stays while the filter that replaces it is refused', async () => {
+    await using two = await refusing(new Set(['#']));
+    await (await two.startBridge({ in: ['a/#'] })).close();
+    await two.startBridge({ in: ['#'] });
+    await two.advance(30_000);
+    expect(await remoteFilters(two)).toEqual(['a/# 1']);
+  });
+
+  it.each([4, 5])('is subscribed to before the other is removed, also in a rollback: level %d', async (supported) => {
+    await using two = await TwoBrokers.start();
+    const other = Object.assign(new ScriptedBroker(), { isSessionPresent: true });
+    other.answer = (_, level) => (level === supported ? 0 : undefined);
+    for (const filter of ['a/1', 'a/#', 'a/1'])
+      await (await two.startBridge({ out: ['up'], in: [filter] }, { dial: other.dial })).close();
+    expect(other.requests).toEqual(['+a/1', '+a/#', '-a/1', '+a/1', '-a/#']);
+  });
+});

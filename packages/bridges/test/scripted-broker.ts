@@ -7,6 +7,9 @@ export class ScriptedBroker {
   /** The raw CONNECT packets. */
   readonly connects: Buffer[] = [];
   readonly acknowledged: number[] = [];
+  /** `+filter` for each SUBSCRIBE, and `-filter` for the first filter of each UNSUBSCRIBE. */
+  readonly requests: string[] = [];
+  isSessionPresent = false;
   /** Returns the CONNACK code for a connection number (from 1) and protocol level. Undefined closes the connection. */
   answer: (connection: number, level: number) => number | undefined = () => 0;
   /** The reason code of the PUBACK for each PUBLISH; undefined sends none. */
@@ -39,15 +42,23 @@ export class ScriptedBroker {
     if (code !== undefined) stream.write(Buffer.from([0x40, 3, ...publish.subarray(idAt, idAt + 2), code]));
   }
 
+  #grant(stream: Duplex, packet: Buffer, type: number): void {
+    const [isMqtt5, isSubscribe] = [this.levels.at(-1) === 5, type === PacketType.subscribe];
+    const at = isMqtt5 ? 7 : 6;
+    this.requests.push(`${isSubscribe ? '+' : '-'}${packet.subarray(at, at + packet.readUInt16BE(at - 2))}`);
+    const rest = isMqtt5 ? [0, Number(isSubscribe)] : isSubscribe ? [1] : [];
+    stream.write(Buffer.from([(type + 1) << 4, 2 + rest.length, ...packet.subarray(2, 4), ...rest]));
+  }
+
   #read(stream: Duplex, packet: Buffer): void {
     const type = packet.readUInt8(0) >> 4;
     if (type === PacketType.puback) this.acknowledged.push(packet.readUInt16BE(2));
-    if (type === PacketType.subscribe) stream.write(Buffer.from([0x90, 4, ...packet.subarray(2, 4), 0, 1]));
-    if (type === PacketType.unsubscribe) stream.write(Buffer.from([0xb0, 4, ...packet.subarray(2, 4), 0, 0]));
+    if (type === PacketType.subscribe || type === PacketType.unsubscribe) this.#grant(stream, packet, type);
     if (type === PacketType.publish) this.#acknowledge(stream, packet);
     if (type !== PacketType.connect) return;
     const code = this.answer(this.connects.push(packet), packet.readUInt8(8) & 0x7f);
+    const flags = Number(this.isSessionPresent && code === 0);
     if (code === undefined) stream.end();
-    else stream.write(Buffer.from(this.levels.at(-1) === 5 ? [0x20, 3, 0, code, 0] : [0x20, 2, 0, code]));
+    else stream.write(Buffer.from(this.levels.at(-1) === 5 ? [0x20, 3, flags, code, 0] : [0x20, 2, flags, code]));
   }
 }

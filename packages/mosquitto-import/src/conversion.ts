@@ -20,4 +20,6 @@ export interface Host {
   addressesOf(networkInterface: string): readonly string[];
   /** Returns whether the account of the server can read a file. */
   isReadable(path: string): boolean;
+  /** Returns whether a program listens on a TCP port of the loopback address. */
+  isPortInUse(port: number): Promise<boolean>;
 }

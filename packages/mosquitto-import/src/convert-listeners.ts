@@ -11,6 +11,7 @@ import { authorities, tlsFile, tlsFiles } from './tls-files.js';
 
 const CONNECTIONS_MAX = 10_000_000;
 const HTTP_PORT = 8080;
+const HTTP_PORTS_MAX = 100;
 
 /** The first listener of each kind uses the built-in table of that kind. */
 export function convertListeners(served: readonly ServedListener[], conversion: Conversion): void {
@@ -30,11 +31,20 @@ export function convertListeners(served: readonly ServedListener[], conversion: 
   if (listeners.length === 0) report.add('differs', 'no listener is open');
   else if (listeners[0]?.line === undefined)
     report.add('differs', 'no listener is configured, so only this machine can connect, as since Mosquitto 2.0');
-  let httpPort = HTTP_PORT;
-  while (listeners.some(({ port }) => Number(port) === httpPort)) httpPort++;
-  if (httpPort === HTTP_PORT) return;
-  settings.set('http.bind', `127.0.0.1:${httpPort}`);
-  report.add('differs', `the dashboard uses port ${httpPort}, because a listener has ${HTTP_PORT}`);
+}
+
+/** The dashboard must not take the port of another program, which may start later than the broker after a reboot. */
+export async function chooseHttpPort(served: readonly ServedListener[], conversion: Conversion): Promise<void> {
+  const { settings, report, host } = conversion;
+  const hasListener = (port: number) => served.some(({ listener }) => Number(listener.port) === port);
+  const cause = `${hasListener(HTTP_PORT) ? 'a listener' : 'another program'} has ${HTTP_PORT}`;
+  for (let port = HTTP_PORT; port < HTTP_PORT + HTTP_PORTS_MAX; port++) {
+    if (hasListener(port) || (await host.isPortInUse(port))) continue;
+    if (port === HTTP_PORT) return;
+    settings.set('http.bind', `127.0.0.1:${port}`);
+    return report.add('differs', `the dashboard uses port ${port}, because ${cause}`);
+  }
+  report.add('differs', `set http.bind to a free port for the dashboard, because ${cause}`);
 }
 
 function convertListener(name: string, listener: Candidate, conversion: Conversion): void {

@@ -10,7 +10,7 @@ import { OPTIONS_SINCE_2_1 } from './conf-options.js';
 import type { Conversion } from './conversion.js';
 import { convertAccess } from './convert-access.js';
 import { type ConvertedBridge, convertBridge } from './convert-bridges.js';
-import { convertListeners } from './convert-listeners.js';
+import { chooseHttpPort, convertListeners } from './convert-listeners.js';
 import { pluginName, selectListeners } from './listener-policy.js';
 import { isTrue, type MosquittoConf, numberOf, parseConf, wordOf } from './mosquitto-conf.js';
 import { notFound } from './source-files.js';
@@ -39,7 +39,9 @@ export async function convert(given: Conversion): Promise<Converted> {
   const conf = parseConf(others, conversion);
   if (conf.unknown > lines.length / 2)
     throw new RuntimeError('USAGE', `${files[0]?.name} is not a mosquitto.conf: most of its lines are not options`);
-  convertListeners(convertAccess(selectListeners(conf, conversion), conversion), conversion);
+  const served = convertAccess(selectListeners(conf, conversion), conversion);
+  convertListeners(served, conversion);
+  await chooseHttpPort(served, conversion);
   conversion.report.add(
     'differs',
     'a client can publish only its own state under $SYS, and $queue, $delayed and some other prefixes are reserved (docs/topics.md)',

@@ -4,11 +4,11 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { hostname, networkInterfaces, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type Config, EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
-import { checkBridges, checkDataDirectoryEmpty, type Terminal } from '@robustmq/roles';
+import { checkBridges, checkDataDirectoryEmpty, isInUse, type Terminal } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nextTurn } from '@robustmq/stdx/pause';
-import type { Conversion, MosquittoVersion } from './conversion.js';
+import type { Conversion, Host, MosquittoVersion } from './conversion.js';
 import { type Converted, convert } from './convert.js';
 import { identifyBridges } from './convert-bridges.js';
 import { Destination, identityIn } from './destination.js';
@@ -38,6 +38,8 @@ export interface ImportDeps {
   readonly print: (line: string) => unknown;
   readonly result: Terminal['result'];
   readonly auditOffline: (config: Config, what: string) => Promise<void>;
+  /** Default: tries to listen on the port. */
+  readonly isPortInUse?: Host['isPortInUse'];
   /** Cancels the import. */
   readonly stop?: AbortSignal;
 }
@@ -54,6 +56,7 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
   const host = {
     addressesOf: (name: string) => (networkInterfaces()[name] ?? []).map(({ address }) => address),
     isReadable: (path: string) => destination.isReadable(path),
+    isPortInUse: deps.isPortInUse ?? ((port: number) => isInUse({ host: '127.0.0.1', port })),
   };
   const version = parseVersion(flags.mosquittoVersion);
   const conversion = { files: new SourceFiles(file, map, report), host, version, settings, report };

@@ -506,3 +506,22 @@ describe('output files', () => {
       expect(statSync(fixture.path(name))).toMatchObject({ uid: 0, gid: 4712, mode: 0o100640 });
   });
 });
+
+it.each([
+  [[], 8080],
+  [[8080, 8082], 8083],
+])('if other programs have the ports %j, the dashboard gets %d', async (portsInUse, port) => {
+  using fixture = Object.assign(fixtureOf('listener 8081'), { portsInUse });
+  expect((await fixture.import()).config.http.bind).toMatchObject({ port });
+  expect(fixture.output.includes('another program has 8080')).toBe(port !== 8080);
+});
+
+it.each([
+  ['cleansession true', true],
+  ['cleansession false', undefined],
+  ['local_cleansession true', undefined],
+])('with %s, clean_session of a bridge is %s', async (line, isClean) => {
+  const { config, output } = await imported(`connection a\naddress b\ntopic x in 1\n${line}`);
+  expect(config.bridges['a']?.clean_session).toBe(isClean);
+  expect(output.includes('inbound messages can be missed')).toBe(isClean === true);
+});

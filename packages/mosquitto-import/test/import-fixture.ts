@@ -28,6 +28,7 @@ export class ImportFixture implements Disposable {
   readonly directory = mkdtempSync(join(tmpdir(), 'robustmq-import-test-'));
   /** What the last import printed, with paths relative to the directory. */
   output = '';
+  portsInUse: readonly number[] = [];
 
   /** `DIR` in a text stands for the directory. */
   constructor(files: Readonly<Record<string, string | Buffer>>) {
@@ -56,6 +57,7 @@ export class ImportFixture implements Disposable {
         load: ({ config, dataPath }) => loadConfig({ file: config, dataPath, environment: readEnvironment({}) }),
         check: (loaded, warn) => checkConfig({ app: APP, loaded, toleratesTlsProblems: true }, warn),
         stop,
+        isPortInUse: async (port) => this.portsInUse.includes(port),
         print,
         result: (_json, text) => void [text].flat().map(print),
         auditOffline: async () => {},

@@ -33,7 +33,7 @@ export { localState } from './node/local-state.js';
 export { type AppIdentity, type Node, nodeHosts, type Page, runNode, runsRole } from './node/node.js';
 export { clusterBridgeProblems, clusterOrphans, type NodeBridges } from './node/orphaned-bridge-queues.js';
 export { preloadPlugins } from './node/plugin-loader.js';
-export { withAllTakenPorts } from './node/port-conflicts.js';
+export { isInUse, withAllTakenPorts } from './node/port-conflicts.js';
 export {
   assertOwnBridges,
   RESTORE_KEYS,

@@ -18,6 +18,7 @@ import {
   type Warn,
   warnOfShadowed,
 } from '@robustmq/mqtt-broker/client';
+import { intersectionOf } from '@robustmq/mqtt-broker/client/internal';
 import { BridgeError } from '../errors.js';
 
 /** Routes are matched linearly, so their number is limited. */
@@ -74,8 +75,13 @@ export class TopicRoutes {
 
   /** The filters to subscribe to. To avoid duplicate messages, a filter is omitted if another filter covers it. */
   get filters(): readonly string[] {
+    return this.filtersExcept([]);
+  }
+
+  /** Like `filters`, but each `refused` filter is replaced by those that it covers. */
+  filtersExcept(refused: readonly string[]): readonly string[] {
     const filters = this.#routes.flatMap(({ filter, shared = filter, template }) =>
-      template === undefined ? [] : [shared],
+      template === undefined || refused.includes(shared) ? [] : [shared],
     );
     const different = [...new Set(filters)];
     return different.filter((one) => !different.some((other) => other !== one && covers(other, unshared(one))));
@@ -90,6 +96,19 @@ export class TopicRoutes {
   /** The destination topics as written, with placeholders or wildcards. */
   get names(): readonly string[] {
     return this.#routes.flatMap(({ name, template }) => (template === undefined ? [] : [name]));
+  }
+
+  /** Returns the filters of `inbound` that match a topic to which these routes forward. */
+  returningThrough(inbound: TopicRoutes): string[] {
+    return inbound.#routes.flatMap((route) => {
+      const returns = (out: Route): boolean => {
+        const destination = destinationFilterOf(out);
+        const common = destination && intersectionOf(destination, route.filter);
+        if (!common || inbound.#routeOf(common) !== route) return false;
+        return this.#routeOf(out.template === 'unchanged' ? common : out.filter) === out;
+      };
+      return route.template !== undefined && this.#routes.some(returns) ? (route.shared ?? route.filter) : [];
+    });
   }
 
   /** Returns the destination of a topic, or undefined if the topic is not forwarded. */
@@ -128,6 +147,11 @@ export class TopicRoutes {
     const renamed = fillTemplate(route.template, wildcards, () => undefined);
     return renamed === undefined ? undefined : { topic: renamed, wildcards };
   }
+}
+
+function destinationFilterOf({ filter, template }: Route): string | undefined {
+  if (template === 'unchanged') return filter;
+  return template && fillTemplate(template, capturesOf(filter, filter), () => undefined);
 }
 
 const ROUTE: EntrySyntax<Route> = {

@@ -14,6 +14,7 @@ import { minimumWindow } from '../queue/rejection-hold.js';
 import { connectRemote, type RemoteConnection, type RemoteOptions } from './connect-remote.js';
 import { publishConnected, publishDisconnected } from './connection-state-topic.js';
 import type { Dial } from './dial-socket.js';
+import { echoWarning } from './echo-warning.js';
 import { MessageRelay, type MessageRelayDeps, type MessageRelayOptions, needsPublishedAt } from './message-relay.js';
 import { RemoteSubscriptions } from './remote-subscriptions.js';
 import { NOTHING_SYNCED, type RetainedHistory, RetainedSync } from './retained-sync.js';
@@ -24,6 +25,8 @@ export interface MqttSessionDeps extends Omit<MessageRelayDeps, 'onMisconfigured
   readonly records: QueueRecords;
   readonly history: MessageRelayDeps['history'] & { readonly retained: RetainedHistory };
   readonly dial: Dial;
+  /** Reports a problem with which the bridge keeps running. The same one may be reported repeatedly. */
+  readonly onWarning: (warning: string) => void;
 }
 
 /** The session reconnects if messages are in flight and none is acknowledged for this long. */
@@ -81,9 +84,14 @@ export class MqttSession {
     return this.#relay?.held;
   }
 
+  get refusal(): string | undefined {
+    return this.#subscriptions?.refusal;
+  }
+
   /** Reconnects, because the remote broker may apply new permissions and limits only to a new connection. */
   retryNow(): void {
     if (this.stalled !== undefined) this.close('the held messages are retried');
+    else if (this.refusal !== undefined) this.close('the rejected subscriptions are retried');
   }
 
   close(why: string): void {
@@ -91,7 +99,7 @@ export class MqttSession {
   }
 
   async #open(): Promise<void> {
-    const { queue, preset, username, in: wanted } = this.#options;
+    const { queue, preset, username, isCleanSession, in: wanted } = this.#options;
     const violation = presetViolation(preset, { username, filters: wanted.filters });
     if (violation !== undefined) throw new BridgeError('REFUSED', violation);
     const remote = await this.#connectRemote();
@@ -114,14 +122,22 @@ export class MqttSession {
     this.#add(local);
     const existing = (await this.#deps.broker.admin.bridges.subscriptionsOf(clientIdOf(queue.name))) ?? [];
     const filters = existing.map(({ filter }) => filter);
-    const subscriptions = new RemoteSubscriptions({ local, remote: remote.connection }, wanted.filters, filters);
+    const { clock, onWarning } = this.#deps;
+    const { connection, connack } = remote;
+    const subscriptions = new RemoteSubscriptions(wanted, filters, {
+      local,
+      remote: connection,
+      discardsBacklog: !isCleanSession && clusterNamedIn(connack.properties) !== undefined,
+      clock,
+      signal: this.#stop.signal,
+      onWarning,
+    });
     this.#subscriptions = subscriptions;
-    await subscriptions.open(remote.connack);
-    await (clusterNamedIn(remote.connack.properties) === undefined
-      ? subscriptions.unsubscribe()
-      : subscriptions.retire());
+    await subscriptions.open(isCleanSession ? 'clean' : connack.sessionPresent ? 'resumed' : 'new');
+    const echo = echoWarning(this.#options, remote);
+    if (echo !== undefined) onWarning(echo);
     const relay = this.#newRelay(local, remote, remoteWindow);
-    this.#followUp(relay, subscriptions, remote).catch((error: unknown) =>
+    Promise.all([this.#followUp(relay, subscriptions, remote), subscriptions.retryRefused()]).catch((error: unknown) =>
       this.#end(error instanceof BridgeError ? error : new BridgeError('UNREACHED', errorMessage(error))),
     );
     this.#start(relay, remote);
@@ -159,8 +175,7 @@ export class MqttSession {
       void this.#sync.follow();
     }
     await subscriptions.refresh();
-    await subscriptions.untilDrained(clock, signal);
-    await subscriptions.end();
+    await subscriptions.endRemoved();
   }
 
   async #connectRemote(): Promise<RemoteConnection> {

@@ -1,27 +1,74 @@
 // Tests the connection to a remote broker and reports its limits and permissions, without publishing.
 
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, keepProcessAliveFor } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { pause } from '@robustmq/stdx/pause';
+import { maskUrl } from '@robustmq/stdx/url-secrets';
 import { describeReason } from '../client/client-connection.js';
-import { type TopicRoutes, unshared } from '../contract/topic-routes.js';
+import { tryEachAddress } from '../contract/address-failover.js';
+import { unshared } from '../contract/topic-routes.js';
+import { BridgeError } from '../errors.js';
 import { IGNORED } from '../queue/local-session.js';
-import { connectRemote, type RemoteOptions } from './connect-remote.js';
+import { connectRemote, type RemoteConnection, type RemoteOptions } from './connect-remote.js';
 import type { Dial } from './dial-socket.js';
+import { type BridgeRoutes, echoWarning } from './echo-warning.js';
 import { requestFor } from './remote-subscriptions.js';
 
+interface CheckDeps {
+  readonly clock: Clock;
+  readonly dial: Dial;
+}
+
+const COMPLETE = 'the check is complete';
+/** A service may limit how often one client id connects. */
+const CLEANUP = { attempts: 3, pauseMs: 1500 } as const;
+
 /**
- * Connects with a clean session and a separate client id, so that a running bridge is not disturbed. Returns one line
- * per finding. Errors: UNREACHED, REFUSED, INVALID_URL.
+ * Connects with a separate client id, so that a running bridge is not disturbed. Returns one line per finding.
+ * Errors: UNREACHED, REFUSED, INVALID_URL.
  */
-export async function checkConnection(
-  options: RemoteOptions & { readonly in: TopicRoutes },
-  { clock, dial }: { readonly clock: Clock; readonly dial: Dial },
-): Promise<string[]> {
+export async function checkConnection(options: RemoteOptions & BridgeRoutes, deps: CheckDeps): Promise<string[]> {
+  const urls = options.urls.map((url) => [maskUrl(url), url] as const);
+  const own = { ...options, clientId: `${options.clientId}-check`, notify: false };
+  const remote = await tryEachAddress(urls, (url) => openCleanSession({ ...own, urls: [url] }, deps));
+  try {
+    return await findingsOf(remote, options);
+  } finally {
+    remote.connection.close(COMPLETE);
+  }
+}
+
+/** First tries a persistent session if the bridge uses one. The clean session then deletes it. [MQTT-3.1.2-4] */
+async function openCleanSession(options: RemoteOptions, deps: CheckDeps): Promise<RemoteConnection> {
   const events = { ...IGNORED, onUnreadable: () => {} };
-  const { connection, connack } = await connectRemote(
-    { ...options, clientId: `${options.clientId}-check`, isCleanSession: true, notify: false },
-    { clock, dial, events },
-  );
+  const connectClean = () => connectRemote({ ...options, isCleanSession: true }, { ...deps, events });
+  if (options.isCleanSession) return await connectClean();
+  const persistent = await connectRemote(options, { ...deps, events }).catch(() => undefined);
+  if (persistent === undefined) {
+    (await connectClean()).connection.close(COMPLETE); // throws if the failure has another cause
+    throw new BridgeError(
+      'REFUSED',
+      'the remote broker accepted a clean session, but not a persistent one: set clean_session = true. It then queues no inbound messages while the bridge is disconnected',
+    );
+  }
+  persistent.connection.close(COMPLETE);
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await connectClean();
+    } catch (error) {
+      if (attempt === CLEANUP.attempts)
+        throw new BridgeError(
+          'UNREACHED',
+          `the check connected, but could not delete its empty session ${options.clientId}; repeat it: ${errorMessage(error)}`,
+        );
+      await keepProcessAliveFor(deps.clock, pause(deps.clock, CLEANUP.pauseMs));
+    }
+  }
+}
+
+async function findingsOf(remote: RemoteConnection, options: BridgeRoutes): Promise<string[]> {
+  const { connection, connack } = remote;
   const { maximumQoS = 2, maximumPacketSize, receiveMaximum, retainAvailable } = connack.properties ?? {};
   const found = [`connected to the remote broker with MQTT ${connection.version === 5 ? '5' : '3.1.1'}`];
   if (maximumPacketSize !== undefined) found.push(`it accepts messages of up to ${maximumPacketSize} bytes`);
@@ -42,6 +89,6 @@ export async function checkConnection(
       `it ${isAllowed ? 'allows' : 'rejects'} the subscription to ${topicFilter}${isAllowed ? '' : `: ${describeReason(code)}`}`,
     );
   }
-  connection.close('the check is complete');
-  return found;
+  const echo = echoWarning(options, remote);
+  return echo === undefined ? found : [...found, echo];
 }

@@ -44,6 +44,7 @@ export interface RemoteOptions {
 export interface RemoteConnection {
   readonly connection: ClientConnection;
   readonly connack: ConnackPacket;
+  readonly hasBridgeFlag: boolean;
 }
 
 interface RemoteDeps {
@@ -149,15 +150,17 @@ async function tryConnect(
     throw new BridgeError('REFUSED', why);
   }
   isAccepted = reasonCode === ReasonCode.success;
-  if (isAccepted) return { connection, connack };
+  if (isAccepted) return { connection, connack, hasBridgeFlag: variant.bridge };
   connection.close('the remote broker refused the connection');
   if (reasonCode === ReasonCode.unsupportedProtocolVersion) return 'unsupported';
   const permanent = PERMANENT_REFUSALS.get(reasonCode);
   const reason = permanent === undefined ? describeReason(reasonCode) : `${permanent} (0x${reasonCode.toString(16)})`;
   const detail = properties?.reasonString === undefined ? '' : `; reason: ${properties.reasonString}`;
+  // MQTT has no reason code for a service that accepts only clean sessions.
+  const advice = permanent && !options.isCleanSession ? '; `bridges check` shows whether it needs clean_session' : '';
   throw new BridgeError(
     permanent === undefined ? 'UNREACHED' : 'REFUSED',
-    `the remote broker refused the connection: ${reason}${detail}`,
+    `the remote broker refused the connection: ${reason}${detail}${advice}`,
   );
 }
 

@@ -7,10 +7,13 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { maskUrl } from '@robustmq/stdx/url-secrets';
 import { readTlsFiles, type TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
+import { expectServerName, serverNameAdvice } from './server-name.js';
 
 export interface TlsOptions extends TlsFiles {
   /** The ALPN protocol name for mqtts. */
   readonly alpn?: string | undefined;
+  /** The name that a broker's certificate must have. Default: the host in the URL. */
+  readonly serverName?: string | undefined;
 }
 
 export type Dial = (url: string, files: TlsOptions) => Promise<Duplex>;
@@ -48,7 +51,8 @@ export const dial: Dial = async (text, files) => {
   const url = parse(text);
   const { protocol } = url;
   const tls = protocol === 'mqtts:' ? files : protocol === 'wss:' ? { ...files, alpn: undefined } : undefined;
-  return await open(tls, (options) => dialUrl(url, options));
+  const expected = files.serverName === undefined ? undefined : expectServerName(files.serverName);
+  return await open(tls, (options) => dialUrl(url, { tls: { ...options.tls, ...expected } }), serverNameAdvice);
 };
 
 /** Opens a TCP connection, with TLS if `tls` is set. Errors: UNREACHED. */
@@ -59,11 +63,18 @@ export function dialSocket(
   return open(tls, (options) => dialAddress(address, options));
 }
 
-async function open(files: TlsOptions | undefined, act: (options: DialOptions) => Promise<Duplex>): Promise<Duplex> {
+async function open(
+  files: TlsOptions | undefined,
+  act: (options: DialOptions) => Promise<Duplex>,
+  adviceFor?: (error: unknown) => string | undefined,
+): Promise<Duplex> {
   try {
     const tls = files && { ...(await readTlsFiles(files)), ...(files.alpn && { ALPNProtocols: [files.alpn] }) };
     return await act({ tls });
   } catch (error) {
-    throw new BridgeError('UNREACHED', errorMessage(error), { cause: error });
+    const advice = adviceFor?.(error);
+    throw new BridgeError('UNREACHED', advice ? `${errorMessage(error).trim()}; ${advice}` : errorMessage(error), {
+      cause: error,
+    });
   }
 }

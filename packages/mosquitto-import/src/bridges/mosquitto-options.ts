@@ -113,6 +113,13 @@ const notifications: Option = (value, bridge) => {
   return undefined;
 };
 
+const cleanSession: Option = (value, { settings }) => {
+  settings.delete('clean_session'); // the last line applies
+  if (wordOf(value) !== 'true') return undefined;
+  settings.set('clean_session', true);
+  return 'inbound messages can be missed while the bridge is disconnected: remove clean_session unless the remote broker requires it. The local queue stays persistent';
+};
+
 const localLogin = without('a bridge needs no credentials for the local broker');
 const CLIENT_ID = setting('client_id');
 const USERNAME = setting('username');
@@ -150,9 +157,9 @@ export const BRIDGE_OPTIONS: ReadonlyMap<string, Option> = new Map<string, Optio
     },
   ],
   ['start_type', only('automatic', 'a bridge always stays connected')],
-  ['cleansession', only('false', 'both sessions are always persistent')],
+  ['cleansession', cleanSession],
   ['local_cleansession', only('false', 'the local session is always persistent')],
-  ['try_private', without('loops are always prevented')],
+  ['try_private', without('a bridge always tries to prevent echoes, and "bridges check" warns if it cannot')],
   ['round_robin', only('false', 'addresses are always tried in order')],
   ['restart_timeout', without('the retry delay grows from 1 s to 60 s')],
   ['idle_timeout', without('a bridge always stays connected')],
@@ -161,7 +168,13 @@ export const BRIDGE_OPTIONS: ReadonlyMap<string, Option> = new Map<string, Optio
   ['local_username', localLogin],
   ['local_password', localLogin],
   ['notification_topic', without('the topic is $SYS/broker/connection/<client id>/state')],
-  ['bridge_insecure', only('false', 'the host name in the certificate is always verified')],
+  [
+    'bridge_insecure',
+    only(
+      'false',
+      'the name in the certificate is always verified; set server_name to the one that "bridges check" shows',
+    ),
+  ],
   ['bridge_attempt_unsubscribe', without('removed filters are always unsubscribed')],
   ['bridge_outgoing_retain', only('true', 'the retain flag is preserved if the remote broker supports it')],
 ]);

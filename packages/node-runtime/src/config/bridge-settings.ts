@@ -48,6 +48,11 @@ const bridge = z.strictObject({
   ),
   cert: setting(text(), 'A PEM file with the client certificate for mutual TLS. Requires key.'),
   key: setting(text(), 'A PEM file with the private key for cert.'),
+  server_name: setting(text(), {
+    description:
+      'The name that the certificate of the remote broker must have, for mqtts and wss. The certificate is still verified against ca.',
+    defaultText: 'the host in url',
+  }),
   alpn: setting(text(), {
     description: 'The ALPN protocol name for mqtts, if the remote broker requires one.',
     defaultText: 'none; with the aws-iot preset, x-amzn-mqtt-ca, or mqtt for password authentication',
@@ -55,6 +60,11 @@ const bridge = z.strictObject({
   client_id: setting(text(), {
     description: 'The client id of the bridge on the remote broker.',
     defaultText: 'the cluster id, a hyphen and the bridge name',
+  }),
+  clean_session: setting(z.boolean().optional(), {
+    description:
+      'Whether to use a clean session on the remote broker, which then queues no inbound messages while the bridge is disconnected. Outbound messages are still queued.',
+    defaultText: 'false',
   }),
   keep_alive_seconds: setting(
     z.int().min(5).max(65_535).prefault(60),

@@ -54,7 +54,7 @@ async function freeAbove({ host, port }: Address, given: ReadonlySet<number>): P
   return undefined;
 }
 
-async function isInUse({ host, port }: Address): Promise<boolean> {
+export async function isInUse({ host, port }: Address): Promise<boolean> {
   const server = createServer();
   try {
     await once(server.listen({ host, port, exclusive: true }), 'listening');

@@ -7,7 +7,7 @@ import { ageOf, type Clock } from '@robustmq/stdx/clock';
 export interface BridgeReport {
   readonly name: string;
   readonly state: 'connecting' | 'connected' | 'waiting' | 'held';
-  /** The delay until the next attempt, and the reason why the last attempt failed. */
+  /** The delay until the next attempt, and the reason why the last attempt or a subscription failed. */
   readonly nextMs?: number | undefined;
   readonly why?: string | undefined;
   /** The lag: the age of the oldest queued message. */
@@ -28,7 +28,7 @@ export async function bridgeReports(
   bridges: readonly Bridge[],
   { broker, clock }: { readonly broker: RunningBroker; readonly clock: Clock },
 ): Promise<BridgeReport[]> {
-  const reports = bridges.map(async ({ name, state, stats }): Promise<BridgeReport[]> => {
+  const reports = bridges.map(async ({ name, state, stats, refusal }): Promise<BridgeReport[]> => {
     if (state.kind === 'elsewhere') return [];
     const { acknowledgedAtMs, refused } = stats;
     const failed = 'why' in state ? { nextMs: Math.max(0, state.untilMs - clock.now()), why: state.why } : {};
@@ -37,6 +37,7 @@ export async function bridgeReports(
       {
         name,
         state: state.kind,
+        ...(refusal !== undefined && { why: refusal }),
         ...failed,
         behindMs: await lagMsOf(name, { broker, clock }),
         acknowledgedMs,
