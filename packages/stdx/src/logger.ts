@@ -30,13 +30,35 @@ export const nullLogger: Logger = {
 /** `console`, or a subset of its methods. Levels without a method are not logged. */
 export type ConsoleLike = Partial<Pick<Console, 'debug' | 'info' | 'warn' | 'error'>>;
 
-/** A pino logger (such as Fastify's) or `console`. */
+/** A pino logger (such as Fastify's), a winston logger or `console`. */
 export type LoggerOption = Logger | ConsoleLike;
 
 /** Adapts the `logger` option of a library. Without one, nothing is logged. */
 export function toLogger(given: LoggerOption | undefined): Logger {
   if (given === undefined) return nullLogger;
-  return 'child' in given && typeof given.child === 'function' ? given : consoleLogger(given, {});
+  if (!('child' in given) || typeof given.child !== 'function') return consoleLogger(given, {});
+  // winston has `transports`, and `trace` only as a custom level.
+  return typeof given.trace === 'function' && !('transports' in given) ? given : messageFirstLogger(given, {});
+}
+
+/** Passes the fields to child(), because winston ignores a second argument if the text has a format specifier. */
+function messageFirstLogger(target: Logger, always: object): Logger {
+  const method =
+    (name: keyof ConsoleLike): LogMethod =>
+    (first: object | string, message?: string) => {
+      const [fields, text] = typeof first === 'string' ? [always, first] : [{ ...always, ...first }, message ?? ''];
+      // The JSON form of an error has no text.
+      const entries = Object.entries(fields).map(([key, value]) => [key, value instanceof Error ? value.stack : value]);
+      target.child(Object.fromEntries(entries))[name]?.(text);
+    };
+  return {
+    trace: nothing,
+    debug: method('debug'),
+    info: method('info'),
+    warn: method('warn'),
+    error: method('error'),
+    child: (fields) => messageFirstLogger(target, { ...always, ...fields }),
+  };
 }
 
 /** Returns a logger that writes warnings and errors to stderr, prefixed with `name`. */
