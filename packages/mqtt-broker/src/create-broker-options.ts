@@ -44,7 +44,7 @@ export interface CreateBrokerOptions
    * Default: a store in `directory`, or memory.
    */
   readonly meta?: StartBrokerDeps['meta'] | undefined;
-  /** A pino logger or `console`. Default: warnings, errors and refused clients are logged to stderr. */
+  /** A pino or winston logger, or `console`. Default: warnings, errors and refused clients are logged to stderr. */
   readonly logger?: BrokerLogger | undefined;
   /** Aborting this signal closes the broker. Default: none. */
   readonly signal?: AbortSignal | undefined;

@@ -99,6 +99,7 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   flapping: OBJECT,
   rewrite: TEXTS,
   autoSubscribe: ENTRIES,
+  singleIdentifierClients: TEXTS,
   sysIntervalMs: ANY,
   storage: having('append', 'read'),
   meta: having('get', 'range'),

@@ -11,6 +11,7 @@ import { TopicRewrite } from './connection/topic-rewrite.js';
 import { type EngineOptions, type ResolvedEngineOptions, resolveEngineOptions } from './engine-api/engine-options.js';
 import type { ConnectLimits } from './limits/connect-limiter.js';
 import { type FlappingOptions, type ResolvedFlappingOptions, resolveFlapping } from './limits/flap-detector.js';
+import { type NamePatterns, patternsOf } from './limits/name-patterns.js';
 import { CHECK_OPTIONS, CONNECTION_OPTIONS, type OptionsOf, resolveOptions } from './limits/option-tables.js';
 import type { CheckOptions } from './limits/protocol-checks.js';
 import { type Quota, type QuotaOptions, resolveQuotas } from './limits/quota-options.js';
@@ -53,6 +54,12 @@ export interface BrokerOptions {
    * Default: none.
    */
   readonly autoSubscribe?: readonly (AutoSubscription | string)[];
+  /**
+   * The ids of clients that cannot handle several Subscription Identifiers in one message; `*` matches any text. For
+   * them, a message that matches several identifiers carries none. Default `['nodered*']`, the ids that Node-RED
+   * generates.
+   */
+  readonly singleIdentifierClients?: readonly string[];
   /** The publish interval of `$SYS` topics; 0 disables them. Default 10,000, as in Mosquitto. */
   readonly sysIntervalMs?: number;
 }
@@ -68,6 +75,7 @@ export interface ResolvedBrokerOptions {
   readonly permissionTimeoutMs: number;
   readonly engine: ResolvedEngineOptions;
   readonly topics: EffectiveTopicResolver;
+  readonly singleIdentifierClients: NamePatterns;
   readonly sysIntervalMs: number;
   /** One warning per stream, storage rule, rewrite rule or automatic subscription that is probably a mistake. */
   readonly warnings: readonly string[];
@@ -119,6 +127,7 @@ export function resolveBrokerOptions(given: BrokerOptions): ResolvedBrokerOption
       autoSubscribe: AutoSubscribe.of(given.autoSubscribe ?? [], warn),
       delayMaxSeconds: engine.delayMaxSeconds,
     }),
+    singleIdentifierClients: patternsOf('singleIdentifierClients', given.singleIdentifierClients ?? ['nodered*']),
     sysIntervalMs,
     warnings,
   };

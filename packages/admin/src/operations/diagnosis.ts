@@ -370,8 +370,12 @@ async function explainNoMessages(
       checks: [...checks, ...permissionChecks(authorization, request, 'subscribe')],
       recommendations: permissionAdvice(authorization, request, 'subscribe'),
     };
+  const advice = identifierAdvice([own]);
   if (fate === 'got' && published === undefined) {
-    if (countedMs >= COUNT_MS || poll === 'second') return explainNoPublisher(request, checks, cluster);
+    if (countedMs >= COUNT_MS || poll === 'second') {
+      const verdict = await explainNoPublisher(request, checks, cluster);
+      return { ...verdict, recommendations: [...(verdict.recommendations ?? []), ...advice] };
+    }
     await pause(clock, COUNT_MS - countedMs);
     return explainNoMessages(request, found, { cluster, clock }, 'second');
   }
@@ -382,8 +386,17 @@ async function explainNoMessages(
       dropped: `${client} does not receive ${topic}: ${reason}.`,
     }[outcome],
     checks,
-    recommendations: DELIVERY_ADVICE[fate],
+    recommendations: [...(DELIVERY_ADVICE[fate] ?? []), ...advice],
   };
+}
+
+function identifierAdvice(receivers: QueryResult<'receivers'>['receivers']): Recommendation[] {
+  return receivers
+    .filter(({ hasSeveralIdentifiers }) => hasSeveralIdentifiers)
+    .slice(0, EVENTS_MAX)
+    .map(({ client }) => ({
+      message: `Several filters of ${client} match, so each message has several Subscription Identifiers. If the client ignores such messages, as Node-RED does, add its id to mqtt.topics.single_identifier_clients.`,
+    }));
 }
 
 /**
@@ -423,6 +436,7 @@ async function explainSubscribers(
     return {
       message: `${plural(receivers.length, 'client')} subscribed to ${topic}, and ${int(immediate)} of them ${immediate === 1 ? 'receives' : 'receive'} messages immediately.`,
       checks,
+      recommendations: identifierAdvice(receivers),
     };
   }
   const near = await nearest(topic, cluster);

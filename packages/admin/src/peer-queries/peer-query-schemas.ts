@@ -244,6 +244,7 @@ export const QUERIES = {
           fate: deliveryOutcome,
           waiting: z.number(),
           group: z.object({ name: z.string(), members: z.number() }).optional(),
+          hasSeveralIdentifiers: z.boolean().optional(),
         }),
       ),
       more: z.number(),

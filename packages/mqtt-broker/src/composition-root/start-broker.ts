@@ -435,6 +435,7 @@ async function openBroker(
     authorizer,
     hooks: hookRunner,
     topics,
+    singleIdentifierClients: options.singleIdentifierClients,
     timerWheel,
     flushScheduler,
     readScheduler,

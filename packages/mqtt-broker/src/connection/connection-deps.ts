@@ -16,6 +16,7 @@ import type { InboundMemoryBudget } from '../delivery/inbound-memory-budget.js';
 import type { SessionEngine } from '../engine-api/engine-contract.js';
 import type { ClientRateLimits } from '../limits/client-rate-limiter.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import type { NamePatterns } from '../limits/name-patterns.js';
 import type { ProtocolChecks } from '../limits/protocol-checks.js';
 import type { QuotaTable } from '../limits/quota-table.js';
 import type { TimeSlicedQueue } from '../limits/time-sliced-queue.js';
@@ -106,6 +107,7 @@ export interface ConnectionDeps {
   readonly enhanced: (peer: Credentials['peer']) => ReadonlyMap<string, EnhancedAuthenticator>;
   readonly hooks: HookRunner;
   readonly topics: EffectiveTopicResolver;
+  readonly singleIdentifierClients?: NamePatterns | undefined;
   readonly timerWheel: TimerWheel;
   readonly flushScheduler: FlushScheduler;
   readonly readScheduler: ReadScheduler;

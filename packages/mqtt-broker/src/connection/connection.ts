@@ -21,6 +21,7 @@ import type { ClientQuota } from '../limits/client-quota.js';
 import type { ClientRateLimits } from '../limits/client-rate-limiter.js';
 import type { LimitRefusal } from '../limits/connect-limiter.js';
 import { causeOfRefusal, type RefusalCause } from '../limits/connect-refusal.js';
+import { matchesAny } from '../limits/name-patterns.js';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import type { PayloadWait } from '../limits/payload-wait.js';
 import type { ProtocolCheck } from '../limits/protocol-checks.js';
@@ -181,6 +182,11 @@ export class Connection
 
   get maximumPacketSize(): number {
     return this.profile.maximumPacketBytes;
+  }
+
+  get takesSingleIdentifier(): boolean {
+    const { singleIdentifierClients } = this.#deps;
+    return singleIdentifierClients !== undefined && matchesAny(singleIdentifierClients, this.clientId);
   }
 
   maySend: SessionPort['maySend'];

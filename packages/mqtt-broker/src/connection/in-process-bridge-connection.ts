@@ -54,6 +54,7 @@ export function bridgeLinkDeps(
     authorizer: new FailClosedAuthorizer({ authorizer, clock, logger, timeoutMs: hooks.timeoutMs }),
     hooks: publishedAt ? new TimestampHooks(hooks) : new BridgeHooks(hooks),
     topics: new EffectiveTopicResolver({ rewrite: undefined, autoSubscribe: undefined, delayMaxSeconds: 0 }),
+    singleIdentifierClients: undefined,
     bans: undefined,
     quotas: undefined,
     limits: {

@@ -153,7 +153,13 @@ export function sendOrDrop(port: SessionPort, sending: Sending, stats: DeliveryS
     stats.onCongested(port.writeBuffer.burstRefusal, { client: port.clientId, topic: sending.message.topicName });
 }
 
-export function shapeFor({ version }: SessionPort, { message, terms }: Sending, qos: QoS): FrameShape {
-  const identifiers = version === 5 ? terms.subscriptionIdentifiers : undefined;
-  return { version, qos, retain: message.retain && terms.retainAsPublished, identifiers };
+export function shapeFor(port: SessionPort, { message, terms }: Sending, qos: QoS): FrameShape {
+  const identifiers = identifiersFor(port, terms);
+  return { version: port.version, qos, retain: message.retain && terms.retainAsPublished, identifiers };
+}
+
+/** A client that would drop a message with several identifiers gets none, and so dispatches it by its topic. */
+export function identifiersFor(port: SessionPort, terms: SubscriptionGrant): readonly number[] | undefined {
+  const identifiers = port.version === 5 ? terms.subscriptionIdentifiers : undefined;
+  return identifiers !== undefined && identifiers.length > 1 && port.takesSingleIdentifier ? undefined : identifiers;
 }

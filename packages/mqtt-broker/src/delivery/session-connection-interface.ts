@@ -46,6 +46,8 @@ export interface SessionPort extends ClientIdentity {
   readonly receiveMaximumOfServer: number;
   /** Size of the largest packet that may be sent, in bytes. [MQTT-3.1.2-24] */
   readonly maximumPacketSize: number;
+  /** Whether the client cannot handle a message with several Subscription Identifiers. Default: false. */
+  readonly takesSingleIdentifier?: boolean;
   /** Undefined if the client accepts no topic aliases. [MQTT-3.1.2-27] */
   readonly aliases: OutboundAliases | undefined;
   /** Buffer for encoded packets, flushed to the socket once per event-loop iteration. */

@@ -5,6 +5,7 @@ import { nearestKey } from '@robustmq/stdx/nearest-key';
 import { inRange } from '@robustmq/stdx/option-ranges';
 import type { Warn } from '../protocol/config-entry-parser.js';
 import { checkOption, MqttError } from '../protocol/errors.js';
+import { matchesAny, type NamePatterns, patternsOf } from './name-patterns.js';
 
 /** Limits a group of clients on each broker. It needs at least one limit, and an omitted limit does not apply. */
 export interface QuotaOptions {
@@ -50,9 +51,8 @@ export interface Quota {
   readonly limits: Readonly<Partial<Record<QuotaLimit, number>>>;
 }
 
-/** Each CONNECT tries every quota, and every pattern with a wildcard. */
+/** Each CONNECT tries every quota. */
 const QUOTAS_MAX = 64;
-const WILDCARDS_MAX = 100;
 const NAMES: readonly string[] = ['users', 'except', 'per', ...Object.values(LIMITS).map(({ option }) => option)];
 const CLAIM = 'claim.';
 
@@ -108,36 +108,6 @@ function resolveQuota(name: string, options: QuotaOptions, claims: readonly stri
 export const claimOfPer = (per: string): string | undefined =>
   per.startsWith(CLAIM) ? per.slice(CLAIM.length) : undefined;
 
-interface NamePatterns {
-  readonly exact: ReadonlySet<string>;
-  /** The text around the wildcards of each other pattern. */
-  readonly wildcards: readonly (readonly string[])[];
-}
-
-function patternsOf(path: string, patterns: readonly string[]): NamePatterns {
-  for (const [i, pattern] of checkOption.array(path, patterns).entries()) checkOption.string(`${path}[${i}]`, pattern);
-  const wildcards = patterns.filter((one) => one.includes('*')).map((one) => one.split('*'));
-  if (wildcards.length > WILDCARDS_MAX)
-    throw invalid(`${path} has ${wildcards.length} patterns with *, and the limit is ${WILDCARDS_MAX}`);
-  return { exact: new Set(patterns.filter((one) => !one.includes('*'))), wildcards };
-}
-
 /** The name of an anonymous client is empty. */
 export const selects = ({ users, except }: Quota, username: string): boolean =>
   matchesAny(users, username) && !matchesAny(except, username);
-
-const matchesAny = ({ exact, wildcards }: NamePatterns, name: string): boolean =>
-  exact.has(name) || wildcards.some((parts) => matches(parts, name));
-
-/** Unlike a regular expression, this never backtracks. */
-function matches(parts: readonly string[], name: string): boolean {
-  const [first = '', last = ''] = [parts[0], parts.at(-1)];
-  if (!name.startsWith(first) || !name.endsWith(last)) return false;
-  let from = first.length;
-  for (const part of parts.slice(1, -1)) {
-    const at = name.indexOf(part, from);
-    if (at < 0) return false;
-    from = at + part.length;
-  }
-  return from <= name.length - last.length;
-}

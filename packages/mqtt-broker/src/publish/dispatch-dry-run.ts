@@ -1,6 +1,7 @@
 // Performs a dry run of the dispatcher: reports which sessions would receive a message, and why the others would not.
 
 import { lowerQoS } from '../delivery/effective-qos.js';
+import { identifiersFor } from '../delivery/send-publish.js';
 import { type GroupMember, QUEUE_MEMBER } from '../delivery/share-group-member.js';
 import type { QoS } from '../protocol/packets.js';
 import { mergeReceivers, type Receiver, receiverOf } from '../routing/matched-subscriber.js';
@@ -50,6 +51,8 @@ export interface ReceiverReport {
   readonly waiting: number;
   /** The receiver's share group. One of its members receives the message. */
   readonly group: { readonly name: string; readonly members: number } | undefined;
+  /** Set if the message would carry several Subscription Identifiers. */
+  readonly hasSeveralIdentifiers?: boolean;
 }
 
 /** Maximum number of subscribers to inspect. Connected subscribers are inspected first. */
@@ -76,8 +79,14 @@ export function reportReceivers(
     fate: outcomeOf(message, receiver),
     waiting: receiver.session.delivery.waiting.messages,
     group: undefined,
+    ...(hasSeveralIdentifiers(receiver) && { hasSeveralIdentifiers: true }),
   }));
   return { receivers: [...receivers, ...groups.map(groupReport)], more: isMany ? all - found.length : 0 };
+}
+
+function hasSeveralIdentifiers(receiver: Receiver<Session>): boolean {
+  const port = receiver.session.openPort;
+  return port !== undefined && (identifiersFor(port, receiver)?.length ?? 0) > 1;
 }
 
 /** Returns all receivers, including offline sessions. A match with many receivers lists only the connected ones. */

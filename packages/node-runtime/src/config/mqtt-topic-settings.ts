@@ -14,6 +14,10 @@ export const topics = z
       z.array(z.string()).max(64).prefault([]),
       `Subscriptions that are added for every client when it connects, such as "qos=1 commands/\${clientid}/#". The other options are nl, rap and rh=N.`,
     ),
+    single_identifier_clients: setting(
+      z.array(z.string()).max(100).prefault(['nodered*']),
+      'The ids of clients that cannot handle several Subscription Identifiers in one message; * matches any text. For them, a message that matches several identifiers carries none. The default matches the ids that Node-RED generates.',
+    ),
     streams: setting(z.array(z.string()).max(64).prefault([]), 'The earlier form of streams.'),
     watch: setting(
       z.array(z.string()).max(256).prefault(['#']),

@@ -1,0 +1,40 @@
+// Lists of user names or client ids, in which `*` matches any text.
+
+import { checkOption, MqttError } from '../protocol/errors.js';
+
+/** A match tries every pattern with a wildcard. */
+const WILDCARDS_MAX = 100;
+
+export interface NamePatterns {
+  readonly exact: ReadonlySet<string>;
+  /** The text around the wildcards of each other pattern. */
+  readonly wildcards: readonly (readonly string[])[];
+}
+
+/** Errors: INVALID_OPTION. */
+export function patternsOf(path: string, patterns: readonly string[]): NamePatterns {
+  for (const [i, pattern] of checkOption.array(path, patterns).entries()) checkOption.string(`${path}[${i}]`, pattern);
+  const wildcards = patterns.filter((one) => one.includes('*')).map((one) => one.split('*'));
+  if (wildcards.length > WILDCARDS_MAX)
+    throw new MqttError(
+      'INVALID_OPTION',
+      `${path} has ${wildcards.length} patterns with *, and the limit is ${WILDCARDS_MAX}`,
+    );
+  return { exact: new Set(patterns.filter((one) => !one.includes('*'))), wildcards };
+}
+
+export const matchesAny = ({ exact, wildcards }: NamePatterns, name: string): boolean =>
+  exact.has(name) || wildcards.some((parts) => matches(parts, name));
+
+/** Unlike a regular expression, this never backtracks. */
+function matches(parts: readonly string[], name: string): boolean {
+  const [first = '', last = ''] = [parts[0], parts.at(-1)];
+  if (!name.startsWith(first) || !name.endsWith(last)) return false;
+  let from = first.length;
+  for (const part of parts.slice(1, -1)) {
+    const at = name.indexOf(part, from);
+    if (at < 0) return false;
+    from = at + part.length;
+  }
+  return from <= name.length - last.length;
+}
