@@ -42,6 +42,17 @@ it('releases the claims of the lost node, so that the survivor does not wait for
   expect(await cluster.whileRunning(1, ({ client }) => client.get('mqtt/broker-disk'))).toBeUndefined();
 }, 60_000);
 
+it('deletes the records of a lost node, and leaves its id free', async () => {
+  await using cluster = await StoppedCluster.of(1);
+  const { config } = cluster.loaded(1);
+  const keys = ['settings/brokers/2', 'mqtt/bridges/nodes/2', 'join/nodes/2', 'decommissioned-nodes/2'];
+  await cluster.whileRunning(1, ({ client }) => Promise.all(keys.map((key) => client.put(key, Buffer.from('{}')))));
+  await writeRequest(disk, config.data_path, { lost: [2], addresses: new Map() });
+  await applyRecovery(config, { disk });
+  const left = await cluster.whileRunning(1, ({ client }) => Promise.all(keys.map((key) => client.get(key))));
+  expect(left.filter(Boolean)).toEqual([]);
+}, 60_000);
+
 it('a recovery request of an earlier version has no addresses, and is valid', async () => {
   await using cluster = await StoppedCluster.of(1);
   const { data_path: path } = cluster.loaded(1).config;

@@ -1,4 +1,4 @@
-export { forgetAllHolders, forgetHolders } from './broker-election/claim-record.js';
+export { forgetAllHolders } from './broker-election/claim-record.js';
 export { readAdminToken, writeAdminToken } from './data-directory/admin-token.js';
 export {
   type Account,
@@ -15,7 +15,7 @@ export {
 export { type ClusterAccess, type ProbedNode, probeCluster } from './departure/cluster-probe.js';
 export { type DepartureCheck, tryLockForStop, withDepartureLock } from './departure/departure-lock.js';
 export { memberStateOf, metadataOf } from './departure/member-state.js';
-export { advanceRemoval, type Removal, removalOf } from './departure/node-removal.js';
+export { advanceRemoval, type Removal, removalOf, removeLostNodes } from './departure/node-removal.js';
 export { checkDecommission, checkNodeRemoval, type Obstacle } from './fault-tolerance/departure-check.js';
 export { type ClusterTopology, outagesWithout, quorumOf } from './fault-tolerance/outages.js';
 export { offlineVoters, REPLICATION_ADVICE } from './health/cluster-health.js';

@@ -104,7 +104,10 @@ async function planDecommission(request: RemovalRequest, context: Context<'metad
   const { topology, registered, membership } = cluster;
   const removal = removalOf(node, cluster);
   const disk = topology.journal.disks.find(({ replica }) => replica.node === node);
-  const isKnown = disk !== undefined || topology.nodes.some(({ id }) => id === node);
+  // The recorded settings of a stopped broker count until it is removed.
+  const hasSettings =
+    removal.progress !== 'removed' && cluster.rows.some(({ id, settings }) => id === node && settings);
+  const isKnown = disk !== undefined || hasSettings || topology.nodes.some(({ id }) => id === node);
   if (!isKnown && removal.progress === undefined)
     throw notFound(
       `Node ${node} not found; see \`nodes list\`.`,

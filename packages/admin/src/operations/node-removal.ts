@@ -91,6 +91,7 @@ async function planRemoval(request: RemovalRequest, context: Context<'metadata'>
   const meta = await context.meta();
   const journal = (await listJournalNodes(meta)).find((one) => one.node === node);
   const row = (await readNodeRows(meta)).find(({ id }) => id === node);
-  if (!member && !journal && !row?.expectation) throw notFound(`Node ${node} not found; see \`nodes list\`.`);
+  if (!member && !journal && !row?.expectation && !row?.settings)
+    throw notFound(`Node ${node} not found; see \`nodes list\`.`);
   return { leader: member && membership?.leader, journal, row, warnings: await previewRemoval(request, context) };
 }

@@ -31,7 +31,6 @@ import { loadClusterTls } from '@robustmq/node-runtime/tls';
 import {
   applyRecovery,
   askStanding,
-  forgetHolders,
   interrupted,
   metaDirectoryError,
   NOTHING_CHANGED,
@@ -40,6 +39,7 @@ import {
   prompt,
   type RecoveryRequest,
   reachableNodes,
+  removeLostNodes,
   requestPath,
   type StandaloneMetadata,
   unlessInterrupted,
@@ -245,7 +245,7 @@ async function isConfirmed(
 async function declareLostOnLiveCluster(config: Config, nodes: readonly number[]): Promise<void> {
   await withMetadata(config, async (meta) => {
     await declareNodesLost(meta, { nodes, survivor: config.node_id, nowMs: systemClock.wallTime() });
-    await forgetHolders(meta, nodes);
+    await removeLostNodes(meta, nodes);
   });
 }
 

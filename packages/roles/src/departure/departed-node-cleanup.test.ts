@@ -7,6 +7,7 @@ import { readDecommission, recordDecommission } from '../node-table/decommission
 import { NODE_KEYS } from '../node-table/node-keys.js';
 import { readNodeRows } from '../node-table/node-table.js';
 import { DepartedNodeCleanup } from './departed-node-cleanup.js';
+import { removeLostNodes } from './node-removal.js';
 
 function cluster() {
   const clock = new ManualClock();
@@ -69,7 +70,7 @@ it('keeps the record of a decommissioned broker until forget_after', async () =>
 it('deletes every key of a removed node with a configured id, except the one that keeps it out', async () => {
   const { meta, keys, waitAndCleanUp } = cluster();
   for (const { prefix, deletedBy } of Object.values(NODE_KEYS))
-    if (deletedBy !== 'owner') await meta.put(`${prefix}3`, '1');
+    if (deletedBy !== 'owner' && prefix !== NODE_KEYS.lost.prefix) await meta.put(`${prefix}3`, '1');
   await waitAndCleanUp();
   expect(await keys()).toContain('mqtt/bridges/nodes/3');
   await recordDecommission(meta, 3, 'removed');
@@ -90,4 +91,18 @@ it('finishes the removal of a joined journal node, and leaves another to its ope
     'join/next-id',
     'journal/nodes/3',
   ]);
+});
+
+it('leaves no key of a lost node, once its sessions are adopted', async () => {
+  const { meta, keys, waitAndCleanUp } = cluster();
+  for (const name of ['settings', 'bridges', 'fence', 'clockSteps'] as const)
+    await meta.put(`${NODE_KEYS[name].prefix}3`, '1');
+  await meta.put('mqtt/epochs/7', JSON.stringify({ node: 3, fenced: true }));
+  await waitAndCleanUp();
+  await removeLostNodes(meta, [3]);
+  await waitAndCleanUp();
+  expect(await keys()).toEqual(['clock-steps/3', 'lost-nodes/3', 'mqtt/epochs/7', 'mqtt/fences/3']);
+  await meta.delete({ key: 'mqtt/epochs/7' });
+  await waitAndCleanUp();
+  expect(await keys()).toEqual([]);
 });

@@ -7,7 +7,7 @@ import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { BROKER_KEYS, decodeInstance } from '@robustmq/mqtt-broker/cluster';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { keyOf, prefixesDeletedBy } from '../node-table/node-keys.js';
+import { keyOf, NODE_KEYS, prefixesDeletedBy } from '../node-table/node-keys.js';
 import type { NodeRow } from '../node-table/node-rows.js';
 import { advanceRemoval } from './node-removal.js';
 
@@ -25,6 +25,8 @@ export class DepartedNodeCleanup {
   /** When this process first saw each node offline, or `deleted` once only its decommission record is left. */
   #offline = new Map<number, number | 'deleted'>();
   readonly #excluded = new Set<number>();
+  /** A recovery either restarts this node, or deletes the rows of offline nodes. */
+  #mayHaveLostNodes = true;
 
   constructor(deps: CleanupDeps) {
     this.#deps = deps;
@@ -34,6 +36,7 @@ export class DepartedNodeCleanup {
   async run(rows: readonly NodeRow[]): Promise<void> {
     const { clock, forgetAfterMs } = this.#deps;
     const offline = rows.filter(({ state }) => state !== 'active');
+    this.#mayHaveLostNodes ||= [...this.#offline.keys()].some((id) => rows.every((row) => row.id !== id));
     this.#offline = new Map(offline.map(({ id }) => [id, this.#offline.get(id) ?? clock.now()]));
     for (const row of offline) {
       const sinceMs = this.#offline.get(row.id);
@@ -41,6 +44,21 @@ export class DepartedNodeCleanup {
       const isOverdue = clock.now() - sinceMs >= forgetAfterMs;
       if (isOverdue && row.settings?.storesData === false) await this.#deleteSettings(row);
       if (await this.#isGone(row, isOverdue)) await this.#deleteKeys(row);
+    }
+    if (this.#mayHaveLostNodes) await this.#finishRecovery(rows);
+  }
+
+  async #finishRecovery(rows: readonly NodeRow[]): Promise<void> {
+    const { meta } = this.#deps;
+    const { prefix } = NODE_KEYS.lost;
+    const { kvs } = await meta.range({ prefix });
+    this.#mayHaveLostNodes = kvs.length > 0;
+    for (const { key } of kvs) {
+      const id = Number(key.slice(prefix.length));
+      const row = rows.find((one) => one.id === id);
+      const isReused = (row?.expectation ?? row?.settings ?? row?.joined) !== undefined;
+      if (isReused) await meta.delete({ key });
+      else await this.#deleteKeys(row ?? { id, entries: {} });
     }
   }
 
@@ -73,7 +91,7 @@ export class DepartedNodeCleanup {
     return (await advanceRemoval(removal, this.#deps)) === 'done';
   }
 
-  async #deleteKeys(row: NodeRow): Promise<void> {
+  async #deleteKeys(row: Pick<NodeRow, 'id' | 'entries' | 'joined'>): Promise<void> {
     const { meta, sessions, log } = this.#deps;
     const { id, entries, joined } = row;
     const { kvs: instances } = await meta.range({ prefix: BROKER_KEYS.epochs });
@@ -88,7 +106,7 @@ export class DepartedNodeCleanup {
       if (!(await meta.transact({ when, then: [] })).succeeded) return;
       await sessions.delete({ key: keyOf('fence', id) });
     }
-    const keys = prefixesDeletedBy('forget', 'removal').map((prefix) => prefix + id);
+    const keys = prefixesDeletedBy('forget', 'removal', 'adoption').map((prefix) => prefix + id);
     // Any other node must stay out, because its directory has data.
     if (isOnlyBroker(row)) keys.push(keyOf('decommission', id));
     if (!(await meta.transact({ when, then: keys.map((key) => ({ delete: { key } })) })).succeeded) return;
@@ -97,4 +115,4 @@ export class DepartedNodeCleanup {
   }
 }
 
-const isOnlyBroker = ({ joined }: NodeRow): boolean => joined?.roles.join() === 'broker';
+const isOnlyBroker = ({ joined }: Pick<NodeRow, 'joined'>): boolean => joined?.roles.join() === 'broker';

@@ -1,12 +1,14 @@
-// Removes a node for good. A command, a successor and the cleanup all run these steps, in this order. The steps follow
-// from the state of the cluster and can be repeated, so any of them can continue what another has begun.
+// Removes a node for good. A command, a successor, a recovery and the cleanup all run these steps, in this order. They
+// follow from the state of the cluster and can be repeated, so any of them can continue what another has begun.
 
 import { forgetJournalNode, setJournalNodeMode } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert, unreachable } from '@robustmq/stdx/assert';
+import { forgetHolders } from '../broker-election/claim-record.js';
 import { checkDecommission, checkNodeRemoval } from '../fault-tolerance/departure-check.js';
-import { recordDecommission } from '../node-table/decommission-record.js';
+import { readDecommission, recordDecommission } from '../node-table/decommission-record.js';
 import { forgetNode } from '../node-table/expected-nodes.js';
+import { keyOf, prefixesDeletedBy } from '../node-table/node-keys.js';
 import type { NodeRow } from '../node-table/node-rows.js';
 import type { ProbedCluster, ProbedNode } from './cluster-probe.js';
 import type { DepartureCheck } from './departure-lock.js';
@@ -20,6 +22,8 @@ export interface Removal {
   readonly running?: Pick<ProbedNode, 'isStopping' | 'clients'> | undefined;
   /** Whether to wait for the re-replication controller. */
   readonly hasReplicasToMove: boolean;
+  /** A recovery has taken it out of the metadata and the journal. Its id stays free. */
+  readonly isLost?: boolean;
 }
 
 /** What a removal waits for, or `done`. */
@@ -32,6 +36,7 @@ export type RemovalStep =
   | 'stop'
   | 'excludeNode'
   | 'unregister'
+  | 'giveUp'
   | 'awaitReplicas'
   | 'awaitStop';
 
@@ -61,7 +66,8 @@ export function removalOf(node: number, cluster: ProbedCluster): Omit<Removal, '
 }
 
 /** The steps that can be taken now. Pure. */
-export function removalSteps({ progress, isMember, running, hasReplicasToMove }: Removal): RemovalStep[] {
+export function removalSteps({ progress, isMember, running, hasReplicasToMove, isLost }: Removal): RemovalStep[] {
+  if (isLost) return ['giveUp'];
   const steps: RemovalStep[] = progress === undefined ? ['drainJournal'] : [];
   if (running === undefined) {
     // The membership comes before the replicas, because a dead voter weakens the quorum.
@@ -84,6 +90,12 @@ export async function advanceRemoval(removal: Removal, remover: Remover): Promis
     await remover.onStep?.(step);
   }
   return 'done';
+}
+
+/** For the nodes that a recovery has given up. Errors: MetaError. */
+export async function removeLostNodes(meta: MetaClient, lost: readonly number[]): Promise<void> {
+  const removal = { progress: undefined, isMember: false, hasReplicasToMove: false, isLost: true };
+  for (const node of lost) await advanceRemoval({ ...removal, node }, { meta });
 }
 
 async function take(step: RemovalStep, node: number, remover: Remover): Promise<RemovalPhase | undefined> {
@@ -122,6 +134,14 @@ async function take(step: RemovalStep, node: number, remover: Remover): Promise<
         await abandonReplicas();
       }
       await forgetNode(meta, node);
+      return undefined;
+    }
+    case 'giveUp': {
+      await forgetHolders(meta, [node]);
+      const keys = prefixesDeletedBy('removal').map((prefix) => prefix + node);
+      if ((await readDecommission(meta, node)) === 'begun') keys.push(keyOf('decommission', node));
+      const marker = { put: { key: keyOf('lost', node), value: Buffer.from('{}') } };
+      await meta.transact({ when: [], then: [marker, ...keys.map((key) => ({ delete: { key } }))] });
       return undefined;
     }
     case 'awaitReplicas':

@@ -13,10 +13,10 @@ import { decodeBridges } from './node-bridges.js';
 interface KeyDefinition {
   readonly prefix: string;
   /**
-   * `forget`: when the node is no longer expected back. `removal`: when it is gone for good. `owner`: the feature
-   * deletes the key itself.
+   * `forget`: when the node is no longer expected back. `removal`: when it is gone for good. `adoption`: when other
+   * brokers have also taken over its sessions. `owner`: the feature deletes the key itself.
    */
-  readonly deletedBy: 'forget' | 'removal' | 'owner';
+  readonly deletedBy: 'forget' | 'removal' | 'adoption' | 'owner';
   /** Makes the value a field of the node's row. Returns undefined for a malformed value. */
   readonly decode?: (value: Buffer) => unknown;
 }
@@ -77,9 +77,11 @@ export const NODE_KEYS = {
   /** See settings-record.ts. */
   settings: { prefix: 'settings/brokers/', deletedBy: 'removal', decode: json(SettingsRecord) },
   storingBroker: { prefix: 'brokers-with-journal/', deletedBy: 'removal' },
-  clockSteps: { prefix: CLOCK_STEP_KEYS, deletedBy: 'removal' },
+  /** A node that `recover` has given up, until its last keys are deleted. Unlike a decommission, it leaves the id free. */
+  lost: { prefix: 'lost-nodes/', deletedBy: 'adoption' },
+  clockSteps: { prefix: CLOCK_STEP_KEYS, deletedBy: 'adoption' },
   /** A write needs the exact epoch in the fence, so a missing fence admits none. */
-  fence: { prefix: BROKER_KEYS.fences, deletedBy: 'removal' },
+  fence: { prefix: BROKER_KEYS.fences, deletedBy: 'adoption' },
 } as const satisfies Record<string, KeyDefinition>;
 
 type Keys = typeof NODE_KEYS;

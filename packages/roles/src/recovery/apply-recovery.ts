@@ -1,6 +1,6 @@
 // Applies a recovery request before the node starts any role:
 //
-//   make the metadata standalone → drop the lost nodes from the journal → drop their broker claims → delete the request
+//   make the metadata standalone → drop the lost nodes from the journal → drop their claims and keys → delete the request
 //
 // Every step is idempotent and the request is deleted last, so a crash only causes another attempt.
 //
@@ -14,7 +14,7 @@ import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { Disk } from '@robustmq/wal';
-import { forgetHolders } from '../broker-election/claim-record.js';
+import { removeLostNodes } from '../departure/node-removal.js';
 import { reachableNodes } from '../rpc-clients/node-reachability-probe.js';
 import { type RecoveryRequest, readRequest, removeRequest, requestPath } from './recovery-request.js';
 import { openStandalone } from './standalone-metadata.js';
@@ -41,7 +41,7 @@ export async function applyRecovery(
     await client.transact({ when: [], then: [new LossStore(client, systemClock).recording(loss)] });
   }
   const report = await declareNodesLost(client, { nodes: lost, survivor, nowMs: systemClock.wallTime() });
-  await forgetHolders(client, lost);
+  await removeLostNodes(client, lost);
   await removeRequest(disk, dataPath);
   return report;
 }
