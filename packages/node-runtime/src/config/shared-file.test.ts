@@ -6,7 +6,7 @@ import { clusterChanges, overriddenSettings, stricterSettings } from '../changed
 import { recordedSettings } from '../shared-settings.js';
 import { loadConfig } from './load-config.js';
 import { allSettings } from './schema-key-tree.js';
-import { CLUSTER_SETTINGS, isAmong, isClusterSetting, NODE_LIMITS } from './setting-owners.js';
+import { CLUSTER_SETTINGS, isAmong, isClusterSetting } from './setting-owners.js';
 import { parseSharedFile, printClusterSettings, withoutBridges, withSharedFile } from './shared-file.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'shared-file-'));
@@ -18,7 +18,7 @@ const BRIDGE = '[bridges.cloud]\nurl = "mqtts://mqtt.example.com"\nusername = "p
 
 it('names only settings that exist, and every secret among them belongs to the node or is a hash', () => {
   const keys = allSettings().map(({ path }) => path.join('.'));
-  const unknown = [...CLUSTER_SETTINGS, ...NODE_LIMITS].filter((one) => !keys.some((key) => isAmong(key, [one])));
+  const unknown = CLUSTER_SETTINGS.filter((one) => !keys.some((key) => isAmong(key, [one])));
   expect(unknown).toEqual([]);
   const secrets = allSettings().filter(({ secret, path }) => secret && isClusterSetting(path.join('.')));
   expect(secrets.map(({ path }) => path.join('.'))).toEqual([

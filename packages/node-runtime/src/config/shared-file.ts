@@ -8,7 +8,7 @@ import { givenSettings } from './print-config.js';
 import { settingAt, valueAt } from './schema-key-tree.js';
 import { type Assignment, asList } from './setting-assignment.js';
 import { isSetting, toDeclaredForm } from './setting-forms.js';
-import { CLUSTER_SETTINGS, isAmong, isClusterSetting, isSecret, isSecretUrl, NODE_LIMITS } from './setting-owners.js';
+import { CLUSTER_SETTINGS, isAmong, isClusterSetting, isSecret, isSecretUrl } from './setting-owners.js';
 import { parseFileContents } from './sources.js';
 import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning, warnOfFilters } from './suspicious-value-warnings.js';
@@ -132,7 +132,7 @@ type Source = Pick<LoadedConfig, 'given' | 'origins'> & { readonly config: objec
 
 /** Returns `base` with the cluster settings of `source`. */
 export function takeClusterSettings(base: LoadedConfig, source: Source): LoadedConfig {
-  return takeSettings(takeSettings(base, source, CLUSTER_SETTINGS), base, NODE_LIMITS);
+  return takeSettings(base, source, CLUSTER_SETTINGS);
 }
 
 /** Returns `base` with these settings and tables of `source`. */
@@ -140,7 +140,9 @@ export function takeSettings(base: LoadedConfig, source: Source, keys: readonly 
   const withValue = (table: unknown, [name, ...below]: readonly string[], value: unknown): unknown =>
     name === undefined ? value : { ...Object(table), [name]: withValue(Object(table)[name], below, value) };
   const take = (config: unknown, path: readonly string[]) =>
-    valueAt(source.config, path) === undefined ? config : withValue(config, path, valueAt(source.config, path));
+    valueAt(source.config, path) === valueAt(base.config, path)
+      ? config
+      : withValue(config, path, valueAt(source.config, path));
   const config = keys.map((key) => key.split('.')).reduce(take, base.config) as LoadedConfig['config']; // the same schema
   const merged = <Value>(own: ReadonlyMap<string, Value>, other: ReadonlyMap<string, Value>) =>
     new Map([...[...own].filter(([key]) => !isAmong(key, keys)), ...[...other].filter(([key]) => isAmong(key, keys))]);
@@ -155,7 +157,7 @@ export function takeSettings(base: LoadedConfig, source: Source, keys: readonly 
 
 /** Returns the given cluster settings as TOML, without those of the `omitted` tables. */
 export function printClusterSettings(loaded: LoadedConfig, omitted: readonly string[]): string {
-  const [included, excluded] = [CLUSTER_SETTINGS, [...NODE_LIMITS, ...omitted]].map((keys) => keys.map(publicName));
+  const [included, excluded] = [CLUSTER_SETTINGS, omitted].map((keys) => keys.map(publicName));
   return givenSettings({ ...loaded, form: 'current' })
     .filter(({ key }) => isAmong(key, included ?? []) && !isAmong(key, excluded ?? []))
     .map(({ key, value }) => `${key} = ${value}\n`)

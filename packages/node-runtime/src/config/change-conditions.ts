@@ -1,0 +1,99 @@
+// The conditions with which setting-table.ts classifies the change of one setting. Pure.
+
+import { isDeepStrictEqual } from 'node:util';
+import { parseDuration } from '@robustmq/stdx/duration';
+
+export interface ValueChange {
+  /** Undefined if the setting has no value, or its named table does not exist. */
+  readonly before: unknown;
+  readonly after: unknown;
+  /** Whether the new file does not mention the setting. */
+  readonly isOmitted: boolean;
+  /** The table that has the setting, such as one bridge. */
+  readonly tableBefore: Readonly<Record<string, unknown>> | undefined;
+  readonly tableAfter: Readonly<Record<string, unknown>> | undefined;
+  /** Whether the nodes add a secret to the new table. */
+  readonly hasSecret: boolean;
+}
+
+export type Condition = (change: ValueChange) => boolean;
+
+export const all =
+  (...conditions: Condition[]): Condition =>
+  (change) =>
+    conditions.every((one) => one(change));
+export const either =
+  (...conditions: Condition[]): Condition =>
+  (change) =>
+    conditions.some((one) => one(change));
+export const not =
+  (condition: Condition): Condition =>
+  (change) =>
+    !condition(change);
+
+export const always: Condition = () => true;
+export const omitted: Condition = ({ isOmitted }) => isOmitted;
+export const wasSet: Condition = ({ before }) => before !== undefined;
+export const isSet: Condition = ({ after }) => after !== undefined;
+export const tableAdded: Condition = ({ tableBefore }) => tableBefore === undefined;
+export const tableRemoved: Condition = ({ tableAfter }) => tableAfter === undefined;
+export const tableKept: Condition = not(either(tableAdded, tableRemoved));
+
+export const raised: Condition = ({ before, after }) => Number(after) > Number(before);
+export const lowered: Condition = ({ before, after }) => Number(after) < Number(before);
+
+/** For a limit that is off if it is 0, `off` or unset. */
+const limitOf = (value: unknown): number =>
+  (typeof value === 'string' ? parseDuration(value) : Number(value)) || Number.POSITIVE_INFINITY;
+export const loosened: Condition = ({ before, after }) => limitOf(after) > limitOf(before);
+export const tightened: Condition = ({ before, after }) => limitOf(after) < limitOf(before);
+
+/** The new value comes later among these choices. */
+export const movesAlong =
+  (...choices: string[]): Condition =>
+  ({ before, after }) =>
+    choices.indexOf(`${after}`) > choices.indexOf(`${before}`);
+
+const itemsOf = (value: unknown): string[] => [value ?? []].flat().map(String);
+
+function hasMore(one: unknown, other: unknown, pattern: RegExp): boolean {
+  const known = new Set(itemsOf(other));
+  return itemsOf(one).some((item) => pattern.test(item) && !known.has(item));
+}
+
+export const gainsItem =
+  (pattern = /^/): Condition =>
+  ({ before, after }) =>
+    hasMore(after, before, pattern);
+export const losesItem =
+  (pattern = /^/): Condition =>
+  ({ before, after }) =>
+    hasMore(before, after, pattern);
+
+/** The new list starts with the old one. */
+export const appended: Condition = ({ before, after }) =>
+  isDeepStrictEqual(itemsOf(after).slice(0, itemsOf(before).length), itemsOf(before));
+
+/**
+ * For a list whose first match decides: an item of this kind is new, or no longer follows all other items that
+ * preceded it.
+ */
+export const advancesItem =
+  (pattern: RegExp): Condition =>
+  ({ before, after }) => {
+    const positions = new Map(Array.from(itemsOf(after).entries(), ([at, item]) => [item, at] as const).reverse());
+    let last = -1;
+    for (const item of itemsOf(before)) {
+      const at = positions.get(item) ?? Number.POSITIVE_INFINITY;
+      if (!pattern.test(item)) last = Math.max(last, at);
+      else if (at < last) return true;
+    }
+    return hasMore(after, before, pattern);
+  };
+
+export const losesKey: Condition = ({ before, after }) =>
+  Object.keys(before ?? {}).some((key) => !Object.hasOwn(after ?? {}, key));
+
+const hostsOf = (urls: unknown): string[] =>
+  itemsOf(urls).map((url) => (URL.canParse(url) ? new URL(url).hostname : url));
+export const gainsHost: Condition = ({ before, after }) => hasMore(hostsOf(after), hostsOf(before), /^/);

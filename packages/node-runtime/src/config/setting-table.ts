@@ -1,0 +1,298 @@
+// Says for each setting who owns it, whether it reloads, and what a change of it means. Keys are in the declared form.
+// Each setting of the cluster has its own row. A table that belongs to the node as a whole has one.
+
+import {
+  advancesItem,
+  all,
+  always,
+  appended,
+  type Condition,
+  either,
+  gainsHost,
+  gainsItem,
+  isSet,
+  loosened,
+  losesItem,
+  losesKey,
+  lowered,
+  movesAlong,
+  not,
+  omitted,
+  raised,
+  tableAdded,
+  tableKept,
+  tableRemoved,
+  tightened,
+  wasSet,
+} from './change-conditions.js';
+
+/** Why even a script must confirm a change. `deletesUncounted` applies only if the brokers cannot count the deletions. */
+export type Risk =
+  | 'tightens'
+  | 'deletes'
+  | 'deletesUncounted'
+  | 'removes'
+  | 'isPermanent'
+  | 'movesSecret'
+  | 'unprotects';
+
+export interface SettingRow extends Readonly<Partial<Record<Risk, Condition>>> {
+  readonly owner: 'cluster' | 'node';
+  /** The part of a running node that takes a new value. Without one, the value awaits a restart. */
+  readonly reloads?: 'broker' | 'process';
+  /** The changes about which a terminal does not ask. Default: none. */
+  readonly harmless?: Condition;
+  /** Whether a reload of the node's own file also needs a confirmation for a change that `tightens`. */
+  readonly confirmsReload?: true;
+  /** The changes on which the new access rules may rely. Until the restart, those rules grant nothing new. */
+  readonly holdsGrants?: Condition;
+  /** The setting determines the username, or the rules of a login. */
+  readonly supplies?: 'username' | 'rules';
+  /** For a queue option: the flag of `queues add` that resets it. */
+  readonly resetBy?: string;
+  /** A table with a filter resets this option by omitting it. Otherwise, an omitted option keeps its value. */
+  readonly followsTable?: true;
+}
+
+type Meaning = Omit<SettingRow, 'owner' | 'reloads'>;
+
+const NODE: SettingRow = { owner: 'node' };
+const onReload = (meaning: Meaning = {}): SettingRow => ({ owner: 'cluster', reloads: 'broker', ...meaning });
+const onRestart = (meaning: Meaning = {}): SettingRow => ({ owner: 'cluster', ...meaning });
+
+const [ALLOW, DENY, EXCLUSION] = [/^\s*allow/, /^\s*deny/, /^\s*-/];
+const deniesMore = either(advancesItem(DENY), losesItem(ALLOW));
+const hadNoItems: Condition = ({ before }) => Array.isArray(before) && before.length === 0;
+const checkedTokens: Condition = ({ tableBefore: jwt }) => (jwt?.['jwks_url'] ?? jwt?.['key_file']) !== undefined;
+const receives: Condition = ({ tableBefore: bridge }) => [bridge?.['in'] ?? []].flat().length > 0;
+/** Unlike a queue, a share group loses its backlog with its last member. */
+const isShareGroup: Condition = ({ tableAfter: queue }) => queue?.['filter'] === undefined;
+
+const TUNING: Meaning = { harmless: always };
+const MAXIMUM: Meaning = { harmless: raised, unprotects: all(omitted, raised) };
+const OPTIONAL_LIMIT: Meaning = { harmless: loosened, unprotects: all(omitted, loosened) };
+const RETENTION: Meaning = { harmless: loosened, tightens: all(tableKept, tightened) };
+const EXPIRY: Meaning = { harmless: raised, tightens: lowered };
+const PROTECTION: Meaning = { unprotects: omitted };
+const LOGIN: Meaning = { ...PROTECTION, holdsGrants: wasSet };
+const TOKEN_CHECK: Meaning = { ...PROTECTION, holdsGrants: checkedTokens };
+/** A client that returns under another name ends its former session. */
+const USERNAME: Meaning = { ...PROTECTION, deletes: always, holdsGrants: always, supplies: 'username' };
+const AUTHORIZER: Meaning = { ...PROTECTION, deletes: isSet, holdsGrants: always };
+const CLAIMS: Meaning = { harmless: appended };
+const IN_NEW_TABLE: Meaning = { harmless: tableAdded };
+const QUOTA: Meaning = { ...OPTIONAL_LIMIT, harmless: either(tableAdded, loosened) };
+const STREAM_RETENTION: Meaning = { ...RETENTION, harmless: either(tableAdded, loosened) };
+const BRIDGE_LOGIN: Meaning = { unprotects: all(tableKept, omitted) };
+
+export const SETTING_TABLE: Readonly<Record<string, SettingRow>> = {
+  cluster_name: NODE,
+  join: NODE,
+  node_id: NODE,
+  advertise_host: NODE,
+  zone: NODE,
+  roles: NODE,
+  data_path: NODE,
+  grpc: NODE,
+  http: NODE,
+  meta: NODE,
+  storage: NODE,
+  backup: NODE,
+  start: NODE,
+  shutdown: NODE,
+  'log.format': NODE,
+  'log.level': { ...NODE, reloads: 'process' },
+
+  'journal.data_dirs': NODE,
+  'journal.lost_disks': NODE,
+  'journal.segment_bytes': NODE,
+  'journal.segment_age_ms': NODE,
+  'journal.tail_cache_bytes': NODE,
+  'journal.disk_reserve_bytes': NODE,
+  'journal.replication_factor': NODE,
+  'journal.tier': NODE,
+  'journal.retention_ms': onReload({ ...RETENTION, confirmsReload: true }),
+  'journal.retention_total_bytes': onReload({ ...RETENTION, confirmsReload: true }),
+  'journal.retention_bytes': onReload({ ...RETENTION, confirmsReload: true }),
+  'journal.compaction_interval_ms': onRestart(),
+
+  'mqtt.processes': NODE,
+  'mqtt.commit_delay_ms': NODE,
+  'mqtt.listeners': NODE,
+  'mqtt.plugins': { ...NODE, holdsGrants: always },
+
+  'mqtt.auth.anonymous': onRestart({ unprotects: all(omitted, movesAlong('nowhere', 'loopback', 'everywhere')) }),
+  'mqtt.auth.users': onRestart({ unprotects: losesKey }),
+  'mqtt.auth.password_file': onRestart(LOGIN),
+  'mqtt.auth.client_ids': onRestart({ unprotects: losesKey }),
+  'mqtt.auth.session_takeover': onRestart(PROTECTION),
+  'mqtt.auth.certificate_username': onRestart(USERNAME),
+  'mqtt.auth.psk_username': onRestart(USERNAME),
+  'mqtt.auth.order': onRestart({ ...PROTECTION, holdsGrants: not(appended) }),
+  'mqtt.auth.jwt.jwks_url': onRestart(TOKEN_CHECK),
+  'mqtt.auth.jwt.key_file': onRestart(TOKEN_CHECK),
+  'mqtt.auth.jwt.algorithms': onRestart(TOKEN_CHECK),
+  'mqtt.auth.jwt.issuer': onRestart(TOKEN_CHECK),
+  'mqtt.auth.jwt.audience': onRestart(TOKEN_CHECK),
+  'mqtt.auth.jwt.audience_claim': onRestart(TOKEN_CHECK),
+  'mqtt.auth.jwt.username_claim': onRestart({ ...USERNAME, ...TOKEN_CHECK, deletes: checkedTokens }),
+  'mqtt.auth.jwt.acl_claim': onRestart({ ...AUTHORIZER, supplies: 'rules' }),
+  'mqtt.auth.jwt.claims': onRestart(CLAIMS),
+  'mqtt.auth.jwt.list_claims': onRestart(),
+  'mqtt.auth.http.url': onRestart({ ...LOGIN, movesSecret: all(wasSet, gainsHost) }),
+  'mqtt.auth.http.timeout_ms': onRestart({ harmless: raised }),
+  'mqtt.auth.http.cache_ms': onRestart({ harmless: lowered }),
+  'mqtt.auth.http.deny_statuses': onRestart(),
+  'mqtt.auth.http.acl_field': onRestart({ ...AUTHORIZER, supplies: 'rules' }),
+  'mqtt.auth.http.claims': onRestart(CLAIMS),
+
+  'mqtt.acl.rules': onReload({
+    unprotects: either(omitted, losesItem(DENY)),
+    deletesUncounted: either(hadNoItems, deniesMore),
+  }),
+  'mqtt.acl.default': onReload({
+    tightens: movesAlong('allow', 'deny-with-rules', 'deny'),
+    unprotects: all(omitted, movesAlong('deny', 'deny-with-rules', 'allow')),
+    confirmsReload: true,
+  }),
+  'mqtt.acl.subscriptions': onRestart({ ...PROTECTION, deletes: movesAlong('part', 'whole') }),
+  'mqtt.acl.share_rules': onRestart({
+    unprotects: either(omitted, losesItem(DENY)),
+    deletes: all(isSet, either(not(wasSet), deniesMore)),
+    holdsGrants: always,
+  }),
+  'mqtt.acl.http.url': onRestart(AUTHORIZER),
+  'mqtt.acl.http.timeout_ms': onRestart({ harmless: raised }),
+  'mqtt.acl.http.cache_ms': onRestart({ harmless: lowered }),
+  'mqtt.acl.http.deny_statuses': onRestart({ deletes: gainsItem() }),
+  'mqtt.acl.http.max_at_once': onRestart({ harmless: raised }),
+
+  'mqtt.topics.rewrite': onRestart(),
+  'mqtt.topics.auto_subscribe': onRestart(),
+  'mqtt.topics.watch': onReload(TUNING),
+  'mqtt.topics.share_strategy': onRestart(),
+  'mqtt.topics.delay_max_seconds': onRestart(MAXIMUM),
+  'mqtt.topics.max_delayed_messages': onRestart(MAXIMUM),
+  'mqtt.topics.max_delayed_bytes': onRestart(MAXIMUM),
+  'mqtt.presence.enabled': onRestart(),
+  'mqtt.presence.offline_expiry_seconds': onRestart(EXPIRY),
+
+  'mqtt.limits.max_connections': NODE,
+  'mqtt.limits.max_node_packet_bytes': NODE,
+  'mqtt.limits.max_node_queued_bytes': NODE,
+  'mqtt.limits.max_node_subscriptions': NODE,
+  'mqtt.limits.connects_per_second': onReload(OPTIONAL_LIMIT),
+  'mqtt.limits.connects_per_second_per_address': onReload(OPTIONAL_LIMIT),
+  'mqtt.limits.messages_per_second': onReload(OPTIONAL_LIMIT),
+  'mqtt.limits.bytes_per_second': onReload(OPTIONAL_LIMIT),
+  'mqtt.limits.max_keep_alive_seconds': onReload(OPTIONAL_LIMIT),
+  'mqtt.limits.rate_exceeded': onReload(),
+  'mqtt.limits.idle_probe_seconds': onReload(TUNING),
+  'mqtt.limits.max_outbound_topic_aliases': onReload(TUNING),
+  'mqtt.limits.max_burst_bytes': onReload(MAXIMUM),
+  'mqtt.limits.max_burst_ms': onReload(MAXIMUM),
+  'mqtt.limits.max_unread_bytes': onReload(MAXIMUM),
+  'mqtt.limits.max_inbound_topic_aliases': onRestart({ harmless: raised }),
+  'mqtt.limits.max_inflight': onRestart({ harmless: raised }),
+  'mqtt.limits.max_packet_bytes': onRestart(MAXIMUM),
+  'mqtt.limits.max_connect_packet_bytes': onRestart(MAXIMUM),
+  'mqtt.limits.connect_timeout_ms': onRestart(MAXIMUM),
+  'mqtt.limits.max_sessions': onRestart(MAXIMUM),
+  'mqtt.limits.max_subscriptions': onRestart(MAXIMUM),
+  'mqtt.limits.max_topic_levels': onRestart(MAXIMUM),
+  'mqtt.limits.max_topic_bytes': onRestart(MAXIMUM),
+  'mqtt.limits.max_retained_messages': onRestart(MAXIMUM),
+  'mqtt.limits.max_retained_bytes': onRestart(MAXIMUM),
+  'mqtt.limits.max_queued_messages': onRestart({ ...MAXIMUM, deletes: lowered }),
+  'mqtt.limits.max_queued_bytes': onRestart({ ...MAXIMUM, deletes: lowered }),
+  'mqtt.limits.retained_max_age_seconds': onRestart(RETENTION),
+  'mqtt.limits.session_expiry_max_seconds': onRestart(EXPIRY),
+
+  'mqtt.checks.receive_maximum': onRestart(),
+  'mqtt.checks.keep_alive': onRestart(),
+  'mqtt.checks.packet_flags': onRestart(),
+  'mqtt.checks.topic_alias': onRestart(),
+  'mqtt.checks.ack_kind': onRestart(),
+  'mqtt.flapping.max_disconnects': onRestart(OPTIONAL_LIMIT),
+  'mqtt.flapping.window_ms': onRestart(),
+  'mqtt.flapping.ban_ms': onRestart(),
+
+  'mqtt.cluster.brokers': NODE,
+  'mqtt.cluster.bind': NODE,
+  'mqtt.cluster.advertise': NODE,
+  'mqtt.cluster.drain_delay_seconds': NODE,
+  'mqtt.cluster.drain_seconds': NODE,
+  'mqtt.cluster.forget_after_ms': NODE,
+  'mqtt.cluster.redirect': NODE,
+  'mqtt.cluster.max_unconfirmed_bytes': NODE,
+  'mqtt.cluster.message_shards': onReload({ isPermanent: raised }),
+
+  'queues.NAME.filter': onReload(IN_NEW_TABLE),
+  'queues.NAME.strategy': onReload({ ...IN_NEW_TABLE, resetBy: '--strategy off', followsTable: true }),
+  'queues.NAME.max_deliveries': onReload({ ...IN_NEW_TABLE, resetBy: '--max-deliveries 10' }),
+  'queues.NAME.retry_delay_ms': onReload({ harmless: isSet, resetBy: '--retry-delay 1s' }),
+  'queues.NAME.ack_timeout_ms': onReload({ ...IN_NEW_TABLE, resetBy: '--ack-timeout off', followsTable: true }),
+  'queues.NAME.consumers': onReload({
+    deletes: all(isShareGroup, isSet, either(not(wasSet), losesItem())),
+    resetBy: '--any-consumer',
+  }),
+  'queues.NAME.job_properties': onReload({ harmless: isSet, resetBy: '--job-properties off' }),
+  'queues.NAME.parallel_dispatch': onReload({ ...IN_NEW_TABLE, resetBy: '--parallel-dispatch off' }),
+  'queues.NAME.max_inflight': onReload({ harmless: isSet, resetBy: '--max-inflight off', followsTable: true }),
+
+  'quotas.NAME.users': onReload(IN_NEW_TABLE),
+  'quotas.NAME.except': onReload(IN_NEW_TABLE),
+  'quotas.NAME.per': onReload(IN_NEW_TABLE),
+  'quotas.NAME.messages_per_second': onReload(QUOTA),
+  'quotas.NAME.bytes_per_second': onReload(QUOTA),
+  'quotas.NAME.stored_per_day_bytes': onReload(QUOTA),
+  'quotas.NAME.max_connections': onReload(QUOTA),
+  'quotas.NAME.max_sessions': onReload(QUOTA),
+
+  'streams.NAME.filter': onReload({ ...IN_NEW_TABLE, removes: tableRemoved }),
+  'streams.NAME.retention_ms': onReload(STREAM_RETENTION),
+  'streams.NAME.max_bytes': onReload(STREAM_RETENTION),
+  'streams.NAME.store': onReload({
+    harmless: all(tableAdded, ({ after }) => after === 'strict'),
+    deletes: all(tableKept, ({ before, after }) => before !== 'relaxed' || after !== 'strict'),
+  }),
+
+  'kafka.bind': NODE,
+  'kafka.advertise': NODE,
+  'kafka.proxy_protocol': NODE,
+  'kafka.proxy_certificates': NODE,
+  'kafka.max_connections': NODE,
+  'kafka.tls': NODE,
+  'kafka.topics.NAME.partitions': onRestart(),
+
+  'bridges.NAME.url': onReload({
+    removes: tableRemoved,
+    movesSecret: all(tableKept, gainsHost, ({ hasSecret }) => hasSecret),
+  }),
+  'bridges.NAME.username': onReload(BRIDGE_LOGIN),
+  'bridges.NAME.ca': onReload(BRIDGE_LOGIN),
+  'bridges.NAME.cert': onReload(BRIDGE_LOGIN),
+  'bridges.NAME.key': onReload(BRIDGE_LOGIN),
+  'bridges.NAME.client_id': onReload({ deletes: all(tableKept, receives) }),
+  'bridges.NAME.out': onReload({ deletes: all(tableKept, advancesItem(EXCLUSION)) }),
+  'bridges.NAME.in': onReload({ deletes: all(tableKept, advancesItem(EXCLUSION)) }),
+  'bridges.NAME.max_age': onReload({ harmless: loosened, deletes: all(tableKept, tightened) }),
+  'bridges.NAME.keep_alive_seconds': onReload(TUNING),
+  'bridges.NAME.password': onReload(),
+  'bridges.NAME.headers': onReload(),
+  'bridges.NAME.alpn': onReload(),
+  'bridges.NAME.notify': onReload(),
+  'bridges.NAME.nodes': onReload(),
+  'bridges.NAME.preset': onReload(),
+  'bridges.NAME.published_at': onReload(),
+  'bridges.NAME.path': onReload(),
+  'bridges.NAME.batch': onReload(),
+  'bridges.NAME.concurrency': onReload(),
+  'bridges.NAME.table': onReload(),
+  'bridges.NAME.columns': onReload(),
+
+  // The earlier forms. Their changes are judged in the tables into which they are translated.
+  'mqtt.topics.streams': onReload(),
+  'mqtt.topics.share_groups': onReload(),
+  'kafka.partitions': onRestart(),
+};

@@ -1,0 +1,3 @@
+// The parts of the configuration that only the server needs.
+
+export { reloadableSettings } from './config/setting-owners.js';
