@@ -106,7 +106,7 @@ async function clusterJob() {
   const job = { scenario: values.scenario, faults: values.faults?.split(',') };
   if (values.release) return { ...job, release: releaseAt(values.release) };
   if (planted) return { ...job, release: await plantedRelease(folder) };
-  return { ...job, ...builtReleases(folder, { rebuilds: true }) };
+  return { ...job, ...(await builtReleases(folder, { rebuilds: true })) };
 }
 
 function take(report) {

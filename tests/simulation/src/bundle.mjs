@@ -65,8 +65,6 @@ export async function bundle(simulation, { folder, planted }) {
 
 /** Returns the path of a server with the planted faults of the whole nodes. Its global `plantedFault` selects one. */
 export async function bundlePlantedServer({ folder, version }) {
-  const outfile = join(folder, 'robust-server-planted.mjs');
-  if (existsSync(outfile)) return outfile;
   const selection = {
     name: 'select-fault',
     setup: (builder) =>
@@ -74,13 +72,20 @@ export async function bundlePlantedServer({ folder, version }) {
         contents: 'export const listeners = { push: (select) => select(globalThis.plantedFault) };',
       })),
   };
+  const plugins = [selection, planting(SIMULATIONS.cluster.faults)];
+  return await bundleApp('robust-server', { outfile: join(folder, 'robust-server-planted.mjs'), version, plugins });
+}
+
+/** Bundles a server into one file, which is all that a simulated machine can load. Returns its path. */
+export async function bundleApp(app, { outfile, version, plugins = [] }) {
+  if (existsSync(outfile)) return outfile;
   await build({
     ...BUNDLED,
-    entryPoints: [join(root, 'apps/robust-server/src/main.ts')],
+    entryPoints: [join(root, 'apps', app, 'src/main.ts')],
     outfile,
     define: { ...BUNDLED.define, __ROBUSTMQ_VERSION__: JSON.stringify(version), __ROBUSTMQ_PAGES__: '[]' },
     external: [...BUNDLED.external, '@robustmq/bridges', '@robustmq/kafka-server'],
-    plugins: [nativeIn('native'), lazyBuiltins, selection, planting(SIMULATIONS.cluster.faults)],
+    plugins: [nativeIn('native'), lazyBuiltins, ...plugins],
   });
   return outfile;
 }

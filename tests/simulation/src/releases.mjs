@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { copyFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { bundlePlantedServer } from './bundle.mjs';
+import { bundleApp, bundlePlantedServer } from './bundle.mjs';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const NOT_AVAILABLE = 77;
@@ -14,17 +14,18 @@ const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
  * Returns the built server, with the last release as the previous one. It is copied to `folder` unless it is there,
  * because a build may replace it during a long run.
  */
-export function builtReleases(folder, { rebuilds }) {
+export async function builtReleases(folder, { rebuilds }) {
   const bundle = join(folder, 'robust-server.mjs');
   if (!existsSync(bundle)) {
     if (rebuilds)
       execFileSync(process.execPath, [join(root, 'scripts/bootstrap.mjs'), 'build'], { stdio: ['ignore', 2, 2] });
     copyFileSync(join(root, 'apps/robust-server/dist/robust-server.mjs'), bundle);
   }
+  const metaOnly = await bundleApp('meta-only', { outfile: join(folder, 'meta-only.mjs'), version });
   const previous = earlier(readFileSync(join(root, 'tests/e2e/last-release.txt'), 'utf8').trim());
   if (previous === undefined) process.stderr.write('skipped: nodes of the last release\n');
   return {
-    release: { version, isEarlier: false, bundle },
+    release: { version, isEarlier: false, bundle, metaOnly },
     previous: previous && { ...previous, version }, // the recorded commit precedes the one that has set the version
     beforeStoredSettings: earlier('323a410b'),
   };

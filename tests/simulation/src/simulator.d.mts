@@ -6,6 +6,8 @@ export interface Release {
   readonly lacksJoin?: boolean;
   /** The path of its robust-server.mjs. */
   readonly bundle: string;
+  /** The path of meta-only as one file. Default: robust-server runs in its place. */
+  readonly metaOnly?: string;
 }
 
 export interface ClusterJob {

@@ -13,8 +13,8 @@ const SEEDS = 3;
 
 const simulate = sharedSimulator<ClusterReport>('cluster');
 let cluster: ClusterJob;
-beforeAll(() => {
-  cluster = builtReleases(folder, { rebuilds: false }); // other tests run the built server meanwhile
+beforeAll(async () => {
+  cluster = await builtReleases(folder, { rebuilds: false }); // other tests run the built server meanwhile
 });
 
 const failuresOf = (reports: readonly ClusterReport[]) =>

@@ -5,6 +5,7 @@
 //   - A server exits only if it is stopped, lacks its peers, or has a reason to be refused.
 //   - A graceful shutdown ends in time.
 
+import type { Release } from '../simulator.mjs';
 import type { Run } from './run.js';
 import { type Exit, Machine, type SimProcess } from './runtime/machine.js';
 import { loopbackPort } from './runtime/network-modules.js';
@@ -12,6 +13,8 @@ import type { Invocation } from './runtime/node-environment.js';
 import { spawn } from './runtime/program.js';
 
 export type Role = 'meta' | 'journal' | 'broker';
+export type App = 'robust-server' | 'meta-only' | 'broker-only';
+type Bundles = Pick<Release, 'bundle' | 'metaOnly'>;
 export type Settings = Readonly<Record<string, string | number | boolean | readonly string[]>>;
 
 /** What a node takes from its cluster. */
@@ -55,6 +58,8 @@ export interface Health {
 
 export const DATA_PATH = '/data';
 const CONFIG_FILE = '/etc/robustmq.toml';
+/** As in broker-only.mjs. */
+const SELECTED_APP = Symbol.for('robustmq.program');
 const HTTP_PORT = 8080;
 const EXIT = { ok: 0, unavailable: 69, internal: 70, terminated: 143 } as const;
 /** As in the systemd unit. */
@@ -66,12 +71,13 @@ const TYPE_ERROR = /Cannot read properties of|is not a function|is not iterable/
 
 export class ClusterNode {
   readonly machine: Machine;
-  readonly roles: readonly Role[];
   readonly #deps: NodeDeps;
+  roles: readonly Role[];
+  app: App = 'robust-server';
   /** The name by which the others know it. */
   name: string;
-  /** The bundle that its next process runs. */
-  program: () => string;
+  /** The release that its next process runs. */
+  program: () => Bundles;
   /** Overrides the settings of its environment. */
   settings: Settings = {};
   hasFile = true;
@@ -88,7 +94,10 @@ export class ClusterNode {
   #holds = 0;
   #shell: SimProcess | undefined;
 
-  constructor(deps: NodeDeps, given: { name: string; address: number; roles: readonly Role[]; program: () => string }) {
+  constructor(
+    deps: NodeDeps,
+    given: { name: string; address: number; roles: readonly Role[]; program: () => Bundles },
+  ) {
     this.#deps = deps;
     this.name = given.name;
     this.roles = given.roles;
@@ -216,8 +225,10 @@ export class ClusterNode {
       String(value),
     ]);
     this.writeFile();
-    const globals = { ...invocation.globals, plantedFault: this.#deps.run.plantedFault };
-    return spawn(this.machine, this.program(), { ...invocation, globals, env: Object.fromEntries(variables) });
+    const globals = { ...invocation.globals, plantedFault: this.#deps.run.plantedFault, [SELECTED_APP]: this.app };
+    const { bundle, metaOnly = bundle } = this.program();
+    const file = this.app === 'meta-only' ? metaOnly : bundle;
+    return spawn(this.machine, file, { ...invocation, globals, env: Object.fromEntries(variables) });
   }
 
   async #shutDown(server: SimProcess): Promise<void> {
@@ -265,6 +276,6 @@ export const messageOf = (line: string): string => parseJson<{ msg?: string }>(l
 /** Returns the error with which a process has ended, or else the last line of its log. */
 export function lastWords(process: SimProcess | undefined): string {
   const lines = process?.lines ?? [];
-  const error = lines.findLastIndex((line) => line.startsWith('robust-server: '));
+  const error = lines.findLastIndex((line) => /^(robust-server|meta-only|broker-only): /.test(line));
   return lines.slice(error).map(messageOf).join(' ').slice(0, 600);
 }

@@ -30,6 +30,9 @@ const ACCESS_RULES = [`deny subscribe ${DENIED_FILTER}`, 'allow all #'];
 export const GRPC_PORT = 1228;
 export const BROKER_PORT = 1229;
 
+export const isBefore = (version: string, other: string): boolean =>
+  version.localeCompare(other, 'en', { numeric: true }) < 0;
+
 export class Cluster {
   readonly run: Run;
   readonly layout: Layout;
@@ -39,6 +42,7 @@ export class Cluster {
   readonly voters: ClusterNode[];
   /** The content of the configuration file. */
   shared: Settings;
+  secrets: Settings = { 'grpc.secret': 'a-secret-of-this-simulation-0123456789' };
   activeFaults = 0;
   /** The ids of the machines that were switched off for good, perhaps without having left the cluster. */
   readonly abandoned = new Set<number>();
@@ -75,12 +79,25 @@ export class Cluster {
     const number = this.#explicitIds.size + 1;
     const name = `${roles.length === 1 ? roles[0] : 'node'}${number}`;
     const prng = this.run.prng.fork(`releases of ${name}`);
-    const program = () => prng.pick(this.layout.releases).bundle;
+    const program = () => prng.pick(this.layout.releases);
     const deps = { run: this.run, settingsOf: this.#settingsOf, activeFaults: () => this.activeFaults };
     const node = new ClusterNode(deps, { name, address: this.newAddress(), roles, program });
     this.#explicitIds.set(node, number);
     this.nodes.push(node);
     return node;
+  }
+
+  /** Installs a machine that takes the place of a node in the list, if that has one. */
+  addSuccessor(node: ClusterNode, roles: readonly Role[]): ClusterNode {
+    const added = this.add(roles);
+    if (this.voters.includes(node)) this.voters.splice(this.voters.indexOf(node), 1, added);
+    for (const one of this.nodes) if (one.settings['join'] === node.name) one.settings = { join: added.name };
+    return added;
+  }
+
+  /** Whether nodes of this version or an earlier one run beside the release under test. */
+  isBeside(version: string): boolean {
+    return this.layout.releases.slice(1).some((release) => !isBefore(version, release.version));
   }
 
   /** Switches a machine off for good. */
@@ -124,12 +141,10 @@ export class Cluster {
             ...{ node_id: this.#explicitIds.get(node), advertise_host: node.name, 'grpc.bind': `0.0.0.0:${GRPC_PORT}` },
           };
     const own = {
-      ...{
-        ...identity,
-        roles: node.roles,
-        data_path: '/data',
-        'grpc.secret': 'a-secret-of-this-simulation-0123456789',
-      },
+      ...identity,
+      ...this.secrets,
+      ...(node.app !== 'broker-only' && { roles: node.roles }), // it decides whether it stores messages
+      data_path: '/data',
       'mqtt.listeners.ws.bind': 'off',
     };
     return { own, shared: this.shared };

@@ -6,6 +6,7 @@
 //   - When no fault is in progress, all brokers have the current revision, whatever their own files say.
 
 import { isFailure } from '@robustmq/mqtt-broker/client';
+import type { Prng } from '@robustmq/stdx/prng';
 import type { Cluster } from './cluster.js';
 import type { ClusterNode, CommandResult, Settings } from './cluster-node.js';
 import type { End, Site } from './fault.js';
@@ -62,6 +63,31 @@ class Configuration {
       for (const one of nodes) one.fileOverrides = OUTDATED;
     }
     return { ...result, generation };
+  }
+
+  /** Denies one of the two topics of an offline session. Its client must still connect, and get the other. */
+  async revokeTopic(traffic: Traffic, prng: Prng): Promise<void> {
+    const cluster = this.#cluster;
+    const { run, shared } = cluster;
+    const rules = [shared['mqtt.acl.rules'] ?? []].flat().map(String);
+    const [kept, revoked] = [`kept/${rules.length}`, `revoked/${rules.length}`];
+    const broker = prng.pick(cluster.with('broker'));
+    const roundTrip = async (payload: string, filters: readonly string[]) => {
+      const device = await traffic.connect(broker, { clientId: revoked, resumes: true, expirySeconds: 86_400 });
+      if (device === undefined) return false;
+      for (const filter of filters) await run.within(RESPONSE_MS_MAX, device.subscribe(filter, 1));
+      await run.within(RESPONSE_MS_MAX, device.publish({ topic: kept, payload, qos: 1 }));
+      const hasArrived = await run.until(() => device.got.includes(payload), RESPONSE_MS_MAX);
+      device.disconnect();
+      return hasArrived;
+    };
+    await run.expect('a device subscribes', () => roundTrip('before', [revoked, kept]), ADOPTED_MS_MAX);
+    cluster.shared = { ...shared, 'mqtt.acl.rules': [`deny subscribe ${revoked}`, ...rules] };
+    const isApplied = this.#generations > 0 || prng.chance(0.5);
+    const changes = isApplied ? [this.apply(broker)] : cluster.with('broker').map((node) => node.command('reload'));
+    for (const { exit, text } of await Promise.all(changes))
+      if (exit !== 0) throw new Error(`the rules cannot be changed: ${text}`);
+    await run.expect('a device that has lost one topic gets the other', () => roundTrip('after', []), ADOPTED_MS_MAX);
   }
 
   /** The operator has chosen older rules. */

@@ -3,6 +3,9 @@ import type { Cluster } from './cluster.js';
 import type { ClusterNode, Role } from './cluster-node.js';
 import type { Traffic } from './traffic.js';
 
+/** The cluster has noticed and bypassed any fault within this time. */
+export const NOTICED_MS = 30_000;
+
 /** What a fault acts on. */
 export interface Site {
   readonly cluster: Cluster;
@@ -33,6 +36,7 @@ export interface Fault {
   /** How often it is drawn, relative to others. Default: 1. */
   readonly weight?: number;
   readonly needsJoin?: boolean;
+  readonly needsIdenticalNodes?: boolean;
   /** It is left out beside nodes of this release or an earlier one, whose own code fails. */
   readonly failsUpTo?: string;
   /** Runs before the cluster forms. */

@@ -7,7 +7,9 @@ import { BROKER_PORT, type Cluster, GRPC_PORT } from './cluster.js';
 import { type ClusterNode, DATA_PATH } from './cluster-node.js';
 import { applyConfiguration, startWithOutdatedFile } from './configuration.js';
 import type { End, Fault, Site } from './fault.js';
+import * as maintenance from './maintenance.js';
 import * as operator from './operator.js';
+import * as roles from './role-changes.js';
 import { DISK_BYTES, type FileSystem, filesIn } from './runtime/file-system.js';
 import { LOOKUP_MS } from './runtime/machine.js';
 
@@ -198,7 +200,33 @@ export const FAULTS = {
 
   'config apply': { kind: 'other', weight: 4, failsUpTo: '0.7.0', begin: applyConfiguration },
 
+  'removed voter': { kind: 'other', weight: 2, role: 'meta', needsJoin: true, begin: maintenance.replaceRunningNode },
+
+  // Roles
+  'changed roles': { kind: 'other', weight: 2, role: 'journal', begin: roles.changeRoles },
+  'former broker': { kind: 'alone', weight: 2, role: 'journal', begin: roles.dropBrokerRole },
+  'voter without meta': { kind: 'alone', weight: 2, role: 'meta', begin: roles.dropMetaRole('restores role') },
+  'moved vote': { kind: 'alone', weight: 2, role: 'meta', needsJoin: true, begin: roles.dropMetaRole('moves vote') },
+  'split roles and back': { kind: 'alone', weight: 3, needsIdenticalNodes: true, begin: roles.migrateToSplitRoles },
+
   // Mistakes
+  'interrupted command': { kind: 'other', weight: 2, begin: maintenance.interruptCommand },
+  'interrupted removal': {
+    kind: 'alone',
+    weight: 2,
+    role: 'journal',
+    needsJoin: true,
+    begin: maintenance.interruptRemoval,
+  },
+  'missed rotation': { kind: 'alone', weight: 2, begin: maintenance.rotateSecret },
+  'shared name as the list': {
+    kind: 'alone',
+    weight: 2,
+    role: 'meta',
+    needsJoin: true,
+    failsUpTo: '0.8.0',
+    begin: maintenance.joinBySharedName,
+  },
   'outdated file': { kind: 'other', weight: 2, role: 'broker', failsUpTo: '0.7.0', begin: startWithOutdatedFile },
   'cloned machine': {
     kind: 'other',

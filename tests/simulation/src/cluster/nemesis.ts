@@ -7,12 +7,10 @@
 import type { Cluster } from './cluster.js';
 import type { ClusterNode } from './cluster-node.js';
 import { configurationOf } from './configuration.js';
-import type { Fault, Site } from './fault.js';
+import { type Fault, NOTICED_MS, type Site } from './fault.js';
 import { FAULTS, type FaultName } from './faults.js';
 import type { Traffic } from './traffic.js';
 
-/** The cluster has noticed and bypassed any fault within this time. */
-export const NOTICED_MS = 30_000;
 /** A client tries for this long. */
 const SERVED_MS = 10_000;
 

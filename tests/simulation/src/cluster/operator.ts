@@ -3,7 +3,7 @@
 import { at } from '@robustmq/stdx/at';
 import type { Cluster } from './cluster.js';
 import { type ClusterNode, type CommandOptions, DATA_PATH } from './cluster-node.js';
-import type { End, Site } from './fault.js';
+import { type End, NOTICED_MS, type Site } from './fault.js';
 import type { Inode } from './runtime/file-system.js';
 import type { Traffic } from './traffic.js';
 
@@ -55,13 +55,44 @@ export function startClone({ cluster, node }: Site): End {
 }
 
 /** Repeats a command that is refused while another fault lasts. */
-async function insist(cluster: Cluster, on: () => ClusterNode, line: string, options?: CommandOptions): Promise<void> {
+export async function insist(
+  cluster: Cluster,
+  on: () => ClusterNode,
+  line: string,
+  options?: CommandOptions,
+): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     const { exit, text } = await on().command(line, options);
     if (exit === 0) return;
     if (attempt === ATTEMPTS_MAX) throw new Error(`\`${line}\` keeps failing: ${text}`);
     await cluster.run.pause(RETRY_MS);
   }
+}
+
+/** Starts the node unless it runs. */
+export function untilReady({ run }: Cluster, node: ClusterNode): Promise<void> {
+  node.start();
+  return run.expect(`${node.name} is ready`, () => node.isReady(), 2 * START_MS_MAX);
+}
+
+export async function restart(cluster: Cluster, node: ClusterNode): Promise<void> {
+  const start = node.hold('SIGTERM');
+  await node.server?.exited;
+  start();
+  await untilReady(cluster, node);
+}
+
+export async function decommission(cluster: Cluster, node: ClusterNode): Promise<void> {
+  node.mayBeRefused = true;
+  const stays = () => cluster.othersThan(node).find(({ isRunning }) => isRunning) ?? cluster.node(1);
+  await insist(cluster, stays, `nodes delete ${node.id} --yes`);
+  cluster.remove(node);
+}
+
+export async function expectAdvice({ run }: Cluster, node: ClusterNode, advice: string): Promise<void> {
+  const isNamed = async () => (await node.command('status --no-json', { isQuiet: true })).text.includes(advice);
+  if (!(await run.until(isNamed, NOTICED_MS, RETRY_MS)))
+    throw new Error(`\`status\` on ${node.name} does not name ${advice}`);
 }
 
 export function stopWhenSafe({ node, expectService }: Site): End {
@@ -93,10 +124,7 @@ export function replaceJournalNode({ cluster, node }: Site): End {
   added.start();
   return async () => {
     await cluster.run.expect(`${added.name} joins`, () => added.isReady(), 2 * START_MS_MAX);
-    removed.mayBeRefused = true;
-    const stays = () => cluster.othersThan(removed).find(({ isRunning }) => isRunning) ?? cluster.node(1);
-    await insist(cluster, stays, `nodes delete ${removed.id} --yes`);
-    cluster.remove(removed);
+    await decommission(cluster, removed);
   };
 }
 

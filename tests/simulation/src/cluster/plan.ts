@@ -47,18 +47,20 @@ export function drawPlan(prng: Prng, seconds: number, faults: readonly FaultName
   const length = Math.ceil(seconds / SECONDS_PER_EPISODE);
   const episodes = Array.from({ length }, (_, index) => drawEpisode(prng.fork(`episode ${index}`), faults));
   const needsJoin = episodes.some(({ main }) => (FAULTS[main.fault] as Fault).needsJoin);
+  const needsIdenticalNodes = episodes.some(({ main }) => (FAULTS[main.fault] as Fault).needsIdenticalNodes);
   return {
-    nodes: prng.chance(0.35) ? SPLIT : IDENTICAL,
+    nodes: prng.chance(0.35) && !needsIdenticalNodes ? SPLIT : IDENTICAL,
     ids: prng.chance(0.25) && !needsJoin ? 'explicit' : 'join',
     releases: prng.chance(0.25) ? 'two' : 'one',
     messageShards: prng.pick([1, 1, 2]),
-    // The clients' history ends with a restore, and no check is left after a loss of data.
+    // The clients' history ends with a restore, and no check is left after a loss of data. A moved vote leaves neither layout.
     episodes: episodes.slice(0, episodes.findIndex(({ main }) => isLast(main.fault)) + 1 || undefined),
     lastChoice: prng.between(0, CHOICES - 1),
   };
 }
 
-const isLast = (fault: FaultName): boolean => fault === 'restore beside running nodes' || fault === 'two lost disks';
+const isLast = (fault: FaultName): boolean =>
+  fault === 'restore beside running nodes' || fault === 'two lost disks' || fault === 'moved vote';
 
 function drawEpisode(prng: Prng, faults: readonly FaultName[]): Episode {
   const step = (among: readonly FaultName[], targets: readonly Step['target'][]): Step => ({

@@ -2,19 +2,17 @@
 // good, and the clients must get all their messages without it.
 
 import { at } from '@robustmq/stdx/at';
-import type { ClusterJob, Release } from '../simulator.mjs';
-import { Cluster } from './cluster.js';
+import type { ClusterJob } from '../simulator.mjs';
+import { Cluster, isBefore } from './cluster.js';
 import type { ClusterNode } from './cluster-node.js';
 import { configurationOf } from './configuration.js';
-import type { Fault } from './fault.js';
+import { type Fault, NOTICED_MS } from './fault.js';
 import { FAULTS, type FaultName } from './faults.js';
 import { form, heal } from './healing.js';
-import { Nemesis, NOTICED_MS } from './nemesis.js';
+import { Nemesis } from './nemesis.js';
 import { drawPlan, type Episode, type Step } from './plan.js';
 import type { Run } from './run.js';
 import { CLIENTS, Traffic } from './traffic.js';
-
-const isBefore = (version: string, other: string): boolean => version.localeCompare(other, 'en', { numeric: true }) < 0;
 
 export async function playRandomFaults(run: Run, job: ClusterJob, seconds: number): Promise<void> {
   const plan = drawPlan(run.prng.fork('plan'), seconds, job.faults?.map(faultNamed));
@@ -30,7 +28,7 @@ export async function playRandomFaults(run: Run, job: ClusterJob, seconds: numbe
     `${plan.nodes.length} nodes, ids: ${ids}, ${releases.map(({ isEarlier, version }) => (isEarlier ? version : 'the sources')).join(' and ')}`,
   );
   const episodes = plan.episodes.filter(({ main: { fault } }) => {
-    const reason = whyLeftOut(FAULTS[fault], cluster, job);
+    const reason = whyLeftOut(FAULTS[fault], cluster);
     if (reason !== undefined) run.tell('cluster', `${fault} is left out: ${reason}`);
     return reason === undefined;
   });
@@ -71,10 +69,9 @@ function faultNamed(name: string): FaultName {
   return found as FaultName; // its own key
 }
 
-function whyLeftOut({ needsJoin, failsUpTo }: Fault, { layout }: Cluster, job: ClusterJob): string | undefined {
-  const fails = (release: Release) => release === job.previous && failsUpTo && !isBefore(failsUpTo, release.version);
-  if (needsJoin && layout.ids === 'explicit') return 'it needs `join`';
-  return layout.releases.some(fails) ? `it fails in ${failsUpTo}` : undefined;
+function whyLeftOut({ needsJoin, failsUpTo }: Fault, cluster: Cluster): string | undefined {
+  if (needsJoin && cluster.layout.ids === 'explicit') return 'it needs `join`';
+  return failsUpTo && cluster.isBeside(failsUpTo) ? `it fails in ${failsUpTo}` : undefined;
 }
 
 async function playEpisode(given: {
@@ -112,7 +109,9 @@ async function targetOf(
   peerRole?: Fault['role'],
 ): Promise<ClusterNode> {
   const { role = step.target === 'peer' ? peerRole : undefined }: Fault = FAULTS[step.fault];
-  const possible = role === undefined ? cluster.nodes : cluster.with(role);
+  // A clone of a voter has the role, but no vote.
+  const isPossible = (node: ClusterNode) => role !== 'meta' || cluster.voters.includes(node);
+  const possible = role === undefined ? cluster.nodes : cluster.with(role).filter(isPossible);
   const aimed =
     (step.target === 'metadata leader' && (await cluster.metadataLeader())) ||
     (step.target === 'journal writer' && (await cluster.replicas())[0]);

@@ -24,6 +24,8 @@ export class Machine {
   address: number;
   wallOffsetMs = 0;
   lookups: { readonly ms: number; readonly fail?: boolean } = { ms: LOOKUP_MS };
+  /** As /etc/hosts: the names that have another address on this machine. */
+  readonly hosts = new Map<string, number>();
   #nextPort = 40_000;
   #skippedMs = 0;
 

@@ -92,7 +92,7 @@ function dnsModule(owner: SimProcess) {
     const isLocal = host === 'localhost' || net.isIP(host) !== 0;
     const { ms, fail } = machine.lookups;
     await owner.useThread(isLocal ? 0 : ms);
-    const record = machine.runtime.names.get(host);
+    const record = machine.hosts.get(host) ?? machine.runtime.names.get(host);
     if (!isLocal && (fail || record === undefined))
       throw systemError(fail ? 'EAI_AGAIN' : 'ENOTFOUND', 'getaddrinfo', host);
     const found = { address: isLocal ? host.replace('localhost', LOOPBACK) : `10.0.0.${record}`, family: 4 };

@@ -90,7 +90,7 @@ export const CONFIGURATION: Readonly<Record<string, Scenario>> = {
     // In 0.7.0, QoS 2 messages overtake QoS 1 messages when a session moves.
     await traffic.start(CLIENTS.map((client) => ({ ...client, qos: [0, 2, 2] as const })));
     for (const node of cluster.nodes) {
-      node.program = () => release.bundle;
+      node.program = () => release;
       node.restart('SIGTERM');
       await node.server?.exited;
       await heal(cluster);

@@ -4,8 +4,8 @@ import type { Prng } from '@robustmq/stdx/prng';
 import { ALL_ROLES, type Layout, times } from '../cluster.js';
 import type { ClusterNode } from '../cluster-node.js';
 import type { Fault } from '../fault.js';
+import { NOTICED_MS } from '../fault.js';
 import { FAULTS } from '../faults.js';
-import { NOTICED_MS } from '../nemesis.js';
 import type { Parts, Scenario, Stage } from './stage.js';
 
 const LASTING_FAULTS = ['broken link', 'one-way link', 'full disk', 'hung disk', 'power cut'] as const;

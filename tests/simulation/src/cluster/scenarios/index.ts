@@ -7,6 +7,7 @@ import { LEDGERS } from './ledger.js';
 import { NODE_FAULTS } from './node-faults.js';
 import { PARTITIONS } from './partitions.js';
 import { PAUSED_BROKER } from './paused-broker.js';
+import { PROCEDURES } from './procedures.js';
 import type { Scenario } from './stage.js';
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -16,6 +17,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...NODE_FAULTS,
   ...DATA_LOSS,
   ...FAULT_TOLERANCE,
+  ...PROCEDURES,
   ...CONFIGURATION,
   ...BACKUP,
   ...LEDGERS,

@@ -90,7 +90,7 @@ async function turnAway(
   const id = stranger.machine.address;
   const joining = { 'meta.join': true, [`meta.peers.${id}`]: `${stranger.name}:${GRPC_PORT}` };
   stranger.settings = { ...(settings?.['node_id'] === undefined && joining), ...settings };
-  if (program !== undefined) stranger.program = () => program;
+  if (program !== undefined) stranger.program = () => ({ bundle: program });
   stranger.start();
   await Promise.all([stage.logs([stranger], told), stage.logs(cluster.voters, logged)]);
   cluster.remove(stranger);
