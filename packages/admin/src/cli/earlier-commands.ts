@@ -32,7 +32,6 @@ const SUPERSEDED: Readonly<Record<string, string>> = {
   'groups declare': 'queues add',
   'groups delete': 'queues delete',
   'journal forget': 'nodes delete',
-  'members remove': 'nodes delete',
 };
 
 export function withEarlierNames(commands: readonly AdminCommand[]): AdminCommand[] {

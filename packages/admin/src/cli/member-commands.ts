@@ -45,10 +45,12 @@ export const memberCommands: readonly AdminCommand[] = [
   }),
   serverCommand({
     typed: 'members remove <node>',
-    about: 'remove a member for good, which also stops its process',
+    about: 'take the vote from a node for good; it stops unless it runs without the meta role',
     args: NODE_ARG,
     flags: REMOVAL_FLAGS,
-    examples: [{ typed: 'members remove 3', does: 'remove node 3, unless that would lose the quorum or messages' }],
+    examples: [
+      { typed: 'members remove 3', does: 'give up the vote of node 3, after its restart without the meta role' },
+    ],
     run: async ({ node: nodeId, force }, { client, report }) =>
       report(await client.call((await operations()).removeMember, { nodeId, ...(force && { force }) }), asLine),
   }),

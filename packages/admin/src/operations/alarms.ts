@@ -5,6 +5,7 @@ import {
   describePairs,
   describeUnderReplicated,
   LINK_ADVICE,
+  type Node,
   type NodeHosts,
   quorumOf,
   REPLICATION_ADVICE,
@@ -81,6 +82,15 @@ export function unavailableMessageAlarms(problem: string | undefined): Alarm[] {
       ],
     },
   ];
+}
+
+export function misconfigurationAlarms({ clusterHealth }: Node['facts']): Alarm[] {
+  return (clusterHealth?.misconfigurations ?? []).map(({ node, kind, finding, advice }) => ({
+    id: `node-${node}-misconfigured-${kind}`,
+    severity: 'critical',
+    message: sentence(finding).slice(0, -1),
+    recommendations: [{ message: `${advice.replaceAll('`', '"')}.` }],
+  }));
 }
 
 /** Returns one alarm per pair of nodes. */

@@ -6,9 +6,12 @@ import {
   highestReplicationFactor,
   type JournalNodeUsage,
   listJournalNodes as listHoldings,
+  type ReplicaLayout,
+  readReplicaLayout,
   setJournalNodeMode,
+  unavailableShards,
 } from '@robustmq/journal-engine/client';
-import { clearDecommission, countReplicas, forgetNode, mostMissingFirst } from '@robustmq/roles';
+import { clearDecommission, countReplicas, forgetNode, mostMissingFirst, readNodeRows } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
@@ -26,7 +29,13 @@ const REPLICA_COUNT_MS_MAX = 5_000;
 
 const OfNode = z.strictObject({ nodeId });
 
-const toJournalNode = (holdings: JournalNodeUsage): JournalNode => ({
+/** `isSpare` also counts the replicas on nodes that are down, or have lost their disks. */
+function isReadableWithout(node: number, layout: ReplicaLayout): boolean {
+  const sets = layout.sets.filter(({ replicas }) => replicas.some((replica) => replica.node === node));
+  return unavailableShards({ ...layout, sets }, { nodes: [node], kind: 'removal' }).unreadable.length === 0;
+}
+
+const toJournalNode = (holdings: JournalNodeUsage, layout: ReplicaLayout): JournalNode => ({
   nodeId: holdings.node,
   zone: holdings.zone,
   online: holdings.standing === 'live',
@@ -34,7 +43,7 @@ const toJournalNode = (holdings: JournalNodeUsage): JournalNode => ({
   segmentReplicaCount: holdings.segments,
   shardsLedCount: holdings.shards,
   singleReplicaShardCount: holdings.alone,
-  fullyReplicatedOnOtherNodes: holdings.isSpare,
+  fullyReplicatedOnOtherNodes: holdings.isSpare && isReadableWithout(holdings.node, layout),
   filesAwaitingDeletion: holdings.filesToRemove,
   failedDisks: [...holdings.deadDisks],
 });
@@ -47,8 +56,11 @@ export const listJournalNodes = defineOperation({
   needs: 'metadata',
   input: z.strictObject(PAGE),
   output: JournalNodeList,
-  run: async (page, { meta }) =>
-    pageOf((await listHoldings(await meta())).map(toJournalNode), page, (node) => node.nodeId),
+  run: async (page, { meta }) => {
+    const [holdings, layout] = [await listHoldings(await meta()), await readReplicaLayout(await meta())];
+    const nodes = holdings.map((one) => toJournalNode(one, layout));
+    return pageOf(nodes, page, (node) => node.nodeId);
+  },
 });
 
 const getJournalNode = itemOperation(listJournalNodes, { noun: 'journal node', input: OfNode, output: JournalNode });
@@ -95,7 +107,7 @@ function planDrain(node: number, nodes: readonly JournalNodeUsage[]): JournalDra
   const { standing, alone } = holdingsOf(node, nodes);
   if (!nodes.some((other) => other.node !== node && other.mode === 'serves' && other.standing === 'live'))
     return {
-      message: `Node ${node} is marked for draining, but no other node can take its data: the drain starts when one joins. To cancel it, run \`journal serve ${node}\`.`,
+      message: `Node ${node} is marked for draining, but no other node can take its data: the drain starts when one joins. A broker-only node that already runs without a journal must be restarted first. To cancel the drain, run \`journal serve ${node}\`.`,
       blockedBy: 'noOtherNode',
     };
   if (alone > 0)
@@ -119,6 +131,12 @@ export const resumeJournalNode = defineOperation({
   needs: 'metadata',
   input: OfNode,
   run: async ({ nodeId: node }, { meta }) => {
+    const { isInJournal, registration } = (await readNodeRows(await meta())).find(({ id }) => id === node) ?? {};
+    if (isInJournal && registration?.roles.includes('journal') === false)
+      throw conflict(
+        `Node ${node} runs no journal, so the other nodes would wait for replicas that it cannot store.`,
+        'Restart it first, with journal in --roles. The program meta-only has no journal.',
+      );
     if ((await setJournalNodeMode(await meta(), node, 'serves')) === 'unknown') throw unknownNode(node);
     await clearDecommission(await meta(), node);
     return { message: `Node ${node} is back in service.` };

@@ -11,7 +11,7 @@ import {
   updateMember as setMemberAddress,
 } from '@robustmq/meta-raft/client';
 import { formatAddress, isWildcard, parseAddress } from '@robustmq/node-runtime';
-import { memberStateOf, quorumOf } from '@robustmq/roles';
+import { checkNodeRemoval, memberStateOf, quorumOf, readNodeRows } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
 import { LeadershipTransfer, Member, MemberList } from '../api-schemas/v2/index.js';
@@ -148,7 +148,7 @@ export const updateMember = defineOperation({
 });
 
 export const removeMember = defineOperation({
-  summary: 'Removes a metadata member for good, which also stops its process',
+  summary: 'Removes a metadata member for good, which also stops its process unless that runs without the meta role',
   method: 'DELETE',
   path: '/cluster/members/{nodeId}',
   role: 'admin',
@@ -156,7 +156,13 @@ export const removeMember = defineOperation({
   input: z.strictObject({ nodeId, force }),
   preview: async (request, context) => {
     const { nodeId: id } = request;
-    const { member, warnings } = await planRemoval(request, context);
+    const { member, warnings, keepsRunning } = await planRemoval(request, context);
+    if (keepsRunning)
+      return {
+        message: `Node ${id} would give up its vote for good, and keep its other roles.`,
+        wouldDelete: { members: 1 },
+        warnings,
+      };
     const stops = member.progress === undefined ? '' : ', and its process would stop';
     return {
       message: `Node ${id} would be removed from the metadata members${stops}. It could rejoin only with a new id and a new data directory.`,
@@ -166,10 +172,12 @@ export const removeMember = defineOperation({
   },
   run: async (request, context) => {
     const { nodeId: id } = request;
-    const { warnings } = await planRemoval(request, context);
-    const forced = await withRemovalLock(request, context, () => removeFromMembers(id, context));
+    const { warnings, keepsRunning } = await planRemoval(request, context);
+    // Its replicas and clients stay, and planRemoval() has checked the quorum.
+    const check = keepsRunning ? () => undefined : checkNodeRemoval;
+    const forced = await withRemovalLock(request, context, () => removeFromMembers(id, context), check);
     return {
-      message: `Node ${id} is no longer a metadata member. Its id cannot be reused.`,
+      message: `Node ${id} is no longer a metadata member. ${keepsRunning ? 'It keeps its other roles.' : 'Its id cannot be reused.'}`,
       warnings: [...forced, ...warnings],
     };
   },
@@ -185,13 +193,16 @@ async function planRemoval({ nodeId: id }: RemovalRequest, context: Context<'met
   const warnings: string[] = [];
   if (member.role === 'voter' && quorum.failureTolerance(status, remaining) === 0)
     warnings.push(`With ${plural(remaining.length, 'voter')} left, one more failure loses the quorum.`);
+  const row = (await readNodeRows(await context.meta())).find((one) => one.id === id);
+  const keepsRunning = row?.registration?.roles.includes('meta') === false;
+  if (keepsRunning) return { member, warnings, keepsRunning };
   if (journal !== undefined && journal.alone > 0)
     warnings.push(
       `Node ${id} has the only replica of ${plural(journal.alone, 'shard')}. Those messages are unavailable until it runs again without the meta role: keep its data directory.`,
     );
   else if (journal !== undefined && journal.mode === 'serves')
     warnings.push(`Node ${id} is still a journal node. To finish its removal, run \`nodes delete ${id}\`.`);
-  return { member, warnings };
+  return { member, warnings, keepsRunning };
 }
 
 export const transferLeadership = defineOperation({

@@ -33,7 +33,14 @@ import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { leadingReport, silenceAlarms } from '../peer-queries/silent-topics.js';
 import { withProgramName } from '../peer-queries/status-descriptions.js';
 import { SPANS, wholeSteps } from '../peer-queries/time-series.js';
-import { alarmsOf, alarmWithHosts, backupAlarms, brokenLinkAlarms, unavailableMessageAlarms } from './alarms.js';
+import {
+  alarmsOf,
+  alarmWithHosts,
+  backupAlarms,
+  brokenLinkAlarms,
+  misconfigurationAlarms,
+  unavailableMessageAlarms,
+} from './alarms.js';
 import { MassDisconnectDetector } from './mass-disconnect-detector.js';
 import { defineOperation, type Services } from './operation.js';
 import { pageOf } from './paging.js';
@@ -178,6 +185,7 @@ async function currentOverview(services: Services<'node'>): Promise<Overview> {
     ...[
       ...unavailableMessageAlarms(facts.clusterHealth?.lostRedundancy?.unavailableMessages),
       ...brokenLinkAlarms(links),
+      ...misconfigurationAlarms(facts),
       ...alarmsOf(nodes, answers, facts.clusterHealth?.lostRedundancy?.underReplicatedSegments, { links, hasQuorum }),
     ].map((alarm) => alarmWithHosts(alarm, hosts)),
     ...(await massDisconnects(answers, services)),

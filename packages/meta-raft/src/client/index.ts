@@ -89,6 +89,7 @@ export { readPages } from './read-pages.js';
 export { requireSecret } from './rpc-secret.js';
 export {
   FailoverErrors,
+  isCredentialFailure,
   rpcErrorMessage,
   /** @deprecated Use rpcErrorMessage. */
   rpcErrorMessage as reasonOf,

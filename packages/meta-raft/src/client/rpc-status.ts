@@ -100,6 +100,7 @@ const ADVICE = {
     certificate:
       "both sides need a certificate of the cluster's authority, for the host that is called (grpc.tls.cert, key and ca; a node is called at its advertise_host), or with join the same grpc.secret and cluster_name; with the meta-raft or journal-engine library, check the tls, secret and clusterName options",
     tls: 'only one side uses grpc.tls; to join a cluster without TLS, set grpc.tls.from_secret = false; with the meta-raft or journal-engine library, pass the tls option to every node and client, or to none',
+    refusal: "it refuses this side's certificate (with join: its grpc.secret), or ",
     login: 'Give the shared secret the cluster was started with.',
     majority: 'Is a majority of the nodes running?',
     address:
@@ -109,6 +110,7 @@ const ADVICE = {
     certificate:
       'the certificate of etcd must be valid for the host, and signed by a public authority or the one in meta.etcd.ca; if etcd asks for a client certificate, set meta.etcd.cert and key',
     tls: 'http:// or https:// in meta.etcd.endpoints does not match, or etcd asks for a client certificate (meta.etcd.cert and key)',
+    refusal: '',
     login: 'Check meta.etcd.username and password, and the permissions of that user.',
     majority: 'Is a majority of the members of etcd running?',
     address: 'Does meta.etcd.endpoints name the client port of an etcd 3.4 or later?',
@@ -205,6 +207,18 @@ export function rpcErrorMessage({ details }: Pick<ServiceError, 'details'>): str
   return details.startsWith(NEVER_SENT) ? `no connection${connectionErrorDetail(details, 'nodes')}` : details;
 }
 
+/**
+ * Whether one side has refused the secret or the certificate of the other.
+ *
+ * @internal
+ */
+export function isCredentialFailure({ code, details }: Pick<ServiceError, 'code' | 'details'>): boolean {
+  if (code === status.UNAUTHENTICATED) return true;
+  const { kind, reason } = parseConnectionError(details);
+  // Node mentions TLS also if a server stops during the handshake.
+  return kind === 'certificate' && !reason.includes('socket disconnected');
+}
+
 interface ConnectionError {
   readonly kind: 'certificate' | 'plaintext' | 'closed' | 'network';
   readonly reason: string;
@@ -229,7 +243,7 @@ function connectionErrorDetail(details: string, backend: Backend): string {
     case 'plaintext':
       return ` (${reason}): ${ADVICE[backend].tls}`;
     case 'closed':
-      return ` (the connection closed before the gRPC handshake: the server is stalled, or ${ADVICE[backend].tls})`;
+      return ` (the connection closed before the gRPC handshake: the server is stalled, or ${ADVICE[backend].refusal}${ADVICE[backend].tls})`;
     case 'network':
       return reason === '' || reason === 'null' ? '' : ` (${reason})`;
   }

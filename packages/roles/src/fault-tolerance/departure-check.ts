@@ -7,7 +7,13 @@ import {
   segmentsBeingReplicated,
 } from '@robustmq/journal-engine/client';
 import { isCutOffStandby, lacksWritableDisk, type NodeState } from '../node-state/node-state.js';
-import { lowestReplicationFactor, replicationFactorCommand, servingNodes } from './fault-tolerance.js';
+import {
+  drainAdvice,
+  drainingNodes,
+  lowestReplicationFactor,
+  replicationFactorCommand,
+  servingNodes,
+} from './fault-tolerance.js';
 import { repairAdvice } from './observed-topology.js';
 import { type ClusterTopology, countOf, describeOutage, type Outage, outagesWithout } from './outages.js';
 
@@ -93,7 +99,7 @@ function dependingOn(topology: ClusterTopology, node: number): ClusterTopology {
   };
 }
 
-/** The topology once every node has returned with healthy disks, memory and links. */
+/** The topology once every node has returned with its roles, and with healthy disks, memory and links. */
 function withAllNodes(topology: ClusterTopology): ClusterTopology {
   const { nodes, journal } = topology;
   const healthy = { standing: 'live', full: undefined, isAway: undefined } as const;
@@ -103,16 +109,18 @@ function withAllNodes(topology: ClusterTopology): ClusterTopology {
     ...topology,
     nodes: nodes.map((node) => ({ id: node.id, isOnline: true })),
     brokenLinks: [],
+    missingRoles: [],
     journal: { ...journal, disks },
   };
 }
 
 /** The topology once the running nodes have caught up. */
 function caughtUp(topology: ClusterTopology): ClusterTopology {
-  const { nodes, metadata, journal, brokers } = topology;
+  const { nodes, metadata, journal, brokers, missingRoles = [] } = topology;
   const online = nodes.filter(({ isOnline }) => isOnline).map(({ id }) => id);
   const isOnline = (node: number) => online.includes(node);
-  const voters = metadata && [...metadata.voters, ...metadata.learners.filter(isOnline)];
+  const canVote = (id: number) => !missingRoles.some(({ node, role }) => node === id && role === 'meta');
+  const voters = metadata && [...metadata.voters, ...metadata.learners.filter(isOnline).filter(canVote)];
   const without = (problem: (state: NodeState) => boolean) =>
     online.filter((node) => !nodes.some(({ id, state }) => id === node && state && problem(state)));
   // A broker that is starting or not ready recovers by itself.
@@ -123,7 +131,7 @@ function caughtUp(topology: ClusterTopology): ClusterTopology {
       ...metadata,
       voters,
       learners: [],
-      healthy: without((state) => lacksWritableDisk(state, 'meta')),
+      healthy: without((state) => lacksWritableDisk(state, 'meta')).filter(canVote),
     },
     journal: afterReReplication(journal),
     brokers: { ...brokers, healthy: brokers.all.filter((node) => recovering.includes(node)) },
@@ -135,7 +143,12 @@ function remedyFor({ component }: Outage, { journal }: ClusterTopology, node: nu
   if (component === 'brokers') return 'Start another broker first.';
   const factor = lowestReplicationFactor(journal);
   const others = servingNodes({ disks: journal.disks.filter(({ replica }) => replica.node !== node) });
-  const command = `\`${replicationFactorCommand(others <= 1 ? 2 : 3)}\``;
+  const draining = drainingNodes(journal);
+  const returnable = draining.filter((other) => other !== node);
+  if (returnable.length > 0 && others === 0) return returnable.map(drainAdvice).join(' ');
+  // A higher factor is refused unless enough nodes are in service.
+  const resume = draining.includes(node) && others < 3 ? `\`journal serve ${node}\` and ` : '';
+  const command = `${resume}\`${replicationFactorCommand(others <= 1 ? 2 : 3)}\``;
   if (others === 0) return `Add a journal node first${factor === 1 ? `, and run ${command}` : ''}.`;
   if (factor === 1) return `It has their only replica: run ${command} first.`;
   if (journal.sets.some(({ isRelaxed }) => isRelaxed))

@@ -92,7 +92,7 @@ export class FaultToleranceMonitor {
     const nowMs = clock.now();
     const { states } = peers.observation;
     const failedDisks = (id: number) => states.get(id)?.disks.filter(({ status }) => status === 'failed').length ?? 0;
-    const state = `${rows.map((row) => [row.id, row.state, failedDisks(row.id)])} ${peers.unreachable}`;
+    const state = `${rows.map((row) => [row.id, row.state, row.roles, row.journalMode, failedDisks(row.id)])} ${peers.unreachable}`;
     if (state !== this.#lastChange.state) {
       this.#lastChange = { state, sinceMs: nowMs };
       this.#freshUntilMs = nowMs;

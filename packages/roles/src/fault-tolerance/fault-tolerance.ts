@@ -169,7 +169,9 @@ function recommendationsFor(topology: ClusterTopology, components: readonly Comp
   const online = topology.nodes.filter(({ isOnline }) => isOnline);
   const withoutZone = online.filter(({ zone }) => zone === undefined).map(({ id }) => id);
   const repairs = repairAdvice(topology);
-  const found: Recommendation[] = repairs.map((message) => ({ message }));
+  const found: Recommendation[] = [...repairs, ...drainingNodes(topology.journal).map(drainAdvice)].map((message) => ({
+    message,
+  }));
   if (metadata !== undefined && (messages ?? metadata) < metadata) found.push(...replicationAdvice(topology));
   if (metadata !== undefined && (brokers ?? metadata) < metadata && repairs.length === 0)
     found.push({ message: 'The brokers tolerate fewer failures than the metadata. Add a broker.' });
@@ -181,7 +183,8 @@ function recommendationsFor(topology: ClusterTopology, components: readonly Comp
 function replicationAdvice({ metadata, journal }: ClusterTopology): Recommendation[] {
   const voters = metadata?.voters.length ?? 1;
   const wanted = 2 * (voters - quorumOf(voters)) + 1;
-  const [factor = wanted, nodes] = [lowestReplicationFactor(journal), servingNodes(journal)];
+  const factor = lowestReplicationFactor(journal) ?? wanted;
+  const nodes = servingNodes(journal) + drainingNodes(journal).length; // those have their own advice
   const finding = 'Messages tolerate fewer failures than the metadata.';
   const add = `Add ${countOf(wanted - nodes, 'journal node')}`;
   if (factor === wanted) return nodes < wanted ? [{ message: `${finding} ${add}.` }] : [];
@@ -199,3 +202,13 @@ export function lowestReplicationFactor({ sets }: ReplicaLayout): number | undef
 /** Counts the journal nodes that are not draining. */
 export const servingNodes = ({ disks }: Pick<ReplicaLayout, 'disks'>): number =>
   new Set(disks.filter(({ mode }) => mode === 'serves').map(({ replica }) => replica.node)).size;
+
+/** The nodes whose journal runs, but is out of service. */
+export const drainingNodes = ({ disks }: Pick<ReplicaLayout, 'disks'>): number[] => [
+  ...new Set(
+    disks.flatMap(({ replica, mode, standing }) => (mode === 'drains' && standing === 'live' ? replica.node : [])),
+  ),
+];
+
+export const drainAdvice = (node: number): string =>
+  `The journal of node ${node} is draining. To return it to service, run \`journal serve ${node}\`; to remove the node, run \`nodes delete ${node}\`.`;

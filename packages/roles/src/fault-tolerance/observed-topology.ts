@@ -3,11 +3,12 @@
 import { describeLinks, LINK_ADVICE } from '../node-state/broken-links.js';
 import { canTakeClients, lacksWritableDisk, type NodeState } from '../node-state/node-state.js';
 import type { Observation } from '../node-state/peer-monitor.js';
+import { describeMissingRole } from '../node-table/missing-roles.js';
 import type { ClusterTopology } from './outages.js';
 
 /** A node without a state keeps what the metadata says about it. */
 export function withObservation(
-  { nodes, metadata, journal, brokers }: ClusterTopology,
+  { nodes, metadata, journal, brokers, missingRoles = [] }: ClusterTopology,
   { states, unresponsive, brokenLinks }: Observation,
 ): ClusterTopology {
   const responds = (id: number) => !unresponsive.includes(id);
@@ -35,6 +36,7 @@ export function withObservation(
       healthy: brokers.healthy.filter((id) => responds(id) && !reports(id, (state) => !canTakeClients(state))),
     },
     brokenLinks,
+    missingRoles,
   };
 }
 
@@ -42,7 +44,7 @@ export const nodeList = (nodes: readonly number[]): string =>
   `${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}`;
 
 /** Returns a remedy for each kind of problem that needs an operator. */
-export function repairAdvice({ nodes, journal, brokenLinks = [] }: ClusterTopology): string[] {
+export function repairAdvice({ nodes, journal, brokenLinks = [], missingRoles = [] }: ClusterTopology): string[] {
   const where = (matches: (node: (typeof nodes)[number]) => boolean | undefined) =>
     nodes.filter(matches).map(({ id }) => id);
   const isCutOff = (id: number) => brokenLinks.some(({ fromNodeId, toNodeId }) => fromNodeId === id || toNodeId === id);
@@ -56,6 +58,7 @@ export function repairAdvice({ nodes, journal, brokenLinks = [] }: ClusterTopolo
   return [
     offline.length > 0 &&
       `Start ${nodeList(offline)}, or decommission ${offline.length === 1 ? 'it' : 'them'} with \`nodes delete\` if permanently lost.`,
+    ...missingRoles.map((missing) => `${describeMissingRole(missing).advice}.`),
     brokenLinks.length > 0 && `${LINK_ADVICE}: ${describeLinks(brokenLinks)}.`,
     unwritable.length > 0 && `Check the disks of ${nodeList(unwritable)}: free space, or replace a failed disk.`,
     lowOnMemory.length > 0 &&

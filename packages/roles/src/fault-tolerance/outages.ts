@@ -4,6 +4,7 @@
 import { type Departure, type ReplicaLayout, unavailableShards } from '@robustmq/journal-engine/client';
 import type { BrokenLink } from '../node-state/broken-links.js';
 import type { NodeState } from '../node-state/node-state.js';
+import type { MissingRole } from '../node-table/missing-roles.js';
 import { Connectivity } from './connectivity.js';
 
 export interface ClusterTopology {
@@ -20,6 +21,7 @@ export interface ClusterTopology {
   /** A standby is healthy, because it takes over. */
   readonly brokers: { readonly all: readonly number[]; readonly healthy: readonly number[] };
   readonly brokenLinks?: readonly BrokenLink[];
+  readonly missingRoles?: readonly MissingRole[];
 }
 
 export interface Members {

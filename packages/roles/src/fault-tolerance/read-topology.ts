@@ -2,10 +2,11 @@
 
 import { readReplicaLayout } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import { activeIds, type NodeRow } from '../node-table/node-rows.js';
+import { missingRoles } from '../node-table/missing-roles.js';
+import { activeIds, type NodeRow, runningIds } from '../node-table/node-rows.js';
 import type { ClusterTopology, Members } from './outages.js';
 
-/** A registered node counts as healthy; see withObservation(). Errors: MetaError; JournalError UNAVAILABLE. */
+/** The roles that a node runs count as healthy; see withObservation(). Errors: MetaError; JournalError UNAVAILABLE. */
 export async function readTopology(
   meta: MetaClient,
   rows: readonly NodeRow[],
@@ -23,10 +24,10 @@ export async function readTopology(
   const isStandalone = (node: number) =>
     !layout.disks.some(({ replica, standing }) => replica.node === node && standing === 'live') &&
     !layout.sets.some((set) => set.isMovable && set.replicas.some((replica) => replica.node === node));
+  const journals = runningIds(rows, 'journal');
   const disks = layout.disks.map((disk) => {
     const { node } = disk.replica;
-    const runsJournal = online.includes(node) && rowOf.get(node)?.roles?.includes('journal');
-    const isLive = runsJournal && (disk.standing === 'live' || isStandalone(node));
+    const isLive = journals.includes(node) && (disk.standing === 'live' || isStandalone(node));
     return { ...disk, standing: isLive ? ('live' as const) : ('gone' as const) };
   });
   const storing = disks.filter(({ mode }) => mode === 'serves').map(({ replica }) => replica.node);
@@ -38,8 +39,9 @@ export async function readTopology(
     (rowOf.get(id)?.registration ?? disks.find(({ replica }) => replica.node === id))?.zone ?? rowOf.get(id)?.lastZone;
   return {
     nodes: ids.map((id) => ({ id, isOnline: online.includes(id), zone: zoneOf(id) })),
-    metadata: members && { ...members, healthy: online },
+    metadata: members && { ...members, healthy: runningIds(rows, 'meta') },
     journal: { ...layout, disks },
     brokers: { all: brokers, healthy: brokers.filter((id) => online.includes(id)) },
+    missingRoles: missingRoles(rows, memberIds),
   };
 }

@@ -1,11 +1,13 @@
-// Reports failed nodes, broken links and lost redundancy. Every node derives the same report, whatever its roles.
+// Reports failed nodes, missing roles, broken links and lost redundancy. Every node derives the same report, whatever its roles.
 
 import type { CheckResult } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type BrokenLink, describeLinks, LINK_ADVICE } from '../node-state/broken-links.js';
 import type { Observation } from '../node-state/peer-monitor.js';
-import { activeIds, type NodeRow, unreachableNodes } from '../node-table/node-rows.js';
+import { describeMissingRole, type MissingRole, missingRoles } from '../node-table/missing-roles.js';
+import { activeIds, type NodeRow, runningIds, unreachableNodes } from '../node-table/node-rows.js';
+import { CREDENTIAL_ADVICE } from '../rpc-clients/credential-probe.js';
 import { describeQuorum, describeUnderReplicated, listOf, type MetadataStatus } from '../status/status-descriptions.js';
 
 /**
@@ -21,6 +23,14 @@ export interface Redundancy {
   readonly unavailableMessages?: string | undefined;
 }
 
+/** A node that runs, but whose settings keep it from doing its part. */
+interface Misconfiguration {
+  readonly node: number;
+  readonly kind: MissingRole['role'] | 'credentials';
+  readonly finding: string;
+  readonly advice: string;
+}
+
 interface ClusterHealthDeps {
   readonly clock: Clock;
   readonly log: Pick<Logger, 'info' | 'warn'>;
@@ -31,6 +41,8 @@ interface ClusterHealthDeps {
   readonly brokenLinks?: () => readonly BrokenLink[];
   /** The last known state of each node. */
   readonly states?: () => Observation['states'];
+  /** Those of `absent` that responded to the last probe, with another secret or certificate. */
+  readonly mismatched?: () => readonly number[];
 }
 
 export class ClusterHealth {
@@ -49,10 +61,38 @@ export class ClusterHealth {
   get metadata(): MetadataStatus | undefined {
     const members = this.#deps.members();
     if (members === undefined) return undefined;
-    const active = this.#rows && activeIds(this.#rows);
+    const active = this.#rows && runningIds(this.#rows, 'meta');
     const offline = [...members.voters, ...members.learners].filter((node) => active?.includes(node) === false);
     const stalled = this.#stalled('meta');
     return { ...members, offline, ...(stalled.length > 0 && { stalled }) };
+  }
+
+  /** The nodes that the cluster expects, and that are not registered. */
+  get absent(): number[] {
+    const rows = this.#rows ?? [];
+    const expected = rows.filter(({ state, journalMode }) => state === 'unreachable' || journalMode === 'serves');
+    const active = activeIds(rows);
+    return [...new Set([...(this.metadata?.offline ?? []), ...expected.map(({ id }) => id)])].filter(
+      (id) => !active.includes(id),
+    );
+  }
+
+  get misconfigurations(): Misconfiguration[] {
+    const { voters = [], learners = [] } = this.#deps.members() ?? {};
+    const mismatched = this.#deps.mismatched?.().filter((node) => this.absent.includes(node)) ?? [];
+    return [
+      ...missingRoles(this.#rows ?? [], [...voters, ...learners]).map((missing) => ({
+        node: missing.node,
+        kind: missing.role,
+        ...describeMissingRole(missing),
+      })),
+      ...mismatched.map((node) => ({
+        node,
+        kind: 'credentials' as const,
+        finding: `the server at the address of node ${node} has another secret or certificate`,
+        advice: CREDENTIAL_ADVICE,
+      })),
+    ];
   }
 
   /** As counted by the journal's auditor. */
@@ -114,9 +154,11 @@ export class ClusterHealth {
     unresponsive: readonly number[] = [],
   ): string | undefined {
     const { metadata, underReplicatedSegments = 0, unavailableMessages } = redundancy ?? {};
+    const { misconfigurations } = this;
+    const isUnexplained = (id: number) => misconfigurations.every(({ node }) => node !== id);
     const failed = [...new Set([...unreachableNodes(this.#rows ?? []).map(({ node }) => node), ...unresponsive])];
     const voters = offlineVoters(metadata);
-    const stopped = voters.filter((node) => !failed.includes(node));
+    const stopped = voters.filter((node) => !failed.includes(node) && isUnexplained(node));
     const are = (nodes: readonly number[], state: string) =>
       nodes.length > 0 && `${listOf(nodes)} ${nodes.length === 1 ? 'is' : 'are'} ${state}`;
     const stalled = (this.#deps.states?.().size ?? 0) > 1 ? this.#stalled() : []; // a single node has its own checks
@@ -125,15 +167,19 @@ export class ClusterHealth {
       describeLinks(links),
       are(failed, 'unreachable'),
       are(stopped, 'offline'),
+      ...misconfigurations.map(({ finding }) => finding),
       unavailableMessages,
       metadata && voters.length > 0 && describeQuorum(metadata.voters.length - voters.length, metadata.voters.length),
       underReplicatedSegments > 0 && describeUnderReplicated(underReplicatedSegments),
     ].filter(Boolean);
     if (findings.length === 0) return undefined;
-    const missing = failed.length + stopped.length;
+    const missing = failed.filter(isUnexplained).length + stopped.length;
     const otherwise = stalled.length > 0 ? 'Run `status` there, and check the disk' : REPLICATION_ADVICE;
     const advice = missing === 0 ? otherwise : `Start or replace the missing node${missing === 1 ? '' : 's'}`;
-    return `${findings.join('; ')}. ${links.length > 0 ? LINK_ADVICE : advice}`;
+    const remedies = new Set(misconfigurations.map((one) => one.advice));
+    if (links.length > 0) remedies.add(LINK_ADVICE);
+    else if (remedies.size === 0 || missing > 0 || stalled.length > 0) remedies.add(advice);
+    return [findings.join('; '), ...remedies].join('. ');
   }
 }
 

@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import {
-  type Config,
   checkDataDirectory,
   defaultReplicationFactor,
   JOIN_FILE,
@@ -58,7 +57,7 @@ export async function awaitAssignment(deps: JoinDeps): Promise<void> {
   await removeStaleServerFile(disk, path);
   assertJoinRecordUsable(loaded, (warning) => log.warn(warning));
   const stored = readJoinRecord(path);
-  let node = await readJoiningNode(loaded.config, stored, disk);
+  let node = await readJoiningNode(loaded, stored, disk);
   if (stored === undefined && node.nodeId === undefined && !node.isRecordDamaged)
     await writeJsonFile(disk, path, JOIN_FILE, node.record);
   const own = { processId: node.processId, list: node.record.list, hasMetaRole: node.roles.includes('meta') };
@@ -102,7 +101,11 @@ function listen(standing: () => Standing, { loaded: { config }, tls, log, clock 
   );
 }
 
-async function readJoiningNode(config: Config, stored: JoinRecord | undefined, disk: Disk): Promise<JoiningNode> {
+async function readJoiningNode(
+  { config, given }: LoadedConfig,
+  stored: JoinRecord | undefined,
+  disk: Disk,
+): Promise<JoiningNode> {
   const path = config.data_path;
   const identity = await readDirectoryIdentity(path, disk).catch((error: unknown) => {
     // With an assignment, a damaged identity is left to the repair at startup.
@@ -136,6 +139,7 @@ async function readJoiningNode(config: Config, stored: JoinRecord | undefined, d
     known: await readKnownMembers(path),
     processId: randomUUID(),
     roles: [...config.roles],
+    wantsVote: !given.has('roles') || [given.get('roles')].flat().includes('meta'),
     bootstrap: config.meta.bootstrap,
     machine: hostname(),
   };

@@ -10,7 +10,7 @@ import {
   type MetaClient,
 } from '@robustmq/meta-raft/client';
 import { type Address, formatAddress, type LoadedConfig, parseAddress, RuntimeError } from '@robustmq/node-runtime';
-import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
+import { CredentialMismatch, NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import type { ClusterTls } from '@robustmq/node-runtime/tls';
 import { peerAddresses } from '@robustmq/stdx/address-cache';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -44,7 +44,7 @@ export async function askStanding(calls: NodeCalls, address: string): Promise<An
     // Only a version without `join` rejects the query, and such a node has an id.
     if (error instanceof RuntimeError && error.code === 'USAGE')
       return { address, standing: { processId: address, state: 'member', list: [], hasMetaRole: true } };
-    return { address, error: errorMessage(error) };
+    return { address, error: errorMessage(error), hasOtherCredentials: error instanceof CredentialMismatch };
   }
 }
 

@@ -46,6 +46,7 @@ async function attempt(
     known: undefined,
     processId: '2',
     roles: [...ROLES],
+    wantsVote: true,
     bootstrap: false,
     machine: 'here',
     ...node,

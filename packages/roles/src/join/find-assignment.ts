@@ -10,6 +10,7 @@
 import type { KnownMembers, MembershipStatus, MetaClient } from '@robustmq/meta-raft/client';
 import { type JoinRecord, RuntimeError } from '@robustmq/node-runtime';
 import { assertNotDecommissioned } from '../node-table/decommission-record.js';
+import { CREDENTIAL_ADVICE } from '../rpc-clients/credential-probe.js';
 import { decideFounding } from './founding-decision.js';
 import {
   allocateNodeId,
@@ -22,7 +23,15 @@ import {
 } from './joined-nodes.js';
 import { describeProbes, describeShared, isShared, leadsTo, type Probe } from './probes.js';
 import { type DirectoryState, isOfCluster, type Standing, standingOf } from './standing.js';
-import { isLocalOnly, locateVoter, locateVoters, type Voters } from './voter-addresses.js';
+import {
+  type Answers,
+  addressesToConfirm,
+  isLocalOnly,
+  isShortList,
+  locateVoter,
+  locateVoters,
+  type Voters,
+} from './voter-addresses.js';
 
 type Assignment = NonNullable<JoinRecord['assignment']>;
 type Roles = Assignment['roles'];
@@ -34,7 +43,10 @@ export interface JoiningNode extends DirectoryState {
   /** Whether join.json was unreadable, so that `record` lacks what an earlier start has stored. */
   readonly isRecordDamaged?: boolean;
   readonly processId: string;
+  /** Without `meta` if the node has joined without a vote. */
   readonly roles: Roles;
+  /** Whether its settings ask for the meta role, as they do by default. */
+  readonly wantsVote: boolean;
   readonly bootstrap: boolean;
   readonly machine: string;
   /** For a node without the meta role: the metadata nodes that it last reached. */
@@ -102,7 +114,7 @@ async function attemptCase(search: Search): Promise<Attempt> {
     };
   await assertStillMember(search, nodeId, membership);
   const isVoter = hasMetaRole && (record.assignment ? nodeId in record.assignment.peers : raft !== undefined);
-  return isVoter ? resumeVoter(search, nodeId, membership) : await resumeNonVoter(search, nodeId, membership);
+  return isVoter ? await resumeVoter(search, nodeId, membership) : await resumeNonVoter(search, nodeId, membership);
 }
 
 /** If join.json and identity.json disagree, the cluster knows which one is damaged. */
@@ -238,7 +250,7 @@ async function assertStillMember(
 }
 
 /** A voter starts without a quorum, because the quorum may need it. */
-function resumeVoter(search: Search, id: number, membership: MembershipStatus | undefined): Attempt {
+async function resumeVoter(search: Search, id: number, membership: MembershipStatus | undefined): Promise<Attempt> {
   const { node, silent, entry } = search;
   const { record } = node;
   const isOwnRaft = membership?.clusterId === node.raft?.clusterId;
@@ -247,7 +259,14 @@ function resumeVoter(search: Search, id: number, membership: MembershipStatus | 
   const known = knownVoters(search, membership?.leader !== undefined || isOwnRaft ? membership : undefined);
   const stored = record.assignment;
   // An operator may have stored another address since the move.
-  const isConfirmed = membership?.leader !== undefined && entry !== undefined && known?.[id] === entry;
+  const isStoredUsable = async (voters: Voters) =>
+    voters[id] === entry || locateVoter(`${id}`, voters, await answersOf(search, voters)).kind === 'short list';
+  const isConfirmed =
+    stored?.has_moved &&
+    membership?.leader !== undefined &&
+    entry !== undefined &&
+    known &&
+    (await isStoredUsable(known));
   const unpublished =
     stored?.has_moved && !isConfirmed && record.list.includes(stored.address) ? stored.address : undefined;
   const current = unpublished ?? known?.[id] ?? stored?.address ?? entry;
@@ -256,12 +275,13 @@ function resumeVoter(search: Search, id: number, membership: MembershipStatus | 
     throw new RuntimeError('CONFIG_INVALID', `node ${id} stores metadata, but join does not list it: add its address`);
   }
   const voters = { ...known, [id]: current };
-  const location = locateVoter(`${id}`, voters, answersOf(search));
+  const answers = await answersOf(search, voters);
+  const location = locateVoter(`${id}`, voters, answers);
   if (location.kind === 'taken')
     return {
       waitingFor: `waiting, because ${location.entry} is the address of node ${location.holder}. Start that node at its new address, or start this one at its former address, ${current}`,
     };
-  const located = locateVoters(voters, answersOf(search));
+  const located = locateVoters(voters, answers);
   const address = located[id] ?? current;
   // A member that never started may still have this address.
   const peers = Object.fromEntries(Object.entries(located).filter(([peer, at]) => peer === `${id}` || at !== address));
@@ -269,6 +289,9 @@ function resumeVoter(search: Search, id: number, membership: MembershipStatus | 
   const assignment = { node_id: id, roles: node.roles, address, is_detected: false, is_founder: false, peers };
   return {
     record: { ...record, assignment: { ...assignment, ...stored, roles: node.roles, address, peers, ...moved } },
+    ...(location.kind === 'short list' && {
+      warning: `${location.entry} leads to this node, which keeps the address ${current}, because join has fewer entries than the cluster has voters. To change its address, list all voters`,
+    }),
     ...(location.kind === 'stale name' && {
       warning: `${location.entry} leads to this node, whose address is ${current}, so a name record is outdated. Correct it; or, if this node has moved for good, run \`members update ${id} ${location.entry}\` and restart it`,
     }),
@@ -298,13 +321,17 @@ async function resumeNonVoter(search: Search, id: number, membership: Membership
   const { node, probes, entry } = search;
   const roles = rolesOf(node, false);
   if (membership?.leader === undefined) return { waitingFor: noQuorum(probes, membership) };
-  const own = await addressOfNonVoter(search, membership);
-  const peers = locateVoters(votersIn(membership), answersOf(search));
+  const voters = votersIn(membership);
+  const peers = locateVoters(voters, await answersOf(search, voters));
+  // A listed member that runs without the meta role keeps its address.
+  const own = await (entry !== undefined && id in peers
+    ? search.environment.ownAddress(membership, peers[id])
+    : addressOfNonVoter(search, membership));
   return {
     record: { ...node.record, assignment: { node_id: id, roles, ...own, is_founder: false, peers } },
-    ...(node.roles.includes('meta') &&
+    ...(node.wantsVote &&
       own.address === entry && {
-        warning: `join lists this node (${entry}), but it joined as a node that does not vote, and stays one. To make it a voter, remove it with \`nodes delete ${id}\`, and start it with an empty data directory`,
+        warning: `join lists this node (${entry}), but it does not vote, because it joined without a vote or gave it up. To make it a voter, remove it with \`nodes delete ${id}\`, and start it with an empty data directory`,
       }),
   };
 }
@@ -320,13 +347,17 @@ function addressOfNonVoter({ environment, entry }: Search, membership: Membershi
 function membershipOf({ node, environment, probes }: Search): Promise<MembershipStatus | undefined> {
   const targets = probes.filter(isShared).flatMap((probe) => probe.targets ?? []);
   const members = targets.filter(({ standing }) => standing?.state === 'member').map(({ address }) => address);
+  // A short list may lead only to this voter, which must learn of a `members update` before it publishes its address.
+  const { has_moved: hasMoved, peers = {} } = node.record.assignment ?? {};
+  if (hasMoved && isShortList(probes, peers)) members.push(...Object.values(peers));
   return environment.membership([...members, ...(node.known?.addresses ?? [])]);
 }
 
-const answersOf = ({ node, probes }: Search) => ({
-  probes,
-  isOurs: (standing: Standing) => isOfCluster(standing, node.record),
-});
+async function answersOf({ node, probes, environment }: Search, voters: Voters): Promise<Answers> {
+  const answers = { probes, isOurs: (standing: Standing) => isOfCluster(standing, node.record) };
+  const confirming = addressesToConfirm(voters, answers).map((address) => environment.probe(address));
+  return { ...answers, confirmations: await Promise.all(confirming) };
+}
 
 export function joinedNodeOf(
   directoryId: string,
@@ -357,6 +388,13 @@ const votersIn = ({ members }: MembershipStatus): Voters =>
   Object.fromEntries(members.flatMap(({ id, address }) => (address === '' ? [] : [[id, address]])));
 
 function noQuorum(probes: readonly Probe[], membership: MembershipStatus | undefined): string {
+  const mismatched = probes.filter((probe) => probe.standing === undefined && probe.hasOtherCredentials);
+  if (mismatched.length > 0) return `waiting for ${describeProbes(mismatched)}. ${CREDENTIAL_ADVICE}`;
+  const withoutRole = probes.filter(
+    ({ standing }) => standing?.hasMetaRole === false && membership?.members.some(({ id }) => id === standing.nodeId),
+  );
+  if (withoutRole.length > 0)
+    return `waiting for a quorum of the metadata, which lacks the vote of ${withoutRole.map(({ address }) => address).join(' and ')}. Start every voter with the meta role`;
   const missing = probes.filter(({ standing }) => standing?.state !== 'member');
   if (missing.length === 0 || (membership === undefined && missing.length * 2 < probes.length))
     return `waiting for ${probes.map(({ address }) => address).join(', ')} to elect a leader`;

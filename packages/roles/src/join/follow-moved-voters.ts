@@ -7,7 +7,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import { ClusterConnection, type ConnectionDeps } from './cluster-connection.js';
 import { isOfCluster, readRaftIdentity } from './standing.js';
-import { locateVoters, type Voters } from './voter-addresses.js';
+import { type Answers, addressesToConfirm, isShortList, locateVoters, type Voters } from './voter-addresses.js';
 
 const RETRY_MS = 1_000;
 
@@ -18,11 +18,16 @@ export function followMovedVoters(
   signal: AbortSignal,
 ): (id: number) => string | undefined {
   const connection = new ClusterConnection(deps);
-  let voters: Voters = record.assignment?.peers ?? {};
+  const stored: Voters = record.assignment?.peers ?? {};
+  const probeAll = (addresses: readonly string[]) => Promise.all(addresses.map((address) => connection.probe(address)));
+  let voters = stored;
   const follow = async () => {
     for (await pause(deps.clock, RETRY_MS, signal); !signal.aborted; await pause(deps.clock, RETRY_MS, signal)) {
-      const probes = await Promise.all(record.list.map((address) => connection.probe(address)));
-      voters = locateVoters(voters, { probes, isOurs: (standing) => isOfCluster(standing, record) });
+      const probes = await probeAll(record.list);
+      const answers: Answers = { probes, isOurs: (standing) => isOfCluster(standing, record) };
+      // A voter that misses one probe at its stored address gets that address back.
+      const known = isShortList(probes, stored) ? stored : voters;
+      voters = locateVoters(known, { ...answers, confirmations: await probeAll(addressesToConfirm(known, answers)) });
     }
   };
   void follow();

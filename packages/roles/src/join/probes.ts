@@ -5,7 +5,12 @@ import type { Standing } from './standing.js';
 /** The answer of one address, or why there is none. */
 export type Answer =
   | { readonly address: string; readonly standing: Standing; readonly error?: undefined }
-  | { readonly address: string; readonly standing?: undefined; readonly error: string };
+  | {
+      readonly address: string;
+      readonly standing?: undefined;
+      readonly error: string;
+      readonly hasOtherCredentials?: boolean;
+    };
 
 /** The answer of a listed address. */
 export type Probe = Answer & {

@@ -2,6 +2,9 @@
 //
 // A voter has moved if it responds at another entry of the list. A name record may be outdated for a while, so a name
 // never passes from one voter to another. An IP address does, once its former holder has responded elsewhere.
+//
+// A list with fewer entries than voters may have a name that leads to another voter on each machine. It therefore moves
+// only a voter that no longer responds at its known address.
 
 import { isIP } from 'node:net';
 import { isLoopback, parseAddress } from '@robustmq/node-runtime';
@@ -14,10 +17,36 @@ export type Voters = Readonly<Record<string, string>>;
 export type Location =
   | { readonly kind: 'unchanged' }
   | { readonly kind: 'moved'; readonly entry: string }
+  /** The voter responds at an entry of a short list, but also at its known address. */
+  | { readonly kind: 'short list'; readonly entry: string }
   /** A name leads to the voter, but is probably meant for another machine. */
   | { readonly kind: 'stale name'; readonly entry: string }
   /** The voter has the IP address of `holder`, which has not responded at another. */
   | { readonly kind: 'taken'; readonly entry: string; readonly holder: string };
+
+export interface Answers {
+  /** Those of the list. */
+  readonly probes: readonly Probe[];
+  /** Tells the nodes of this cluster from those of another. */
+  readonly isOurs: (standing: Standing) => boolean;
+  /** Those of addressesToConfirm(). */
+  readonly confirmations?: readonly Probe[];
+}
+
+export const isShortList = (probes: readonly Probe[], voters: Voters): boolean =>
+  new Set(probes.map(({ address }) => address)).size < Object.keys(voters).length;
+
+/** Whether the address leads to this voter alone. */
+const leadsToVoter = (probe: Probe, id: string, { isOurs }: Answers): boolean =>
+  probe.standing !== undefined && `${probe.standing.nodeId}` === id && isOurs(probe.standing) && !isShared(probe);
+
+/** Returns the known addresses that a short list would change. They must be probed first. */
+export function addressesToConfirm(voters: Voters, answers: Answers): string[] {
+  if (!isShortList(answers.probes, voters)) return [];
+  return Object.entries(voters).flatMap(([id, address]) =>
+    locateVoter(id, voters, answers).kind === 'unchanged' ? [] : address,
+  );
+}
 
 const hostOf = (address: string): string => parseAddress(address)?.host ?? '';
 
@@ -26,22 +55,17 @@ export function isLocalOnly(entry: string, others: readonly string[]): boolean {
   return isLoopback(hostOf(entry)) && others.length > 0 && !others.some((other) => isLoopback(hostOf(other)));
 }
 
-/** `isOurs` tells the nodes of this cluster from those of another. */
-export function locateVoter(
-  id: string,
-  voters: Voters,
-  { probes, isOurs }: { readonly probes: readonly Probe[]; readonly isOurs: (standing: Standing) => boolean },
-): Location {
-  const entriesOf = (voter: string) =>
-    probes.filter(
-      (one) => one.standing && `${one.standing.nodeId}` === voter && isOurs(one.standing) && !isShared(one),
-    );
+export function locateVoter(id: string, voters: Voters, answers: Answers): Location {
+  const { probes, confirmations = [] } = answers;
+  const entriesOf = (voter: string) => probes.filter((one) => leadsToVoter(one, voter, answers));
   const others = Object.entries(voters).filter(([voter]) => voter !== id);
   const entries = entriesOf(id);
   if (entries.some(({ address }) => address === voters[id])) return { kind: 'unchanged' };
   const remote = others.map(([, address]) => address);
   const entry = entries.find((one) => silentTargetsOf(one).length === 0 && !isLocalOnly(one.address, remote))?.address;
   if (entry === undefined) return { kind: 'unchanged' };
+  if (confirmations.some((one) => one.address === voters[id] && leadsToVoter(one, id, answers)))
+    return { kind: 'short list', entry };
   const [holder] = others.find(([, address]) => address === entry) ?? [];
   if (isIP(hostOf(entry)))
     return holder === undefined || entriesOf(holder).length > 0
@@ -52,7 +76,7 @@ export function locateVoter(
 }
 
 /** Returns the voters, with the new addresses of those that have moved. */
-export function locateVoters(voters: Voters, answers: Parameters<typeof locateVoter>[2]): Voters {
+export function locateVoters(voters: Voters, answers: Answers): Voters {
   return Object.fromEntries(
     Object.entries(voters).map(([id, address]) => {
       const location = locateVoter(id, voters, answers);

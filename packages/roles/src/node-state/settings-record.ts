@@ -19,5 +19,7 @@ export const SettingsRecord = z.object({
   acl: z.object({ rules: z.array(z.string()), default: z.enum(['allow', 'deny-with-rules', 'deny']) }).optional(),
   retention: z.record(z.string(), z.number()),
   restartRequired: z.array(z.string()),
+  /** Set once the node has run without the broker role (former-brokers.ts). */
+  isFormer: z.boolean().optional(),
 });
 export type SettingsRecord = z.infer<typeof SettingsRecord>;

@@ -56,6 +56,11 @@ const json =
     }
   };
 
+/** Reads the key of `isInJournal`. */
+export const decodeJournalMode = json(
+  z.object({ mode: z.enum(['serves', 'drains']).default('serves') }).transform(({ mode }) => mode),
+);
+
 const exists = (): true => true;
 
 export const NODE_KEYS = {
@@ -91,7 +96,7 @@ export type NodeValues = {
   readonly [Name in keyof Keys as Keys[Name] extends { decode: unknown } ? Name : never]?: Keys[Name] extends {
     decode: (value: Buffer) => infer Value;
   }
-    ? Value
+    ? Value | undefined
     : never;
 };
 

@@ -1,7 +1,8 @@
-// Combines the keys of each node into one row. Pure.
+// Combines the keys of each node into one row, and decides which of them count, given the roles that it runs. Pure.
 
 import type { KeyValue } from '@robustmq/meta-raft/client';
-import { NODE_KEYS, type NodeValues } from './node-keys.js';
+import type { NodeRecord } from '@robustmq/node-runtime';
+import { decodeJournalMode, NODE_KEYS, type NodeValues } from './node-keys.js';
 
 export interface NodeRow extends NodeValues {
   readonly id: number;
@@ -14,6 +15,12 @@ export interface NodeRow extends NodeValues {
   readonly roles: readonly string[] | undefined;
   /** The advertised gRPC address. */
   readonly address: string | undefined;
+  /** Undefined unless the node is in the journal. */
+  readonly journalMode?: 'serves' | 'drains' | undefined;
+  /** Whether the node is known to have no broker role. Unset for a broker that is down, starting or on standby. */
+  readonly lacksBrokerRole?: boolean;
+  /** Replaces `settings` once the node has given up its broker role. Only what its file supplied still counts. */
+  readonly formerSettings?: NodeValues['settings'];
   /** For conditional writes, because a row may be out of date. */
   readonly entries: { readonly [Name in keyof NodeValues]?: KeyValue };
 }
@@ -37,12 +44,30 @@ export function rowsOf(keys: Iterable<readonly [keyof NodeValues, Iterable<KeyVa
       nodes.set(id, { ...node, [name]: decode(entry.value), entries: { ...node?.entries, [name]: entry } });
     }
   }
-  return Array.from(nodes, ([id, node]): NodeRow => {
+  const rows = Array.from(nodes, ([id, node]): NodeRow => {
     const { registration, expectation, restart, joined } = node;
     const roles = (registration ?? expectation ?? restart ?? joined)?.roles;
     const address = registration?.addresses['grpc'] ?? expectation?.address ?? restart?.address ?? joined?.address;
-    return { ...node, id, state: stateOf(node), roles, address };
+    const journalMode = node.entries.isInJournal && decodeJournalMode(node.entries.isInJournal.value);
+    const row = { ...node, id, state: stateOf(node), roles, address, journalMode };
+    return lacksBrokerRole(row)
+      ? { ...row, lacksBrokerRole: true, settings: undefined, formerSettings: row.settings }
+      : row;
   }).sort((one, other) => one.id - other.id);
+  // Until a broker says which bridges should exist, those of a former broker keep their queues open.
+  const areBridgesKnown = rows.some(({ settings }) => settings?.hasFile || settings?.source === 'stored');
+  return rows.map((row) => (row.lacksBrokerRole && areBridgesKnown ? { ...row, bridges: undefined } : row));
+}
+
+/** In doubt, a node is a broker, because ignoring the settings of one deletes messages. */
+function lacksBrokerRole(row: NodeRow): boolean {
+  const { settings, entries } = row;
+  // The key of a safe stop is left out, because it outlasts the next start.
+  const source = (['registration', 'expectation', 'joined'] as const).find((name) => row[name]);
+  if (source && row[source]?.roles.includes('broker')) return false;
+  if (settings?.isFormer) return true;
+  // Only a broker writes its record, so roles that are older than the record are outdated.
+  return ((source && entries[source]?.modRevision) ?? 0) > (entries.settings?.modRevision ?? 0);
 }
 
 function stateOf({ registration, expectation, restart }: NodeValues): NodeRow['state'] {
@@ -53,6 +78,10 @@ function stateOf({ registration, expectation, restart }: NodeValues): NodeRow['s
 
 export const activeIds = (rows: readonly NodeRow[]): number[] =>
   rows.flatMap(({ id, state }) => (state === 'active' ? id : []));
+
+/** The nodes that run this role now, whatever their `roles` setting says. */
+export const runningIds = (rows: readonly NodeRow[], role: NodeRecord['roles'][number]): number[] =>
+  rows.flatMap(({ id, registration }) => (registration?.roles.includes(role) ? id : []));
 
 /**
  * Lists a node only once the time is stored. The keys of a row are followed separately, so a node that shuts down

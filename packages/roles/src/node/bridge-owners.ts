@@ -9,6 +9,7 @@ export interface BridgeNodes {
   readonly configured: ReadonlyMap<number, BridgesOfNode>;
   readonly serving: readonly number[];
   readonly drained: readonly number[];
+  readonly formerBrokers?: readonly number[];
   /**
    * The serving brokers of a previous version, with the bridges that each says it runs; undefined until it has said so.
    * Its choice cannot be computed, because it depends on the `nodes` in its own file.
@@ -50,6 +51,8 @@ const NODES_NAMED_MAX = 5;
 export function whyNoOwner(name: string, nodes: BridgeNodes): string {
   const discard = `\`bridges discard ${name}\``;
   const obstacleOf = (node: number, eligibility: BridgeEligibility): string => {
+    if (nodes.formerBrokers?.includes(node))
+      return 'the broker role was given up; give the brokers a file with or without the bridge, or run `config apply FILE`';
     if (!nodes.serving.includes(node)) return 'the broker is not serving; start or remove the node';
     if (nodes.drained.includes(node)) return 'the broker is drained; run `nodes resume`';
     if (nodes.previousVersion.has(node))

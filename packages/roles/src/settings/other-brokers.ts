@@ -10,6 +10,8 @@ import { type BrokerView, type Difference, differingKeys, suppliedBy } from './c
 export interface OwnSettings extends Pick<SettingsRecord, 'source' | 'revision' | 'digests'> {
   /** The digests that its own probe would return. */
   readonly probed: string;
+  /** The same under grpc.additional_secret, which the others may use during a rotation. */
+  readonly probedWithAdditionalSecret?: string | undefined;
   /** False until the broker has read its files. */
   readonly hasFiles: boolean;
 }
@@ -33,7 +35,8 @@ export class OtherBrokers {
     for (const node of this.#earlier.keys()) {
       const row = rows.find(({ id }) => id === node);
       // A record without a running broker is that of an upgrade. After a downgrade, the digests come first.
-      const isUpgraded = row?.settings !== undefined && states.get(node)?.settingDigests === undefined;
+      const isUpgraded =
+        (row?.settings ?? row?.formerSettings) !== undefined && states.get(node)?.settingDigests === undefined;
       if (row === undefined || isUpgraded || (row.state === 'stopped' && !row.joined && !row.isInJournal))
         this.#earlier.delete(node);
     }
@@ -58,10 +61,13 @@ export class OtherBrokers {
     );
   }
 
-  /** What the own files of the other brokers have that cannot be inherited, by node. */
+  /** What the own files of the other brokers, also of former ones, have that cannot be inherited, by node. */
   get supplies(): Map<number, readonly string[]> {
     const all = [
       ...this.recorded.map(({ id, settings }) => [id, settings.supplies] as const),
+      ...this.#rows.flatMap(({ id, formerSettings }) =>
+        formerSettings ? [[id, formerSettings.supplies] as const] : [],
+      ),
       ...Array.from(this.#earlier, ([id, digests]) => [id, suppliedBy(Object.keys(decodeDigests(digests)))] as const),
     ];
     return new Map(all.filter(([id, supplies]) => id !== this.#here && supplies.length > 0));
@@ -75,8 +81,12 @@ export class OtherBrokers {
     const isCounted = ({ state, settings }: OtherBrokers['recorded'][number]) =>
       own.revision === undefined || (state === 'active' && (settings.revision ?? own.revision) >= own.revision);
     const compare = (broker: BrokerView, keys: string[]): Difference[] => (keys.length === 0 ? [] : [{ broker, keys }]);
-    const probedKeys = (theirs: BrokerView['digests']) =>
-      differingKeys(decodeDigests(own.probed), theirs).filter((key) => own.hasFiles || !key.endsWith('_file'));
+    const probedKeys = (theirs: BrokerView['digests']) => {
+      const rotated = differingKeys(decodeDigests(own.probedWithAdditionalSecret ?? own.probed), theirs);
+      return differingKeys(decodeDigests(own.probed), theirs).filter(
+        (key) => rotated.includes(key) && (own.hasFiles || !key.endsWith('_file')),
+      );
+    };
     const recorded = this.recorded.filter(isCounted).flatMap(({ id: node, settings }) => {
       const hasBridges = ![own.source, settings.source].includes('inherited');
       const keys = differingKeys(own.digests, settings.digests).filter(
@@ -89,6 +99,7 @@ export class OtherBrokers {
       return compare({ node, ...settings }, [...new Set([...keys, ...unrecorded])]);
     });
     const earlier = [...this.#earlier].flatMap(([node, probed]) => {
+      if (this.#rows.some(({ id, lacksBrokerRole }) => id === node && lacksBrokerRole)) return [];
       const digests = decodeDigests(probed);
       return compare({ node, digests }, probedKeys(digests));
     });

@@ -89,7 +89,10 @@ export class SettingAgreement {
     if (others.isEmpty) [this.#differences, this.#differsSinceMs] = [[], undefined];
     else {
       const own = { ...this.#effective, digests: describeSettings(this.config).digests, probed: this.digests };
-      this.#differences = others.differences({ ...own, hasFiles: broker !== undefined });
+      const { additional_secret: additional } = this.config.grpc;
+      const probedWithAdditionalSecret =
+        additional && new SettingDigests(sharedSettings(this.config), additional).encode(broker?.files ?? []);
+      this.#differences = others.differences({ ...own, probedWithAdditionalSecret, hasFiles: broker !== undefined });
       const differs = this.#differences.some(({ keys }) => !keys.every(isOfNode));
       this.#differsSinceMs = differs ? (this.#differsSinceMs ?? clock.now()) : undefined;
     }

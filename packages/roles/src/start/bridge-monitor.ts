@@ -47,7 +47,8 @@ export class BridgeMonitor {
       );
     const { nodes: serving = [here], drained = [] } = broker.cluster ?? {};
     const previous = broker.nodesWithout('bridgeOwners').map((id) => [id, this.#previousVersion.get(id)] as const);
-    return { configured, serving, drained, previousVersion: new Map(previous) };
+    const formerBrokers = rows.flatMap(({ id, lacksBrokerRole }) => (lacksBrokerRole ? id : []));
+    return { configured, serving, drained, formerBrokers, previousVersion: new Map(previous) };
   }
 
   /** Returns the open queues of the bridges that no node has. Errors: MetaError. */

@@ -7,6 +7,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Prng } from '@robustmq/stdx/prng';
 import { BridgeMetadataStore } from '../node/bridge-metadata-store.js';
 import { sessionNamesAt } from '../node/orphaned-bridge-queues.js';
+import { readNodeRows } from '../node-table/node-table.js';
 import type { BridgeNode } from './bridge-records.js';
 
 export interface BridgeQueueDeps {
@@ -44,11 +45,10 @@ export async function closeUnusedQueues(
   names: readonly string[],
   deps: BridgeQueueDeps,
 ): Promise<void> {
-  const records = new BridgeMetadataStore(deps.meta);
   const unusedAmong = async (some: readonly string[]) => {
     // A single server may have been restored from a cluster, whose other nodes do not return.
-    const all = [...(await records.configured())].filter(([id]) => deps.hasPeers || id === node.config.node_id);
-    return some.filter((name) => all.every(([, bridges]) => !bridges.has(name)));
+    const all = (await readNodeRows(deps.meta)).filter(({ id }) => deps.hasPeers || id === node.config.node_id);
+    return some.filter((name) => all.every(({ bridges }) => !bridges?.has(name)));
   };
   if (names.length === 0 || (await unusedAmong(names)).length === 0) return;
   // A node that adds one of them now is either seen here, or waits for the lock and opens the queue again.

@@ -1,8 +1,8 @@
 // Connects the node table of a registered node to everything that depends on it.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import { RuntimeError } from '@robustmq/node-runtime';
-import { NodeProbe } from '@robustmq/node-runtime/rpc-nodes';
+import { formatAddress, RuntimeError } from '@robustmq/node-runtime';
+import { NodeCalls, NodeProbe } from '@robustmq/node-runtime/rpc-nodes';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import { DepartedNodeCleanup } from '../departure/departed-node-cleanup.js';
@@ -17,8 +17,10 @@ import { AddressConflicts } from '../node/unreachable-address-warnings.js';
 import { PeerMonitor } from '../node-state/peer-monitor.js';
 import { ClusterNodes } from '../node-table/cluster-nodes.js';
 import type { ExpectedNodes } from '../node-table/expected-nodes.js';
+import { markFormerBrokers } from '../node-table/former-brokers.js';
 import { activeIds } from '../node-table/node-rows.js';
 import { NodeTable, readNodeRows } from '../node-table/node-table.js';
+import { mismatchedNodes } from '../rpc-clients/credential-probe.js';
 import { localHandlers } from './peer-request-handlers.js';
 
 /** Ticks notice what the table does not have, end grace periods, and repeat failed writes. They usually do no I/O. */
@@ -44,7 +46,7 @@ export function followCluster(
   facts.nodes = new ClusterNodes(node, localHandlers(node), table);
   const alarms = memoryAlarmsOf(node, meta);
   facts.memoryAlarms = alarms;
-  const updateHealth = monitorHealth(node, meta, table, signal);
+  const { updateHealth, probeAbsent } = monitorHealth(node, meta, table, signal);
   const addresses = new AddressConflicts(config, (text) => log.warn(text));
   const forgetAfterMs = config.mqtt.cluster.forget_after_ms;
   const cleanup = new DepartedNodeCleanup({ meta, sessions: facts.sessionMeta ?? meta, clock, log, forgetAfterMs });
@@ -58,9 +60,15 @@ export function followCluster(
       });
     });
   const updateExpected = background('recording the unreachable nodes', () => expected.update(table.rows));
+  const markFormer = background('marking the former brokers', () => markFormerBrokers(meta, table.rows));
   const storeAlarm = background('storing the memory alarm', () => alarms.store());
+  // A node that has only given up its vote is expected back after a failure, like any other journal node.
+  const hasLeft = (id: number) => {
+    const { roles, decommission } = table.get(id) ?? {};
+    return table.isLoaded && (roles?.includes('meta') !== false || decommission === 'removed');
+  };
   const exclude = background('excluding removed members', () =>
-    cleanup.excludeFromJournal(facts.removedMembers?.() ?? []),
+    cleanup.excludeFromJournal(facts.removedMembers?.().filter(hasLeft) ?? []),
   );
   let confirmed = table.rows;
   const cleanUp = background('the cleanup of departed nodes', async () => {
@@ -73,6 +81,7 @@ export function followCluster(
   table.onChange(() => {
     if (signal.aborted) return;
     updateExpected();
+    markFormer();
     alarms.update(table.rows);
     updateHealth();
   });
@@ -83,6 +92,8 @@ export function followCluster(
       if (runsRole(node, 'journal')) exclude();
       if (ticks % TICKS_PER_REVIEW === 0) {
         updateExpected();
+        markFormer();
+        probeAbsent();
         updateHealth();
         facts.sharedSettings?.review();
         addresses.check(table.rows.flatMap(({ registration }) => registration ?? []));
@@ -127,14 +138,21 @@ function memoryAlarmsOf(node: Node, meta: MetaClient): MemoryAlarms {
   });
 }
 
-/** Sets up the probes and the reports on the whole cluster, and returns the function that updates them. */
-function monitorHealth(node: Node, meta: MetaClient, table: NodeTable, signal: AbortSignal): () => void {
+/** Sets up the probes and the reports on the whole cluster, and returns the functions that update them. */
+function monitorHealth(
+  node: Node,
+  meta: MetaClient,
+  table: NodeTable,
+  signal: AbortSignal,
+): Record<'updateHealth' | 'probeAbsent', () => void> {
   const { app, config, clock, log, health, tls, facts } = node;
   const members = () => facts.members?.();
+  const access = { secret: config.grpc.secret, credentials: tls?.client };
+  let mismatched: readonly number[] = [];
   const peers: PeerMonitor = new PeerMonitor({
     nodeId: config.node_id,
     clock,
-    connect: (address, id) => new NodeProbe(address, id, { secret: config.grpc.secret, credentials: tls?.client }),
+    connect: (address, id) => new NodeProbe(address, id, access),
     localState: () => localState(node),
     isRegistered: (id) => tolerance.hasMetadata && table.get(id)?.state === 'active',
   });
@@ -152,13 +170,23 @@ function monitorHealth(node: Node, meta: MetaClient, table: NodeTable, signal: A
     unavailableMessages: () => tolerance.unavailableMessages,
     brokenLinks: () => peers.lastingLinks,
     states: () => peers.observation.states,
+    mismatched: () => mismatched,
   });
   health.bind('cluster', () => cluster.check());
   facts.peers = peers;
   facts.faultTolerance = tolerance;
   facts.clusterHealth = cluster;
   void peers.follow(signal);
-  return () => {
+  const calls = new NodeCalls(access);
+  const probeAbsent = coalesced(async () => {
+    const addresses = cluster.absent.flatMap((id) => {
+      const configured = config.meta.peers.get(id);
+      const address = table.get(id)?.address ?? (configured && formatAddress(configured));
+      return address === undefined || signal.aborted ? [] : [[id, address] as const];
+    });
+    mismatched = await mismatchedNodes(calls, addresses);
+  });
+  const updateHealth = () => {
     if (!table.isLoaded) return;
     const { rows } = table;
     const active = rows.flatMap(({ id, state, address }) =>
@@ -171,4 +199,5 @@ function monitorHealth(node: Node, meta: MetaClient, table: NodeTable, signal: A
     tolerance.update(rows);
     cluster.update(rows);
   };
+  return { updateHealth, probeAbsent };
 }

@@ -183,7 +183,8 @@ export function metaHint({ config }: Pick<Node, 'config'>): string {
   }
   const peers = [...config.meta.peers.values()].map(formatAddress).join(', ');
   if (peers === '') return '';
-  const advice = `The metadata nodes are ${peers} (${config.join ? 'join' : 'meta.peers'}): is a quorum of them running and reachable?`;
+  const secret = config.grpc.secret === undefined ? '' : ', with the same grpc.secret';
+  const advice = `The metadata nodes are ${peers} (${config.join ? 'join' : 'meta.peers'}): is a quorum of them running and reachable${secret}?`;
   const unreached = explainUnreachable(config);
   return unreached === undefined ? advice : `${advice} ${unreached}`;
 }

@@ -1,7 +1,9 @@
-// Reports unreachable metadata nodes in the log and the status while startup waits for them.
+// Reports in the log and the status which metadata nodes startup waits for, and why.
 
 import { formatAddress } from '@robustmq/node-runtime';
+import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import type { Node } from '../node/node.js';
+import { CREDENTIAL_ADVICE, mismatchedNodes } from '../rpc-clients/credential-probe.js';
 import { reachableNodes } from '../rpc-clients/node-reachability-probe.js';
 
 /** The delay of the first probe. Nodes that are started together are up by then. */
@@ -19,17 +21,31 @@ export function watchMissingPeers({
   clock,
   log,
   steps,
-}: Pick<Node, 'config' | 'clock' | 'log' | 'steps'>): Disposable {
+  tls,
+}: Pick<Node, 'config' | 'clock' | 'log' | 'steps' | 'tls'>): Disposable {
   const others = [...config.meta.peers].filter(([id]) => id !== config.node_id);
   const addresses = new Map(others.map(([id, address]) => [id, formatAddress(address)]));
+  const calls = new NodeCalls({ secret: config.grpc.secret, credentials: tls?.client });
+  const describe = (ids: readonly number[], cause: string) =>
+    ids.length === 0
+      ? []
+      : [`waiting for ${ids.map((id) => `node ${id} (${addresses.get(id)})`).join(' and ')}: ${cause}`];
   let state: 'watching' | 'over' = 'watching';
   let logged = '';
   const poll = async (): Promise<void> => {
     const there = await reachableNodes(addresses);
+    const mismatched = await mismatchedNodes(
+      calls,
+      [...addresses].filter(([id]) => there.has(id)),
+    );
     if (state === 'over') return;
-    const missing = [...addresses].filter(([id]) => !there.has(id)).map(([id, address]) => `node ${id} (${address})`);
-    const text = missing.length === 0 ? '' : `waiting for ${missing.join(' and ')}: no response`;
-    if (text !== logged && text !== '') log.warn(`${text}. ${config.join ? 'Start the missing nodes' : ADVICE}`);
+    const missing = [...addresses.keys()].filter((id) => !there.has(id));
+    const text = [
+      ...describe(missing, 'no response'),
+      ...describe(mismatched, 'the secret or the certificate does not match'),
+    ].join('; ');
+    const advice = config.join ? 'Start the missing nodes' : ADVICE;
+    if (text !== logged && text !== '') log.warn(`${text}. ${mismatched.length > 0 ? CREDENTIAL_ADVICE : advice}`);
     if (text !== '' || logged !== '') steps.note(text === '' ? undefined : text); // otherwise keep the caller's note
     logged = text;
     timer = clock.setTimer(POLL_INTERVAL_MS, () => void poll());

@@ -86,7 +86,7 @@ export interface MetadataStatus {
   readonly leader?: number | null;
   readonly voters: readonly number[];
   readonly learners: readonly number[];
-  /** The members that are not registered. */
+  /** The members that are not registered, or run without the meta role. */
   readonly offline: readonly number[];
   /** The members that run, but cannot persist or apply changes. Absent if there are none. */
   readonly stalled?: readonly number[];
