@@ -310,6 +310,26 @@ describe('journal drain', () => {
   });
 });
 
+it('journal serve refuses a running node that runs no journal', async () => {
+  await journal({ live: [2, 3], shards: [] });
+  const mode = async () => (await listJournalNodes(meta.client))[0]?.mode;
+  await type('journal drain 1');
+  await register([1], ['meta']);
+  await expect(type('journal serve 1')).rejects.toThrow('runs no journal');
+  expect(await mode()).toBe('drains');
+  await register([1], ['meta', 'journal']);
+  await type('journal serve 1');
+  expect(await mode()).toBe('serves');
+});
+
+it.each([
+  [[1, 2], true],
+  [[], false],
+])('with the live nodes %j, journal nodes calls node 3 replicated elsewhere: %s', async (live, expected) => {
+  await journal({ live, shards: [[1, 2, 3]] });
+  expect(JSON.parse((await type('journal nodes --json')).lines.join(''))[2].fullyReplicatedOnOtherNodes).toBe(expected);
+});
+
 it('a command whose audit entry fails prints its result and one warning', async () => {
   await journal({ live: [1, 2, 3], shards: [] });
   for (const line of ['tokens create deploy --role view', 'tokens revoke deploy', 'journal serve 1']) {

@@ -8,7 +8,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { cleanUp } from '../src/clients.js';
-import { blocksIn, commandsIn, Reader, type Typed } from '../src/manual.js';
+import { commandsIn, Reader, type Typed } from '../src/manual.js';
 import {
   freePort,
   PRECOMPILED,
@@ -92,20 +92,16 @@ const PAGE = 'docs/reference/split-roles.md';
 const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 100) % 250}.`;
 const addressOf = (node: number) => `${LOOPBACK}${node + 20}`;
 
-/** Returns a reader that runs the page's commands on a node, with the manual's configuration file. */
+const OWN_LIST = { own: { 'node1,node2,node3': META.map(addressOf).join() } };
+
+const writeRules = (node: number, rules: readonly string[]) =>
+  writeFile(join(directory, String(node), 'robust-server.toml'), `mqtt.acl.rules = ${JSON.stringify(rules)}\n`);
+
+/** Returns a reader that runs the page's commands on a node. */
 async function sitAt(node: number): Promise<Reader> {
   const place = join(directory, String(node));
   await mkdir(place);
-  const [ofCluster = '', ofBrokers = ''] = blocksIn(repositoryRoot, 'docs/reference/explicit-ids.md')
-    .filter(({ language }) => language === 'toml')
-    .map(({ text }) => text);
-  const text = BROKERS.includes(node) ? ofCluster.replace('node_id = 1\n', ofBrokers) : ofCluster;
-  const own = text
-    .replace(/node_id = \d/, `node_id = ${node}`)
-    .replace(/advertise_host = .*/, `advertise_host = "${addressOf(node)}"`)
-    .replace(/node(\d)\.example\.net/g, (_, id) => addressOf(Number(id)))
-    .replace('/var/lib/robustmq', './data');
-  await writeFile(join(place, 'robust-server.toml'), own);
+  await writeRules(node, ['allow all #']);
   const programs = ['robust-server', 'meta-only', 'broker-only'].map((app) =>
     join(repositoryRoot, 'apps', app, 'dist/bin'),
   );
@@ -114,6 +110,7 @@ async function sitAt(node: number): Promise<Reader> {
     HOME: directory,
     ...PRECOMPILED.server,
     ROBUSTMQ_CONFIG: 'robust-server.toml',
+    ROBUSTMQ_GRPC__SECRET: 'a-secret-of-this-migration-0123456789',
     ROBUSTMQ_GRPC__BIND: `${addressOf(node)}:1228`,
     ROBUSTMQ_HTTP__BIND: `${addressOf(node)}:8080`,
     ROBUSTMQ_MQTT__LISTENERS__TCP__BIND: `${addressOf(node)}:1883`,
@@ -130,7 +127,7 @@ async function sitAt(node: number): Promise<Reader> {
     const readers = new Map(await Promise.all(NODES.map(async (node) => [node, await sitAt(node)] as const)));
     const at = (node: number) => readers.get(node) as Reader; // each node has one
     const start = async (node: number, app: string) => {
-      const server: Typed = at(node).begin(PAGE, `${app} start`);
+      const server: Typed = at(node).begin(PAGE, `${app} start`, OWN_LIST);
       running.set(node, server);
       await server.until(/"msg":"ready"/);
     };
@@ -155,13 +152,18 @@ async function sitAt(node: number): Promise<Reader> {
       await feed.goesOn();
     }
 
+    for (const node of NODES) await writeRules(node, ['deny subscribe revoked/#', 'allow all #']);
+    expect(await at(4).run('broker-only reload --all').ended).toEqual({ code: 0 });
+    expect(await (await fetch(`http://${addressOf(4)}:8080/health/ready`)).text()).not.toContain('differs');
+    await expect(at(1).type(PAGE, 'robust-server journal serve 1')).rejects.toThrow('runs no journal');
+
     for (const node of META) {
       await stop(node, 'meta-only');
       await start(node, 'robust-server');
       await feed.goesOn();
     }
     for (const node of META) await at(1).type(PAGE, `robust-server journal serve ${node}`);
-    for (const node of BROKERS)
+    for (const node of [1001, 1002])
       expect(await at(1).type(PAGE, `robust-server nodes delete ${node}`)).toContain(`node ${node} is decommissioned`);
     await feed.goesOn();
     await feed.endsWhole();

@@ -1,7 +1,7 @@
 import { Metadata, status } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
 import { MetaError } from '../errors.js';
-import { FailoverErrors, fromRpcFailure, rpcErrorMessage } from './rpc-status.js';
+import { FailoverErrors, fromRpcFailure, isCredentialFailure, rpcErrorMessage } from './rpc-status.js';
 
 it.each([
   ['null', 'no connection'],
@@ -46,4 +46,13 @@ it('reports a failed handshake instead of a node that is down, but never instead
   expect(errors.record('b', ambiguous)).toBe(ambiguous);
   expect(errors.record('c', sent)).toBe(sent);
   expect(errors.record('a', down)).toBe(down);
+});
+
+it.each([
+  ['certificate signature failure', true],
+  ['Client network socket disconnected before secure TLS connection was established', false],
+  ['connect ECONNREFUSED 127.0.0.1:1228', false],
+])('blames the credentials for "%s": %s', (last, expected) => {
+  const details = `No connection established. Last error: Error: ${last}. Resolution note: `;
+  expect(isCredentialFailure({ code: status.UNAVAILABLE, details })).toBe(expected);
 });

@@ -264,3 +264,24 @@ it('tolerates one failure less than the smallest set of nodes that causes an out
     { numRuns: 300 },
   );
 });
+
+describe('advice', () => {
+  it('for a draining node is to finish or cancel its removal, not to add a node', () => {
+    expect(faultToleranceOf(cluster({ draining: '3', open: '12', factor: 3 })).recommendations).toEqual([
+      { message: expect.stringMatching(/`journal serve 3`.*`nodes delete 3`/) },
+    ]);
+  });
+
+  it('returns a draining node to service before a factor that needs it', () => {
+    const { advice } = checkNodeRemoval(cluster({ draining: '3', open: '3' }), 3) ?? {};
+    expect(advice).toContain('`journal serve 3` and `journal set-replication-factor 3`');
+  });
+
+  it('for a stop that needs the vote of a node without the meta role is not to wait', () => {
+    const metadata = { voters: [1, 2, 3], learners: [], healthy: [1, 2] };
+    expect(checkStop({ ...cluster({}), metadata, missingRoles: [{ node: 3, role: 'meta' }] }, 1)).toMatchObject({
+      needs: 'nodes',
+      advice: expect.stringContaining('`members remove 3`'),
+    });
+  });
+});

@@ -58,10 +58,10 @@ export function repairAdvice({ nodes, journal, brokenLinks = [], missingRoles = 
   return [
     offline.length > 0 &&
       `Start ${nodeList(offline)}, or decommission ${offline.length === 1 ? 'it' : 'them'} with \`nodes delete\` if permanently lost.`,
-    ...missingRoles.map((missing) => `${describeMissingRole(missing).advice}.`),
     brokenLinks.length > 0 && `${LINK_ADVICE}: ${describeLinks(brokenLinks)}.`,
     unwritable.length > 0 && `Check the disks of ${nodeList(unwritable)}: free space, or replace a failed disk.`,
     lowOnMemory.length > 0 &&
       `Memory is too low for more clients on ${nodeList(lowOnMemory)}: add memory, or delete unused sessions and retained messages.`,
+    ...missingRoles.map((missing) => `${describeMissingRole(missing).advice}.`),
   ].filter((advice) => advice !== false);
 }

@@ -132,3 +132,15 @@ it('the first scrape after a failure counts it', async () => {
   health.bind('cluster', () => ({ ok: true, degraded: true, detail: 'node 3 is unreachable' }));
   expect(await metrics.expose()).toMatch(/^health_problems 1$/m);
 });
+
+it('a voter that runs without the meta role is a missing vote until it is no member', async () => {
+  const members = { voters: [1, 2, 3], learners: [] };
+  const { start, pass } = cluster(members);
+  const nodes = [await start(1, ['meta']), await start(2, ['meta']), await start(3, ['broker'])];
+  await pass(REPORTED_WITHIN_MS);
+  for (const { problem } of nodes)
+    expect(problem()).toMatch(/^node 3 .* without the meta role; 2 of 3 metadata voters .* `members remove 3`$/);
+  members.voters.pop();
+  await pass(1_000);
+  for (const { problem } of nodes) expect(problem()).toBeUndefined();
+});

@@ -35,7 +35,7 @@ type Answers = Record<string, Standing | Partial<Probe> | undefined>;
 /** Runs one attempt of the process `2`. `answers` has an element for each entry of the list. */
 async function attempt(
   answers: Answers,
-  { membership, meta = createMemoryMeta({ clock: new ManualClock() }), assignment, ...node }: Situation = {},
+  { membership, meta = createMemoryMeta({ clock: new ManualClock() }), assignment, unlisted, ...node }: Situation = {},
 ) {
   await meta.put(JOIN_KEYS.clusterId, 'cluster');
   const record = { id: 'directory', cluster_name: 'test', list: Object.keys(answers), from_secret: true };
@@ -53,7 +53,7 @@ async function attempt(
   };
   return await findAssignment(joining, {
     probe: async (address) => {
-      const answer = answers[address];
+      const answer = answers[address] ?? unlisted?.[address];
       const given = answer && 'processId' in answer ? { standing: answer } : answer;
       return { address, ...(given?.standing ? {} : { error: 'no response' }), ...given } as Probe; // either form
     },
@@ -66,6 +66,7 @@ async function attempt(
 }
 
 interface Situation extends Partial<JoiningNode> {
+  readonly unlisted?: Answers;
   readonly membership?: MembershipStatus;
   readonly meta?: ReturnType<typeof createMemoryMeta>;
   readonly assignment?: NonNullable<JoiningNode['record']['assignment']>;
@@ -132,6 +133,47 @@ describe('a voter', () => {
     expect((await attempt(answers, voter(PEERS))).record?.assignment).toEqual(voter(PEERS).assignment);
   });
 
+  const unlisted = { 'a:1': member(1), 'b:1': member(2), 'c:1': member(3) };
+
+  it.each<Answers>([{ 'x:1': member(2) }, { 'x:1': member(1) }, { 'x:1': member(1), 'y:1': member(2) }])(
+    'changes an address with a short list only if that address no longer works (%#)',
+    async (answers) => {
+      expect((await attempt(answers, { ...voter(PEERS), unlisted })).record?.assignment).toEqual(
+        voter(PEERS).assignment,
+      );
+      const { record } = await attempt(answers, voter(PEERS));
+      expect(Object.values(record?.assignment?.peers ?? {})).toContain('x:1');
+    },
+  );
+
+  it('moves with a full list whose other entries are silent, although its address still works', async () => {
+    const { record } = await attempt(
+      { 'x:1': undefined, 'y:1': member(2), 'z:1': undefined },
+      { ...voter(PEERS), unlisted },
+    );
+    expect(record?.assignment).toMatchObject({ address: 'y:1', has_moved: true });
+  });
+
+  it('that 0.8.0 has moved to the name of a short list follows `members update`', async () => {
+    const assignment = { ...voter({ ...PEERS, 2: 'x:1' }).assignment, has_moved: true };
+    const { record, warning } = await attempt(
+      { 'x:1': member(2) },
+      { assignment, unlisted, membership: membersOf(PEERS, [1, 3]) },
+    );
+    expect([record?.assignment?.address, warning]).toEqual(['b:1', expect.stringContaining('fewer entries')]);
+  });
+
+  it('without the meta role keeps its address, and says if the quorum needs its vote', async () => {
+    const beside = (running: number[]) =>
+      attempt(
+        { ...unlisted, 'b:1': { ...member(2), hasMetaRole: false } },
+        { ...voter(PEERS), roles: ['broker'], wantsVote: false, membership: membersOf(PEERS, running) },
+      );
+    const { record, warning } = await beside([1, 3]);
+    expect([record?.assignment?.address, warning]).toEqual(['b:1', undefined]);
+    expect((await beside([1])).waitingFor).toContain('lacks the vote of b:1');
+  });
+
   it('is refused while its original responds', async () => {
     const situation = { ...voter(PEERS), membership: membersOf(PEERS, [1, 2]) };
     await expect(attempt({ 'a:1': member(1), 'y:1': member(2) }, situation)).rejects.toThrow('node 2 runs at b:1');
@@ -141,7 +183,11 @@ describe('a voter', () => {
 it('a node that joined without a vote is told why an extended list gives it none', async () => {
   const assignment = { ...voter(PEERS).assignment, node_id: 1001, address: 'detected:1' };
   const answers = { 'a:1': member(1), 'd:1': { ...member(1001), processId: '2' } };
-  const { record, warning } = await attempt(answers, { assignment, membership: membersOf(PEERS, [1, 3]) });
+  const { record, warning } = await attempt(answers, {
+    assignment,
+    roles: ['journal', 'broker'],
+    membership: membersOf(PEERS, [1, 3]),
+  });
   expect(record?.assignment?.roles).toEqual(['journal', 'broker']);
   expect(warning).toContain('`nodes delete 1001`');
 });

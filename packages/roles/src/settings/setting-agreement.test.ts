@@ -83,3 +83,28 @@ it('names bridges and plug-ins at once, and reports them as lasting after five m
   agreement.review();
   expect([keys(), agreement.hasDifferedForLong]).toEqual([[], false]);
 });
+
+it('compares files under either secret of a rotation', () => {
+  const [old, next] = ['o'.repeat(32), 'n'.repeat(32)];
+  const file = 'mqtt.auth.password_file=/passwords';
+  const withFile = (content: string, secrets: string[], states = new Map()) => {
+    const set = [file, `grpc.secret=${secrets[0]}`, `grpc.additional_secret=${secrets[1]}`];
+    const one = broker(set, [peer([file])], { states });
+    const files = [{ digestOf: () => content }] as never;
+    one.agreement.attach({ files, setAccessDifferences: () => {}, setRetention: async () => {} });
+    return one;
+  };
+  const states = new Map([
+    [2, { settingDigests: withFile('a', [next, old]).agreement.digests, recordsSettings: true }],
+  ]);
+  expect(['a', 'b'].map((content) => withFile(content, [old, next], states).keys())).toEqual([
+    [],
+    ['mqtt.auth.password_file'],
+  ]);
+});
+
+it('knows of a former broker only what its file supplied', () => {
+  const { settings, ...row } = peer(['mqtt.acl.rules=allow all #'], { supplies: ['access rules'] });
+  const { keys, others } = broker([], [{ ...row, lacksBrokerRole: true, formerSettings: settings }]);
+  expect([keys(), [...others.supplies]]).toEqual([[], [[2, ['access rules']]]]);
+});

@@ -98,7 +98,7 @@ export const CONFIGURATION: Readonly<Record<string, Scenario>> = {
       const isRefused = exit !== 0 && /Node 3 did not: its version/.test(text);
       if (node === cluster.node(3) ? exit !== 0 : !isRefused) run.violate(`after the upgrade of ${node.name}: ${text}`);
     }
-    const earlier = Object.assign(cluster.add(['broker']), { program: () => previous.bundle, mayBeRefused: true });
+    const earlier = Object.assign(cluster.add(['broker']), { program: () => previous, mayBeRefused: true });
     earlier.start();
     await stage.logs([earlier], /config release/);
     if (await earlier.isReady()) run.violate('a broker of 0.7.0 serves beside stored settings');
