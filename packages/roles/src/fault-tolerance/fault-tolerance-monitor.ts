@@ -33,6 +33,8 @@ interface MonitorDeps {
   readonly clock: Clock;
   readonly program: string;
   readonly peers: Pick<PeerMonitor, 'observation' | 'refresh' | 'unreachable'>;
+  /** See Observation. */
+  readonly mismatched?: () => readonly number[];
   readonly read: () => Promise<ClusterTopology>;
   /** Whether this node is a member, and knows that the metadata has no leader. */
   readonly isLeaderless: () => boolean;
@@ -79,7 +81,7 @@ export class FaultToleranceMonitor {
     const isLate = !isLeaderless() && (await waitAtMost(clock, RESPONSE_MS_MAX, refresh())) === 'late';
     if (this.#last === undefined) return undefined;
     const { topology, measuredAt } = this.#last;
-    const { observation } = peers;
+    const observation = { ...peers.observation, mismatched: this.#deps.mismatched?.() ?? [] };
     if (!this.#derived || !isDeepStrictEqual(this.#derived.observation, observation))
       this.#derived = { observation, tolerance: faultToleranceOf(withObservation(topology, observation), program) };
     const report = { ...this.#derived.tolerance, measuredAt, stale: isLate };

@@ -272,6 +272,12 @@ describe('advice', () => {
     ]);
   });
 
+  it('for a node with another secret is not to start or remove it', () => {
+    expect(faultToleranceOf({ ...cluster({ down: '3' }), mismatched: [3] }).recommendations).toEqual([
+      { message: expect.stringMatching(/grpc.secret.*node 3/) },
+    ]);
+  });
+
   it('returns a draining node to service before a factor that needs it', () => {
     const { advice } = checkNodeRemoval(cluster({ draining: '3', open: '3' }), 3) ?? {};
     expect(advice).toContain('`journal serve 3` and `journal set-replication-factor 3`');

@@ -1,6 +1,6 @@
 // Corrects the topology in the metadata with what the nodes report, and advises on their problems. Pure.
 
-import { describeLinks, LINK_ADVICE } from '../node-state/broken-links.js';
+import { CREDENTIAL_ADVICE, describeLinks, LINK_ADVICE } from '../node-state/broken-links.js';
 import { canTakeClients, lacksWritableDisk, type NodeState } from '../node-state/node-state.js';
 import type { Observation } from '../node-state/peer-monitor.js';
 import { describeMissingRole } from '../node-table/missing-roles.js';
@@ -9,7 +9,7 @@ import type { ClusterTopology } from './outages.js';
 /** A node without a state keeps what the metadata says about it. */
 export function withObservation(
   { nodes, metadata, journal, brokers, missingRoles = [] }: ClusterTopology,
-  { states, unresponsive, brokenLinks }: Observation,
+  { states, unresponsive, brokenLinks, mismatched = [] }: Observation,
 ): ClusterTopology {
   const responds = (id: number) => !unresponsive.includes(id);
   const reports = (id: number, problem: (state: NodeState) => boolean) => {
@@ -37,6 +37,7 @@ export function withObservation(
     },
     brokenLinks,
     missingRoles,
+    mismatched,
   };
 }
 
@@ -44,11 +45,17 @@ export const nodeList = (nodes: readonly number[]): string =>
   `${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}`;
 
 /** Returns a remedy for each kind of problem that needs an operator. */
-export function repairAdvice({ nodes, journal, brokenLinks = [], missingRoles = [] }: ClusterTopology): string[] {
+export function repairAdvice({
+  nodes,
+  journal,
+  brokenLinks = [],
+  missingRoles = [],
+  mismatched = [],
+}: ClusterTopology): string[] {
   const where = (matches: (node: (typeof nodes)[number]) => boolean | undefined) =>
     nodes.filter(matches).map(({ id }) => id);
   const isCutOff = (id: number) => brokenLinks.some(({ fromNodeId, toNodeId }) => fromNodeId === id || toNodeId === id);
-  const offline = where(({ id, isOnline }) => !isOnline && !isCutOff(id));
+  const offline = where(({ id, isOnline }) => !isOnline && !isCutOff(id) && !mismatched.includes(id));
   const lowOnMemory = where(({ state }) => state?.memoryPressure === 'critical');
   const unwritable = where(
     ({ id, state }) =>
@@ -58,6 +65,7 @@ export function repairAdvice({ nodes, journal, brokenLinks = [], missingRoles = 
   return [
     offline.length > 0 &&
       `Start ${nodeList(offline)}, or decommission ${offline.length === 1 ? 'it' : 'them'} with \`nodes delete\` if permanently lost.`,
+    mismatched.length > 0 && `${CREDENTIAL_ADVICE}: check ${nodeList(mismatched)}.`,
     brokenLinks.length > 0 && `${LINK_ADVICE}: ${describeLinks(brokenLinks)}.`,
     unwritable.length > 0 && `Check the disks of ${nodeList(unwritable)}: free space, or replace a failed disk.`,
     lowOnMemory.length > 0 &&

@@ -22,6 +22,8 @@ export interface ClusterTopology {
   readonly brokers: { readonly all: readonly number[]; readonly healthy: readonly number[] };
   readonly brokenLinks?: readonly BrokenLink[];
   readonly missingRoles?: readonly MissingRole[];
+  /** See Observation. */
+  readonly mismatched?: readonly number[];
 }
 
 export interface Members {

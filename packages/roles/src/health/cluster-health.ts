@@ -3,11 +3,10 @@
 import type { CheckResult } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { type BrokenLink, describeLinks, LINK_ADVICE } from '../node-state/broken-links.js';
+import { type BrokenLink, CREDENTIAL_ADVICE, describeLinks, LINK_ADVICE } from '../node-state/broken-links.js';
 import type { Observation } from '../node-state/peer-monitor.js';
 import { describeMissingRole, type MissingRole, missingRoles } from '../node-table/missing-roles.js';
 import { activeIds, type NodeRow, runningIds, unreachableNodes } from '../node-table/node-rows.js';
-import { CREDENTIAL_ADVICE } from '../rpc-clients/credential-probe.js';
 import { describeQuorum, describeUnderReplicated, listOf, type MetadataStatus } from '../status/status-descriptions.js';
 
 /**

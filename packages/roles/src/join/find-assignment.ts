@@ -9,8 +9,8 @@
 
 import type { KnownMembers, MembershipStatus, MetaClient } from '@robustmq/meta-raft/client';
 import { type JoinRecord, RuntimeError } from '@robustmq/node-runtime';
+import { CREDENTIAL_ADVICE } from '../node-state/broken-links.js';
 import { assertNotDecommissioned } from '../node-table/decommission-record.js';
-import { CREDENTIAL_ADVICE } from '../rpc-clients/credential-probe.js';
 import { decideFounding } from './founding-decision.js';
 import {
   allocateNodeId,

@@ -10,6 +10,8 @@ export interface BrokenLink {
 }
 
 export const LINK_ADVICE = 'Check the network and the firewall between these nodes';
+export const CREDENTIAL_ADVICE =
+  'Give every node the current grpc.secret, the same cluster_name and, with grpc.tls files, a valid certificate of the same CA';
 
 /** Bounds a description. A partition between two zones breaks a link for every pair of their nodes. */
 const NAMED_MAX = 6;

@@ -27,6 +27,8 @@ export interface Observation {
   /** The nodes that count as down, even if they are still registered. */
   readonly unresponsive: readonly number[];
   readonly brokenLinks: readonly BrokenLink[];
+  /** The absent nodes that respond with another secret or certificate. */
+  readonly mismatched?: readonly number[];
 }
 
 interface Probe {

@@ -17,6 +17,3 @@ export async function mismatchedNodes(
     );
   return (await Promise.all([...addresses].slice(0, PROBED_MAX).map(probe))).flat();
 }
-
-export const CREDENTIAL_ADVICE =
-  'Give every node the current grpc.secret, the same cluster_name and, with grpc.tls files, a valid certificate of the same CA';

@@ -160,6 +160,7 @@ function monitorHealth(
     clock,
     program: app.name,
     peers,
+    mismatched: () => mismatched,
     read: async () => await readTopology(meta, table.isLoaded ? table.rows : await readNodeRows(meta), members()),
     isLeaderless: () => members()?.leader === null,
   });

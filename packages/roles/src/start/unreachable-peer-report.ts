@@ -3,7 +3,8 @@
 import { formatAddress } from '@robustmq/node-runtime';
 import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import type { Node } from '../node/node.js';
-import { CREDENTIAL_ADVICE, mismatchedNodes } from '../rpc-clients/credential-probe.js';
+import { CREDENTIAL_ADVICE } from '../node-state/broken-links.js';
+import { mismatchedNodes } from '../rpc-clients/credential-probe.js';
 import { reachableNodes } from '../rpc-clients/node-reachability-probe.js';
 
 /** The delay of the first probe. Nodes that are started together are up by then. */

@@ -195,7 +195,8 @@ export const FAULTS = {
   'replaced journal node': { kind: 'other', role: 'journal', begin: operator.replaceJournalNode },
   rebalancing: {
     kind: 'other',
-    begin: ({ node, prng }) => void node.command(prng.pick(['nodes balance', 'journal rebalance'])),
+    begin: ({ node, prng }) =>
+      void node.command(prng.pick(['nodes balance', 'journal rebalance', 'members transfer-leadership'])),
   },
 
   'config apply': { kind: 'other', weight: 4, failsUpTo: '0.7.0', begin: applyConfiguration },
@@ -205,8 +206,8 @@ export const FAULTS = {
   // Roles
   'changed roles': { kind: 'other', weight: 2, role: 'journal', begin: roles.changeRoles },
   'former broker': { kind: 'alone', weight: 2, role: 'journal', begin: roles.dropBrokerRole },
-  'voter without meta': { kind: 'alone', weight: 2, role: 'meta', begin: roles.dropMetaRole('restores role') },
-  'moved vote': { kind: 'alone', weight: 2, role: 'meta', needsJoin: true, begin: roles.dropMetaRole('moves vote') },
+  'voter without meta': { kind: 'alone', weight: 2, role: 'meta', begin: roles.dropMetaRole },
+  'moved vote': { kind: 'alone', weight: 2, role: 'meta', needsJoin: true, begin: roles.moveVote },
   'split roles and back': { kind: 'alone', weight: 3, needsIdenticalNodes: true, begin: roles.migrateToSplitRoles },
 
   // Mistakes

@@ -58,27 +58,38 @@ export async function dropBrokerRole({ cluster, traffic, node, prng }: Site): Pr
   return () => switchTo(cluster, node, roles);
 }
 
-/** The operator then restores the role, or moves the vote to a new machine. */
-export const dropMetaRole =
-  (ending: 'restores role' | 'moves vote') =>
-  async (site: Site): Promise<End> => {
-    const { cluster, node, prng } = site;
-    const { roles } = node;
-    const other = prng.pick(cluster.voters.filter((voter) => voter !== node));
-    const remedy = `members remove ${node.id}`;
-    await switchTo(cluster, node, roles.length > 1 ? without(roles, 'meta') : ['broker']);
-    if (!cluster.isBeside('0.8.0')) {
-      await cluster.run.pause(NOTICED_MS);
-      await proveTolerance(site, other);
-      await expectAdvice(cluster, other, remedy);
-    }
-    if (ending === 'restores role') return () => switchTo(cluster, node, roles);
-    return async () => {
-      await insist(cluster, () => other, `${remedy} --yes`);
-      await untilReady(cluster, cluster.addSuccessor(node, ['meta']));
-      await restart(cluster, node);
-    };
+const withoutMeta = ({ roles }: ClusterNode): Role[] => (roles.length > 1 ? without(roles, 'meta') : ['broker']);
+
+/** The operator forgets the vote, and later restores the role. */
+export async function dropMetaRole(site: Site): Promise<End> {
+  const { cluster, node, prng } = site;
+  const { roles } = node;
+  const other = prng.pick(cluster.voters.filter((voter) => voter !== node));
+  await switchTo(cluster, node, withoutMeta(node));
+  if (!cluster.isBeside('0.8.0')) {
+    await cluster.run.pause(NOTICED_MS);
+    await proveTolerance(site, other);
+    await expectAdvice(cluster, other, `members remove ${node.id}`);
+  }
+  return () => switchTo(cluster, node, roles);
+}
+
+/** Follows "Give up a vote" in docs/reference/split-roles.md. */
+export async function moveVote({ cluster, node }: Site): Promise<End> {
+  const successor = cluster.addSuccessor(node, ['meta']);
+  const remedy = `members remove ${node.id}`;
+  await untilReady(cluster, successor);
+  const allVote = async () =>
+    (await successor.list<{ role: string }>('members list')).every(({ role }) => role !== 'learner');
+  await cluster.run.expect(`${successor.name} votes`, allVote, NOTICED_MS);
+  await switchTo(cluster, node, withoutMeta(node));
+  if (!cluster.isBeside('0.8.0')) await expectAdvice(cluster, successor, remedy);
+  return async () => {
+    await insist(cluster, () => successor, `${remedy} --yes`);
+    await heal(cluster);
+    await restart(cluster, node);
   };
+}
 
 /** Follows docs/reference/split-roles.md. The end of the fault migrates back. */
 export async function migrateToSplitRoles(site: Site): Promise<End> {

@@ -22,7 +22,7 @@ const inTurn =
 
 export const PROCEDURES: Readonly<Record<string, Scenario>> = {
   'split-roles-and-back': inTurn('split roles and back'),
-  'moved-vote': inTurn('moved vote'),
+  'moved-vote': inTurn('voter without meta', 'moved vote'),
   maintenance: inTurn('shared name as the list', 'interrupted removal', 'missed rotation'),
 
   /** The only broker with a file gives up its role. Brokers without one keep its settings, or wait for its rules. */
