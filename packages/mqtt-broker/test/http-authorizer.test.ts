@@ -6,6 +6,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock, type Timer } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { type MetricSample, nullMetrics } from '@robustmq/stdx/metrics';
+import { AccessStore } from '../src/access/access-store.js';
 import type { ClientIdentity, Verdict } from '../src/access/authorizer.js';
 import { HttpAuthorizer, type HttpAuthorizerOptions } from '../src/access/http-authorizer.js';
 import { ReasonCode } from '../src/index.js';
@@ -162,6 +163,29 @@ describe('An HTTP authorizer', () => {
     status = 403;
     await broker.broker.recheckPermissions();
     expect([broker.broker.stats.subscriptions, broker.broker.accessProblems]).toEqual([0, []]);
+  });
+
+  it('that fails keeps a subscription suspended, and is asked again', async () => {
+    let status = 200;
+    await using served = await serve((_request, response) => response.writeHead(status).end('{"result":"allow"}'));
+    const meta = createMemoryMeta();
+    await using broker = await TestBroker.start({ meta, auth: { acl: { http: { url: served.url, cacheMs: 0 } } } });
+    const client = await broker.connect();
+    await client.subscribe('t');
+    status = 404;
+    for (const rule of ['deny all #', 'allow all #']) {
+      await new AccessStore(meta).setRules('10', [rule]);
+      await broker.idle();
+      await broker.broker.recheckPermissions();
+    }
+    await broker.broker.publish({ topicName: 't', payload: 'early' });
+    status = 200;
+    await broker.advance(5000);
+    while (client.pending.length === 0) {
+      await broker.broker.publish({ topicName: 't', payload: 'later' });
+      await broker.idle();
+    }
+    expect(String((await client.receive('publish')).payload)).toBe('later');
   });
 
   it('that is briefly unavailable is retried', async () => {

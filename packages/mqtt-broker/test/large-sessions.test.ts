@@ -71,7 +71,7 @@ describe('A large session [alone: counts work]', () => {
     visits.count = 0;
     await new AccessStore(meta).setRules('10', ['deny subscribe alarms/#', 'allow all #']);
     await test.idle();
-    expect(test.broker.stats.subscriptions).toBe(COUNT);
+    expect(test.broker.stats.subscriptions).toBe(COUNT + 1); // it is suspended
     expect(visits.count).toBeLessThan(10 * COUNT);
   });
 

@@ -47,7 +47,7 @@ describe('A message that a client may no longer read', () => {
     expect(at.broker.broker.stats.queuedBytes).toBe(0);
     const events = at.broker.broker.admin.events({ kind: 'refused', limit: 10 });
     expect(events).toMatchObject([
-      { action: 'subscribe', topic: 'secret/#', reason: expect.stringContaining('has ended') },
+      { action: 'subscribe', topic: 'secret/#', reason: expect.stringContaining('gets no messages') },
     ]);
   });
 

@@ -57,7 +57,7 @@ it('A session with very many subscriptions is reauthorized in time slices, and r
   expect(new Set(topics)).toEqual(new Set(['open/1', 'open/2']));
   expect(topics.length).toBeGreaterThan(4);
   expect(member.take()).toHaveLength(shared); // nothing is lost to the group
-  expect(broker.broker.stats.subscriptions).toBe(filters.length + others.length + 1);
+  expect(broker.broker.stats.subscriptions).toBe(filters.length + others.length + 2);
 });
 
 it('A reconnecting client with very many subscriptions is reauthorized in time slices before it is sent anything', async () => {
@@ -106,5 +106,5 @@ it('A reconnecting client with very many subscriptions is reauthorized in time s
   expect(again.take().map((packet) => (packet.type === 'publish' ? packet.topicName : packet.type))).toEqual([
     'open/1',
   ]);
-  expect(broker.broker.stats.subscriptions).toBe(filters.length - 2);
+  expect(broker.broker.stats.subscriptions).toBe(filters.length);
 });

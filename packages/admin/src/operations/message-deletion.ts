@@ -125,4 +125,5 @@ export async function withDisconnect<Fields extends PreviewFields>(
   return withDeletion(preview, { ...deletion, counts }, 'A clean session ends with its connection.');
 }
 
-export const ON_RECONNECT = 'An offline client is affected when it reconnects.';
+export const ON_RECONNECT =
+  'An offline client is affected when it reconnects. An ordinary subscription resumes, without those messages, if the rules allow it again.';

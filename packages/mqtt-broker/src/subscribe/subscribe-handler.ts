@@ -24,6 +24,7 @@ import { NO_PACKET } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
+import { highestOffsets } from '../log/compact-offsets.js';
 import type { DiscardCause } from '../losses/discard.js';
 import { encodeSuback, encodeUnsuback } from '../protocol/encode.js';
 import type { QoS, SubscribePacket, SubscriptionRequest, UnsubscribePacket } from '../protocol/packets.js';
@@ -159,6 +160,7 @@ export class SubscribeHandler {
    * map to skip subscriptions that were never stored.
    */
   readonly #notStored = new WeakMap<SubscriptionRecord, ActiveSubscription | undefined>();
+  readonly #suspended = new WeakMap<Session, Set<string>>();
 
   constructor(deps: SubscribeHandlerDeps) {
     this.#deps = deps;
@@ -536,26 +538,37 @@ export class SubscribeHandler {
   }
 
   /**
-   * Revokes the subscriptions that satisfy `matches`, and stops their retained messages. Returns their filters. The
-   * caller must persist the change.
+   * Discards the queued messages of subscriptions that have lost their permission, and ends or suspends them. The caller
+   * must persist the change, and deny the messages of the suspended ones.
    */
-  withdrawWhere(
-    session: Session,
-    topicFilters: Iterable<string>,
-    matches: (held: ActiveSubscription) => boolean,
-  ): readonly string[] {
-    const revoked: ActiveSubscription[] = [];
-    for (const topicFilter of topicFilters) {
-      const held = session.subscriptions.get(topicFilter);
-      if (held !== undefined && matches(held)) revoked.push(held);
-    }
-    if (revoked.length > 0) this.#deps.onEnding(session, revoked, 'revoked');
-    for (const { record } of revoked) {
-      const { topicFilter } = record;
+  revoke(session: Session, { ended, suspended }: Record<'ended' | 'suspended', readonly ActiveSubscription[]>): void {
+    const { onEnding, logger, pendingStarts, sinceFor, index } = this.#deps;
+    const { clientId } = session;
+    onEnding(session, [...ended, ...suspended], 'revoked');
+    for (const { topicFilter } of ended.map(({ record }) => record)) {
       this.#withdraw(session, topicFilter);
-      this.#deps.logger.warn({ clientId: session.clientId, topicFilter }, 'a subscription is no longer allowed: ended');
+      logger.warn({ clientId, topicFilter }, 'a subscription is no longer allowed: ended');
     }
-    return revoked.map(({ target }) => target.filter);
+    for (const { record, target } of suspended) {
+      const { topicFilter } = record;
+      this.#suspended.set(session, (this.#suspended.get(session) ?? new Set<string>()).add(topicFilter));
+      logger.warn({ clientId, topicFilter }, 'a subscription is no longer allowed: suspended until the rules allow it');
+      const hasQueue = session.lifetime === 'durable' && (record.qos > 0 || record.earlier !== undefined);
+      if (!hasQueue || pendingStarts.has(session, target.filter)) continue;
+      if (record.earlier !== undefined) session.amend(record, { earlier: undefined });
+      session.moveStart(record, highestOffsets(record.since, sinceFor(session, [record])));
+      index.add(target.filter, indexEntryOf(session, record));
+    }
+  }
+
+  /** Returns the filters of the suspended subscriptions, or undefined if there are none. */
+  suspendedOf(session: Session): ReadonlySet<string> | undefined {
+    return this.#suspended.get(session);
+  }
+
+  endSuspension(session: Session, topicFilter: string): void {
+    const filters = this.#suspended.get(session);
+    if (filters?.delete(topicFilter) && filters.size === 0) this.#suspended.delete(session);
   }
 
   /** Activates one subscription, unless it is rejected. */
@@ -577,6 +590,7 @@ export class SubscribeHandler {
     const record = this.#recordOf(session, request, { target, asked: qos, known: before?.record, ends, hasRetained });
     const replay = retainHandling === 0 || before === undefined ? 'restart' : 'resume';
     if (before === undefined && request.hasSuback) this.#deferStart(session, { target, record });
+    if (before !== undefined) this.endSuspension(session, before.record.topicFilter);
     const kept = this.#activate(session, { target, record, replay });
     kept.catch(() => {}); // reported by #keep()
     return { kept, before, record, target, retained: hasRetained ? 'begin' : 'none' };
@@ -762,6 +776,7 @@ export class SubscribeHandler {
     const held = session.subscriptions.get(topicFilter);
     if (held === undefined) return false;
     session.drop(topicFilter);
+    this.endSuspension(session, topicFilter);
     if (session.subscriptionCount >= OWN_SUBSCRIPTIONS) this.#beyondOwn--;
     assert(this.#beyondOwn >= 0, 'a subscription must be withdrawn only once');
     const { target } = held;

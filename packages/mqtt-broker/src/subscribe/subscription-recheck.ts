@@ -6,6 +6,9 @@
 //   - A reconnecting client is checked before anything is sent to it. A client with many subscriptions is checked in
 //     batches before it is attached. If permissions change meanwhile, the check is repeated.
 //   - The access rules never wait for an asynchronous authorizer, which is asked about a few clients at a time.
+//   - An ordinary subscription that the access rules deny is suspended: it loses its queue, and each of its messages is
+//     denied until the rules and all authorizers allow it. MQTT cannot tell a client that a subscription has ended, so
+//     the client would not subscribe again. The suspension is not stored, because every reconnect is checked.
 //   - Only a denial removes a subscription. If the application's authorizer fails, the client is disconnected and keeps
 //     its queue. If the HTTP authorizer fails, its earlier verdict stands.
 //   - If another broker would keep what this one denies, the client is also disconnected and keeps its queue.
@@ -26,10 +29,11 @@ import type { EventLog } from '../diagnostics/event-log.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Dispatcher } from '../publish/dispatcher.js';
 import { TopicTrie } from '../routing/topic-trie.js';
-import type { Session } from '../session/session.js';
+import type { ActiveSubscription, Session } from '../session/session.js';
 import type { SubscribeHandler } from './subscribe-handler.js';
 
 const WITHDRAWN = 'its subscription has ended because its permission was revoked';
+const SUSPENDED = 'its subscription gets no messages while the access rules deny it';
 const UNDECIDED = 'the authorizer failed while it checked a subscription';
 const CONTESTED =
   'this broker denies a subscription of the session, but another broker has other access settings: make them equal';
@@ -44,6 +48,8 @@ const ONE_PASS_MAX = 16;
 const ROUNDS_MAX = 4;
 /** Connected clients that wait for an asynchronous authorizer at the same time. */
 const CONCURRENCY_MAX = 16;
+/** The delay before a failed authorizer is asked again about a suspended subscription. */
+const RESUME_RETRY_MS = 5000;
 
 /** Limit on the events logged for one client's revoked subscriptions, of which there may be thousands. */
 const EVENTS_MAX = 10;
@@ -53,14 +59,17 @@ interface SubscriptionRecheckDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly permissions: CurrentPermissions;
-  readonly subscriptions: Pick<SubscribeHandler, 'withdrawWhere'>;
+  readonly subscriptions: Pick<SubscribeHandler, 'revoke' | 'suspendedOf' | 'endSuspension'>;
   readonly dispatcher: Pick<Dispatcher, 'receiversChanged'>;
   readonly sessions: () => Iterable<Session>;
   readonly onCapacity: (session: Session) => void;
   readonly onLoginChanged: (session: Session, previous: string | undefined) => void;
 }
 
-type SyncCheck = (...request: Parameters<SubscriptionCheck>) => Decision;
+/** `allow` changes nothing. `resume` also ends a suspension, because all who may object have agreed. */
+type Ruling = Decision | 'suspend' | 'resume';
+
+type Check<Result = Ruling | Promise<Ruling>> = (port: SessionPort, held: ActiveSubscription) => Result;
 
 interface CheckOutcome {
   /** The filters of the subscriptions that were removed. */
@@ -95,6 +104,7 @@ export class SubscriptionRecheck {
   /** Clients whose asynchronous check has not started. */
   readonly #waiting = new Set<Session>();
   #workers = 0;
+  readonly #retrying = new WeakSet<Session>();
   readonly #onDone: (() => void)[] = [];
 
   constructor(deps: SubscriptionRecheckDeps) {
@@ -133,16 +143,16 @@ export class SubscriptionRecheck {
   async #checkBeforeAttach(client: Client): Promise<void> {
     const { session, port } = client;
     const { permissions } = this.#deps;
-    const { local = permissions.maySubscribe.bind(permissions), http } = permissions.checks ?? {};
     const ended: string[] = [];
     // More requests could exceed the admission timeout, so those are sent after CONNACK, as are failed ones.
     const isHttpChecked =
-      !http ||
+      !permissions.checks?.http ||
       (session.subscriptionCount <= BATCH.subscriptionsMax &&
-        !(await this.#checkInBatches(client, http, ended)).isUndecided);
+        !(await this.#checkInBatches(client, this.#askHttp, ended)).isUndecided);
     for (let round = 0; round < ROUNDS_MAX && this.#prechecked.get(port)?.asOf !== this.#changes; round++) {
       const asOf = this.#changes;
-      const outcome = await this.#checkInBatches(client, local, ended);
+      const local = await this.#checkInBatches(client, this.#askLocal, ended);
+      const outcome = local.isUndecided ? local : { ...local, ...(await this.#checkSuspended(client, ended)) };
       this.#prechecked.set(port, { ...outcome, asOf, isHttpChecked });
     }
   }
@@ -150,46 +160,84 @@ export class SubscriptionRecheck {
   /** Awaits the verdicts of one batch at a time, and stops after a failure. Adds the removed filters to `ended`. */
   async #checkInBatches(
     { session, port, isCurrent }: Client,
-    check: SubscriptionCheck,
+    check: Check,
     ended: string[],
+    filters: Iterable<string> = session.subscriptions.keys(),
   ): Promise<CheckOutcome> {
     const outcome = { ended, isUndecided: false };
-    for (const batches = new FilterBatches(session, this.#deps.clock); !batches.isDone; ) {
-      const asked = new Map<string, ReturnType<SubscriptionCheck>>();
+    for (const batches = new FilterBatches(filters, this.#deps.clock); !batches.isDone; ) {
+      const asOf = this.#changes;
+      const asked = new Map<string, ReturnType<Check>>();
       for (const filter of batches.next()) {
         const held = session.subscriptions.get(filter);
-        if (held !== undefined) asked.set(filter, check(port, held.target.filter, held.record));
+        if (held !== undefined) asked.set(filter, check(port, held));
       }
-      const decisions = await Promise.all(asked.values());
+      const rulings = await Promise.all(asked.values());
       if (!isCurrent()) break;
-      const byFilter = new Map(Array.from(asked.keys(), (filter, index) => [filter, decisions[index]]));
-      const decide: SyncCheck = (_port, _filter, { topicFilter }) => byFilter.get(topicFilter) ?? 'allow';
-      this.#withdraw({ session, port }, asked.keys(), decide, outcome);
+      const byFilter = new Map(Array.from(asked.keys(), (filter, index) => [filter, rulings[index]]));
+      const decide: Check<Ruling> = (_port, { record }) => {
+        const ruling = byFilter.get(record.topicFilter) ?? 'allow';
+        // The check that follows a later change decides by the current rules.
+        return asOf !== this.#changes && (ruling === 'suspend' || ruling === 'resume') ? 'allow' : ruling;
+      };
+      this.#apply({ session, port }, asked.keys(), decide, outcome);
       if (outcome.isUndecided) break;
       if (!batches.isDone) await nextTurn(this.#deps.clock);
     }
     return outcome;
   }
 
+  #checkSuspended(client: Client, ended: string[]): Promise<CheckOutcome> {
+    return this.#checkInBatches(
+      client,
+      this.#askAll,
+      ended,
+      this.#deps.subscriptions.suspendedOf(client.session) ?? [],
+    );
+  }
+
   /** Decides without waiting. After an authorizer has returned a promise, it is left to the asynchronous check. */
-  readonly #decideNow: SyncCheck = (port, filter, request) => {
-    const { permissions } = this.#deps;
-    const { checks } = permissions;
-    if (checks === undefined) return permissions.maySubscribe(port, filter, request);
-    const decision = (this.#isAsync ? checks.rules : checks.local)(port, filter, request);
-    if (typeof decision === 'string') return decision;
+  readonly #decideNow: Check<Ruling> = (port, held) => {
+    const { checks } = this.#deps.permissions;
+    const ruling = this.#ask(this.#isAsync ? checks?.rules : checks?.local, port, held);
+    if (typeof ruling === 'string') return ruling === 'allow' && checks === undefined ? 'resume' : ruling;
     this.#isAsync = true;
     return 'allow';
   };
 
+  readonly #askLocal: Check = (port, held) => this.#ask(this.#deps.permissions.checks?.local, port, held);
+
+  readonly #askHttp: Check = (port, { target, record }) =>
+    this.#deps.permissions.checks?.http?.(port, target.filter, record) ?? 'allow';
+
+  readonly #askAll: Check = async (port, held) => {
+    const local = await this.#askLocal(port, held);
+    const ruling = local === 'allow' ? await this.#askHttp(port, held) : local;
+    return ruling === 'allow' ? 'resume' : ruling;
+  };
+
+  /** The access rules decide first, so their denial is never a promise. */
+  #ask(
+    check: SubscriptionCheck | undefined,
+    port: SessionPort,
+    { target, record }: ActiveSubscription,
+  ): ReturnType<Check> {
+    const { permissions } = this.#deps;
+    const decision = check?.(port, target.filter, record) ?? permissions.maySubscribe(port, target.filter, record);
+    if (decision !== 'deny' || target.kind !== 'plain') return decision;
+    return permissions.acl?.maySubscribe(port, target.filter, record) === 'deny' ? 'suspend' : 'deny';
+  }
+
   #scheduleAsyncCheck(session: Session): void {
-    if (session.subscriptionCount === 0 || !(this.#isAsync || this.#deps.permissions.checks?.http)) return;
+    const { checks } = this.#deps.permissions;
+    if (session.subscriptionCount === 0 || checks === undefined) return;
+    if (!(this.#isAsync || checks.http || this.#deps.subscriptions.suspendedOf(session))) return;
     this.#waiting.add(session);
     if (this.#workers < CONCURRENCY_MAX) void this.#checkWaiting();
   }
 
   async #checkWaiting(): Promise<void> {
-    const { permissions, clock } = this.#deps;
+    const { permissions, subscriptions, clock } = this.#deps;
     this.#workers++;
     for (const session of this.#waiting) {
       this.#waiting.delete(session);
@@ -197,14 +245,25 @@ export class SubscriptionRecheck {
       const [port, checks] = [session.link?.port, permissions.checks];
       if (port === undefined || checks === undefined) continue;
       const client = { session, port, isCurrent: () => session.link?.port === port };
-      if (this.#isAsync) this.#finish(session, port, await this.#checkInBatches(client, checks.local, []));
+      if (this.#isAsync) this.#finish(session, port, await this.#checkInBatches(client, this.#askLocal, []));
       const ended: string[] = [];
-      const { isContested = false } = checks.http ? await this.#checkInBatches(client, checks.http, ended) : {};
+      const { isContested = false } = checks.http ? await this.#checkInBatches(client, this.#askHttp, ended) : {};
+      if (subscriptions.suspendedOf(session)) await this.#resume(client, ended);
       if (ended.length > 0 || isContested)
         this.#finish(session, port, { ended, isUndecided: isContested, isContested });
     }
     this.#workers--;
     this.#resolveIfDone();
+  }
+
+  async #resume(client: Client, ended: string[]): Promise<void> {
+    const { session } = client;
+    if (!(await this.#checkSuspended(client, ended)).isUndecided || this.#retrying.has(session)) return;
+    this.#retrying.add(session);
+    this.#deps.clock.setTimer(RESUME_RETRY_MS, () => {
+      this.#retrying.delete(session);
+      this.#scheduleAsyncCheck(session);
+    });
   }
 
   #resolveIfDone(): void {
@@ -219,11 +278,10 @@ export class SubscriptionRecheck {
     this.#prechecked.delete(port);
     const outcome = prechecked ?? { ended: [], isUndecided: false };
     const isChecked = prechecked?.asOf === this.#changes;
-    if (!isChecked) this.#withdraw({ session, port }, [...session.subscriptions.keys()], this.#decideNow, outcome);
+    if (!isChecked) this.#apply({ session, port }, [...session.subscriptions.keys()], this.#decideNow, outcome);
     this.#finish(session, port, outcome);
     if (!isChecked || !prechecked.isHttpChecked) this.#scheduleAsyncCheck(session);
-    this.#stopCheckingPerMessage(port);
-    this.granting(port);
+    this.#updatePerMessageCheck(session, port);
   }
 
   /** Must be called before new subscriptions take effect. */
@@ -238,11 +296,21 @@ export class SubscriptionRecheck {
     dispatcher.receiversChanged();
   }
 
-  #stopCheckingPerMessage(port: SessionPort): void {
-    const { permissions, dispatcher } = this.#deps;
-    if (port.mayRead === undefined || permissions.readsPart(port)) return;
-    port.mayRead = undefined;
-    dispatcher.receiversChanged();
+  #updatePerMessageCheck(session: Session, port: SessionPort): void {
+    const { permissions, subscriptions, dispatcher } = this.#deps;
+    const wasChecked = port.mayRead !== undefined;
+    const isChecked = permissions.readsPart(port) || subscriptions.suspendedOf(session) !== undefined;
+    port.mayRead = isChecked ? (topicName) => this.#mayRead(session, port, topicName) : undefined;
+    if (isChecked !== wasChecked) dispatcher.receiversChanged();
+  }
+
+  /** The rules may allow a topic of a suspended subscription: if they need whole filters, or have just been corrected. */
+  #mayRead(session: Session, port: SessionPort, topicName: string): boolean {
+    if (this.#deps.permissions.mayRead(port, topicName) !== 'allow') return false;
+    const suspended = this.#deps.subscriptions.suspendedOf(session);
+    if (suspended === undefined) return true;
+    const matching = [...session.matching(topicName)];
+    return matching.length === 0 || matching.some(({ record }) => !suspended.has(record.topicFilter));
   }
 
   *#stepsOfAll(): Generator<void> {
@@ -261,55 +329,68 @@ export class SubscriptionRecheck {
     const port = session.link?.port;
     if (port === undefined) return; // offline: checked on reconnect
     const outcome: CheckOutcome = { ended: [], isUndecided: false };
-    for (const batches = new FilterBatches(session, clock); session.link?.port === port; ) {
-      this.#withdraw({ session, port }, batches.next(), this.#decideNow, outcome);
+    for (const batches = new FilterBatches(session.subscriptions.keys(), clock); session.link?.port === port; ) {
+      this.#apply({ session, port }, batches.next(), this.#decideNow, outcome);
       if (batches.isDone || outcome.isUndecided) break;
       this.#checkPerMessage(port);
       yield;
     }
     this.#finish(session, port, outcome);
     this.#scheduleAsyncCheck(session);
-    this.#stopCheckingPerMessage(port);
-    this.granting(port);
+    this.#updatePerMessageCheck(session, port);
     onCapacity(session); // a share group may have withheld messages
   }
 
-  #withdraw(
+  #apply(
     { session, port }: Omit<Client, 'isCurrent'>,
     topicFilters: Iterable<string>,
-    decide: SyncCheck,
+    decide: Check<Ruling>,
     outcome: CheckOutcome,
   ): void {
-    const { subscriptions, permissions, logger, events } = this.#deps;
-    const ended = subscriptions.withdrawWhere(session, topicFilters, ({ record, target }) => {
-      const decision = decide(port, target.filter, record);
-      if (!isBridge(port.clientId) && permissions.peers?.contests(port, target.filter, record, decision === 'deny')) {
+    const { subscriptions, permissions } = this.#deps;
+    const [ended, suspended]: [ActiveSubscription[], ActiveSubscription[]] = [[], []];
+    for (const topicFilter of topicFilters) {
+      const held = session.subscriptions.get(topicFilter);
+      if (held === undefined) continue;
+      const ruling = decide(port, held);
+      if (ruling === 'suspend' && subscriptions.suspendedOf(session)?.has(topicFilter)) continue;
+      const isDenied = ruling === 'deny' || ruling === 'suspend';
+      if (!isBridge(port.clientId) && permissions.peers?.contests(port, held.target.filter, held.record, isDenied))
         Object.assign(outcome, { isUndecided: true, isContested: true });
-        return false;
+      else if (ruling === 'undecided') outcome.isUndecided = true;
+      else if (ruling === 'resume') subscriptions.endSuspension(session, topicFilter);
+      else if (ruling === 'suspend') suspended.push(held);
+      else if (ruling === 'deny') {
+        ended.push(held);
+        outcome.ended.push(held.target.filter);
+        outcome.closedQueue ??= permissions.acl?.closedQueueOf(port, topicFilter);
       }
-      outcome.isUndecided ||= decision === 'undecided';
-      if (decision === 'deny') outcome.closedQueue ??= permissions.acl?.closedQueueOf(port, record.topicFilter);
-      return decision === 'deny';
-    });
+    }
+    if (ended.length + suspended.length > 0) this.#revoke(session, port, { ended, suspended });
+  }
+
+  #revoke(session: Session, port: SessionPort, revoked: Parameters<SubscribeHandler['revoke']>[1]): void {
+    const { subscriptions, logger, events } = this.#deps;
+    const { ended, suspended } = revoked;
+    subscriptions.revoke(session, revoked);
+    if (suspended.length > 0) this.#updatePerMessageCheck(session, port);
     const { clientId: client, username: user } = port;
-    for (const topic of ended.slice(0, EVENTS_MAX))
-      events.add('refused', { client, user, topic, action: 'subscribe', reason: WITHDRAWN });
+    for (const [index, { target }] of [...ended, ...suspended].slice(0, EVENTS_MAX).entries()) {
+      const reason = index < ended.length ? WITHDRAWN : SUSPENDED;
+      events.add('refused', { client, user, topic: target.filter, action: 'subscribe', reason });
+    }
     // After a crash before this write, the subscriptions are restored and checked again.
-    if (ended.length > 0 && session.lifetime === 'durable') void session.writeChanges(logger, 'subscriptions');
-    for (const filter of ended) outcome.ended.push(filter);
+    if (session.hasUnsaved) void session.writeChanges(logger, 'subscriptions');
   }
 
   #finish(session: Session, port: SessionPort, { ended, isUndecided, isContested, closedQueue }: CheckOutcome): void {
-    const { permissions } = this.#deps;
     // The session keeps its queue, but nothing is delivered until the authorizer responds.
     if (isUndecided) port.disconnect(ReasonCode.serverBusy, 'broker', isContested ? CONTESTED : UNDECIDED);
     if (session.link?.port !== port) return;
     // Runs even if no subscription was revoked, because messages may still be queued for filters that the client
     // unsubscribed from.
     const wasOnlyInEnded = matcherOfEnded(ended, session);
-    session.delivery.revoke(
-      (topicName) => permissions.mayRead(port, topicName) === 'allow' && !wasOnlyInEnded(topicName),
-    );
+    session.delivery.revoke((topicName) => this.#mayRead(session, port, topicName) && !wasOnlyInEnded(topicName));
     if (closedQueue !== undefined && session.link?.isStarted)
       port.disconnect(
         ReasonCode.notAuthorized,
@@ -328,8 +409,8 @@ class FilterBatches {
   readonly #clock: Clock;
   #next = 0;
 
-  constructor({ subscriptions }: Session, clock: Clock) {
-    this.#filters = [...subscriptions.keys()];
+  constructor(filters: Iterable<string>, clock: Clock) {
+    this.#filters = [...filters];
     this.#clock = clock;
   }
 
