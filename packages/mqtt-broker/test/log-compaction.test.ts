@@ -1,10 +1,12 @@
 // Compaction deletes the delivered messages behind a queued one, and nothing that a reader may still need.
 
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { MetaError } from '@robustmq/meta-raft/client';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { RoundParticipant } from '../src/compaction/round-participant.js';
 import type { EngineOptions } from '../src/engine-api/engine-options.js';
 import { StoredMessage } from '../src/log/stored-message.js';
+import { HandoverRecord } from '../src/shared-subscriptions/handover-record.js';
 import { StoredGroupNames } from '../src/shared-subscriptions/stored-group-names.js';
 import { Cluster, hold, type Life } from './cluster-fixture.js';
 import type { ClientOptions, ScriptedClient } from './scripted-client.js';
@@ -253,4 +255,70 @@ it('ends a round in which a queue widens its filter', async () => {
   await site.during(widened);
   await site.run(500);
   expect(await site.stored()).toEqual(['pin', 'job', 'noise']);
+});
+
+describe.each(['one', 'many'] as const)('with %s brokers, a keyed group', (mode) => {
+  /** Version 0 of a key lies between two open jobs, and version 1 far behind them. An offline session keeps version 0. */
+  async function withVersions(options: EngineOptions = {}) {
+    await Site.open(mode, { shareStrategy: 'hash_topic', ...options });
+    site.last = site.first;
+    const worker = await site.subscriber('worker', '$share/g/t/job/#', { acks: 'manual' });
+    const archive = await site.subscriber('archive', 't/job/key', { acks: 'manual' });
+    await site.publish(
+      't/job/a=open',
+      't/job/key=v0',
+      't/job/b=open',
+      ...new Array(20).fill('t/other=x'),
+      't/job/key=v1',
+    );
+    archive.link.onPuback(archive.received[1]?.packetId ?? 0, 0);
+    return (prefix: string) => {
+      for (const { payload, packetId } of worker.received)
+        if (payload.startsWith(prefix)) worker.link.onPuback(packetId, 0);
+    };
+  }
+
+  async function repeatedVersions() {
+    await site.crash();
+    jest.restoreAllMocks();
+    const worker = await site.resume('worker');
+    await site.run(3_000);
+    return worker.payloads.filter((payload) => payload !== 'open');
+  }
+
+  const skipPeriodicWrites = () => jest.spyOn(HandoverRecord.prototype, 'writeIfDue').mockReturnValue();
+
+  it('repeats all versions after an index checkpoint', async () => {
+    skipPeriodicWrites();
+    (await withVersions({ indexCheckpointBytes: 1 }))('v');
+    await site.publish(`t/other=${'x'.repeat(20_000)}`);
+    await site.run(3_000);
+    expect(await repeatedVersions()).toEqual(['v0', 'v1']);
+  });
+
+  it('stores its progress before compaction deletes a finished job', async () => {
+    skipPeriodicWrites();
+    (await withVersions())('v');
+    expect(await site.compact()).toEqual(['pin', 'open', 'v0', 'open']);
+    expect(await repeatedVersions()).toEqual([]);
+  });
+
+  it('keeps its finished jobs while its progress cannot be stored', async () => {
+    skipPeriodicWrites();
+    (await withVersions())('v');
+    for (const method of ['put', 'transact'] as const)
+      jest.spyOn(site.first.meta, method).mockRejectedValue(new MetaError('UNAVAILABLE', 'no leader'));
+    expect(await site.compact()).toEqual(['pin', 'open', 'v0', 'open', 'v1']);
+    expect(await repeatedVersions()).toEqual(['v0', 'v1']);
+  });
+
+  it('keeps that progress until its cursor is committed', async () => {
+    const finish = await withVersions();
+    finish('v');
+    await site.compact();
+    jest.spyOn(site.first.storage, 'commitOffsets').mockRejectedValue(new Error('no response'));
+    finish('open');
+    await site.run(5_000);
+    expect(await repeatedVersions()).toEqual([]);
+  });
 });

@@ -7,9 +7,12 @@ import { FrameType } from '../cluster/inter-broker-wire-format.js';
 import type { PeerConnection } from '../cluster/peer-connection.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
+import type { HandoverRecord } from '../shared-subscriptions/handover-record.js';
+import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
 import { consumerOfGroup } from '../shared-subscriptions/share-backlog.js';
 import type { StoredGroupNames } from '../shared-subscriptions/stored-group-names.js';
 import { addPins, type LiveSets } from './live-set.js';
+import { repetitionPins } from './reader-pins.js';
 import { decodeRoundFrame, encodeRoundFrame, type RoundRequest, type RoundResponse } from './round-frames.js';
 import type { RoundParticipant } from './round-participant.js';
 
@@ -18,7 +21,8 @@ interface LiveSetCollectorDeps {
   readonly tenant: string;
   readonly cluster: Pick<ClusterFacade, 'epoch' | 'listed' | 'firstListed' | 'peerOf' | 'allSupport'>;
   readonly participant: RoundParticipant;
-  readonly groups: Pick<GroupCoordinator, 'hasAllCursors' | 'owners'>;
+  readonly groups: Pick<GroupCoordinator, 'hasAllCursors' | 'owners' | 'isReleased'>;
+  readonly handoverRecord: Pick<HandoverRecord, 'storeKeyed'>;
   readonly storedGroups: StoredGroupNames['read'];
   readonly cursors: Pick<CursorCommitter, 'find'>;
 }
@@ -65,9 +69,10 @@ export class LiveSetCollector {
     const [round, brokers] = [++this.#round, this.#brokers];
     const askAll = async (request: RoundRequest) =>
       (await Promise.all(brokers.map((epoch) => this.#ask(epoch, request, sets)))).every((step) => step === 'done');
-    const loaded = new Set(Array.from(this.#deps.groups.owners(), ({ consumer }) => consumer));
+    const loaded = [...this.#deps.groups.owners()];
     if (!(await askAll({ step: 'begin', round, brokers, shards: [...sets.keys()] }))) return 'incomplete';
-    await this.#addStoredGroups(sets, loaded);
+    await this.#addKeyedGroups(sets, loaded);
+    await this.#addStoredGroups(sets, new Set(loaded.map(({ consumer }) => consumer)));
     const isComplete = (await askAll({ step: 'collect', round })) && this.#deps.participant.isReady(brokers);
     return isComplete ? 'complete' : 'incomplete';
   }
@@ -90,6 +95,14 @@ export class LiveSetCollector {
 
   #onResponse(response: RoundResponse, epoch: number): void {
     if (response.round === this.#round) this.#pending.get(epoch)?.(response);
+  }
+
+  /** A finished job is needed while a crash could repeat an earlier one of its key, so the progress is stored first. */
+  async #addKeyedGroups(sets: LiveSets, loaded: readonly ShareBacklog[]): Promise<void> {
+    const keyed = loaded.filter(({ isKeyed }) => isKeyed);
+    if (keyed.length === 0) return;
+    const storedOf = await this.#deps.handoverRecord.storeKeyed(this.#deps.groups);
+    for (const backlog of keyed) addPins(sets, repetitionPins(backlog, storedOf(backlog), sets));
   }
 
   /** A group without members has only a stored cursor, from which a member that is migrating may resume it. */

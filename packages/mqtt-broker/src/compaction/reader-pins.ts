@@ -2,6 +2,7 @@
 // because they can only exclude records.
 
 import type { Session } from '../session/session.js';
+import type { AckedOffsetTracker } from '../shared-subscriptions/acked-offset-tracker.js';
 import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
 import type { LiveSets, Pin } from './live-set.js';
 
@@ -32,5 +33,14 @@ export function* groupPins(backlog: ShareBacklog, sets: LiveSets): Generator<Pin
     const { left, unread, end } = backlog.progressOf(shard);
     for (const offset of left) yield [shard, 'at', offset];
     yield [shard, 'matching', unread.reduce((first, { from }) => Math.min(first, from), end), backlog.name.filter];
+  }
+}
+
+/** What a successor would repeat, given the `stored` progress above the committed cursor. */
+export function* repetitionPins(backlog: ShareBacklog, stored: AckedOffsetTracker, sets: LiveSets): Generator<Pin> {
+  for (const shard of sets.keys()) {
+    const { left, to } = stored.from({ shard, offset: backlog.committedAt?.[shard] ?? 0 });
+    for (const offset of left) yield [shard, 'at', offset];
+    yield [shard, 'matching', to, backlog.name.filter];
   }
 }

@@ -12,7 +12,7 @@ import type { QueueComponents } from './queue-components.js';
 export function createCompaction(
   deps: EngineContext & DeliveryComponents & PublishingComponents & QueueComponents,
 ): LogCompaction {
-  const { clock, logger, storage, meta, cluster, registry, shards, cursors, endOf } = deps;
+  const { clock, logger, storage, meta, cluster, registry, shards, cursors, endOf, handoverRecord } = deps;
   const { shares, publishPath, hasAbandonedAppend, groups, checkpoints, deletions, queueStore } = deps;
   const { tenant, compactionIntervalMs: intervalMs } = deps.options;
 
@@ -30,7 +30,16 @@ export function createCompaction(
   // A separate instance, because a read updates the cache on which the coordinator's writes rely.
   const storedGroups = () => new StoredGroupNames(meta, tenant).read();
   // Asks all brokers for their reports.
-  const collector = new LiveSetCollector({ clock, tenant, cluster, participant, groups, storedGroups, cursors });
+  const collector = new LiveSetCollector({
+    clock,
+    tenant,
+    cluster,
+    participant,
+    groups,
+    handoverRecord,
+    storedGroups,
+    cursors,
+  });
   return new LogCompaction({
     clock,
     logger,

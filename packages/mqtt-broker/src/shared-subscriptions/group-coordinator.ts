@@ -170,6 +170,8 @@ export class GroupCoordinator {
   readonly #migrating: MigratingMembers;
   /** The remote member that has last left a group, until the next update of limits. */
   #lastLeft: GroupMember | undefined;
+  /** The groups without members whose last commit is in flight. */
+  readonly #releasing = new Set<string>();
   #reviewedMs = Number.NEGATIVE_INFINITY;
   /** Number of members that are waiting for their group's cursor to be persisted. */
   #unconfirmed = 0;
@@ -325,6 +327,12 @@ export class GroupCoordinator {
   /** Yields the groups that have a cursor. */
   *owners(): Generator<ShareBacklog> {
     for (const backlog of this.#deps.shares.backlogs()) if (backlog.isDurable) yield backlog;
+  }
+
+  /** Returns whether a group may have a stored cursor although it is not among the owners(). */
+  isReleased(name: GroupName): boolean {
+    const consumer = consumerOfGroup(this.#deps.options.tenant, name);
+    return [this.#releasing, this.#emptied, this.#emptiedBefore, this.#taking].some((groups) => groups.has(consumer));
   }
 
   /**
@@ -659,7 +667,9 @@ export class GroupCoordinator {
   async #releaseCursor(backlog: ShareBacklog): Promise<void> {
     const { cursors, groupNames } = this.#deps;
     groupNames.add(backlog.name).catch(() => {}); // best effort; earlier versions did not record every group
+    this.#releasing.add(backlog.consumer);
     await cursors.commitAllShards(backlog);
+    this.#releasing.delete(backlog.consumer);
     cursors.release(backlog);
     this.#emptied.set(backlog.consumer, backlog.name);
   }

@@ -15,7 +15,11 @@ it('skips no message of a renumbered shard, or at an offset that the log has reu
     return record;
   };
   const backlog = { name, deliveredAhead: () => ({ to: [9, 5], left: [[], [1, 4]] }) };
-  await (await start(['a', 'b'], [9, 9])).leave({ owners: () => [backlog as never], hasAllCursors: true });
+  await (await start(['a', 'b'], [9, 9])).leave({
+    owners: () => [backlog as never],
+    hasAllCursors: true,
+    isReleased: () => false,
+  });
   await start(['b', 'c'], [3, 9]);
   const settled = (await start(['b', 'c'], [9, 9])).of(name);
   expect([0, 1].map((shard) => settled.from({ shard, offset: 0 }))).toEqual([
@@ -32,7 +36,7 @@ it('stores 250,000 scattered open offsets, in a form that an earlier release rea
   const backlog = { name, deliveredAhead: () => ({ to: [2e9], left: [left.toReversed()] }) };
   const record = new HandoverRecord(meta, deps);
   await record.load([2e9]);
-  await record.leave({ owners: () => [backlog as never], hasAllCursors: true });
+  await record.leave({ owners: () => [backlog as never], hasAllCursors: true, isReleased: () => false });
   await record.load([2e9]);
   expect(record.of(name).from({ shard: 0, offset: 0 }).left.join() === left.join()).toBe(true);
   expect(JSON.parse(String((await meta.get('mqtt/t/handed-ahead'))?.value))['g/jobs']).toMatchObject({

@@ -10,6 +10,9 @@
 //
 // The record is written at shutdown, and periodically while a cursor lags. Settling is final, so an old record stays
 // true, unless the log loses its end and reuses the offsets. A successor therefore first cuts it to the log ends.
+//
+// Compaction deletes the finished jobs of a keyed group once this record lists them. Such an entry stays until the
+// committed cursor has passed it, because a repetition from that cursor would lack the deleted jobs.
 
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -37,6 +40,8 @@ interface HandoverRecordDeps {
 interface Groups {
   owners(): Iterable<ShareBacklog>;
   readonly hasAllCursors: boolean;
+  /** Returns whether a group without members still has a cursor, from which a migrating member may resume it. */
+  isReleased(name: GroupName): boolean;
 }
 
 interface Entry extends DeliveredOffsetsByShard {
@@ -103,10 +108,41 @@ export class HandoverRecord {
     this.#nextCheckMs =
       nowMs + Math.max(INTERVAL_MS_MIN, countOpen([...this.#entries.values()]) / OPEN_MESSAGES_PER_MS);
     if (!isLagging && (this.#entries.size > 0 || this.#stored === '')) return;
-    this.#writing = this.#write(this.#entries).finally(() => {
+    this.#beginWrite(this.#entries);
+  }
+
+  #beginWrite(entries: Entries): void {
+    const nowMs = this.#deps.clock.now();
+    this.#writing = this.#write(entries).finally(() => {
       this.#writing = undefined;
       this.#nextCheckMs = Math.max(this.#nextCheckMs, nowMs + this.#stored.length / BYTES_PER_MS);
     });
+  }
+
+  /**
+   * Stores the progress of the keyed groups. Resolves with what the record then says is settled in a group, which is
+   * less if the write has failed or the group does not fit. Never rejects.
+   */
+  async storeKeyed(groups: Groups): Promise<(backlog: ShareBacklog) => AckedOffsetTracker> {
+    while (this.#writing !== undefined) await this.#writing;
+    if (this.#entries === undefined) return () => NONE_DELIVERED;
+    this.#entries = collect(groups, this.#entries);
+    for (const backlog of groups.owners()) {
+      const settled = backlog.isKeyed ? backlog.settledOffsets() : undefined;
+      if (settled && isUncommitted(backlog, settled)) this.#entries.set(keyOf(backlog.name), entryOf(backlog, settled));
+    }
+    this.#beginWrite(this.#entries);
+    await this.#writing;
+    const { ids } = this.#deps.shards;
+    const stored = decode(
+      this.#stored,
+      ids,
+      ids.map(() => Number.POSITIVE_INFINITY),
+    );
+    return (backlog) => {
+      const entry = stored.get(keyOf(backlog.name));
+      return entry && isCurrent(backlog, entry) ? new AckedOffsetTracker(entry) : NONE_DELIVERED;
+    };
   }
 
   /** Writes the last record. Call after dispatching has stopped. Never rejects. */
@@ -135,17 +171,35 @@ export class HandoverRecord {
 
 const keyOf = ({ group, filter }: GroupName): string => `${group}/${filter}`; // group names contain no slash
 
+function nameOf(key: string): GroupName {
+  const slash = key.indexOf('/');
+  return { group: key.slice(0, slash), filter: key.slice(slash + 1) };
+}
+
+const entryOf = ({ changeId }: ShareBacklog, settled: DeliveredOffsetsByShard): Entry => ({
+  ...settled,
+  changeId: changeId || undefined,
+});
+
+const isCurrent = (backlog: ShareBacklog, { changeId = 0 }: Entry): boolean => changeId === (backlog.changeId ?? 0);
+
+const isUncommitted = ({ committedAt }: ShareBacklog, { to }: DeliveredOffsetsByShard): boolean =>
+  to.some((offset, shard) => offset > (committedAt?.[shard] ?? 0));
+
 function lags(backlog: ShareBacklog, earlier: DeliveredOffsetsByShard | undefined): boolean {
   return earlier !== undefined && backlog.cursors().some((cursor, shard) => cursor < (earlier.to[shard] ?? 0));
 }
 
 /** Keeps the earlier entries of groups that may not have been resumed yet. */
 function collect(groups: Groups, earlier: Entries): Entries {
-  const entries: Entries = new Map(groups.hasAllCursors ? [] : earlier);
+  const entries: Entries = new Map(
+    [...earlier].filter(([key]) => !groups.hasAllCursors || groups.isReleased(nameOf(key))),
+  );
   for (const backlog of groups.owners()) {
     const delivered = backlog.deliveredAhead();
-    if (delivered !== undefined)
-      entries.set(keyOf(backlog.name), { ...delivered, changeId: backlog.changeId || undefined });
+    const last = backlog.isKeyed ? earlier.get(keyOf(backlog.name)) : undefined;
+    if (delivered !== undefined) entries.set(keyOf(backlog.name), entryOf(backlog, delivered));
+    else if (last && isCurrent(backlog, last) && isUncommitted(backlog, last)) entries.set(keyOf(backlog.name), last);
     else if (entries.size > 0) entries.delete(keyOf(backlog.name));
   }
   return entries;

@@ -146,6 +146,11 @@ export class ShareBacklog implements CursorOwner {
     return this.#role.kind !== 'volatile';
   }
 
+  /** Whether a job that is repeated must be followed by the later ones of its key. */
+  get isKeyed(): boolean {
+    return this.group.strategy.keyOf !== undefined;
+  }
+
   get #positions(): UnreadOffsetTracker | undefined {
     return this.#role.kind === 'volatile' ? undefined : this.#role.positions;
   }
@@ -282,7 +287,7 @@ export class ShareBacklog implements CursorOwner {
     const { progress, isIdle = false } = this.#suspended.get(shard) ?? {};
     if (progress === undefined || progress.unread.length > 0 || progress.end < this.#deps.log.endOf(shard))
       return false;
-    return progress.left.length === 0 || (isIdle && this.group.strategy.keyOf === undefined);
+    return progress.left.length === 0 || (isIdle && !this.isKeyed);
   }
 
   unassignedProgressOf(shard: number): ShardProgress {
@@ -570,7 +575,18 @@ export class ShareBacklog implements CursorOwner {
   pendingRanges(): RangesByShard {
     const assigned = Array.from(this.#assigned.values(), (at) => ({ ...at, to: at.offset + 1 }));
     const suspended = [...this.#suspended].flatMap(([shard, { progress }]) => this.#rangesOf(shard, progress));
-    return groupByShard([...(this.#positions?.unreadRanges() ?? []), ...assigned, ...suspended]);
+    return groupByShard([...(this.#positions?.unreadRanges() ?? []), ...assigned, ...suspended, ...this.#repeatable()]);
+  }
+
+  /**
+   * Above the committed cursor of a keyed group, only the handover record may skip finished jobs. Ranges are inexact, so
+   * they could repeat a job without its successors.
+   */
+  #repeatable(): UnreadRange[] {
+    if (!this.isKeyed) return [];
+    return this.settledOffsets()
+      .to.map((to, shard) => ({ shard, offset: this.committedAt?.[shard] ?? this.#startOf(shard), to }))
+      .filter(({ offset, to }) => offset < to);
   }
 
   /**
