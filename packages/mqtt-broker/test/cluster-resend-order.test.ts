@@ -1,4 +1,4 @@
-// Only QoS 2 messages stay in flight when a session changes its broker. They must stay in order with those at QoS 1.
+// Only QoS 2 messages stay in flight when a session's broker crashes. They must stay in order with those at QoS 1.
 
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { type Cluster, type Life, threeBrokers } from './cluster-fixture.js';
@@ -60,9 +60,10 @@ it.each(['t/1', '$replay/earliest/s/1'])('%s keeps its order if the resends are 
 });
 
 it('resends a QoS 2 message whose subscription has ended [MQTT-4.4.0-1]', async () => {
-  const { cluster, c, device } = await withUnacknowledged('t/1');
+  const { cluster, b, c, device } = await withUnacknowledged('t/1');
   device.unsubscribe('t/1');
   await cluster.pass(50);
+  cluster.kill(b);
   const resumed = await cluster.connect(c, durable('device'));
   await cluster.pass(50);
   expect(resumed.payloads).toEqual(['1', '4', '5']);

@@ -8,6 +8,7 @@ import type { Discard } from '../src/index.js';
 import { DeletionStore } from '../src/losses/deletion-store.js';
 import { PacketType } from '../src/protocol/packets.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
+import { Qos2SessionLog } from '../src/session/qos2-session-log.js';
 import { TestBroker, type TestBrokerOptions } from '../src/testing/test-broker.js';
 import type { ConnectFields, TestClient } from '../src/testing/test-client.js';
 
@@ -105,13 +106,14 @@ it('records the queued messages that a new rule denies to a persistent replay', 
   expect(await recorded()).toEqual(['billing 3 revoked!']);
 });
 
-it('records the unacknowledged messages of an ended replay, which a restart does not resend', async () => {
+it('records the unacknowledged messages of an ended replay, if a shutdown cannot save them', async () => {
   await start({ engine: { streams: ['orders orders/#'] } });
   const client = await online('billing', ['$replay/earliest/orders/eu', '$replay/earliest/orders/us']);
   await publish(2, ['orders/eu', 'orders/us']);
   await test.idle();
   expect(client.take()).toHaveLength(4);
   await client.unsubscribe('$replay/earliest/orders/us');
+  jest.spyOn(Qos2SessionLog.prototype, 'appendSaved').mockRejectedValueOnce(new Error('down'));
   await test.restart();
   expect(await respond(await resume('billing'))).toBe(2);
   expect(await recorded()).toEqual(['billing 2 unsubscribed']);
@@ -140,7 +142,8 @@ describe('A replay', () => {
       expect(await recorded()).toEqual(expected);
       await test.restart();
       const delivered = await respond(await resume('c'));
-      expect(heard.reduce((sum, { messages }) => sum + messages, delivered)).toBe(8);
+      const repeated = from === 'earliest' ? 1 : 0; // the message in flight is also the first of the new replay
+      expect(heard.reduce((sum, { messages }) => sum + messages, delivered)).toBe(8 + repeated);
     },
   );
 
@@ -470,10 +473,10 @@ it('a message that expires during its append is an upper bound, because a read c
 });
 
 it.each([
-  ['jobs/#', ['c 1 rejected', 'c 2 expired'], 1],
-  [GROUP, [`${GROUP} 1 rejected!`, `${GROUP} 2 expired!`], 1],
-  ['$replay/earliest/jobs/#', ['c ~1 rejected', 'c ~2 expired', 'c ~2 expired'], 2],
-])('a restart repeats no exact count behind an unacknowledged message of %s', async (filter, expected, resent) => {
+  ['jobs/#', ['c 1 rejected', 'c 2 expired']],
+  [GROUP, [`${GROUP} 1 rejected!`, `${GROUP} 2 expired!`]],
+  ['$replay/earliest/jobs/#', ['c ~1 rejected', 'c ~2 expired']],
+])('a restart repeats no exact count behind an unacknowledged message of %s', async (filter, expected) => {
   await start({ engine: { streams: ['jobs jobs/#'] } });
   await offline('c', filter);
   await publish(2, ['jobs/1']);
@@ -484,7 +487,7 @@ it.each([
   client.ack(PacketType.puback, (await client.receive('publish')).packetId, ReasonCode.unspecifiedError);
   await pass(2);
   await test.restart();
-  expect(await respond(await resume('c'))).toBe(resent);
+  expect(await respond(await resume('c'))).toBe(1);
   expect(await recorded()).toEqual(expected);
 });
 
@@ -651,8 +654,8 @@ it('UNSUBSCRIBE records the unsent messages that no other filter keeps', async (
   await client.receive('publish');
   await client.unsubscribe('a/#');
   expect(await recorded()).toEqual(['c 3 unsubscribed']);
-  await test.restart(); // the message in flight is not sent again
-  expect(await recorded()).toEqual(['c 4 unsubscribed']);
+  await test.restart();
+  expect([await respond(await resume('c')), await recorded()]).toEqual([5, ['c 3 unsubscribed']]);
 });
 
 it('a lower limit that invalidates a stored subscription records its backlog', async () => {

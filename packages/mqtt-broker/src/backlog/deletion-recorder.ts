@@ -31,7 +31,7 @@ import { SessionBacklog } from './session-backlog.js';
 interface DeletionRecorderDeps {
   readonly log: BacklogDeps;
   readonly discards: DiscardRecorder;
-  readonly cluster: Pick<ClusterFacade, 'listed' | 'isSettled'>;
+  readonly cluster: Pick<ClusterFacade, 'listed' | 'isSettled' | 'allSupport'>;
   readonly sessionExpirySecondsMax: number;
   readonly groups: Pick<GroupCoordinator, 'explainRemoval'>;
   readonly permissions: Pick<CurrentPermissions, 'snapshot'>;
@@ -165,7 +165,12 @@ export class DeletionRecorder {
     this.#add(RESTARTED, session.clientId, skipped, { isUpperBound });
   }
 
-  /** The next broker of a session resends a QoS 1 message only if a subscription still matches it. */
+  /** Called when the next broker of a session gets its in-flight messages, which release 0.8 would ignore. */
+  onInflightSaved(session: Session): void {
+    if (this.#deps.cluster.allSupport('savedInflight')) this.#endedInFlight.delete(session);
+  }
+
+  /** Unless it is saved, the next broker of a session resends a QoS 1 message only if a subscription still matches it. */
   beforeSessionLeaves(session: Session): void {
     const { log } = this.#deps;
     // It is unknown whether the cursor of an unconfirmed restart is stored.

@@ -23,7 +23,7 @@ export const BROKER_KEYS = {
 } as const;
 
 /** The level that this broker reports. A release that adds frames or stored formats raises it by one. */
-export const FEATURE_LEVEL = 5;
+export const FEATURE_LEVEL = 6;
 
 /** A feature starts once all brokers report its level. Release 0.4 reports 1, and earlier releases report none. */
 const REQUIRED_LEVELS = {
@@ -40,6 +40,7 @@ const REQUIRED_LEVELS = {
   queueConsumers: 3,
   queueDeadLetters: 3,
   retentionCheckpoints: 2,
+  savedInflight: 6,
   sessionOwners: 2,
   writerSlots: 4,
 } as const;

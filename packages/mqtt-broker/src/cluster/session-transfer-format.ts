@@ -3,8 +3,10 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { QoS2SnapshotEntry, QoS2Stage } from '../delivery/qos2-snapshot-entry.js';
+import type { SavedInflight } from '../delivery/saved-inflight.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { list, text, wholeNumber } from '../session/json-field-validators.js';
+import { decodeSavedInflight, encodeSavedInflight } from '../session/saved-inflight-format.js';
 import { decodeSessionRecord, encodeSessionRecord, type SessionRecord } from '../session/session-record.js';
 import { decodeSubscription, encodeSubscription, type SubscriptionRecord } from '../session/subscription-record.js';
 
@@ -22,6 +24,8 @@ export interface TransferredSession {
   readonly unread: readonly UnreadRange[];
   /** An offset per message shard below which QoS 1 messages may already have been sent. */
   readonly sentBelow: readonly number[];
+  /** Release 0.8 omits and ignores it, and reads its messages from `unread`. */
+  readonly saved?: SavedInflight | undefined;
   /** QoS 2 handshakes in progress. */
   readonly handshakes: readonly QoS2SnapshotEntry[];
   /** Packet ids of inbound QoS 2 messages that were fully dispatched and await PUBREL. */
@@ -43,6 +47,7 @@ export function packSession(session: TransferredSession): object {
     ends,
     unread: unread.map(({ shard, offset, to }) => [shard, offset, to]),
     sentBelow,
+    saved: session.saved && encodeSavedInflight(session.saved).toString('base64'),
     handshakes: handshakes.map(({ kind, packetId, at: { shard, offset, publishedAtMs } }) => [
       KINDS.indexOf(kind),
       packetId,
@@ -55,7 +60,7 @@ export function packSession(session: TransferredSession): object {
   };
 }
 
-/** Errors: TypeError, SyntaxError, CORRUPT_SESSION_RECORD. */
+/** Errors: TypeError, SyntaxError, RangeError, UnexpectedEnd, CORRUPT_SESSION_RECORD. */
 export function unpackSession(clientId: string, packed: Readonly<Record<string, unknown>>): TransferredSession {
   const numbers = (value: unknown, name: string) => list(value, name).map((one) => wholeNumber(one, name));
   const rows = (name: string) => list(packed[name], name).map((row) => numbers(row, name));
@@ -69,6 +74,10 @@ export function unpackSession(clientId: string, packed: Readonly<Record<string, 
     ends: numbers(packed['ends'], 'ends'),
     unread: rows('unread').map(([shard = 0, offset = 0, to = 0]) => ({ shard, offset, to })),
     sentBelow: numbers(packed['sentBelow'], 'sentBelow'),
+    saved:
+      packed['saved'] === undefined
+        ? undefined
+        : decodeSavedInflight(Buffer.from(text(packed['saved'], 'saved'), 'base64')),
     handshakes: rows('handshakes').map(([kind = 0, packetId = 0, shard = 0, offset = 0, publishedAtMs]) => ({
       kind: KINDS[kind] ?? 'done',
       packetId,

@@ -8,6 +8,7 @@ import { StaleRecordCleanup } from '../session/stale-record-cleanup.js';
 import { ClientIdTakeover } from '../session-lifecycle/client-id-takeover.js';
 import { PendingWrites } from '../session-lifecycle/migration/pending-writes.js';
 import { Qos2SessionTracker } from '../session-lifecycle/qos2-session-tracker.js';
+import { saveInflight } from '../session-lifecycle/save-inflight.js';
 import { SessionFactory } from '../session-lifecycle/session-factory.js';
 import { SessionLifecycle } from '../session-lifecycle/session-lifecycle.js';
 import { SessionRecovery } from '../session-lifecycle/session-recovery.js';
@@ -42,6 +43,7 @@ export interface SessionComponents {
   readonly factory: SessionFactory;
   readonly recovery: SessionRecovery;
   readonly snapshotIfDue: (entriesMax?: number) => Promise<void>;
+  readonly saveInflight: () => Promise<void>;
 }
 
 /** No callback may refer to `recoveredState`: it would keep every recovered session record in memory. */
@@ -188,6 +190,8 @@ export function createSessionComponents(
     onDeleting: (session, cause) => deletions.beforeSessionEnds(session, cause),
     onReleasing: (session, peers) => {
       if (peers === 'know') retention.beforeHandover(session); // otherwise this copy of the queue may be stale
+      if (peers === 'know' && session.keepsInflight && session.durable?.canSaveInflight)
+        deletions.onInflightSaved(session);
       deletions.beforeSessionLeaves(session);
     },
     rewinder,
@@ -256,5 +260,7 @@ export function createSessionComponents(
     factory,
     recovery,
     snapshotIfDue,
+    saveInflight: () =>
+      saveInflight(registry.values(), { clock, logger, sessionLog, onSaved: (one) => deletions.onInflightSaved(one) }),
   };
 }

@@ -115,6 +115,7 @@ export interface EngineComponents {
   readonly delayed: AsyncClosable;
   readonly sessionLog: Qos2SessionLog;
   readonly snapshotIfDue: (entriesMax: number) => Promise<void>;
+  readonly saveInflight: () => Promise<void>;
   readonly checkpoints: AsyncClosable;
   readonly handoverRecord: HandoverRecord;
   readonly cursors: AsyncClosable;
@@ -142,8 +143,8 @@ export async function closeEngine(
     () => engine.snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT), // so that the next startup reads no messages
     () => engine.checkpoints.close(),
     () => engine.handoverRecord.leave(groups),
-    () => engine.cursors.close(), // commits the final cursors
-    () => Promise.all([engine.retention.close(), engine.uptime.close()]),
+    () => engine.cursors.close(), // commits the final cursors, and ends the periodic snapshots
+    () => Promise.all([engine.saveInflight(), engine.retention.close(), engine.uptime.close()]),
   ];
 
   await runAll([

@@ -20,7 +20,7 @@ import {
 } from './delivery-interfaces.js';
 import { lowerQoS } from './effective-qos.js';
 import { checkExpiry } from './message-expiry.js';
-import { PacketIdState } from './packet-id-table.js';
+import { PacketIdState, PacketIdTable } from './packet-id-table.js';
 import { type Handshakes, outcomeOf, type Sending, sendPublish } from './send-publish.js';
 import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
 import { SubscriberQueue, type SubscriberQueueDeps } from './subscriber-queue.js';
@@ -42,7 +42,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
 {
   readonly #session: Session;
   readonly #deps: CleanSessionDeliveryDeps<Session>;
-  readonly #window: SendWindow;
+  readonly #window: SendWindow<PacketIdTable>;
   #link: DeliveryLink | undefined;
   #queue: SubscriberQueue<Waiting> | undefined;
   /** In-flight share group messages, by packet id. */
@@ -55,7 +55,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   constructor(session: Session, deps: CleanSessionDeliveryDeps<Session>) {
     this.#session = session;
     this.#deps = deps;
-    this.#window = new SendWindow(deps.options.inflightMax, deps.stats);
+    this.#window = new SendWindow(new PacketIdTable(), deps.options.inflightMax, deps.stats);
   }
 
   get capacity(): number {

@@ -4,6 +4,7 @@ import type { WireProfile } from '../protocol/encode.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
+import type { ReplayProgress } from './saved-inflight.js';
 import type { SessionPort } from './session-connection-interface.js';
 
 /**
@@ -102,6 +103,8 @@ export interface AssignmentOwner {
   excluded?(clientId: string, why: Exclusion): void;
   /** Whether even `keep` assignments are returned, because another subscription delivers their messages now. */
   isSuperseded?: boolean;
+  /** Defined for a replay that has not ended. */
+  readonly progress?: ReplayProgress | undefined;
 }
 
 export const NO_OWNER: AssignmentOwner = { settled: () => {}, returned: () => {} };

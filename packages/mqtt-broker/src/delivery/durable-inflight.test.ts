@@ -6,7 +6,7 @@ import { DurableInflight, type Inflight } from './durable-inflight.js';
 import { FlushScheduler } from './flush-scheduler.js';
 
 const unused = () => {};
-const deps = { logStep: unused, onPacketIdStored: unused, onReleased: unused };
+const deps = { inflightMax: 16, logStep: unused, onPacketIdStored: unused, onReleased: unused };
 
 it.each([
   ['completed', [], false],
@@ -15,7 +15,7 @@ it.each([
   'Delivered messages below a committed cursor are forgotten, depending on the preceding message, which is %s',
   (_, deliveries, isRemembered) => {
     const done = [6, 10].map((offset) => ({ shard: 0, offset }));
-    const inflight = new DurableInflight(deps, { deliveries, done });
+    const inflight = new DurableInflight(deps, { deliveries, done, nextPacketId: 1 });
     inflight.committed([10]); // a crash may lose the entry that completed the first one, but not the cursor
     expect(done.map((at) => inflight.isKnown(at))).toEqual([isRemembered, true]);
   },
@@ -25,7 +25,7 @@ it('a large payload does not retain its page while it waits for the session log 
   const payload = Buffer.alloc(65_536).subarray(0, 5000);
   const frameOf = () => encodePublishFrame({ topicName: 't', payload }, { version: 5, qos: 2, retain: false });
   const unsent = frameOf();
-  const inflight = new DurableInflight(deps, { deliveries: [], done: [] });
+  const inflight = new DurableInflight(deps, { deliveries: [], done: [], nextPacketId: 1 });
   // a partial stub
   const entry = { packetId: 1, qos: 2, source: 'own', at: { shard: 0, offset: 0 }, stage: 'unsent' } as Inflight;
   inflight.add(entry);

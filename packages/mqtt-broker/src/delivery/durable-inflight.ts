@@ -19,8 +19,9 @@ import { OffsetSets } from '../log/offset-sets.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
-import type { Assignment, Monitoring, Rejection, SubscriptionGrant } from './delivery-interfaces.js';
-import { PacketIdState, type PacketIdTable } from './packet-id-table.js';
+import type { Assignment, AssignmentOwner, Monitoring, Rejection, SubscriptionGrant } from './delivery-interfaces.js';
+import { PacketIdAllocator } from './packet-id-allocator.js';
+import { PacketIdState, type PacketIds } from './packet-id-table.js';
 import {
   type DeliverySource,
   fromLoggedPosition,
@@ -29,6 +30,7 @@ import {
   toLoggedPosition,
 } from './qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
+import type { ReplayProgress, SavedDelivery, SavedInflight } from './saved-inflight.js';
 
 export type OutboundStep = 'sent' | 'received' | 'completed';
 
@@ -51,9 +53,11 @@ export interface Inflight {
   /**
    * Delivery options for a resend. Undefined for an entry restored after a restart, whose options are looked up again.
    */
-  readonly terms: SubscriptionGrant | undefined;
+  terms: SubscriptionGrant | undefined;
   /** The share group or replay assignment. Cleared when it is settled or the session takes ownership of the message. */
   assignment: Assignment | undefined;
+  /** The replay of a restored QoS 1 message, which has no assignment. */
+  replay?: AssignmentOwner;
   /** A monitored assignment that the session owns, until the handshake or the connection ends. */
   monitored?: Assignment | undefined;
   /** Outlives `monitored`, so that a resend knows its group. */
@@ -85,7 +89,24 @@ export interface RestoredDelivery {
   readonly qos?: 1 | 2;
 }
 
+/** The state with which a session starts on this broker. */
+export interface RestoredInflight {
+  readonly deliveries: readonly RestoredDelivery[];
+  /** QoS 2 messages above the cursors that the client has already received. */
+  readonly done: readonly StoredAt[];
+  readonly saved?: SavedInflight | undefined;
+  readonly nextPacketId: number;
+}
+
+/** The restored QoS 1 messages of one replay. */
+export interface ReplayInflight extends Pick<ReplayProgress, 'position'> {
+  readonly shard: number;
+  /** In ascending order. */
+  readonly offsets: number[];
+}
+
 export interface DurableInflightDeps {
+  readonly inflightMax: number;
   /** Writes a handshake step to the session log. If the write fails, the client is disconnected. */
   readonly logStep: (
     step: { readonly kind: OutboundStep; readonly packetId: number; readonly at: LoggedPosition },
@@ -111,10 +132,13 @@ const QOS_0_BYTES_MAX = 256 * 1024;
 /** A step needs a packet id, but ends its handshake only if the position matches too. */
 const ANY_PACKET_ID = 1;
 
-export class DurableInflight {
+export class DurableInflight implements PacketIds {
   readonly #deps: DurableInflightDeps;
   /** Entries by packet id, in send order. PUBREC moves an entry to the end. */
   readonly #entries = new ChurnMap<number, Inflight>();
+  readonly #ids: PacketIdAllocator;
+  /** The restored QoS 1 messages whose replays have not resumed yet, by subscription number. */
+  #ofReplays: Map<number, ReplayInflight & { readonly entries: Inflight[] }> | undefined;
   /**
    * QoS 2 messages that the client has received, and discarded messages, that the committed cursor has not passed yet.
    * They must not be read again after a restart.
@@ -131,19 +155,88 @@ export class DurableInflight {
   /** Bytes of assigned messages, which stay in memory because they may be reassigned. */
   assignedBytes = 0;
 
-  constructor(
-    deps: DurableInflightDeps,
-    from: { readonly deliveries: readonly RestoredDelivery[]; readonly done: readonly StoredAt[] },
-  ) {
+  constructor(deps: DurableInflightDeps, from: RestoredInflight) {
     this.#deps = deps;
+    this.#ids = new PacketIdAllocator(this.#entries, { next: from.nextPacketId, inflightMax: deps.inflightMax });
     for (const at of from.done) this.#done.add(at);
     for (const { packetId, at: logged, stage: noted, qos = 2 } of from.deliveries) {
       const { source, at } = fromLoggedPosition(logged);
-      const unknown = { message: undefined, terms: undefined, assignment: undefined, attempt: 'first' } as const;
       const stage = at === undefined ? 'released' : noted; // release it if it cannot be resent
-      this.#entries.set(packetId, { packetId, qos, source, at, ...unknown, stage, step: 'fine', isRestored: true });
-      if (source === 'own' && at !== undefined) this.#restored.add(at);
+      this.#restore({ packetId, qos, source, at, stage });
     }
+    if (from.saved !== undefined) this.#restoreSaved(from.saved);
+  }
+
+  #restore({
+    packetId,
+    qos,
+    source,
+    at,
+    stage,
+  }: Pick<Inflight, 'packetId' | 'qos' | 'source' | 'at' | 'stage'>): Inflight {
+    const unknown = { message: undefined, terms: undefined, assignment: undefined, attempt: 'first' } as const;
+    const entry: Inflight = { packetId, qos, source, at, ...unknown, stage, step: 'fine', isRestored: true };
+    this.#entries.set(packetId, entry);
+    if (source === 'own' && at !== undefined) this.#restored.add(at);
+    return entry;
+  }
+
+  #restoreSaved({ skippedIds, deliveries, order }: SavedInflight): void {
+    for (const packetId of skippedIds) this.#ids.release(packetId, order.length + skippedIds.length);
+    for (const { packetId, at, replay } of deliveries) {
+      const entry = this.#restore({ packetId, qos: 1, source: replay ? 'replay' : 'own', at, stage: 'sent' });
+      if (typeof replay !== 'object') continue;
+      const { subscription, position } = replay;
+      this.#ofReplays ??= new Map();
+      const ofReplay = this.#ofReplays.get(subscription) ?? { shard: at.shard, position, offsets: [], entries: [] };
+      this.#ofReplays.set(subscription, ofReplay);
+      ofReplay.offsets.push(at.offset);
+      ofReplay.entries.push(entry);
+    }
+    for (const entry of order.flatMap((packetId) => this.#entries.get(packetId) ?? [])) this.#moveToEnd(entry);
+  }
+
+  /** Makes a resumed replay the owner of its restored messages, and returns them. */
+  resumeReplay(subscription: number, replay: AssignmentOwner, terms: SubscriptionGrant): ReplayInflight | undefined {
+    const ofReplay = this.#ofReplays?.get(subscription);
+    this.#ofReplays?.delete(subscription);
+    for (const entry of ofReplay?.entries ?? []) Object.assign(entry, { replay, terms });
+    return ofReplay;
+  }
+
+  /** Call after a disconnect, when share groups have taken back their messages. Retained ones are read again. */
+  save(firstUnread: readonly number[]): SavedInflight {
+    const skippedIds = [...(this.#ids.skipped ?? [])];
+    const deliveries: SavedDelivery[] = [];
+    const entries = this.inResendOrder();
+    for (const { packetId, qos, source, at, assignment, replay = assignment?.owner } of entries) {
+      if (qos === 2) continue;
+      if (at === undefined) skippedIds.push(packetId);
+      else deliveries.push({ packetId, at, replay: source === 'own' ? undefined : (replay?.progress ?? 'ended') });
+    }
+    const order = entries.map(({ packetId }) => packetId);
+    return { nextPacketId: this.nextPacketId, skippedIds, firstUnread, deliveries, order };
+  }
+
+  get nextPacketId(): number {
+    return this.#ids.next;
+  }
+
+  /** Whether the ids that the client may still acknowledge are not all far behind `nextPacketId`. */
+  get holdsPacketIds(): boolean {
+    return this.#entries.size > 0 || this.#ids.skipped !== undefined;
+  }
+
+  /** add() must follow. */
+  allocate(): number {
+    return this.#ids.allocate();
+  }
+
+  stateOf(packetId: number): PacketIdState {
+    const entry = this.#entries.get(packetId);
+    if (entry === undefined) return PacketIdState.free;
+    if (entry.qos === 1) return PacketIdState.qos1;
+    return entry.stage === 'unsent' || entry.stage === 'sent' ? PacketIdState.qos2 : PacketIdState.released;
   }
 
   get size(): number {
@@ -152,7 +245,7 @@ export class DurableInflight {
 
   /** True if no message is in flight or tracked for deduplication. */
   get isEmpty(): boolean {
-    return this.#entries.size === 0 && this.#done.isEmpty && this.#restored.isEmpty;
+    return !this.holdsPacketIds && this.#done.isEmpty && this.#restored.isEmpty;
   }
 
   values(): IterableIterator<Inflight> {
@@ -240,8 +333,7 @@ export class DurableInflight {
     this.#outgoingBytes = 0;
   }
 
-  /** Handles PUBREC. */
-  release(entry: Inflight): void {
+  onPubrec(entry: Inflight): void {
     assert(entry.qos === 2 && entry.stage === 'sent', 'PUBREC requires a sent QoS 2 PUBLISH');
     entry.stage = 'releasing';
     this.#moveToEnd(entry); // PUBRELs are resent in PUBREC order [MQTT-4.6.0-4]
@@ -302,6 +394,7 @@ export class DurableInflight {
     const entry = this.#entries.get(packetId);
     if (entry === undefined) return undefined;
     this.#entries.delete(packetId);
+    this.#ids.release(packetId);
     this.assignedBytes -= leasedBytesOf(entry);
     assert(this.assignedBytes >= 0, 'assigned bytes must not be negative');
     assert(this.#entries.size > 0 || this.assignedBytes === 0, 'assigned messages must be in flight');
@@ -313,16 +406,14 @@ export class DurableInflight {
    * detached from its message and ends with PUBREL. Its packet id stays in use until then, because the client would
    * treat a PUBLISH with that id as a duplicate, and its PUBCOMP must not mark the message as received.
    */
-  rewind(from: StoredAt, ids: PacketIdTable): void {
+  rewind(from: StoredAt): void {
     this.#done.dropFrom(from);
     this.#restored.dropFrom(from);
     for (const entry of [...this.#entries.values()]) {
       const { packetId, qos, source, at } = entry;
       if (source !== 'own' || at?.shard !== from.shard || at.offset < from.offset) continue;
-      ids.release(packetId);
-      this.#entries.delete(packetId);
+      this.remove(packetId);
       if (qos === 1) continue;
-      ids.occupy(packetId, PacketIdState.released);
       this.#entries.set(packetId, { ...entry, source: 'other', at: undefined, stage: 'released', step: 'fine' });
     }
   }
@@ -381,12 +472,13 @@ export class DurableInflight {
    * state below that message is pruned.
    */
   committed(cursors: readonly number[]): void {
-    if (this.#done.isEmpty) return;
+    if (this.#done.isEmpty && this.#restored.isEmpty) return;
     const lowest = [...cursors];
     this.lower(lowest, 'own');
     for (const [shard, cursor] of lowest.entries()) {
       this.#done.dropBelow(shard, cursor);
       this.#unlogged.dropBelow(shard, cursor);
+      this.#restored.dropBelow(shard, cursor);
     }
   }
 

@@ -1,10 +1,9 @@
-// Allocates outbound packet ids for one client and tracks their handshake states.
+// Allocates outbound packet ids for a clean session and tracks their handshake states.
 //
 // Invariants:
 //   - An id in use is never allocated again. [MQTT-2.2.1-3]
-//   - Ids are allocated round-robin and the table is kept half empty, which delays reuse. A client that received a
-//     message twice, for example after a reconnect, may acknowledge both copies. With immediate reuse the second ack
-//     would acknowledge a new message.
+//   - Ids are allocated round-robin and the table is kept half empty, which delays reuse. With immediate reuse, a
+//     duplicate ack would acknowledge a new message.
 
 import { assert } from '@robustmq/stdx/assert';
 
@@ -14,12 +13,21 @@ import { assert } from '@robustmq/stdx/assert';
 export const PacketIdState = { free: 0, qos1: 1, qos2: 2, released: 3 } as const;
 export type PacketIdState = (typeof PacketIdState)[keyof typeof PacketIdState];
 
-const LARGEST_ID = 65_535;
+export const LARGEST_PACKET_ID = 65_535;
 /** The table is allocated on first use. It starts small and doubles when half full. */
 const NONE = new Uint8Array(0);
 const FIRST_SIZE = 16;
 
-export class PacketIdTable {
+/** The outbound packet ids of one session. It needs no advance() or release() if it derives the states of its ids. */
+export interface PacketIds {
+  allocate(state: PacketIdState): number;
+  stateOf(id: number): PacketIdState;
+  /** Handles PUBREC. */
+  advance?(id: number): void;
+  release?(id: number): void;
+}
+
+export class PacketIdTable implements PacketIds {
   /** Indexed by id - 1. */
   #states: Uint8Array = NONE;
   #last = 0;
@@ -47,19 +55,10 @@ export class PacketIdTable {
     return at + 1;
   }
 
-  /** Marks a specific id as in use, when a session is restored from storage. */
-  occupy(id: number, state: PacketIdState): void {
-    while (id > this.#states.length) assert(this.#grow(), 'a packet id must be at most 65,535');
-    assert(this.#states[id - 1] === PacketIdState.free, 'the packet id must be free', id);
-    this.#states[id - 1] = state;
-    this.#inUse++;
-  }
-
   stateOf(id: number): PacketIdState {
     return (this.#states[id - 1] ?? PacketIdState.free) as PacketIdState; // only states are stored
   }
 
-  /** Handles PUBREC. */
   advance(id: number): void {
     assert(this.stateOf(id) === PacketIdState.qos2, 'PUBREL must follow a QoS 2 PUBLISH once');
     this.#states[id - 1] = PacketIdState.released;
@@ -72,12 +71,11 @@ export class PacketIdTable {
     assert(this.#inUse >= 0, 'an id must be released only once');
   }
 
-  #grow(): boolean {
-    if (this.#states.length >= LARGEST_ID) return false;
-    const larger = new Uint8Array(Math.min(LARGEST_ID, Math.max(FIRST_SIZE, this.#states.length * 2)));
+  #grow(): void {
+    if (this.#states.length >= LARGEST_PACKET_ID) return;
+    const larger = new Uint8Array(Math.min(LARGEST_PACKET_ID, Math.max(FIRST_SIZE, this.#states.length * 2)));
     larger.set(this.#states);
     this.#last = this.#states.length;
     this.#states = larger;
-    return true;
   }
 }

@@ -10,8 +10,9 @@
 //     or unread offset.
 //   - After a reconnect, all in-flight messages are resent before any new message, in their original order
 //     [MQTT-4.6.0-1], PUBREL before PUBLISH. [MQTT-4.4.0-1]
-//   - A migration or a restart keeps only QoS 2 messages in flight, and makes those at QoS 1 unread. A restored message
-//     is therefore resent when its reader, the session or a replay, has reached it. Nothing else is sent until then.
+//   - A migration or a graceful shutdown keeps the messages in flight (saved-inflight.ts). A crash keeps only those at
+//     QoS 2, and makes those at QoS 1 unread. A restored message is therefore resent when its reader, the session or a
+//     replay, has reached it. Nothing else is sent until then.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -28,6 +29,7 @@ import type { PublishFrame } from '../protocol/publish-frame.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import {
   type Assignment,
+  type AssignmentOwner,
   type DeadLetterWriter,
   type DeliveryLink,
   NO_OWNER,
@@ -39,13 +41,15 @@ import {
   type SubscriptionGrant,
 } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
-import type { RestoredDelivery } from './durable-inflight.js';
+import type { ReplayInflight, RestoredInflight } from './durable-inflight.js';
 import { awaitsResend, DurableInflight, type DurableInflightDeps, type Inflight } from './durable-inflight.js';
 import { recordExpiry } from './message-expiry.js';
 import { oldestPublishTime } from './oldest-queued-message.js';
-import { PacketIdState } from './packet-id-table.js';
+import { nextRangeStart, rangeSizeFor } from './packet-id-allocator.js';
+import { LARGEST_PACKET_ID } from './packet-id-table.js';
 import { sourceOf } from './qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
+import type { SavedInflight } from './saved-inflight.js';
 import {
   applyDeliveryHook,
   type Handshakes,
@@ -90,12 +94,9 @@ export interface PersistentSessionDeliveryDeps {
   readonly onProgress: (shard: number) => void;
 }
 
-interface DeliveryOrigin {
+interface DeliveryOrigin extends RestoredInflight {
   /** The start offsets, by message shard. */
   readonly positions: readonly number[];
-  readonly deliveries: readonly RestoredDelivery[];
-  /** QoS 2 messages above `positions` that the client has already received. */
-  readonly done: readonly StoredAt[];
   /** Ranges below `positions` with messages that the previous broker had not yet dispatched to the session. */
   readonly unread?: readonly UnreadRange[];
 }
@@ -113,7 +114,6 @@ interface Flight {
 
 /** Immutable list shared by all sessions that have nothing in flight at start(), or are offline. */
 const NOTHING_TO_RESEND = Object.freeze([] as Inflight[]) as Inflight[];
-const NOTHING = { deliveries: [], done: [] } as const;
 const PLAIN_GRANT = { retainAsPublished: false, subscriptionIdentifiers: undefined } as const;
 /** Maximum ranges per shard that migrate with a session, which amounts to a few kilobytes. */
 const RANGES_MOVED_MAX = 256;
@@ -121,7 +121,6 @@ const RANGES_MOVED_MAX = 256;
 const WINDOWS_DONE_MAX = 64;
 /** Discarded messages count toward that limit, but must not cause a disconnect. */
 const WINDOWS_DISCARDED_MAX = WINDOWS_DONE_MAX / 2;
-const PACKET_IDS = 65_535;
 /** Below this send quota, a read waits for the remaining acks of the current event-loop iteration. */
 const IMMEDIATE_READ_QUOTA = 64;
 
@@ -134,6 +133,8 @@ export class PersistentSessionDelivery
   readonly #deps: PersistentSessionDeliveryDeps;
   /** Created on first use, because most clients are idle. Released when it is empty and the client is offline. */
   #flight: Flight | undefined;
+  /** Valid while there is no flight. */
+  #nextPacketId: number;
   readonly #positions: UnreadOffsetTracker;
   /** Undefined while the client is offline. */
   #link: DeliveryLink | undefined;
@@ -148,7 +149,9 @@ export class PersistentSessionDelivery
     this.#deps = deps;
     this.#positions = new UnreadOffsetTracker(from.positions, deps.log);
     for (const range of from.unread ?? []) this.#positions.takeOver(range);
-    if (from.deliveries.length + from.done.length > 0) this.#flight = this.#begin(from);
+    this.#nextPacketId = from.nextPacketId;
+    if (from.saved || from.deliveries.length + from.done.length > 0) this.#flight = this.#begin(from);
+    this.#releaseIdleFlight();
     this.dropBelow(deps.reader.logStarts); // the previous broker answers for them (backlog/retention-monitor.ts)
   }
 
@@ -160,25 +163,30 @@ export class PersistentSessionDelivery
     return this.#deps.clientId;
   }
 
-  #begin(from: Pick<DeliveryOrigin, 'deliveries' | 'done'>): Flight {
+  #begin(from: RestoredInflight = { deliveries: [], done: [], nextPacketId: this.#nextPacketId }): Flight {
+    const { inflightMax } = this.#deps.options;
     const logStep: DurableInflightDeps['logStep'] = (step, outcome) => this.#deps.logStep(step, outcome);
     const onPacketIdStored = () => this.#onPacketIdStored();
     const onReleased = (entry: Inflight) => this.#onReleased(entry);
-    const inflight = new DurableInflight({ logStep, onPacketIdStored, onReleased }, from);
-    const window = new SendWindow(this.#deps.options.inflightMax, this.#deps.stats);
-    for (const { packetId, stage, qos } of inflight.values())
-      window.ids.occupy(packetId, PacketIdState[stage === 'sent' ? (`qos${qos}` as const) : 'released']);
+    const inflight = new DurableInflight({ inflightMax, logStep, onPacketIdStored, onReleased }, from);
+    const window = new SendWindow(inflight, inflightMax, this.#deps.stats);
     if (this.#link !== undefined) window.open(this.#link.port.receiveMaximum);
     return { window, inflight };
   }
 
+  #releaseIdleFlight(): void {
+    if (this.#link !== undefined || !this.#flight?.inflight.isEmpty) return;
+    this.#nextPacketId = this.nextPacketId;
+    this.#flight = undefined;
+  }
+
   get #window(): SendWindow {
-    this.#flight ??= this.#begin(NOTHING);
+    this.#flight ??= this.#begin();
     return this.#flight.window;
   }
 
   get #inflight(): DurableInflight {
-    this.#flight ??= this.#begin(NOTHING);
+    this.#flight ??= this.#begin();
     return this.#flight.inflight;
   }
 
@@ -218,7 +226,7 @@ export class PersistentSessionDelivery
   #awaitedResend(source: 'own' | 'group'): StoredAt | undefined {
     const [first] = this.#resend;
     if (first?.at === undefined || first.source !== source || !awaitsResend(first)) return undefined;
-    if (this.#window.ids.inUse === PACKET_IDS || this.isDeferred) return undefined; // the reader could not send
+    if (this.inflight === LARGEST_PACKET_ID || this.isDeferred) return undefined; // the reader could not send
     if (source === 'group') return this.#deps.isReplayBefore(first.at) ? first.at : undefined;
     return this.#positions.isOffline || this.#positions.nextUpTo(first.at) ? first.at : undefined;
   }
@@ -335,7 +343,7 @@ export class PersistentSessionDelivery
   rewind(from: StoredAt): void {
     assert(this.#link === undefined, 'a rewound session must be disconnected');
     this.#positions.rewind(from);
-    this.#flight?.inflight.rewind(from, this.#flight.window.ids);
+    this.#flight?.inflight.rewind(from);
   }
 
   needed(): number[] {
@@ -345,9 +353,44 @@ export class PersistentSessionDelivery
   }
 
   committed(cursors: readonly number[]): void {
-    if (this.#flight === undefined) return;
-    this.#flight.inflight.committed(cursors);
-    if (this.#link === undefined && this.#flight.inflight.isEmpty) this.#flight = undefined;
+    this.#flight?.inflight.committed(cursors);
+    this.#releaseIdleFlight();
+  }
+
+  get nextPacketId(): number {
+    return this.#flight?.inflight.nextPacketId ?? this.#nextPacketId;
+  }
+
+  /** Whether a restored session needs more than `nextPacketId` to continue with the same range of ids. */
+  get holdsPacketIds(): boolean {
+    return this.#flight?.inflight.holdsPacketIds === true;
+  }
+
+  /** The packet id with which the session must continue after a crash. */
+  get nextRangeStart(): number {
+    return nextRangeStart(this.nextPacketId, this.#deps.options.inflightMax);
+  }
+
+  /** Whether the session log has the current stage of every QoS 2 message. */
+  get isLogged(): boolean {
+    for (const { stage } of this.#flight?.inflight.values() ?? [])
+      if (stage === 'unsent' || stage === 'releasing') return false;
+    return true;
+  }
+
+  /** Only the messages of a larger window, before the setting was lowered, can exceed the limit. */
+  get canSaveInflight(): boolean {
+    return this.inflight <= rangeSizeFor(this.#deps.options.inflightMax);
+  }
+
+  saveInflight(): SavedInflight | undefined {
+    assert(this.#link === undefined, 'a saved session must be disconnected');
+    return this.canSaveInflight ? (this.#flight ?? this.#begin()).inflight.save(this.firstUnread()) : undefined;
+  }
+
+  /** See DurableInflight. */
+  resumeReplay(subscription: number, replay: AssignmentOwner, terms: SubscriptionGrant): ReplayInflight | undefined {
+    return this.#flight?.inflight.resumeReplay(subscription, replay, terms);
   }
 
   /** Returns the ranges that contain all unacknowledged messages, for a migration. The client must be offline. */
@@ -404,7 +447,6 @@ export class PersistentSessionDelivery
 
   #resumeHandshakes(link: DeliveryLink, { window, inflight }: Flight): void {
     window.open(link.port.receiveMaximum);
-    assert(window.ids.inUse === inflight.size, 'each in-flight message must have a packet id');
     this.#resend = [];
     for (const entry of inflight.inResendOrder()) {
       if (entry.stage === 'released') sendPubrel(link, entry.packetId); // PUBREL before PUBLISH
@@ -435,8 +477,7 @@ export class PersistentSessionDelivery
       window.forget(packetId);
       assignment.owner.returned(assignment);
     }
-    assert(window.ids.inUse === inflight.size, 'a reassigned message must release its packet id');
-    if (inflight.isEmpty) this.#flight = undefined;
+    this.#releaseIdleFlight();
   }
 
   end(): void {
@@ -515,7 +556,7 @@ export class PersistentSessionDelivery
     if (entry === undefined) return;
     if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId, reason, text);
     else if (effect === 'released') {
-      this.#inflight.release(entry);
+      this.#inflight.onPubrec(entry);
       this.#endIfOverdue(link, entry);
     } else if (effect === 'repeated' && entry.stage === 'released') sendPubrel(link, packetId); // duplicate PUBREC
   }
@@ -595,12 +636,12 @@ export class PersistentSessionDelivery
   #settled(packetId: number, reason: ReasonCode = ReasonCode.success, text?: string): void {
     const entry = this.#inflight.remove(packetId);
     const assignment = entry?.assignment ?? entry?.monitored;
+    const owner = assignment?.owner ?? entry?.replay;
     if (isFailure(reason) && entry !== undefined && assignment?.isShared !== true) {
-      const isExact =
-        entry.source === 'own' && entry.at ? this.#discard(entry.at) : !assignment?.owner.mayRepeat?.(entry.at);
+      const isExact = entry.source === 'own' && entry.at ? this.#discard(entry.at) : !owner?.mayRepeat?.(entry.at);
       if (!entry.isDropped) this.#deps.stats.discards.record({ queue: this.queue, cause: 'rejected', isExact });
     }
-    if (assignment) assignment.owner.settled(assignment.at, rejectionOf(reason, text));
+    if (owner) owner.settled(entry?.at, rejectionOf(reason, text));
     else if (entry?.at !== undefined) this.#deps.onProgress(entry.at.shard);
     else if (entry !== undefined) this.#deps.onRetainedTaken();
     if (this.#positions.hasUnread || this.#resend.length > 0) this.#maybeRead();
@@ -788,7 +829,7 @@ export class PersistentSessionDelivery
 
   #grantForResend(message: OutgoingMessage, { source, at }: Inflight): SubscriptionGrant | undefined {
     if (source === 'group') return this.#deps.groupGrantFor(message);
-    return at && this.#deps.grantFor(message, at);
+    return at && source === 'own' ? this.#deps.grantFor(message, at) : undefined;
   }
 
   /**
@@ -801,7 +842,6 @@ export class PersistentSessionDelivery
       this.#window.spend(); // restored by PUBCOMP [MQTT-3.3.4-9]
       this.onPubrec(entry.packetId, entry.earlyRejection?.code ?? ReasonCode.success, entry.earlyRejection?.text);
     } else {
-      this.#window.ids.release(entry.packetId);
       if (entry.source === 'own' && entry.at !== undefined) this.#discard(entry.at);
       this.#settled(entry.packetId);
     }

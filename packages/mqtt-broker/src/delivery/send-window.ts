@@ -14,7 +14,7 @@ import { PacketType } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import type { DeliveryLink } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
-import { PacketIdState, PacketIdTable } from './packet-id-table.js';
+import { PacketIdState, type PacketIds } from './packet-id-table.js';
 import type { SessionPort } from './session-connection-interface.js';
 
 const PUBREL_FIRST_BYTE = ackFirstByte(PacketType.pubrel);
@@ -30,14 +30,15 @@ const PUBREL_FIRST_BYTE = ackFirstByte(PacketType.pubrel);
  */
 export type AckEffect = 'settled' | 'cut-short' | 'released' | 'repeated' | 'unknown' | 'unanswered';
 
-export class SendWindow {
-  readonly ids = new PacketIdTable();
+export class SendWindow<Ids extends PacketIds = PacketIds> {
+  readonly ids: Ids;
   readonly #stats: DeliveryStats;
   readonly #inflightMax: number;
   #initialQuota = 0;
   #quota = 0;
 
-  constructor(inflightMax: number, stats: DeliveryStats) {
+  constructor(ids: Ids, inflightMax: number, stats: DeliveryStats) {
+    this.ids = ids;
     this.#inflightMax = inflightMax;
     this.#stats = stats;
   }
@@ -88,7 +89,7 @@ export class SendWindow {
       this.#settle(packetId);
       return 'settled';
     }
-    this.ids.advance(packetId);
+    this.ids.advance?.(packetId);
     return 'released';
   }
 
@@ -104,7 +105,7 @@ export class SendWindow {
   }
 
   #settle(packetId: number): void {
-    this.ids.release(packetId);
+    this.ids.release?.(packetId);
     assert(this.#quota <= this.#initialQuota, 'the quota must not exceed its initial value');
     if (this.#quota < this.#initialQuota) this.#quota++; // an earlier connection may have spent more
   }

@@ -75,3 +75,9 @@ class OffsetArray implements Offsets {
     return map;
   }
 }
+
+/** Raises each cursor to its minimum. Returns the same array if nothing changes, because many sessions share one. */
+export function raisedTo(minimums: readonly number[] | undefined, cursors: readonly number[]): readonly number[] {
+  if (minimums === undefined || cursors.every((offset, shard) => offset >= (minimums[shard] ?? 0))) return cursors;
+  return cursors.map((offset, shard) => Math.max(offset, minimums[shard] ?? 0));
+}

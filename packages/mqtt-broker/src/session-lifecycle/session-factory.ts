@@ -2,7 +2,9 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { CleanSessionDelivery } from '../delivery/clean-session-delivery.js';
+import { FIRST_PACKET_ID, nextRangeStart } from '../delivery/packet-id-allocator.js';
 import { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
+import type { SavedInflight } from '../delivery/saved-inflight.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { withImportedQueue } from '../session/imported-queue.js';
 import { Session } from '../session/session.js';
@@ -15,9 +17,10 @@ import { consumerOf, SessionContext, type SessionFactoryDeps } from './session-c
 export interface RestoredPositions {
   /** The cursor in each message shard. */
   readonly positions: readonly number[];
-  /** The committed cursors, which may be below `positions`. Default: `positions`. */
+  /** The cursors before a checkpoint has raised them to `positions`. Default: `positions`. */
   readonly committed?: readonly number[];
   readonly recovered: RecoveredSession | undefined;
+  readonly saved?: SavedInflight | undefined;
   /** Ranges below the cursors that the previous broker had not delivered to the session. */
   readonly unread?: readonly UnreadRange[];
   /** For each message shard, the offset below which the previous broker may have sent unacknowledged messages. */
@@ -69,10 +72,16 @@ export class SessionFactory {
     return consumerOf(this.#deps.options.tenant, clientId);
   }
 
+  /** A record without a packet id is from an import, or from a release that has used the first range. */
+  #nextPacketIdOf(stored: PersistedSession | undefined): number {
+    if (stored === undefined) return FIRST_PACKET_ID;
+    return stored.record.nextPacketId ?? nextRangeStart(FIRST_PACKET_ID, this.#deps.options.inflightMax);
+  }
+
   #make(
     clientId: string,
     { lifetime, stored }: Origin,
-    { positions, committed = positions, unread = [], recovered }: RestoredPositions,
+    { positions, committed = positions, unread = [], recovered, saved }: RestoredPositions,
   ): Session {
     const writer =
       stored === undefined
@@ -82,7 +91,8 @@ export class SessionFactory {
     if (lifetime === 'transient') return new Session({ clientId, record, writer, lifetime, delivery: this.#transient });
     assert(positions.length <= this.#deps.shards.ids.length, 'a cursor must be in a message shard');
     const deliveries = [...(recovered?.outbound.values() ?? [])];
-    const found = { positions, unread, deliveries, done: recovered?.done ?? [] };
+    const nextPacketId = saved?.nextPacketId ?? this.#nextPacketIdOf(stored);
+    const found = { positions, unread, deliveries, done: recovered?.done ?? [], saved, nextPacketId };
     const imported = stored?.record.imported;
     const from = imported ? { ...found, ...withImportedQueue(found, imported, committed[0] ?? 0) } : found;
     return new Session({

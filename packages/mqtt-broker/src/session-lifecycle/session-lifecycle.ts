@@ -46,7 +46,7 @@ import type { Qos2SessionLog } from '../session/qos2-session-log.js';
 import type { LinkToClient, Session, SessionPhase } from '../session/session.js';
 import { remainingMs, type SessionExpiryDeps } from '../session/session-expiry.js';
 import { holderFor, type SessionRecord, STANDALONE_EPOCH } from '../session/session-record.js';
-import { isFenced, isTransient, type SessionToWrite } from '../session/session-record-writer.js';
+import { isClustered, isFenced, isTransient, type SessionToWrite } from '../session/session-record-writer.js';
 import type { StaleRecordCleanup } from '../session/stale-record-cleanup.js';
 import type { WillPublisher } from '../will/will-publisher.js';
 import type { ClientIdTakeover, NewOwner } from './client-id-takeover.js';
@@ -289,6 +289,7 @@ export class SessionLifecycle {
         ? (request.connect.properties?.sessionExpiryInterval ?? SESSION_NEVER_EXPIRES)
         : undefined;
     session.offlineSinceMs = undefined;
+    session.nextPacketId = session.durable?.nextRangeStart;
     if (session.born === 0) session.born = this.#nextEpoch();
     session.epoch = Math.max(session.epoch + 1, session.born);
     session.holder ??= holderFor(this.#deps.cluster.epoch, session.epoch);
@@ -420,6 +421,7 @@ export class SessionLifecycle {
     // If there is no will, the record keeps showing the client as connected. Marking it as offline is deferred, because
     // most clients reconnect soon and then need no such write.
     if (will !== undefined) session.offlineSinceMs = offlineSinceMs;
+    if (session.offlineSinceMs === undefined) session.nextPacketId = session.durable?.nextRangeStart;
     await this.#saveWithRetries(session);
     this.#own(session);
     onClaimed();
@@ -718,6 +720,9 @@ export class SessionLifecycle {
 
   /** A failure is logged, and the next change retries the write. */
   async #writeRecord(session: Session): Promise<void> {
+    const { durable, phase } = session;
+    // A session with nothing in flight keeps its range of packet ids through a restart.
+    if (phase === 'offline' && durable?.holdsPacketIds === false) session.nextPacketId = durable.nextPacketId;
     await session.writeChanges({ error: (fields, message) => this.#failures.log(fields, message) });
   }
 
@@ -747,12 +752,15 @@ export function isOver({ link, lifetime, expirySeconds }: Session): boolean {
 
 /**
  * Returns whether the stored record is still sufficient for recovery after a reconnect, so that no write is needed.
- * Each connection has a new session epoch, but that epoch must be stored only if there is a will.
+ * Each connection has a new session epoch, but that epoch must be stored only if there is a will, or to outdate what a
+ * standalone broker has saved before its restart.
  */
 function isSufficient(before: SessionRecord, session: Session): boolean {
   const { username, loginPermissions, expirySeconds, will, lateWills, rewind } = session;
   if (rewind?.pending !== undefined || before.loginPermissions !== loginPermissions) return false;
   if (before.requestedExpirySeconds !== session.requestedExpirySeconds) return false;
+  const isFirstSinceRestart = session.ticket === 0 && !isClustered(before);
+  if (isFirstSinceRestart || before.nextPacketId !== session.nextPacketId) return false;
   const hasNoWill = will === undefined && lateWills === before.lateWills;
   return hasNoWill && before.username === username && before.expirySeconds === expirySeconds;
 }

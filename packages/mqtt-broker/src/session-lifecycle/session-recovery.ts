@@ -4,10 +4,11 @@ import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
+import { raisedTo } from '../log/compact-offsets.js';
 import type { UndeliveredRetainedTracker } from '../retained/undelivered-retained-tracker.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
-import type { RecoveredLog } from '../session/session-log-recovery.js';
+import { type RecoveredLog, savedFor } from '../session/session-log-recovery.js';
 import { STANDALONE_EPOCH } from '../session/session-record.js';
 import type { StoredSession } from '../session/session-store.js';
 import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
@@ -72,7 +73,9 @@ export class SessionRecovery {
     // A new session with a lower epoch would inherit the logged handshakes of its client id. Epochs also serve as
     // timestamps, so those of a clock that was ahead are removed from the log instead of being continued.
     const isAhead = highestEpoch > clock.wallTime() + EPOCH_LEAD_MS_MAX;
-    if (!isAhead) tickets.highest = Math.max(tickets.highest, highestEpoch);
+    // The epochs just above the logged ones may identify earlier wills, and must stay unused if the clock is set back.
+    if (!isAhead && highestEpoch > 0)
+      tickets.highest = Math.max(tickets.highest, highestEpoch, Math.floor(clock.wallTime()));
     if (places === 'lowered' || isAhead) await snapshot();
     await this.#claimFromFormerCluster();
     await lifecycle.startTimers(onProgress);
@@ -116,10 +119,12 @@ export class SessionRecovery {
     const { clientId, record } = stored;
     const { checkpoints, cursors, pendingRetained, replays } = this.#deps;
     const subscriptions = await replays.pinned(clientId, stored.subscriptions);
-    const resume = checkpoints.resumePoint(checkpoint, stored, positions);
+    const logged = recovered.get(clientId);
+    const saved = savedFor(record, logged);
+    const resume = checkpoints.resumePoint(checkpoint, stored, raisedTo(saved?.inflight.firstUnread, positions));
     // No object spread: it creates a hidden class per object, which slows a startup with many sessions.
     const { positions: from, committed, unread } = resume;
-    const found = { positions: from, committed, unread, recovered: recovered.get(clientId) };
+    const found = { positions: from, committed, unread, recovered: logged, saved: saved?.inflight };
     const session = this.#deps.factory.restore(stored, found);
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
     const dropped = await this.#deps.subscriptions.restore(session, subscriptions);
@@ -129,7 +134,8 @@ export class SessionRecovery {
       if (dropped.length > 0) session.restoreUnsaved(new Map(dropped.map((number) => [number, undefined])));
     }
     if (subscriptions.some(({ retained }) => retained === 'owed')) pendingRetained.restored(session);
-    this.#deps.lifecycle.restored(session, record);
+    // Not every epoch reaches the record, and the next one must outdate the saved state.
+    this.#deps.lifecycle.restored(session, saved ? { ...record, epoch: saved.epoch } : record);
   }
 
   /**

@@ -1,4 +1,5 @@
-// The session log, which preserves QoS 2 exactly-once delivery across broker restarts.
+// The session log, which preserves QoS 2 exactly-once delivery across broker restarts. A graceful shutdown also saves
+// the in-flight QoS 1 messages in it.
 //
 //   mqtt/<tenant>/session-log   entries in chronological order (session-log-entry.ts)
 //
@@ -21,12 +22,14 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import type { StepOutcome } from '../delivery/durable-inflight.js';
+import type { SavedInflight } from '../delivery/saved-inflight.js';
 import type { StoredAt } from '../log/message-position.js';
 import { ShardAppender } from '../log/shard-appender.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Session } from './session.js';
 import {
+  encodeSaved,
   encodeSnapshotStart,
   encodeState,
   encodeStep,
@@ -141,7 +144,15 @@ export class Qos2SessionLog {
 
   /** Records the in-flight state of a session received from another broker. Rejects if the write fails. */
   appendState(state: SessionState): Promise<void> {
-    const payload = encodeState(state);
+    return this.#append(encodeState(state));
+  }
+
+  /** Rejects if the write fails. */
+  appendSaved({ clientId, epoch }: Session, inflight: SavedInflight): Promise<void> {
+    return this.#append(encodeSaved({ kind: 'saved', clientId, epoch, inflight }));
+  }
+
+  #append(payload: Buffer): Promise<void> {
     return new Promise((resolve, reject) => {
       const failed = () => reject(new MqttError('CONNECTION_CLOSED', 'the session log could not be written'));
       this.#log.enqueue(0, { payload }, { session: undefined, outcome: { then: resolve, failed } });

@@ -8,6 +8,9 @@
 //     2 + 8 bytes  message shard and offset (see delivery/qos2-log-position-codec.ts)
 //     4 + n bytes  client id
 //
+//   3 with packet id 0 and no position, followed by saved-inflight-format.ts: the in-flight state of one session at a
+//   graceful shutdown. Release 0.8 rejects unknown kinds, but reads this as a step that matches no handshake.
+//
 //   5, the start of a snapshot, which supersedes all earlier entries:
 //     2 bytes      n, the number of message shards
 //     8 × n bytes  per shard, the offset at which recovery starts to scan; the snapshot covers earlier messages
@@ -31,9 +34,12 @@ import { assert } from '@robustmq/stdx/assert';
 import { ByteReader, UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { writeU64 } from '@robustmq/stdx/u64';
+import { NO_POSITION } from '../delivery/qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry, QoS2Stage } from '../delivery/qos2-snapshot-entry.js';
+import type { SavedInflight } from '../delivery/saved-inflight.js';
 import type { StoredAt } from '../log/message-position.js';
 import { MqttError } from '../protocol/errors.js';
+import { decodeSavedInflight, encodeSavedInflight } from './saved-inflight-format.js';
 
 /**
  * A step of a QoS 2 handshake.
@@ -70,7 +76,14 @@ export interface SnapshotStart {
   readonly delayedEnd: number;
 }
 
-export type SessionLogEntry = SessionStep | SessionState | SnapshotStart;
+export interface SavedSession {
+  readonly kind: 'saved';
+  readonly clientId: string;
+  readonly epoch: number;
+  readonly inflight: SavedInflight;
+}
+
+export type SessionLogEntry = SessionStep | SessionState | SavedSession | SnapshotStart;
 
 const STEP_HEAD_BYTES = 25;
 const STEP_CODES: Readonly<Record<StepKind, number>> = { sent: 1, received: 2, completed: 3, released: 4 };
@@ -94,6 +107,12 @@ export function encodeStep({ kind, epoch, packetId, at, clientId }: SessionStep)
   bytes.writeUInt32BE(clientIdBytes, 21);
   bytes.write(clientId, STEP_HEAD_BYTES, 'utf8');
   return bytes;
+}
+
+export function encodeSaved({ epoch, clientId, inflight }: SavedSession): Buffer {
+  const head = new ByteWriter(STEP_HEAD_BYTES + clientId.length).u8(STEP_CODES.completed).u64(epoch).u16(0);
+  head.u16(NO_POSITION.shard).u64(NO_POSITION.offset).string(clientId);
+  return Buffer.concat([head.finish(), encodeSavedInflight(inflight)]);
 }
 
 export function encodeSnapshotStart({ ends, delayedEnd }: SnapshotStart): Buffer {
@@ -130,7 +149,14 @@ export function decodeSessionLogEntry(bytes: Buffer): SessionLogEntry {
     const epoch = reader.u64();
     const packetId = reader.u16();
     const at = { shard: reader.u16(), offset: reader.u64() };
-    return { kind: step, epoch, packetId, at, clientId: reader.string() };
+    const clientId = reader.string();
+    if (step !== 'completed' || packetId !== 0) return { kind: step, epoch, packetId, at, clientId };
+    return {
+      kind: 'saved',
+      epoch,
+      clientId,
+      inflight: decodeSavedInflight(bytes.subarray(bytes.length - reader.left)),
+    };
   } catch (cause) {
     if (cause instanceof UnexpectedEnd) throw corrupt('it is truncated');
     if (cause instanceof RangeError) throw corrupt(cause.message);

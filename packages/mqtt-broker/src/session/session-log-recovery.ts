@@ -8,6 +8,7 @@ import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
 import type { RestoredDelivery } from '../delivery/durable-inflight.js';
 import { fromLoggedPosition, NO_POSITION } from '../delivery/qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from '../delivery/qos2-snapshot-entry.js';
+import { truncateSaved } from '../delivery/saved-inflight.js';
 import { offsetOfPublished } from '../log/delayed-publish-marker.js';
 import type { StoredAt } from '../log/message-position.js';
 import { scanProgress } from '../log/offset-gaps.js';
@@ -19,10 +20,12 @@ import { contentOf } from './incoming-packets.js';
 import { isBeyond } from './load-sessions.js';
 import {
   decodeSessionLogEntry,
+  type SavedSession,
   type SessionLogEntry,
   type SessionState,
   type SessionStep,
 } from './session-log-entry.js';
+import type { SessionRecord } from './session-record.js';
 
 export interface RecoveredSession {
   readonly outbound: Map<number, RestoredDelivery>;
@@ -32,6 +35,8 @@ export interface RecoveredSession {
   readonly inbound: Map<number, StoredAt>;
   /** Checksums of the `inbound` messages by packet id (incoming-packets.ts). Older releases wrote none. */
   readonly contents: Map<number, number>;
+  /** Set if it is the last entry of the session. Use savedFor(), because the record may have outdated it. */
+  saved?: SavedSession | undefined;
 }
 
 export interface RecoveryDeps {
@@ -145,7 +150,10 @@ class Recovery {
    */
   dropLost(): void {
     if (this.#ends.some((offset, shard) => isBeyond({ shard, offset }, this.#deps.ends))) this.#places = 'lowered';
-    for (const { outbound, done, inbound } of this.#sessions.values()) {
+    for (const session of this.#sessions.values()) {
+      const { outbound, done, inbound, saved } = session;
+      session.saved = saved && { ...saved, inflight: truncateSaved(saved.inflight, this.#deps.ends) };
+      if (session.saved?.inflight !== saved?.inflight) this.#places = 'lowered';
       // The client may still hold the packet id, so it stays reserved.
       for (const [packetId, delivery] of outbound)
         if (this.#isLost(fromLoggedPosition(delivery.at).at)) outbound.set(packetId, { ...delivery, at: NO_POSITION });
@@ -195,8 +203,9 @@ class Recovery {
       this.#delayedEnd = entry.delayedEnd;
     } else if (this.#isCurrent(entry.clientId, entry.epoch)) {
       const session = this.#session(entry.clientId);
+      session.saved = entry.kind === 'saved' ? entry : undefined; // a rewind begins with an entry
       if (entry.kind === 'state') applyState(session, entry);
-      else this.#applyStep(session, entry);
+      else if (entry.kind !== 'saved') this.#applyStep(session, entry);
     }
   }
 
@@ -259,6 +268,15 @@ class Recovery {
     this.#sessions.set(clientId, session);
     return session;
   }
+}
+
+/**
+ * Returns what a graceful shutdown has saved, unless the client has connected since. That raises the record's epoch,
+ * and in release 0.8 also removes its packet id.
+ */
+export function savedFor(record: SessionRecord, recovered: RecoveredSession | undefined): SavedSession | undefined {
+  const saved = recovered?.saved;
+  return saved && record.epoch <= saved.epoch && record.nextPacketId !== undefined ? saved : undefined;
 }
 
 /** Converts the in-flight messages of a session handed over by a peer. */

@@ -319,7 +319,7 @@ export class SessionRecordWriter {
 }
 
 /** Returns whether the session is in a cluster, where a peer may have acquired and ended it meanwhile. */
-function isClustered({ holder }: SessionRecord): boolean {
+export function isClustered({ holder }: SessionRecord): boolean {
   return holder !== undefined && holder.broker !== STANDALONE_EPOCH;
 }
 

@@ -9,6 +9,7 @@
 // `late` lists wills of earlier connections that are not stored as messages yet, usually none. `untold` is true in
 // records written before the first CONNACK, and absent afterwards. `imported` is described in imported-queue.ts.
 // `rewind` is present once the session has been rewound: {"atMs":1764000000000,"pending":{"1":40}}.
+// `packet` is the outbound packet id with which a restored session continues. Release 0.8 drops it.
 // `requested` is the expiry that CONNECT asked for, if `expiry` is the server's maximum.
 // The session and each will have `login`, a string, if their login had permissions (access/login-permissions.ts).
 //
@@ -101,6 +102,8 @@ export interface SessionRecord {
   /** Messages queued by another broker, until the client has received them. */
   readonly imported?: ImportedQueue | undefined;
   readonly rewind?: RewindRecord | undefined;
+  /** Where the packet ids continue if the session is restored without saved state (delivery/packet-id-allocator.ts). */
+  readonly nextPacketId?: number | undefined;
 }
 
 /** The field with the owner's epoch. Only scalars follow it, so that the metadata service can filter by it. */
@@ -129,6 +132,7 @@ export function encodeSessionRecord(record: SessionRecord): Buffer {
       late: lateWills?.map(encodeWill),
       imported,
       rewind: rewind && { atMs: rewind.atMs, pending: rewind.pending && Object.fromEntries(rewind.pending) },
+      packet: record.nextPacketId,
       at: holder?.broker,
       since: holder?.since,
       untold: isUntold,
@@ -171,6 +175,7 @@ interface WrittenSession {
   untold?: unknown;
   imported?: unknown;
   rewind?: unknown;
+  packet?: unknown;
 }
 
 export interface WrittenRecord {
@@ -207,6 +212,7 @@ export function decodeSessionRecord(clientId: string, bytes: Buffer): WrittenRec
       isUntold: written.untold === true ? (true as const) : undefined,
       imported: written.imported === undefined ? undefined : decodeImportedQueue(written.imported),
       rewind: written.rewind === undefined ? undefined : decodeRewind(written.rewind),
+      nextPacketId: wholeNumber(written.packet ?? 0, 'packet', 0xffff) || undefined,
       ...decodeLoginField(written.login),
     };
     return { record, subscriptions };

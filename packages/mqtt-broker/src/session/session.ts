@@ -4,6 +4,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { isBridge } from '../access/bridge-client-id.js';
 import type { AckQueue } from '../delivery/ack-queue.js';
 import type {
   Assignment,
@@ -163,6 +164,8 @@ export class Session implements Consumer {
   beginnings: readonly number[] = [];
   imported: ImportedQueue | undefined;
   rewind: RewindRecord | undefined;
+  /** See SessionRecord. */
+  nextPacketId: number | undefined;
   /** The log end offsets at the time of a broker crash, if the client was connected then. */
   interruptedAt: readonly number[] | undefined;
   epoch = 0;
@@ -195,6 +198,14 @@ export class Session implements Consumer {
   /** The delivery of a persistent session, or undefined for a clean session. */
   get durable(): PersistentSessionDelivery | undefined {
     return this.lifetime === 'durable' ? (this.delivery as PersistentSessionDelivery) : undefined; // guaranteed by DeliveryFields
+  }
+
+  /**
+   * Whether a graceful shutdown and a migration keep its QoS 1 messages in flight. A bridge forgets its packet ids then,
+   * and its filters may have changed.
+   */
+  get keepsInflight(): boolean {
+    return this.lifetime === 'durable' && !isBridge(this.clientId);
   }
 
   /** Created on first use, because most clients never publish at QoS 2. */
@@ -494,6 +505,7 @@ export class Session implements Consumer {
       isUntold,
       imported,
       rewind,
+      nextPacketId: this.nextPacketId,
     };
   }
 
@@ -519,6 +531,7 @@ export class Session implements Consumer {
       isUntold,
       imported,
       rewind,
+      nextPacketId: record.nextPacketId,
     });
   }
 

@@ -11,6 +11,8 @@ import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { isBridge } from '../access/bridge-client-id.js';
 import type { Assignment, AssignmentOwner, SubscriptionGrant } from '../delivery/delivery-interfaces.js';
+import type { ReplayInflight } from '../delivery/durable-inflight.js';
+import type { ReplayProgress } from '../delivery/saved-inflight.js';
 import type { CursorOwner } from '../log/cursor-owner-interface.js';
 import type { StoredAt } from '../log/message-position.js';
 import { OffsetRanges } from '../log/offset-ranges.js';
@@ -83,6 +85,8 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
   readonly #shards: ReplayFields['shards'];
   readonly #onProgress: (replay: ReplayCursor) => void;
   readonly #unacknowledged = new Set<number>();
+  /** The position before a graceful shutdown or a migration, until the stored cursor is read. */
+  #savedPosition: number | undefined;
   readonly #resentOffsets: ReplayFields['resentOffsets'];
 
   constructor({ session, record, filter, shard, shards, consumer, onProgress, resentOffsets, ...more }: ReplayFields) {
@@ -107,6 +111,25 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
   set position(position: number | undefined) {
     this.unfollow();
     this.#position = position;
+  }
+
+  /** Takes back the QoS 1 messages that the session has kept in flight. They hold back the cursor again. */
+  restore({ offsets, position }: ReplayInflight): void {
+    for (const offset of offsets) this.#unacknowledged.add(offset);
+    this.#savedPosition = position;
+  }
+
+  /** Starts at this position, or after the messages that were sent before restore(). */
+  startAt(position: number): void {
+    const saved = this.#savedPosition;
+    this.#savedPosition = undefined;
+    this.position = Math.max(position, saved ?? 0);
+    if (saved !== undefined) this.#onProgress(this);
+  }
+
+  get progress(): ReplayProgress | undefined {
+    const position = this.#savedPosition ?? this.position;
+    return this.state === 'open' && position !== undefined ? { subscription: this.record.number, position } : undefined;
   }
 
   get followed(): Followed | undefined {
@@ -251,7 +274,8 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
   }
 
   settled(at: StoredAt | undefined): void {
-    if (at !== undefined && this.#unacknowledged.delete(at.offset)) this.#onProgress(this);
+    if (at === undefined || !this.#unacknowledged.delete(at.offset)) return;
+    if (this.#savedPosition === undefined) this.#onProgress(this); // otherwise the cursor is not known yet
   }
 
   mayRepeat(at: StoredAt | undefined): boolean {

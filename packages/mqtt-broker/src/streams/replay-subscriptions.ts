@@ -207,6 +207,11 @@ export class ReplaySubscriptions {
     });
     replay.before = known;
     if (!isBridge(session.clientId)) for (const one of streams.formerOf(filter)) replay.resumesAt[one.shard] = one.end;
+    const inflight = how === 'resume' ? session.durable?.resumeReplay(record.number, replay, replay.terms) : undefined;
+    if (inflight !== undefined) {
+      this.#moveToShard(replay, inflight.shard, replay.resumesAt); // it may still read a former stream
+      replay.restore(inflight);
+    }
     try {
       replay.positioned = this.#findPosition(replay, start, how);
       await replay.positioned;
@@ -526,8 +531,8 @@ export class ReplaySubscriptions {
     const position = await this.#startOf(replay, start, how);
     if (replay.state === 'ended') return;
     assert(Number.isSafeInteger(position) && position >= 0, 'a position must be a valid offset', position);
-    replay.position = position;
     replay.findPosition = undefined;
+    replay.startAt(position);
     if (replay.until === undefined) return this.#selectStream(replay);
     replay.until = Math.min(replay.until, this.#deps.knownEndOf(replay.shard)); // the log may be truncated
     this.#onRangesChanged(replay.session);

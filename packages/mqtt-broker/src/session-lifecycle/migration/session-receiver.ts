@@ -13,13 +13,15 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { LowWatermarks } from '../../cluster/low-watermarks.js';
 import { REPLY_MS_MAX } from '../../cluster/session-takeover.js';
 import type { TransferredSession } from '../../cluster/session-transfer-format.js';
+import { unreadParts } from '../../delivery/saved-inflight.js';
+import { raisedTo } from '../../log/compact-offsets.js';
 import type { DispatchedOffsets } from '../../log/dispatched-offsets.js';
 import { pending, type UndeliveredRetainedTracker } from '../../retained/undelivered-retained-tracker.js';
 import type { CursorCommitter } from '../../session/cursor-committer.js';
 import { refersToLostMessages, withOffsetsCapped } from '../../session/load-sessions.js';
 import type { Qos2SessionLog } from '../../session/qos2-session-log.js';
 import type { Session } from '../../session/session.js';
-import { type RecoveredSession, recoveredFrom } from '../../session/session-log-recovery.js';
+import { type RecoveredSession, recoveredFrom, savedFor } from '../../session/session-log-recovery.js';
 import { isFenced } from '../../session/session-record-writer.js';
 import type { StoredSession } from '../../session/session-store.js';
 import type { ReplaySubscriptions } from '../../streams/replay-subscriptions.js';
@@ -80,7 +82,7 @@ export class SessionReceiver {
 
   async #receive(clientId: string, moved: TransferredSession): Promise<ActivatedSession> {
     const { dispatched, lifecycle, lowWatermarks, writeTimeout } = this.#deps;
-    const { ends: endsThere, received } = moved;
+    const { ends: endsThere, received, saved } = moved;
     // No announced filter covers the messages from before a downgrade to QoS 0, so the session must read them itself.
     const downgrades = moved.subscriptions.flatMap(({ earlier }) => earlier ?? []);
     await this.#deps.catchUp.to(
@@ -92,7 +94,7 @@ export class SessionReceiver {
       'messages dispatched by the peer must not be repeated',
     );
     const since = positions.map((to, shard) => ({ shard, offset: endsThere[shard] ?? 0, to }));
-    const unread = [...moved.unread, ...since];
+    const unread = [...unreadParts(moved.unread, saved), ...since];
     // A peer of an earlier version may pass on offsets in removed shards, whose numbers new streams will reuse.
     const open = positions.map(() => Number.POSITIVE_INFINITY);
     const isStale = refersToLostMessages(moved, open);
@@ -105,7 +107,7 @@ export class SessionReceiver {
       subscriptionsAre: 'apart',
     } as const;
     const recovered = recoveredFrom(moved.handshakes);
-    const places = { positions, unread, recovered, sentBelow: moved.sentBelow };
+    const places = { positions, unread, recovered, saved, sentBelow: moved.sentBelow };
     const { session, announced } = this.#activate(stored, places);
     if (session.durable !== undefined) this.#deps.checkpoints.onArrived();
     // These subscription records may not be stored yet.
@@ -144,8 +146,10 @@ export class SessionReceiver {
     // The cursors of an idle session are rarely committed, so they may be below the low watermark.
     const positions = raisedTo(lowWatermark, places ?? (await this.#positionsOf(stored)));
     const pinned = { ...stored, subscriptions: await replays.pinned(clientId, stored.subscriptions) };
-    const resume = checkpoints.resumePoint(checkpoint, stored, positions);
-    const { session, announced } = this.#activate(pinned, { ...resume, recovered: recovered.get(clientId) });
+    const logged = recovered.get(clientId);
+    const saved = savedFor(stored.record, logged)?.inflight;
+    const resume = checkpoints.resumePoint(checkpoint, stored, raisedTo(saved?.firstUnread, positions));
+    const { session, announced } = this.#activate(pinned, { ...resume, recovered: logged, saved });
     checkpoints.restoreSession(session, resume);
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
     const stoppedAtMs = lostAtMs ?? this.#deps.clock.wallTime();
@@ -194,13 +198,4 @@ export class SessionReceiver {
     const state = stateOf(session);
     if (state !== undefined) await this.#deps.sessionLog.appendState(state);
   }
-}
-
-/**
- * Raises each cursor to its low watermark. Returns the same array if nothing changes, because many sessions share one
- * array.
- */
-function raisedTo(lowWatermark: readonly number[], places: readonly number[]): readonly number[] {
-  if (places.every((offset, shard) => offset >= (lowWatermark[shard] ?? 0))) return places;
-  return places.map((offset, shard) => Math.max(offset, lowWatermark[shard] ?? 0));
 }

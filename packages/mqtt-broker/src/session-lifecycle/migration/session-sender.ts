@@ -131,6 +131,7 @@ export async function pack(
     ends: dispatched.ends(),
     unread: durable.unackedRanges(),
     sentBelow: durable.sentBelow(),
+    saved: session.keepsInflight ? durable.saveInflight() : undefined,
     handshakes: stateOf(session)?.kept ?? [],
     received: Array.from(incoming.entries()).flatMap(([packetId, packet]) =>
       packet.kind === 'received' && packet.peersReached !== 'some' ? [packetId] : [],

@@ -1,0 +1,54 @@
+// What a graceful shutdown or a migration saves of a session's outbound messages, in addition to its QoS 2 state. It is
+// true until the client connects again.
+
+import type { StoredAt } from '../log/message-position.js';
+import type { UnreadRange } from '../log/unread-offset-tracker.js';
+
+/** The replay that has sent a message. */
+export interface ReplayProgress {
+  /** The number of its subscription. */
+  readonly subscription: number;
+  /** Its next unsent offset. */
+  readonly position: number;
+}
+
+/** An unacknowledged QoS 1 message. */
+export interface SavedDelivery {
+  readonly packetId: number;
+  readonly at: StoredAt;
+  /** Undefined for a message of a plain subscription. */
+  readonly replay?: ReplayProgress | 'ended' | undefined;
+}
+
+export interface SavedInflight {
+  readonly nextPacketId: number;
+  /** Ids without a saved message that the client may still acknowledge. */
+  readonly skippedIds: readonly number[];
+  /** By shard. Every earlier message of the plain subscriptions is in flight or settled. */
+  readonly firstUnread: readonly number[];
+  readonly deliveries: readonly SavedDelivery[];
+  /** The ids of the QoS 1 and 2 messages, in the order of their resends. */
+  readonly order: readonly number[];
+}
+
+/** Returns the parts of the ranges that the session has not read. */
+export function unreadParts(ranges: readonly UnreadRange[], saved: SavedInflight | undefined): UnreadRange[] {
+  return ranges
+    .map((range) => ({ ...range, offset: Math.max(range.offset, saved?.firstUnread[range.shard] ?? 0) }))
+    .filter(({ offset, to }) => offset < to);
+}
+
+/** Removes the offsets from `ends` on, which storage has lost and may reuse. Returns `saved` if it has none. */
+export function truncateSaved(saved: SavedInflight, ends: readonly number[]): SavedInflight {
+  const capped = (offset: number, shard: number): number => Math.min(offset, ends[shard] ?? 0);
+  const isLost = ({ at, replay }: SavedDelivery): boolean =>
+    (typeof replay === 'object' ? replay.position : at.offset + 1) > (ends[at.shard] ?? 0);
+  const lost = saved.deliveries.filter(isLost);
+  if (lost.length === 0 && saved.firstUnread.every((offset, shard) => offset === capped(offset, shard))) return saved;
+  return {
+    ...saved,
+    skippedIds: [...saved.skippedIds, ...lost.map(({ packetId }) => packetId)],
+    firstUnread: saved.firstUnread.map(capped),
+    deliveries: saved.deliveries.filter((one) => !isLost(one)),
+  };
+}
