@@ -13,6 +13,7 @@ const EXERCISED = [
   'undisturbed subscriptions',
   'replaced filters',
   'dead letter ids',
+  'resends',
 ];
 
 const simulate = sharedSimulator<LedgerReport>('order');

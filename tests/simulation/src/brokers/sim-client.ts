@@ -25,6 +25,7 @@ import { MQTT_PORT } from './broker-program.js';
 import { type History, type Message, WILLS, type WillOfConnection } from './history.js';
 import type { SimNetwork } from './sim-network.js';
 import type { SimSocket } from './sim-socket.js';
+import { SlowHandler } from './slow-handler.js';
 
 export interface ClientPlan {
   readonly clientId: string;
@@ -41,6 +42,8 @@ export interface ClientPlan {
   readonly receiveMaximum: number;
   /** Each of its messages has one of these. Default: any. */
   readonly qos?: readonly QoS[];
+  /** Whether a SlowHandler takes its messages, which must have QoS 0 or 1. */
+  readonly isSlow?: boolean;
 }
 
 export interface SimClientDeps {
@@ -58,6 +61,8 @@ export interface SimClientDeps {
   readonly say: (who: string, text: string) => void;
   /** `hasty`: the CONNACK timeout is short. */
   readonly temper: 'patient' | 'hasty';
+  /** Returns whether the brokers may have forgotten which packet ids they have used. */
+  readonly mayReuseIds?: () => boolean;
 }
 
 interface Unacknowledged {
@@ -126,6 +131,7 @@ export class SimClient {
   readonly #connackMsMax: number;
   /** Whether it sets DUP on a resend. MQTT.js does not. */
   readonly #marksAgain: boolean;
+  readonly #slowHandler: SlowHandler | undefined;
 
   constructor(plan: ClientPlan, deps: SimClientDeps, prng: Prng) {
     this.plan = plan;
@@ -134,6 +140,12 @@ export class SimClient {
     const isHasty = deps.temper === 'hasty';
     this.#connackMsMax = isHasty ? prng.fork('patience').pick(HASTY_CONNACK_MS_MAX) : CONNACK_MS_MAX;
     this.#marksAgain = isHasty ? prng.fork('again').pick([true, false]) : true;
+    if (plan.isSlow)
+      this.#slowHandler = new SlowHandler({
+        prng: prng.fork('handler'),
+        pause: (ms) => new Promise<void>((resolve) => this.#later(ms, resolve)),
+        violate: (what) => deps.violate(`${plan.clientId} ${what}`),
+      });
   }
 
   get isOpen(): boolean {
@@ -342,6 +354,8 @@ export class SimClient {
     if (!connection.isClean) this.#checkSession(sessionPresent);
     this.#openedMs = this.#deps.world.nowMs;
     this.#isUnsure = false;
+    if (!sessionPresent || this.#deps.mayReuseIds?.()) this.#slowHandler?.clear();
+    this.#slowHandler?.onConnected();
     if (!sessionPresent) {
       this.#held.clear();
       this.#unacknowledged.clear();
@@ -503,7 +517,16 @@ export class SimClient {
     const { clientId: client } = this.plan;
     const { history, say } = this.#deps;
     say(client, `gets ${payload}, QoS ${qos}, packet ${packetId}${retain ? ', retained' : ''}${dup ? ', again' : ''}`);
-    if (!isKnown) history.arrived({ client, topic, payload: payload.toString(), qos, retain, dup });
+    const arrival = { client, topic, payload: payload.toString(), qos, retain, dup };
+    if (this.#slowHandler !== undefined) {
+      const finish = (): void => {
+        history.arrived(arrival);
+        if (qos > 0) this.#sendAck(PacketType.puback, packetId);
+      };
+      this.#slowHandler.add({ payload: arrival.payload, packetId, finish });
+      return;
+    }
+    if (!isKnown) history.arrived(arrival);
     if (qos > 0) this.#answer(qos === 1 ? PacketType.puback : PacketType.pubrec, packetId);
   }
 
@@ -580,6 +603,7 @@ export class SimClient {
     if (will?.fate === 'unanswered') will.fate = 'uncertain';
     if (connection.state === 'open' && this.#session === 'present') this.#session = { leftMs: lostMs };
     if (expirySeconds === 0) history.forget(clientId);
+    this.#slowHandler?.onDisconnected();
     connection.state = 'over';
     this.#triedMs = world.nowMs;
     this.#connection = undefined;

@@ -65,6 +65,7 @@ export class ToldClient {
   readonly clientId: string;
   /** The callbacks for unacknowledged packets, by packet id. */
   readonly #waiting = new Map<number, (reason: ReasonCode) => void>();
+  readonly #pings: ((reason: ReasonCode) => void)[] = [];
   #packetId = 0;
   #onMessage: ToldConnect['onMessage'];
   #onConnack: (reason: ReasonCode | 'closed') => void = () => {};
@@ -152,7 +153,14 @@ export class ToldClient {
 
   /** Resolves with PINGRESP, when the broker has read all earlier packets. */
   ping(): Promise<ReasonCode> {
-    return this.#ask(0, PINGREQ);
+    this.#socket.write(PINGREQ);
+    return new Promise((resolve) => this.#pings.push(resolve));
+  }
+
+  /** Acknowledges a QoS 1 message, which an earlier connection may have received. */
+  puback(packetId: number): void {
+    this.#deps.say(this.clientId, `acknowledges packet ${packetId}`);
+    this.#acknowledge(PacketType.puback, packetId);
   }
 
   disconnect(): void {
@@ -195,7 +203,7 @@ export class ToldClient {
         onSuback: onAnswer,
         onUnsuback: onAnswer,
         onPubcomp: nothing,
-        onPingresp: () => this.#answered(0, ReasonCode.success),
+        onPingresp: () => this.#pings.shift()?.(ReasonCode.success),
         onDisconnect: nothing,
         onAuth: nothing,
       },

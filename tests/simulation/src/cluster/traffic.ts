@@ -32,7 +32,8 @@ export const clientPlan = (clientId: string, more: Partial<ClientPlan>): ClientP
 export const CLIENTS: readonly ClientPlan[] = [
   clientPlan('offline', { filters: [{ filter: 't/#', qos: 1 }] }),
   clientPlan('roaming', { filters: [{ filter: 't/#', qos: 2 }], stayMs: 10_000, awayMs: 2_000, receiveMaximum: 5 }),
-  clientPlan('worker', { filters: [{ filter: 't/pub0/b', qos: 1, group: 'g' }] }),
+  clientPlan('worker', { filters: [{ filter: 't/pub0/b', qos: 1, group: 'g' }], isSlow: true }),
+  clientPlan('slow', { filters: [{ filter: 't/pub1/a', qos: 1 }], stayMs: 10_000, receiveMaximum: 20, isSlow: true }),
   clientPlan('pub0', { topics: ['t/pub0/a', 't/pub0/b'] }),
   clientPlan('pub1', { topics: ['t/pub1/a'] }),
 ];
@@ -83,10 +84,12 @@ export class Traffic {
     const [cluster, { history }] = [this.#cluster, this];
     const { runtime, say, prng } = cluster.run;
     const isLost = () => history instanceof BackupHistory && !history.isBackedUp(plan.clientId);
+    const hasTwoReleases = cluster.layout.releases.length > 1;
     const deps = {
       ...{ world: runtime.world, network: runtime.network, history, say, temper: 'patient' as const },
       ...{ processOn: String, calmSinceMs: () => NEVER, claimsMs: [] },
       violate: (what: string) => isLost() || this.#violate(what),
+      mayReuseIds: () => this.mayLoseData || history instanceof BackupHistory || hasTwoReleases,
       get nodes() {
         return cluster.with('broker').map(({ machine }) => machine.address);
       },

@@ -64,6 +64,7 @@ export abstract class Deployment<Own extends Process = Process> {
   /** A call that fails during a fault times out and is retried within this time. */
   protected abstract readonly retriedMs: number;
   #impaired = { fromMs: 0, toMs: 0 };
+  #killedMs = 0;
 
   constructor(deps: DeploymentDeps) {
     this.deps = deps;
@@ -90,6 +91,11 @@ export abstract class Deployment<Own extends Process = Process> {
   /** Whether a fault may keep a process from its stores or its peers. */
   get isImpaired(): boolean {
     return this.deps.run.world.nowMs < this.#impaired.toMs;
+  }
+
+  /** Whether a broker has been killed since then, or a fault may have had the same effect. */
+  mayHaveCrashedSince(sinceMs: number): boolean {
+    return Math.max(this.#killedMs, this.#impaired.toMs) >= sinceMs;
   }
 
   /** The time up to which all discards have their records. */
@@ -160,6 +166,7 @@ export abstract class Deployment<Own extends Process = Process> {
     process.hasEnded = true;
     this.processes.delete(process);
     ledger.onStop(run.world.nowMs);
+    if (isKilled) this.#killedMs = run.world.nowMs;
     if (isKilled) ledger.onKill({ process: process.name, fromMs: this.recordedUntilMs, toMs: run.world.nowMs });
   }
 

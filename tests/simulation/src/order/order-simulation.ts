@@ -9,6 +9,7 @@ import type { QueueDeps } from '../ledger/queue-clients.js';
 import { checkQuotaCounts } from '../ledger/quota-counts.js';
 import { checkDeadLetterIds } from './dead-letter-ids.js';
 import { KeyedJobs } from './keyed-jobs.js';
+import { checkLateAcknowledgements } from './late-acknowledgements.js';
 import { checkNewSubscriptions } from './new-subscriptions.js';
 import { checkRefusedBursts } from './refused-bursts.js';
 import { checkReplacedFilters } from './replaced-filters.js';
@@ -56,6 +57,7 @@ async function play(deps: Omit<QueueDeps, 'prng'>, prng: Prng, seconds: number):
     jobs.publish(isOver),
     checkNewSubscriptions({ ...deps, prng: prng.fork('subscriptions') }, isOver),
     checkReplacedFilters({ ...deps, prng: prng.fork('filters') }, isOver),
+    checkLateAcknowledgements({ ...deps, prng: prng.fork('late') }, isOver),
     checkDeadLetterIds({ ...deps, prng: prng.fork('ids') }, isOver),
     checkRefusedBursts({ ...deps, prng: prng.fork('bursts') }, isOver),
   ]);

@@ -87,8 +87,8 @@ export const CONFIGURATION: Readonly<Record<string, Scenario>> = {
     const { cluster, traffic } = stage.install({ releases: [previous] });
     const configuration = configurationOf(cluster);
     await form(cluster);
-    // In 0.7.0, QoS 2 messages overtake QoS 1 messages when a session moves.
-    await traffic.start(CLIENTS.map((client) => ({ ...client, qos: [0, 2, 2] as const })));
+    // In 0.7.0, QoS 2 messages overtake QoS 1 messages when a session moves, and packet ids are reused.
+    await traffic.start(CLIENTS.map((client) => ({ ...client, qos: [0, 2, 2] as const, isSlow: false })));
     for (const node of cluster.nodes) {
       node.program = () => release;
       node.restart('SIGTERM');
