@@ -253,3 +253,37 @@ it('saves a full window, and loses nothing of one that exceeds a lowered limit',
   await site.run(3000);
   expect(site.device.payloads).toEqual(numbers(4200));
 });
+
+describe.each([
+  ['one', 1000],
+  ['one', 100],
+  ['many', 1000],
+  ['many', 100],
+] as const)('with %s brokers and a snapshot after %i steps, a replay at QoS 2', (mode, sessionLogEntriesMax) => {
+  const FILTER = '$replay/earliest/s/1';
+  const PAYLOADS = numbers(40).map((number) => `${number}!`);
+
+  it('repeats nothing after crashes before its cursor is committed', async () => {
+    await Site.open(mode, FILTER, { sessionLogEntriesMax });
+    const received: Received[] = [];
+    for (const _ of [1, 2, 3]) {
+      jest.spyOn(site.life.storage, 'commitOffsets').mockRejectedValue(new Error('no response'));
+      await site.resume({ acks: 'auto' });
+      received.push(...(await site.publish(PAYLOADS)));
+      await site.run(1500);
+      await site.crash();
+    }
+    expect(payloadsOf(received)).toEqual([...PAYLOADS, ...PAYLOADS, ...PAYLOADS]);
+  });
+
+  it('skips nothing if the client starts it again before a crash', async () => {
+    await Site.open(mode, FILTER, { sessionLogEntriesMax });
+    await site.resume({ acks: 'auto' });
+    await site.publish(PAYLOADS);
+    await site.resume({ receiveMaximum: 1 });
+    site.device.subscribe(FILTER, { qos: 2 });
+    await site.run(100);
+    await site.crash();
+    expect(payloadsOf(await site.resume({ acks: 'auto' }))).toEqual(PAYLOADS);
+  });
+});

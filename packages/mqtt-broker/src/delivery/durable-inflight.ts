@@ -32,7 +32,7 @@ import {
 import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
 import type { ReplayProgress, SavedDelivery, SavedInflight } from './saved-inflight.js';
 
-export type OutboundStep = 'sent' | 'received' | 'completed';
+export type OutboundStep = 'sent' | 'replayed' | 'received' | 'completed' | 'replaysChanged';
 
 /** Callbacks for a session log write. Exactly one is called. */
 export interface StepOutcome {
@@ -130,7 +130,7 @@ const QOS_0: Outgoing['entry'] = { packetId: 0, stage: 'sent', attempt: 'first' 
 const QOS_0_BYTES_MAX = 256 * 1024;
 
 /** A step needs a packet id, but ends its handshake only if the position matches too. */
-const ANY_PACKET_ID = 1;
+export const ANY_PACKET_ID = 1;
 
 export class DurableInflight implements PacketIds {
   readonly #deps: DurableInflightDeps;
@@ -440,7 +440,8 @@ export class DurableInflight implements PacketIds {
     const failed = () => {
       entry.step = 'failed'; // retried on the next connection
     };
-    this.#deps.logStep({ kind: stage === 'unsent' ? 'sent' : 'received', packetId, at }, { then, failed });
+    const sent = entry.source === 'replay' ? 'replayed' : 'sent';
+    this.#deps.logStep({ kind: stage === 'unsent' ? sent : 'received', packetId, at }, { then, failed });
   }
 
   /**

@@ -42,12 +42,18 @@ import {
 } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import type { ReplayInflight, RestoredInflight } from './durable-inflight.js';
-import { awaitsResend, DurableInflight, type DurableInflightDeps, type Inflight } from './durable-inflight.js';
+import {
+  ANY_PACKET_ID,
+  awaitsResend,
+  DurableInflight,
+  type DurableInflightDeps,
+  type Inflight,
+} from './durable-inflight.js';
 import { recordExpiry } from './message-expiry.js';
 import { oldestPublishTime } from './oldest-queued-message.js';
 import { nextRangeStart, rangeSizeFor } from './packet-id-allocator.js';
 import { LARGEST_PACKET_ID } from './packet-id-table.js';
-import { sourceOf } from './qos2-log-position-codec.js';
+import { sourceOf, UNUSED_POSITION } from './qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
 import type { SavedInflight } from './saved-inflight.js';
 import {
@@ -386,6 +392,15 @@ export class PersistentSessionDelivery
   saveInflight(): SavedInflight | undefined {
     assert(this.#link === undefined, 'a saved session must be disconnected');
     return this.canSaveInflight ? (this.#flight ?? this.#begin()).inflight.save(this.firstUnread()) : undefined;
+  }
+
+  /** Records that the next recovery must forget what the replays have sent. Resolves with whether that is stored. */
+  logReplaysChanged(): Promise<boolean> {
+    const step = { kind: 'replaysChanged', packetId: ANY_PACKET_ID, at: UNUSED_POSITION } as const;
+    return new Promise((resolve) => {
+      const [then, failed] = [() => resolve(true), () => resolve(false)];
+      this.#deps.logStep(step, { then, failed });
+    });
   }
 
   /** See DurableInflight. */

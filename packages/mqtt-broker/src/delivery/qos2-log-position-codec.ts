@@ -19,6 +19,8 @@ export type LoggedPosition = StoredAt;
  * from DELAYED_SHARD (delivery-interfaces.ts).
  */
 export const NO_POSITION: LoggedPosition = { shard: 0xfffe, offset: 0 };
+/** For a step that must match no handshake. */
+export const UNUSED_POSITION: LoggedPosition = { ...NO_POSITION, offset: 1 };
 
 const GROUP = 0x8000;
 assert(NO_POSITION.shard > GROUP && NO_POSITION.shard !== DELAYED_SHARD, 'NO_POSITION must not be a valid shard');

@@ -16,7 +16,9 @@ import type {
   PersistentSessionDelivery,
   PersistentSessionDeliveryDeps,
 } from '../delivery/persistent-session-delivery.js';
+import { fromLoggedPosition } from '../delivery/qos2-log-position-codec.js';
 import type { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
+import { ReplayedOffsets } from '../delivery/replayed-offsets.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
@@ -103,6 +105,11 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
 
   logStep(...[step, outcome]: Parameters<DurableInflightDeps['logStep']>): void {
     this.#broker.qos2Tracker.begin(this.session);
+    const replayedAt = step.kind === 'replayed' ? fromLoggedPosition(step.at).at : undefined;
+    if (replayedAt !== undefined) {
+      this.session.replayed ??= new ReplayedOffsets();
+      this.session.replayed.add(replayedAt);
+    }
     this.#broker.sessionLog.appendStep(this.session, step, outcome);
   }
 

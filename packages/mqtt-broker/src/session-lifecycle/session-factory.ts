@@ -4,6 +4,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { CleanSessionDelivery } from '../delivery/clean-session-delivery.js';
 import { FIRST_PACKET_ID, nextRangeStart } from '../delivery/packet-id-allocator.js';
 import { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
+import { ReplayedOffsets } from '../delivery/replayed-offsets.js';
 import type { SavedInflight } from '../delivery/saved-inflight.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { withImportedQueue } from '../session/imported-queue.js';
@@ -63,6 +64,9 @@ export class SessionFactory {
     const session = this.#make(clientId, { lifetime, stored }, found);
     session.interruptedAt = record.offlineSinceMs === undefined ? this.#deps.dispatched.ends() : sentBelow;
     if (recovered !== undefined) this.#deps.qos2Tracker.begin(session);
+    // Release 0.8, which drops the packet id, does not record the restart of a replay.
+    if (recovered?.replayed.length)
+      session.replayed = new ReplayedOffsets(record.nextPacketId ? recovered.replayed : []);
     for (const [packetId, at] of recovered?.inbound ?? []) session.incoming.set(packetId, { kind: 'restored', at });
     for (const [packetId, content] of recovered?.contents ?? []) session.incoming.recordContent(packetId, content);
     return session;

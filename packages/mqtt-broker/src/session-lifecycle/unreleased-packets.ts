@@ -120,7 +120,7 @@ export class UnreleasedPackets {
 /** Returns a session's in-flight packets as a session log snapshot entry, or undefined if there are none. */
 export function stateOf(session: Session): SessionState | undefined {
   if (session.durable === undefined) return undefined;
-  const kept = [...session.durable.qos2Snapshot()];
+  const kept = [...session.durable.qos2Snapshot(), ...(session.replayed?.snapshot() ?? [])];
   const { contents } = session.incoming;
   for (const [packetId, at] of unreleased(session))
     kept.push({ kind: 'inbound', packetId, at, content: contents.get(packetId) });

@@ -7,6 +7,7 @@
 //     2 bytes      packet id
 //     2 + 8 bytes  message shard and offset (see delivery/qos2-log-position-codec.ts)
 //     4 + n bytes  client id
+//     1 byte       optional, and ignored by release 0.8: 1 turns `sent` into `replayed`, and `completed` into `replaysChanged`
 //
 //   3 with packet id 0 and no position, followed by saved-inflight-format.ts: the in-flight state of one session at a
 //   graceful shutdown. Release 0.8 rejects unknown kinds, but reads this as a step that matches no handshake.
@@ -45,11 +46,13 @@ import { decodeSavedInflight, encodeSavedInflight } from './saved-inflight-forma
  * A step of a QoS 2 handshake.
  *
  *   - `sent`: a packet id is bound to a message that is about to be sent.
+ *   - `replayed`: like `sent`, for a message that its replay must not send again.
+ *   - `replaysChanged`: a replay has started or ended, which outdates the earlier `replayed` steps.
  *   - `received`: the client has received the message (PUBREC).
  *   - `completed`: the handshake has finished (PUBCOMP, or the client rejected the message).
  *   - `released`: the client has released a message that it published (PUBREL).
  */
-export type StepKind = 'sent' | 'received' | 'completed' | 'released';
+export type StepKind = 'sent' | 'received' | 'completed' | 'released' | 'replayed' | 'replaysChanged';
 
 export interface SessionStep {
   readonly kind: StepKind;
@@ -86,7 +89,15 @@ export interface SavedSession {
 export type SessionLogEntry = SessionStep | SessionState | SavedSession | SnapshotStart;
 
 const STEP_HEAD_BYTES = 25;
-const STEP_CODES: Readonly<Record<StepKind, number>> = { sent: 1, received: 2, completed: 3, released: 4 };
+const STEP_CODES: Readonly<Record<StepKind, number>> = {
+  sent: 1,
+  received: 2,
+  completed: 3,
+  released: 4,
+  replayed: 1,
+  replaysChanged: 3,
+};
+const OF_REPLAY = 1;
 const STEP_KINDS: readonly (StepKind | undefined)[] = [undefined, 'sent', 'received', 'completed', 'released'];
 const QOS2_STAGES: readonly (QoS2Stage | undefined)[] = [undefined, 'sent', 'released', 'done', 'inbound'];
 const SNAPSHOT = 5;
@@ -98,7 +109,9 @@ for (const kind of ['sent', 'received', 'completed', 'released'] as const)
 export function encodeStep({ kind, epoch, packetId, at, clientId }: SessionStep): Buffer {
   assert(packetId !== 0, 'a handshake step must have a packet id');
   const clientIdBytes = Buffer.byteLength(clientId);
-  const bytes = Buffer.allocUnsafe(STEP_HEAD_BYTES + clientIdBytes);
+  const isOfReplay = kind === 'replayed' || kind === 'replaysChanged';
+  const bytes = Buffer.allocUnsafe(STEP_HEAD_BYTES + clientIdBytes + (isOfReplay ? 1 : 0));
+  if (isOfReplay) bytes[bytes.length - 1] = OF_REPLAY;
   bytes[0] = STEP_CODES[kind];
   writeU64(bytes, epoch, 1);
   bytes.writeUInt16BE(packetId, 9);
@@ -150,7 +163,8 @@ export function decodeSessionLogEntry(bytes: Buffer): SessionLogEntry {
     const packetId = reader.u16();
     const at = { shard: reader.u16(), offset: reader.u64() };
     const clientId = reader.string();
-    if (step !== 'completed' || packetId !== 0) return { kind: step, epoch, packetId, at, clientId };
+    if (reader.left === 0) return { kind: step, epoch, packetId, at, clientId };
+    if (packetId !== 0) return { kind: step === 'sent' ? 'replayed' : 'replaysChanged', epoch, packetId, at, clientId };
     return {
       kind: 'saved',
       epoch,

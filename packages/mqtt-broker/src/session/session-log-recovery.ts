@@ -31,6 +31,8 @@ export interface RecoveredSession {
   readonly outbound: Map<number, RestoredDelivery>;
   /** QoS 2 messages that the client has received. */
   readonly done: StoredAt[];
+  /** QoS 2 messages that a replay has sent (delivery/replayed-offsets.ts). */
+  replayed: StoredAt[];
   /** Inbound messages that are waiting for PUBREL, by packet id. */
   readonly inbound: Map<number, StoredAt>;
   /** Checksums of the `inbound` messages by packet id (incoming-packets.ts). Older releases wrote none. */
@@ -164,6 +166,7 @@ class Recovery {
       let kept = 0;
       for (const at of done) if (!this.#isLost(at)) done[kept++] = at;
       done.length = kept;
+      session.replayed = session.replayed.filter((at) => !this.#isLost(at));
     }
     for (const at of [...this.#released.values()]) if (this.#isLost(at)) this.#released.delete(at);
   }
@@ -209,9 +212,14 @@ class Recovery {
     }
   }
 
-  #applyStep({ outbound, done, inbound }: RecoveredSession, { kind, packetId, at }: SessionStep): void {
+  #applyStep({ outbound, done, replayed, inbound }: RecoveredSession, { kind, packetId, at }: SessionStep): void {
     switch (kind) {
+      case 'replaysChanged':
+        replayed.length = 0;
+        break;
       case 'sent':
+      case 'replayed':
+        if (kind === 'replayed') replayed.push(fromLoggedPosition(at).at ?? at);
         outbound.delete(packetId); // move to the end: an older message may have had this id
         outbound.set(packetId, { packetId, at, stage: 'sent' });
         break;
@@ -287,7 +295,7 @@ export function recoveredFrom(kept: readonly QoS2SnapshotEntry[]): RecoveredSess
 }
 
 function emptyState(): RecoveredSession {
-  return { outbound: new Map(), done: [], inbound: new Map(), contents: new Map() };
+  return { outbound: new Map(), done: [], replayed: [], inbound: new Map(), contents: new Map() };
 }
 
 function applyState(session: RecoveredSession, { kept }: Pick<SessionState, 'kept'>): void {
@@ -296,8 +304,10 @@ function applyState(session: RecoveredSession, { kept }: Pick<SessionState, 'kep
       session.inbound.set(packetId, at);
       if (content === undefined) session.contents.delete(packetId);
       else session.contents.set(packetId, content);
-    } else if (kind === 'done') session.done.push(at);
-    else session.outbound.set(packetId, { packetId, at, stage: kind });
+    } else if (kind === 'done') {
+      const { source, at: stored = at } = fromLoggedPosition(at);
+      (source === 'group' ? session.replayed : session.done).push(stored);
+    } else session.outbound.set(packetId, { packetId, at, stage: kind });
   }
 }
 

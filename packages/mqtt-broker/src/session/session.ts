@@ -16,6 +16,7 @@ import type {
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
+import type { ReplayedOffsets } from '../delivery/replayed-offsets.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
 import type { CloseCause, SessionPort } from '../delivery/session-connection-interface.js';
 import type { Consumer, ConsumerChannel } from '../delivery/share-group-member.js';
@@ -134,6 +135,8 @@ export class Session implements Consumer {
   /** Cache of the highest offsets that earlier grants cover. Only a session that has needed it gets the property. */
   declare private earlierUntil: ReadonlyMap<number, number> | undefined;
   #incoming: IncomingPackets | undefined;
+  /** Only a session whose replays have sent QoS 2 messages gets the property. */
+  declare replayed: ReplayedOffsets | undefined;
   readonly delivery: SessionDelivery;
   /** Unsaved subscription changes, by number. */
   #unsaved: Map<number, SubscriptionRecord | undefined> | undefined;

@@ -5,7 +5,7 @@
 //     messages.
 //   - The committed cursor is the minimum of the position and all unacknowledged offsets. After a crash the replay
 //     resumes there, so it repeats messages acknowledged since the last commit but skips none. A QoS 2 message counts
-//     as acknowledged once it is in the session log (durable-inflight.ts).
+//     as acknowledged once it is in the session log (durable-inflight.ts), and is not repeated (replayed-offsets.ts).
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -34,6 +34,7 @@ export interface ReplayFields {
   readonly shards: readonly unknown[];
   readonly consumer: string;
   readonly onProgress: (replay: ReplayCursor) => void;
+  readonly onCommitted: (replay: ReplayCursor) => void;
   /** By shard, the messages that the session itself resends or has resent, for this replay or for a share group. */
   readonly resentOffsets: readonly (ReadonlySet<number> | undefined)[];
   /** Whether QoS 0 messages are upgraded to QoS 1, so that they are acknowledged. */
@@ -84,6 +85,7 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
   reader: ShardReader | undefined;
   readonly #shards: ReplayFields['shards'];
   readonly #onProgress: (replay: ReplayCursor) => void;
+  readonly #onCommitted: (replay: ReplayCursor) => void;
   readonly #unacknowledged = new Set<number>();
   /** The position before a graceful shutdown or a migration, until the stored cursor is read. */
   #savedPosition: number | undefined;
@@ -99,6 +101,7 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
     this.consumer = consumer;
     this.#shards = shards;
     this.#onProgress = onProgress;
+    this.#onCommitted = more.onCommitted;
     this.#resentOffsets = resentOffsets;
   }
 
@@ -231,7 +234,9 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
 
   wants(message: OutgoingMessage, offset: number): boolean {
     if (this.until !== undefined && offset >= this.until) return false;
-    if (this.#resentOffsets[this.shard]?.has(offset) && this.#isTheOnlyOne(message)) return false;
+    const { shard, session } = this;
+    const wasSent = this.#resentOffsets[shard]?.has(offset) || session.replayed?.wasSent({ shard, offset });
+    if (wasSent && this.#isTheOnlyOne(message)) return false;
     if (this.record.noLocal && message.publisherId === this.session.clientId) return false; // [MQTT-3.8.3-3]
     return topicMatches(this.filter, message.topicName);
   }
@@ -301,6 +306,6 @@ export class ReplayCursor implements AssignmentOwner, CursorOwner {
   }
 
   committed(): void {
-    // Nothing to do: only unacknowledged messages are tracked above the cursor.
+    this.#onCommitted(this);
   }
 }

@@ -196,6 +196,7 @@ export class ReplaySubscriptions {
     const { streams, ids } = this.#deps;
     const shard = this.shardOf(session, request, record) ?? streams.coveringOrThrow(filter).shard;
     if (known !== undefined) this.#drop(known);
+    const forgotten = how === 'restart' ? forgetReplayed(session) : undefined;
     const resentOffsets = how === 'resume' ? ids.map((_, n) => session.durable?.resentOffsets(n)) : [];
     const replay = this.#add(session, {
       record,
@@ -221,6 +222,8 @@ export class ReplaySubscriptions {
     } finally {
       if (how === 'resume') this.#pump(replay); // the client may have connected by now
     }
+    if (forgotten && !(await forgotten))
+      throw new StorageError('UNAVAILABLE', 'the start of the replay could not be stored');
     if (how === 'restart') await this.#storeCursor(replay, known);
   }
 
@@ -346,6 +349,7 @@ export class ReplaySubscriptions {
     this.#drop(replay);
     replay.isSuperseded = isBridge(session.clientId); // a bridge has subscribed to the backlog as a range
     if (session.lifetime === 'transient') return;
+    if (session.phase !== 'ended') void forgetReplayed(session);
     this.#deps.cursors.forget(replay).catch((error: unknown) => {
       this.#deps.logger.warn({ topicFilter, error: errorMessage(error) }, 'the replay cursor could not be deleted');
     });
@@ -450,6 +454,7 @@ export class ReplaySubscriptions {
       session,
       shards: this.#deps.ids,
       consumer: this.#consumerOf(session.clientId, asked.record),
+      onCommitted: this.#onCommitted,
       onProgress: (replay) => {
         if (session.lifetime === 'durable') this.#deps.cursors.moved(replay, replay.shard);
         if (replay.until !== undefined && !replay.isUnreadRange) this.#onRangesChanged(session);
@@ -460,6 +465,15 @@ export class ReplaySubscriptions {
     this.#enter(replay);
     return replay;
   }
+
+  readonly #onCommitted = (replay: ReplayCursor): void => {
+    const { session, shard } = replay;
+    if (session.replayed === undefined) return;
+    // Comparing the cursors of many replays at each commit would take quadratic time.
+    const replays = (this.#bySession.get(session)?.size ?? 0) > FEW_REPLAYS ? [replay] : this.allOf(session);
+    const cursors = replays.filter((one) => one.shard === shard).map(({ committedAt }) => committedAt?.[shard] ?? 0);
+    session.replayed.dropBelow({ shard, offset: Math.min(...cursors) });
+  };
 
   #enter(replay: ReplayCursor): void {
     const { session, record } = replay;
@@ -697,6 +711,12 @@ export class ReplaySubscriptions {
     this.#lastNumbered = { of: message, numbered };
     return numbered;
   }
+}
+
+/** A replay must not skip what an earlier one has sent. Resolves with whether a recovery will know that. */
+function forgetReplayed({ replayed, durable }: Session): Promise<boolean> | undefined {
+  replayed?.clear();
+  return replayed && durable?.logReplaysChanged();
 }
 
 /**

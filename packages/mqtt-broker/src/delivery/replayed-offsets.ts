@@ -1,0 +1,47 @@
+// The QoS 2 messages that a session's replays have passed to it. A replay's cursor is committed later, so after a crash
+// only the session log can keep the replay from sending them again.
+
+import type { StoredAt } from '../log/message-position.js';
+import { OffsetSets } from '../log/offset-sets.js';
+import { toLoggedPosition } from './qos2-log-position-codec.js';
+import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
+
+/** Per shard. Only an unacknowledged QoS 1 message holds a cursor back this far; a crash may then repeat the rest. */
+const UNCOMMITTED_MAX = 65_536;
+
+export class ReplayedOffsets {
+  #restored = new OffsetSets();
+  #uncommitted = new OffsetSets();
+
+  constructor(restored: readonly StoredAt[] = []) {
+    for (const at of restored) {
+      this.#restored.add(at);
+      this.add(at);
+    }
+  }
+
+  /** Returns whether the message was sent before the session was restored. */
+  wasSent(at: StoredAt): boolean {
+    return this.#restored.has(at);
+  }
+
+  add(at: StoredAt): void {
+    if (this.#uncommitted.countOf(at.shard) < UNCOMMITTED_MAX) this.#uncommitted.add(at);
+  }
+
+  /** Forgets the messages below the lowest committed cursor of the session's replays. */
+  dropBelow({ shard, offset }: StoredAt): void {
+    this.#restored.dropBelow(shard, offset);
+    this.#uncommitted.dropBelow(shard, offset);
+  }
+
+  clear(): void {
+    this.#restored = new OffsetSets();
+    this.#uncommitted = new OffsetSets();
+  }
+
+  *snapshot(): Generator<QoS2SnapshotEntry> {
+    for (const at of this.#uncommitted.values())
+      yield { kind: 'done', packetId: 0, at: toLoggedPosition({ source: 'replay', at }) };
+  }
+}
