@@ -92,7 +92,7 @@ it.each([
   ['start --log.format=json', 'use --set log.format=json'],
   ['queues add a --colour red', 'its flags include --filter, '],
   ['pub -m hi', 'publish <topic> [text]'],
-  ['members rm 3', 'did you mean "nodes delete 3"?'],
+  ['members rm 3', 'did you mean "members remove 3"?'],
   ['groups create a', 'did you mean "queues add a"?'],
   ['decomission 3', 'did you mean "nodes delete"?'],
   ['brokers quux', 'available: nodes list, '],
