@@ -191,6 +191,7 @@ export function engineStats(sources: StatsSources): EngineStats {
     sessions: registry.size,
     sessionsOnline: lifecycle.online,
     sessionsOnlinePeak: lifecycle.onlineMost,
+    willsUnstored: lifecycle.unstoredWills.size,
     sessionsExpired: lifecycle.expired,
     subscriptions: index.size - foreign + replays.size,
     sharedSubscriptions: index.sharedSize - foreign,

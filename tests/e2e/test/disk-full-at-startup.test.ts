@@ -1,6 +1,6 @@
 // Starts a server whose journal disk is completely full. Requires root and mount.
 
-import { rmSync, statSync } from 'node:fs';
+import { rmSync, statfsSync, statSync, writeFileSync } from 'node:fs';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -120,3 +120,23 @@ function hasBallast(directory: string): boolean {
     expect(server.text).toMatch(/\S+meta has \d+ MiB free\. Free disk space: startup needs more than 58 MiB/);
   }, 60_000);
 });
+
+(isPossible ? it : it.skip)(
+  'a nearly full disk admits a client with a will, and reports that it is not stored',
+  async () => {
+    const place = await mountDisk('everything');
+    const { mqtt: address, http } = await start(place, { 'meta.disk_reserve_bytes': '10000000' }).ready();
+    const { bavail, bsize } = statfsSync(place.dataPath);
+    writeFileSync(place.filler, Buffer.alloc(bavail * bsize - 8_000_000));
+    const isReported = async () =>
+      (await (await fetch(`http://${http}/health/ready`)).text()).includes('1 will is only in memory');
+    const will = { topic: 'state', payload: 'offline', qos: 0 } as const;
+    await until(
+      async () => (await connect(`mqtt://${address}`, { clientId: 'plug', will, reconnectPeriod: 0 })) && isReported(),
+      { intervalMs: 500 },
+    );
+    rmSync(place.filler);
+    await until(async () => !(await isReported()));
+  },
+  120_000,
+);

@@ -130,6 +130,8 @@ export interface EngineStats {
   readonly sessionsOnlinePeak: number;
   /** @deprecated Use `sessionsOnlinePeak`. */
   readonly sessionsOnlineMost: number;
+  /** Wills of connected clients that are only in memory, because the disk of the metadata is full. */
+  readonly willsUnstored?: number;
   /** Sessions that expired while offline. */
   readonly sessionsExpired: number;
   readonly subscriptions: number;

@@ -55,6 +55,7 @@ import { resumeOrDiscard } from './resume-or-discard.js';
 import type { SessionRegistry } from './session-registry.js';
 import type { SessionRewinder } from './session-rewinder.js';
 import type { SessionRouting } from './session-routing.js';
+import { isOutOfSpace, UnstoredWills } from './unstored-wills.js';
 
 /** All legal changes of phase. Each also stops the session's timers. */
 const TRANSITIONS = {
@@ -139,6 +140,7 @@ export class SessionLifecycle {
   readonly #uncertainEnds = new WeakMap<Session, DiscardCause>();
   readonly #expiries: ExpiryTimers<Session>;
   readonly #closed = new AbortController();
+  readonly unstoredWills: UnstoredWills;
   online = 0;
   onlineMost = 0;
   expired = 0;
@@ -155,6 +157,7 @@ export class SessionLifecycle {
       sessions: () => registry.values(),
       onDue: (session) => this.#onExpired(session),
     });
+    this.unstoredWills = new UnstoredWills(clock, this.#closed.signal);
     this.#offlineWrites = new DeferredOfflineWrites(clock, (session) => this.#writeRecord(session));
   }
 
@@ -181,6 +184,7 @@ export class SessionLifecycle {
     if (session.phase === 'new') this.#registry.add(session);
     if (session.phase === 'new' || to === 'connecting') this.#registry.recount(session);
     session.phase = to;
+    if (to !== 'connected') this.unstoredWills.delete(session);
     if (to !== 'ended') return;
     this.#registry.remove(session);
     const { tickets } = this.#deps.cluster;
@@ -298,8 +302,21 @@ export class SessionLifecycle {
     const keepsRecord = this.#offlineWrites.withdraw(session) && before !== undefined && isSufficient(before, session);
     const needsRecord = session.lifetime === 'durable' || will !== undefined || session.hasRecord;
     if (!needsRecord) return undefined;
-    const claimed = keepsRecord ? this.#checkNotEvicted(session) : session.writer.save(isWanted);
+    const claimed = keepsRecord ? this.#checkNotEvicted(session) : this.#claim(session, isWanted);
     return claimed && this.#awaitClaim(session, claimed, { from, before, keepsRecord });
+  }
+
+  /** A clean session has a record only for its will, so it can do without one while the disk is full. */
+  #claim(session: Session, isWanted: (() => boolean) | undefined): Promise<void> {
+    const saved = session.writer.save(isWanted);
+    if (session.lifetime === 'durable') return saved;
+    return saved.catch(async (error: unknown) => {
+      if (!isOutOfSpace(error)) throw error;
+      // An earlier will would report this client as offline, after a restart or once there is space.
+      await session.writer.removeEarlier();
+      this.#wills.supersedeAll(session.clientId);
+      this.unstoredWills.add(session);
+    });
   }
 
   /**

@@ -220,6 +220,18 @@ export class SessionRecordWriter {
     return removal;
   }
 
+  /** Deletes the record that an ended session of the client has left, if any. Errors: as for save(). */
+  removeEarlier(): Promise<void> {
+    const removal = this.#after(() =>
+      this.#change(async (revision) => {
+        if (revision !== NO_REVISION) await this.#deps.store.remove(this.#session.clientId, [], revision);
+        return NO_REVISION;
+      }),
+    );
+    this.#follow(removal, () => {});
+    return removal;
+  }
+
   /** Stops retrying. An in-flight write is not cancelled. */
   close(): void {
     this.#cancelRetry();

@@ -3,7 +3,7 @@
 // Invariants:
 //   - A will is stored in the session record from CONNECT until it is published, discarded or abandoned. If the broker
 //     stops or crashes first, the will becomes due at the next startup. The session does not end while it holds the
-//     will (session-lifecycle.ts).
+//     will (session-lifecycle.ts). On a full disk, a clean session's will is only in memory (unstored-wills.ts).
 //   - If the client resumes its session while storage is rejecting the will, the record holds both the old and the new
 //     will. If the client starts a new session instead, the old will is lost when this broker stops.
 //   - Each will has its own producer id, so that persistent sessions do not receive it twice if the broker crashes
@@ -200,6 +200,11 @@ export class WillPublisher {
    */
   onMoved(clientId: string, session?: Session): void {
     this.#supersede(clientId, (due) => due.session === session || due.record.will.retain);
+  }
+
+  /** Gives up the due wills of a client that has reconnected while nothing can be stored. */
+  supersedeAll(clientId: string): void {
+    this.#supersede(clientId, () => true);
   }
 
   /** An append in progress still completes. */

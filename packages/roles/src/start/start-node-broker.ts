@@ -73,6 +73,7 @@ export async function startNodeBroker(
     checks.bind('quotas', () => reportQuotas(broker, node));
     checks.bind('retention', reportSizeLimit(node, broker, meta.client));
     checks.bind('compaction', () => checkCompaction(broker.stats.compaction));
+    checks.bind('wills', () => checkWills(broker.stats.willsUnstored));
     await plan.onServing(broker);
   } catch (error) {
     // The next instance needs the ports, and may have started already.
@@ -104,6 +105,13 @@ function healthOf(
   if (problems.length > 0) return { ok: true, degraded: true, detail };
   if (losses > 0) return { ok: true, detail };
   return missing.length === 0 ? { ok: true } : { ok: true, detail: `being replaced: ${missing.join(', ')}` };
+}
+
+function checkWills(unstored = 0): CheckResult {
+  if (unstored === 0) return { ok: true };
+  const wills = unstored === 1 ? '1 will is' : `${unstored} wills are`;
+  const detail = `${wills} only in memory, and would be lost in a crash, because the metadata disk is full: free some space`;
+  return { ok: true, degraded: true, detail };
 }
 
 function checkCompaction({ blockedBy }: RunningBroker['stats']['compaction'] = {}): CheckResult {
