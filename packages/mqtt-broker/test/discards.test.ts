@@ -461,12 +461,12 @@ it('a queue among others is counted exactly, and is marked as an upper bound if 
   expect(hurried).toMatchObject({ waiting: 7, isWaitingExact: false });
 });
 
-it('a message that expires during its append is an upper bound, because a read can count it again', async () => {
+it('a message that expires during a stalled append is an upper bound, because a read can count it again', async () => {
   await start();
   await offline('c', 'a');
   const release = test.holdAppends();
   const published = test.broker.publish({ topicName: 'a', payload: Buffer.alloc(1), qos: 1, messageExpiryInterval: 1 });
-  await pass(2);
+  await pass(6);
   release();
   await published;
   expect(await recorded()).toEqual(['c ~1 expired']);

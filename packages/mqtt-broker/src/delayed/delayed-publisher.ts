@@ -37,6 +37,7 @@ import type { CurrentPermissions } from '../access/policy-permissions.js';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { LocalMessage } from '../delivery/in-process-message-types.js';
+import { TRANSIT_MS_MAX } from '../delivery/message-expiry.js';
 import type { PendingAck } from '../delivery/pending-ack.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import { mayBeApplied } from '../log/ambiguous-append-resolver.js';
@@ -452,7 +453,7 @@ export class DelayedPublisher {
     const nowMs = clock.wallTime();
     const { topicName, payload, qos, properties, publisherId } = message;
     const expiresAtMs = message.expiresAtMs && message.expiresAtMs - message.publishedAtMs + entry.dueAtMs;
-    const isExpired = expiresAtMs !== undefined && expiresAtMs <= nowMs;
+    const isExpired = expiresAtMs !== undefined && expiresAtMs <= nowMs && nowMs - entry.dueAtMs > TRANSIT_MS_MAX;
     if (qos === 0 || isExpired) await this.#remove(entry, message);
     if (isExpired && qos > 0) stats.discards.record({ queue: '$delayed', cause: 'expired' });
     if (isExpired) stats.drop('expired', { topic: topicName });

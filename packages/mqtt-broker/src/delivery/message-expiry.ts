@@ -16,6 +16,27 @@ export function checkExpiry(message: OutgoingMessage, nowMs: number, stats: Deli
   return true;
 }
 
+/** Storing a message and passing it to a peer takes longer only in an outage, as with a stalled disk. */
+export const TRANSIT_MS_MAX = 5000;
+
+/**
+ * Returns whether a message that has not been queued yet is too old even for a subscriber that can take it now. The
+ * broker's own transit does not count, and an interval of 0 sets no deadline for it.
+ */
+export function isExpiredOnArrival(message: OutgoingMessage, nowMs: number): boolean {
+  const { publishedAtMs, expiresAtMs = 0 } = message;
+  if (!message.isExpiredAt(nowMs)) return false;
+  if (expiresAtMs === 0) return true; // a fence record
+  return expiresAtMs > publishedAtMs && nowMs - publishedAtMs > TRANSIT_MS_MAX;
+}
+
+/** Like checkExpiry(), for a message that has not been queued yet. */
+export function checkArrival(message: OutgoingMessage, nowMs: number, stats: DeliveryStats, client?: string): boolean {
+  if (isExpiredOnArrival(message, nowMs)) return checkExpiry(message, nowMs, stats, client);
+  message.ageTo(nowMs);
+  return true;
+}
+
 /** The count is not exact if a restart would read the message again. */
 export function recordExpiry(
   { topicName, qos }: OutgoingMessage,

@@ -30,7 +30,7 @@ import type { PayloadTransfer } from '../cluster/payload-transfers.js';
 import type { SubscribedPeers } from '../cluster/peer-routing-table.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { LocalMessage } from '../delivery/in-process-message-types.js';
-import { checkExpiry } from '../delivery/message-expiry.js';
+import { checkArrival } from '../delivery/message-expiry.js';
 import type { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import type { LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
 import type { Backlog } from '../limits/backlog.js';
@@ -586,8 +586,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const { message, acks, at } = publication;
     const { dispatcher, queueBudget, clock, stats, dispatched } = this.#deps;
     if (to === 'direct' && at !== undefined) dispatched.recordEnd({ shard: at.shard, offset: at.offset + 1 });
-    if (!checkExpiry(message, expiryNow(clock, message), stats)) {
-      if (to === 'all' && at !== undefined) dispatcher.onExpired(message); // during the append
+    if (!checkArrival(message, expiryNow(clock, message), stats)) {
+      if (to === 'all' && at !== undefined) dispatcher.onExpired(message); // during a stalled append
       return;
     }
     this.#dispatch(publication, dispatcher.match(message.topicName), to);
@@ -652,7 +652,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const nowMs = expiryNow(clock, sent);
     const message = new OutgoingMessage(sent, nowMs, 'chunk');
     const match = dispatcher.match(message.topicName);
-    if (!checkExpiry(message, nowMs, stats)) return;
+    if (!checkArrival(message, nowMs, stats)) return;
     if (message.retain) this.#deps.retained.recordInTransit(message);
     queueBudget.arriving = 'from afar';
     if (message.qos === 0) dispatcher.dispatch(message, match);
@@ -682,7 +682,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const { dispatcher, stats, retained, onDispatched } = this.#deps;
     const match = dispatcher.match(message.topicName);
     if (message.retain) retained.recordInTransit(message);
-    if (message.qos > 0 && checkExpiry(message, nowMs, stats))
+    if (message.qos > 0 && checkArrival(message, nowMs, stats))
       dispatcher.dispatchBy('log', message, match, { at: place });
     else dispatcher.onExpired(message);
     onDispatched(message, place);

@@ -21,7 +21,7 @@ import type { ReturnedJob } from '../cluster/delegation-frames.js';
 import type { ConnectionLoss, Exclusion, Monitoring, Undelivered } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
-import { checkExpiry } from '../delivery/message-expiry.js';
+import { checkArrival, checkExpiry } from '../delivery/message-expiry.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
 import { shareName } from '../delivery/subscriber-queue.js';
 import type { StoredAt } from '../log/message-position.js';
@@ -183,6 +183,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 
   /** The next GroupMessage.sequence. It orders the messages of a key, which offsets cannot do across shards. */
   #sequence = 0;
+  /** The message that is being offered, which has not waited for its key. */
+  #offered: GroupMessage | undefined;
   /** False from the release of a retry until a new message has had its chance, so that neither starves the other. */
   #isRetryTurn = true;
   /** Whether keys may belong to other members now. Rerouting visits every key, so it waits for the next dispatch. */
@@ -422,8 +424,10 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     this.#source.assign(at);
     if (at === undefined) this.unlogged.add(message);
     if (this.#applyRecord(item) === 'handled' || this.#delayIfBlocked(item)) return 'taken';
+    this.#offered = item;
     const outcome =
       this.#keys === undefined ? this.#sendToAny(item) : this.#keys.offer(item, this.#canHold(at) && this.hasCapacity);
+    this.#offered = undefined;
     if (outcome === 'taken') return outcome;
     this.#source.settle(at);
     this.unlogged.delete(message);
@@ -886,7 +890,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   }
 
   #sendKeyed(item: GroupMessage, session: GroupMember | undefined): SendOutcome {
-    if (this.#dropIfExpired(item)) return 'taken';
+    if (this.#dropIfExpired(item, item === this.#offered ? checkArrival : checkExpiry)) return 'taken';
     const member = this.#subscriptionOf(session);
     return member === undefined ? this.#failIfUndeliverable(item) : this.#send(item, member, false);
   }
@@ -905,7 +909,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   start(item: GroupMessage): void {
     const member = this.#isClosed || this.#node.isPaused ? undefined : this.#subscriptionOf(item.member);
     if (member === undefined) this.#release(item);
-    else if (this.#dropIfExpired(item)) this.#wakeSoon();
+    else if (this.#dropIfExpired(item, checkArrival)) this.#wakeSoon();
     else if (this.#deliver(item, member, false) !== 'taken') this.#requeue(item);
   }
 
@@ -966,12 +970,12 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     return 'taken';
   }
 
-  #dropIfExpired(item: GroupMessage): boolean {
+  #dropIfExpired(item: GroupMessage, check = checkExpiry): boolean {
     const { clock, stats } = this.#deps;
     const { message } = item;
     if (
       message.expiresAtMs === undefined ||
-      checkExpiry(message, expiryNow(clock, message), stats, shareName(this.#source.name))
+      check(message, expiryNow(clock, message), stats, shareName(this.#source.name))
     )
       return false;
     this.#finish(item);

@@ -23,7 +23,7 @@ import {
 } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
-import { checkExpiry } from '../delivery/message-expiry.js';
+import { checkArrival, checkExpiry } from '../delivery/message-expiry.js';
 import type { Consumer, ConsumerChannel } from '../delivery/share-group-member.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import { JOB_PROPERTIES, WORKER_CODES } from '../protocol/worker-protocol.js';
@@ -114,7 +114,7 @@ export class MemberInbox {
 
   /** Accepts a message that a peer dispatches. */
   add(assignment: Assignment): void {
-    if (this.#waiting.length === 0 && this.#deliver(assignment) === 'taken') return;
+    if (this.#waiting.length === 0 && this.#deliver(assignment, checkArrival) === 'taken') return;
     assignment.message.own();
     this.#local.turns = Math.min(this.#local.turns + 1, this.window);
     this.#push(assignment, false);
@@ -189,11 +189,11 @@ export class MemberInbox {
     this.#isolation = undefined;
   }
 
-  #deliver(assignment: Assignment): 'taken' | 'refused' {
+  #deliver(assignment: Assignment, check = checkExpiry): 'taken' | 'refused' {
     const { clock, stats } = this.#deps;
     const { message, owner, at } = assignment;
     const consumer = this.#consumer;
-    if (!checkExpiry(message, expiryNow(clock, message), stats)) owner.settled(at, { cause: 'expired' });
+    if (!check(message, expiryNow(clock, message), stats)) owner.settled(at, { cause: 'expired' });
     else if (!consumer.isMemberFor(message))
       owner.returned(assignment); // the client has left the group
     else if (!consumer.mayRead(message.topicName)) {

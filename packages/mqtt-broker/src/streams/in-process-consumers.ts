@@ -11,6 +11,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import { isExpiredOnArrival } from '../delivery/message-expiry.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
 import { findStreamStarts } from '../log/find-replay-start.js';
 import type { StreamShards } from '../log/stream-shards.js';
@@ -116,6 +117,7 @@ export class InProcessConsumers {
       if (older === shard) before = at(cursors, shard) - 1;
     }
     let position = Math.max(at(cursors, shard), start.kind === 'offset' ? start.offset : 0);
+    let isLive = false;
     while (this.#state === 'open' && position < last) {
       signal?.throwIfAborted();
       // If the stream was renamed and renamed back meanwhile, stop where it first ended.
@@ -125,7 +127,8 @@ export class InProcessConsumers {
         : undefined;
       const to = Math.min(readableEnd(), last, leavesAt ?? last); // later messages are stored but not dispatched yet
       if (position < to) {
-        yield* this.#read(topicFilter, { shard, offset: position, to }, signal, readableEnd);
+        yield* this.#read(topicFilter, { shard, offset: position, to, isLive }, signal, readableEnd);
+        isLive = false;
         position = to;
         continue;
       }
@@ -133,6 +136,7 @@ export class InProcessConsumers {
       if (position >= (leavesAt ?? last) || (isRead && streams.covering(topicFilter)?.shard !== shard))
         throw new MqttError('STREAM_NOT_KEPT', `the stream of ${JSON.stringify(topicFilter)} was removed or changed`);
       await this.#more(shard, signal);
+      isLive = true;
     }
   }
 
@@ -150,9 +154,10 @@ export class InProcessConsumers {
     );
   }
 
+  /** `isLive`: the consumer was waiting for these messages, so they were not queued. */
   async *#read(
     topicFilter: string,
-    { shard, offset: first, to }: UnreadRange,
+    { shard, offset: first, to, isLive }: UnreadRange & { readonly isLive?: boolean },
     signal: AbortSignal | undefined,
     readableEnd = () => this.#deps.endOf(shard),
   ): AsyncGenerator<StreamMessage, void, void> {
@@ -167,7 +172,9 @@ export class InProcessConsumers {
       const page = await reader.read(shard, { from, maxRecords: PAGE_RECORDS, consumer: 'consume()' });
       for (const { offset, message } of page.messages) {
         if (offset >= end) break;
-        if (!topicMatches(topicFilter, message.topicName) || message.isExpiredAt(expiryNow(clock, message))) continue;
+        if (!topicMatches(topicFilter, message.topicName)) continue;
+        const nowMs = expiryNow(clock, message);
+        if (isLive ? isExpiredOnArrival(message, nowMs) : message.isExpiredAt(nowMs)) continue;
         const { topicName, payload, qos, retain, properties, publisherId, publishedAtMs } = message;
         yield { topicName, payload, qos, retain, properties, publisherId, publishedAtMs, position: offset };
         signal?.throwIfAborted();

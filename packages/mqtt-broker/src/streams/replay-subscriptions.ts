@@ -23,7 +23,7 @@ import { type ShardId, type ShardStorage, StorageError } from '@robustmq/storage
 import { isBridge } from '../access/bridge-client-id.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
-import { recordExpiry } from '../delivery/message-expiry.js';
+import { isExpiredOnArrival, recordExpiry } from '../delivery/message-expiry.js';
 import { earliest, oldestPublishTime } from '../delivery/oldest-queued-message.js';
 import { PacedWakeups, WAKEUPS_PER_ITERATION } from '../delivery/paced-wakeups.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
@@ -363,8 +363,7 @@ export class ReplaySubscriptions {
   onStored(message: OutgoingMessage, { shard, offset }: StoredAt): void {
     const replays = this.#byShard.get(shard);
     if (replays === undefined) return;
-    // The message may have expired while it was being stored.
-    const isOver = message.isExpiredAt(expiryNow(this.#deps.clock, message));
+    const isOver = isExpiredOnArrival(message, expiryNow(this.#deps.clock, message));
     for (const replay of replays.advance(message.topicName, offset)) {
       // An earlier delivery may have changed it.
       if (replay.state === 'ended' || replay.shard !== shard || replay.followed instanceof ReplayScan) continue;
