@@ -11,6 +11,20 @@ export const ORDER_PLANTED_FAULTS = [
     changes: [['this.#deps.dispatched.recordEnd({ shard, offset: end });', '']],
   },
   {
+    name: 'retained-overtakes-queue',
+    from: 1,
+    what: 'retained messages do not wait for what was queued before the SUBSCRIBE',
+    file: `${BROKER}/retained/session-order.ts`,
+    changes: [['this.#session.delivery.hasSent(this.#queueEnd)', 'true']],
+  },
+  {
+    name: 'live-overtakes-retained',
+    from: 1,
+    what: 'live messages do not wait for retained ones',
+    file: `${BROKER}/retained/session-order.ts`,
+    changes: [['this.#usageWith(entry)', '1']],
+  },
+  {
     name: 'finished-job-is-skipped',
     from: 15,
     timing: 3,

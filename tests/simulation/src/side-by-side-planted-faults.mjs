@@ -288,8 +288,8 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a subscriber receives an older retained message after a new message',
     from: 4,
     seconds: 1,
-    file: `${BROKER}/retained/paged-retained-delivery.ts`,
-    changes: [['if (retained.isBeingReplaced(topicName)) replaced', 'if (stored.bytes.length < 0) replaced']],
+    file: `${BROKER}/retained/session-order.ts`,
+    changes: [['if (!this.isHolding) return false;\n    const', 'if (live) return false;\n    const']],
   },
   {
     name: 'both-give-up',

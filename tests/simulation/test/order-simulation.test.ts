@@ -12,6 +12,9 @@ const EXERCISED = [
   'retried dead letters',
   'undisturbed subscriptions',
   'replaced filters',
+  'retained positions on one broker',
+  'retained positions in a cluster',
+  'interrupted retained reads',
   'dead letter ids',
   'resends',
 ];

@@ -18,6 +18,7 @@ import { Dispatcher } from '../publish/dispatcher.js';
 import { InProcessSubscribers } from '../publish/in-process-subscribers.js';
 import type { QueueReconciler } from '../queues/queue-reconciler.js';
 import { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
+import { SessionOrders } from '../retained/session-orders.js';
 import { UndeliveredRetainedTracker } from '../retained/undelivered-retained-tracker.js';
 import { ShareGroupPolicies } from '../routing/share-group-policy.js';
 import { createShareStrategy } from '../routing/share-strategy.js';
@@ -34,6 +35,7 @@ import { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 import { InProcessConsumers } from '../streams/in-process-consumers.js';
 import { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import { StreamReader } from '../streams/stream-reader.js';
+import { PendingStarts } from '../subscribe/pending-starts.js';
 import { RetainedOnSubscribe } from '../subscribe/retained-on-subscribe.js';
 import type { EngineContext } from './engine-context.js';
 
@@ -60,6 +62,8 @@ export interface DeliveryComponents {
   readonly streamReader: StreamReader;
   readonly pendingRetained: UndeliveredRetainedTracker;
   readonly retainedReader: PagedRetainedDelivery;
+  readonly orders: SessionOrders;
+  readonly pendingStarts: PendingStarts;
   readonly retainedOnSubscribe: RetainedOnSubscribe;
 }
 
@@ -185,8 +189,14 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
   const changedSubscriptions = new ChangedSubscriptions({ clock, announcer: cluster.announcer, dispatched });
   // Pauses the publisher of a large QoS 0 message.
   const largeMessages = new LargeMessageBackpressure(queueBudget);
+  // Makes live messages wait for retained ones. The reader is created below.
+  const orders: SessionOrders = new SessionOrders(
+    { clock, stats, retained, reader: () => retainedReader },
+    options.queuedNodeBytesMax,
+  );
   // Passes a message to the delivery of each matching Session.
   const dispatcher = new Dispatcher({
+    orders,
     index,
     shares,
     stats,
@@ -237,11 +247,14 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     retained,
     stats,
     clock,
+    orders,
     options: { retainedPageMessages },
     onComplete: pendingRetained.onComplete,
   });
+  // Asks storage where the log ends at the time of a SUBSCRIBE.
+  const pendingStarts = new PendingStarts({ clock, storage, cluster, shards, dispatched });
   // Decides when a new subscription gets its retained messages.
-  const retainedOnSubscribe = new RetainedOnSubscribe({ retained, retainedReader, logger });
+  const retainedOnSubscribe = new RetainedOnSubscribe({ retained, retainedReader, orders, pendingStarts, logger });
 
   return {
     sharePolicies,
@@ -266,5 +279,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     pendingRetained,
     retainedReader,
     retainedOnSubscribe,
+    orders,
+    pendingStarts,
   };
 }

@@ -17,7 +17,6 @@ import { SessionRouting } from '../session-lifecycle/session-routing.js';
 import { startOffsetsFor } from '../session-lifecycle/subscription-start-offsets.js';
 import { UnreleasedPackets } from '../session-lifecycle/unreleased-packets.js';
 import { hasExclusive } from '../subscribe/exclusive-prefix.js';
-import { PendingStarts } from '../subscribe/pending-starts.js';
 import { SubscribeHandler } from '../subscribe/subscribe-handler.js';
 import { SubscriptionRecheck } from '../subscribe/subscription-recheck.js';
 import { WillPublisher } from '../will/will-publisher.js';
@@ -96,7 +95,8 @@ export function createSessionComponents(
     retainedReader,
     retainedOnSubscribe,
     knownEnds: () => dispatched.knownEnds(),
-    pendingStarts: new PendingStarts({ clock, storage, cluster, shards, dispatched }),
+    pendingStarts: deps.pendingStarts,
+    orders: deps.orders,
     sinceFor: (session, requests) => startOffsetsFor(session, requests, { shards, cursors, dispatched }),
     groups,
     queues,
@@ -117,6 +117,7 @@ export function createSessionComponents(
   const pendingWrites = new PendingWrites(clock, logger);
   // Tells the message path when a session starts, goes offline or ends.
   const routing = new SessionRouting({
+    orders: deps.orders,
     index,
     subscriptions,
     changedSubscriptions,
@@ -134,6 +135,7 @@ export function createSessionComponents(
   });
   // Withdraws the subscriptions whose permission was revoked.
   const recheck = new SubscriptionRecheck({
+    orders: deps.orders,
     events,
     clock,
     logger,

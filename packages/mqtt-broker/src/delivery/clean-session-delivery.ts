@@ -14,6 +14,7 @@ import {
   type DeliveryLink,
   type OfferOutcome,
   type QueueContents,
+  type QueueEnd,
   rejectionOf,
   type SessionDelivery,
   type SubscriptionGrant,
@@ -49,6 +50,8 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   #assignments: Map<number, Assignment> | undefined;
   /** Bytes of assigned messages, which stay in memory because they may be reassigned. */
   #assignedBytes = 0;
+  /** The number of messages that have ever been queued. */
+  #queued = 0;
   cleared = 0;
 
   /** `deps` is shared by all sessions, to keep idle connections small. */
@@ -166,6 +169,22 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     return packetId;
   }
 
+  queueEnd(): QueueEnd {
+    return [this.#queued];
+  }
+
+  hasSent([end = 0]: QueueEnd): boolean {
+    return this.#queued - this.#waiting >= end;
+  }
+
+  usageWith(messages: number, bytes: number): number {
+    const { queuedMessagesMax, queuedBytesMax } = this.#deps.options;
+    return Math.max(
+      (this.#waiting + messages) / queuedMessagesMax,
+      ((this.#queue?.bytes ?? 0) + bytes) / queuedBytesMax,
+    );
+  }
+
   revoke(mayRead: (topicName: string) => boolean): void {
     const dropped = this.#queue?.retainWhere(({ message }) => mayRead(message.topicName)) ?? 0;
     if (dropped > 0) this.#deps.stats.onRevoked(this.#session.clientId, { client: this.#session.clientId }, dropped);
@@ -230,7 +249,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
 
   #wait(waiting: Waiting): void {
     this.#queue ??= new SubscriberQueue(this.#deps, this.#link?.port.writeBuffer.burstBytes);
-    this.#queue.push(waiting, { clientId: this.#session.clientId });
+    if (this.#queue.push(waiting, { clientId: this.#session.clientId }) === 'waits') this.#queued++;
     if (this.#queue.isCrowded) this.#link?.port.writeBuffer.expedite();
   }
 }

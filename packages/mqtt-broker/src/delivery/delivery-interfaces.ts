@@ -133,6 +133,9 @@ export interface Assignment {
   readonly queue?: { readonly group: string; readonly filter: string } | undefined;
 }
 
+/** A point in a session's queue: an offset for each shard, or for a clean session one count of messages. */
+export type QueueEnd = readonly number[];
+
 /** `refused`: the client cannot take the message now. Only a shared message has an exclusion. */
 export type OfferOutcome = 'taken' | 'refused' | Exclusion;
 
@@ -162,6 +165,11 @@ export interface SessionDelivery {
   deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, at: StoredAt): void;
   /** Returns `refused` if the client has no capacity. The group then tries another member. */
   deliverAssigned(assignment: Assignment): OfferOutcome;
+  queueEnd(): QueueEnd;
+  /** Returns whether every message before an earlier queueEnd() has been sent or discarded. */
+  hasSent(end: QueueEnd): boolean;
+  /** For a queue in memory, returns the share of its limit that it would use with these messages too. */
+  usageWith?(messages: number, bytes: number): number;
   /** Drops messages queued in memory that the client may no longer read. Called after an ACL change. */
   revoke(mayRead: (topicName: string) => boolean): void;
   onPuback(packetId: number, reason: ReasonCode, text?: string): void;

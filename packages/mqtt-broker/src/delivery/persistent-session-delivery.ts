@@ -35,6 +35,7 @@ import {
   NO_OWNER,
   type OfferOutcome,
   type QueueContents,
+  type QueueEnd,
   type Rejection,
   rejectionOf,
   type SessionDelivery,
@@ -150,6 +151,8 @@ export class PersistentSessionDelivery
   #start: 'none' | 'scheduled' = 'none';
   /** While true, non-shared messages stay in the log, so that a bridge can receive an older backlog first. */
   isDeferred = false;
+  /** Later messages stay in the log, because retained messages precede them. */
+  #limit: QueueEnd | undefined;
 
   constructor(deps: PersistentSessionDeliveryDeps, from: DeliveryOrigin) {
     this.#deps = deps;
@@ -449,6 +452,7 @@ export class PersistentSessionDelivery
     if (this.#link === undefined || !this.#positions.isOffline || this.#positions.awaitsScan) return;
     this.#positions.arrive();
     this.#maybeRead();
+    this.#offerCapacity();
   }
 
   start(link: DeliveryLink): void {
@@ -526,6 +530,7 @@ export class PersistentSessionDelivery
     } else if (
       this.capacity === 0 ||
       this.isDeferred ||
+      this.#isBeyondLimit(at) ||
       !this.#positions.isLive(at.shard) ||
       !link.port.writeBuffer.admitsStored(message, at)
     )
@@ -541,6 +546,36 @@ export class PersistentSessionDelivery
     if (at !== undefined && !link.port.writeBuffer.admitsStored(message, at)) return 'refused';
     message.own(); // may be reassigned later
     return outcomeOf(assignment, this.#send(link, { message, terms, at, assignment }));
+  }
+
+  queueEnd(): QueueEnd {
+    return this.#deps.log.ends();
+  }
+
+  hasSent(end: QueueEnd): boolean {
+    return this.#resend.length === 0 && !this.#positions.isOffline && this.#positions.nextBelow(end) === undefined;
+  }
+
+  /** Sets or lifts the limit. `next` is a message below it that is still in memory, and so need not be read. */
+  sendOnlyBelow(
+    limit: QueueEnd | undefined,
+    next?: { readonly message: OutgoingMessage; readonly at: StoredAt },
+  ): void {
+    this.#limit = limit;
+    if (next !== undefined && this.#positions.endOfRange(next.at) !== undefined) {
+      const { message, at } = next;
+      if (this.offer(message, at, expiryNow(this.#deps.clock, message)) === 'taken')
+        this.moveTo({ shard: at.shard, offset: at.offset + 1 });
+    }
+    this.#maybeRead();
+  }
+
+  #isBeyondLimit({ shard, offset }: StoredAt): boolean {
+    return this.#limit !== undefined && this.#resend.length === 0 && offset >= (this.#limit[shard] ?? 0);
+  }
+
+  #nextUnread(): UnreadRange | undefined {
+    return this.#limit === undefined ? this.#positions.next() : this.#positions.nextBelow(this.#limit);
   }
 
   revoke(): void {
@@ -631,7 +666,7 @@ export class PersistentSessionDelivery
   }
 
   #offerCapacity(): void {
-    if (this.capacity > 0 || this.#awaitedResend('group')) this.#deps.onCapacity();
+    if (this.capacity > 0 || this.#limit !== undefined || this.#awaitedResend('group')) this.#deps.onCapacity();
   }
 
   #onPacketIdStored(): void {
@@ -724,7 +759,8 @@ export class PersistentSessionDelivery
   /** Returns whether there is something to resend or read, and the client can accept it. */
   #canRead(): boolean {
     if (this.#link === undefined || this.#link.port.congested || this.#link.port.writeBuffer.awaitsMemory) return false;
-    const hasWork = this.#resend.length === 0 ? this.#positions.hasUnread && !this.isDeferred : this.#canResend();
+    const hasWork =
+      this.#resend.length === 0 ? !this.isDeferred && this.#nextUnread() !== undefined : this.#canResend();
     return hasWork && this.#window.quota > 0;
   }
 
@@ -744,7 +780,7 @@ export class PersistentSessionDelivery
 
   next(): UnreadRange | undefined {
     if (!this.#canRead()) return undefined;
-    if (this.#resend.length === 0) return this.#positions.next();
+    if (this.#resend.length === 0) return this.#nextUnread();
     const awaited = this.#awaitedResend('own');
     return awaited && this.#positions.nextUpTo(awaited);
   }
@@ -873,6 +909,7 @@ export class PersistentSessionDelivery
       if (this.#canRead()) this.#resendFirst(link, first, message);
       return this.#resend[0] === first ? 'refused' : 'taken';
     }
+    if (this.#isBeyondLimit(at)) return 'refused';
     const terms = this.#queuedGrant(message, at);
     if (terms === undefined) return 'taken';
     if (message.isExpiredAt(nowMs)) {

@@ -62,6 +62,10 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     return this.#waiting.length;
   }
 
+  get bytes(): number {
+    return this.#backlog.bytes;
+  }
+
   /** Whether the message or byte limit has been reached. */
   get isFull(): boolean {
     return !this.#fits(1, NO_HEADROOM);

@@ -236,6 +236,18 @@ export class UnreadOffsetTracker {
     return this.#firstIn(shard);
   }
 
+  /** Like next(), but only for a range that starts below these offsets. */
+  nextBelow(offsets: readonly number[]): UnreadRange | undefined {
+    let found: UnreadRange | undefined;
+    for (const shard of this.#unread?.keys() ?? []) {
+      const range = this.#firstIn(shard);
+      if (range.offset >= (offsets[shard] ?? 0)) continue;
+      if (found === undefined || this.#deps.order.precedes(shard, found.shard)) found = range;
+    }
+    const next = found && this.next();
+    return next && next.offset < (offsets[next.shard] ?? 0) ? next : found;
+  }
+
   /** Like next(), but only for a range that must be read to reach this position. */
   nextUpTo(at: StoredAt): UnreadRange | undefined {
     let { shard } = at;

@@ -21,6 +21,7 @@ import type { MessageShards } from '../log/message-shards.js';
 import { SMALL_BYTES_MAX } from '../protocol/frame-reader.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { INLINE_PAYLOAD_BYTES_MAX, type PublishFrame } from '../protocol/publish-frame.js';
+import type { SessionOrders } from '../retained/session-orders.js';
 import { MANY } from '../routing/filter-subscribers.js';
 import type { Receiver } from '../routing/subscription-index.js';
 import { queuedOffsetsOf } from '../session/queued-offsets.js';
@@ -107,6 +108,7 @@ export class Dispatcher {
   readonly #largeMessages: LargeMessageBackpressure;
   readonly #peerLookup: PeerLookup;
   readonly #changedSubscriptions: ChangedSubscriptions;
+  readonly #orders: SessionOrders;
   /** The message that is being written to shared batches. */
   #wide: OutgoingMessage | undefined;
 
@@ -120,7 +122,9 @@ export class Dispatcher {
     readonly largeMessages: LargeMessageBackpressure;
     readonly cluster: PeerLookup;
     readonly changedSubscriptions: ChangedSubscriptions;
+    readonly orders: SessionOrders;
   }) {
+    this.#orders = deps.orders;
     this.#index = deps.index;
     this.#shares = deps.shares;
     this.#stats = deps.stats;
@@ -167,7 +171,8 @@ export class Dispatcher {
 
   dispatch(message: OutgoingMessage, match: SessionMatch, at?: StoredAt): void {
     if (at !== undefined && message.qos > 0) this.#offlineIndex.record(this.#offsetListsFor(match), at);
-    if (message.qos === 0 && match.receivers.length >= WIDE && !message.retain) this.#dispatchWide(message, match);
+    if (message.qos === 0 && match.receivers.length >= WIDE && !message.retain && !this.#orders.mayHold(match))
+      this.#dispatchWide(message, match);
     else this.#deliverEach(message, match.receivers, at);
     if (match.groups.length > 0) this.#dispatchToGroups(message, match, at);
     if (this.#inProcessSubscribers.size > 0) this.#inProcessSubscribers.notify(message);
@@ -241,6 +246,11 @@ export class Dispatcher {
     if (qos === 0) this.#deliverQoS0(message, terms);
     else if (at === undefined) this.#deliverUnstored(message, terms);
     else if (!session.mayStartAfter(at) || this.#pathOf(message, receiver, at))
+      this.#deliverStored(session, message, terms, at);
+  }
+
+  #deliverStored(session: Session, message: OutgoingMessage, terms: SubscriptionGrant, at: StoredAt): void {
+    if (!this.#orders.of(session)?.hold({ message, terms, at: session.durable && at }))
       session.delivery.deliverStored(message, terms, at);
   }
 
@@ -250,8 +260,9 @@ export class Dispatcher {
    */
   #deliverUnstored(message: OutgoingMessage, terms: SubscriptionGrant & Pick<Receiver<Session>, 'session'>): void {
     const { session } = terms;
-    if (session.lifetime === 'transient') session.delivery.deliver(message, terms);
-    else if (this.#hasQoS0Subscription(session, message.topicName)) this.#deliverQoS0(message, { ...terms, qos: 0 });
+    if (session.lifetime === 'transient') {
+      if (!this.#orders.of(session)?.hold({ message, terms })) session.delivery.deliver(message, terms);
+    } else if (this.#hasQoS0Subscription(session, message.topicName)) this.#deliverQoS0(message, { ...terms, qos: 0 });
   }
 
   #hasQoS0Subscription(session: Session, topicName: string): boolean {
@@ -264,7 +275,7 @@ export class Dispatcher {
     const { session } = receiver;
     const terms = session.mayStartAfter(at) ? session.grantFor(message, at, this.#index) : undefined;
     if (terms === undefined) this.#deliver(message, receiver, at);
-    else if (terms.qos > 0) session.delivery.deliverStored(message, terms, at);
+    else if (terms.qos > 0) this.#deliverStored(session, message, terms, at);
     else this.#deliverQoS0(message, { ...terms, session });
   }
 
@@ -282,6 +293,7 @@ export class Dispatcher {
   #deliverQoS0(message: OutgoingMessage, terms: SubscriptionGrant & Pick<Receiver<Session>, 'session'>): void {
     const port = terms.session.openPort;
     if (port === undefined) return; // QoS 0 is not queued for offline clients
+    if (this.#orders.of(terms.session)?.hold({ message, terms })) return;
     if (port.congested || message.payload.length > SMALL_BYTES_MAX) sendOrDrop(port, { message, terms }, this.#stats);
     else sendPublish(port, { message, terms }, this.#stats);
     if (port.congested) this.#largeMessages.fill(port, message);

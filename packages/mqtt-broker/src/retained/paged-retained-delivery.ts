@@ -8,6 +8,8 @@
 //     live message, so it gets the topic's current message.
 //   - A message whose replacement is being stored is deferred, because the subscriber may already have the replacement.
 //     It is sent if the replacement fails.
+//   - While live messages wait for the read (session-order.ts), the subscriber has no replacement yet. It gets the
+//     topic's oldest known value since the SUBSCRIBE, so that no topic is missing and no value goes back.
 //   - A session has at most one read in progress per filter, so the number of reads is bounded by its subscriptions.
 //   - All reads share one budget per event-loop iteration, which limits messages, bytes, visited nodes and time.
 //     Sessions are served round-robin.
@@ -24,6 +26,7 @@ import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { RetainedStore } from './retained-store.js';
 import type { RetainedMatch } from './retained-trie.js';
+import type { SessionOrders } from './session-orders.js';
 
 /** Trie nodes visited per event-loop iteration, whether they match or not. Takes about a millisecond. */
 const VISITS_PER_ITERATION = 8192;
@@ -108,6 +111,7 @@ class Readings {
 export interface PagedRetainedDeliveryDeps {
   readonly retained: RetainedStore;
   readonly stats: DeliveryStats;
+  readonly orders: SessionOrders;
   readonly clock: Clock;
   readonly options: { readonly retainedPageMessages: number };
   /** Called when all retained messages for a subscription were sent. */
@@ -153,9 +157,14 @@ export class PagedRetainedDelivery {
     this.resume(session);
   }
 
+  /** Whether the session has a read that does not wait for a replacement. */
+  isReading(session: Session): boolean {
+    return this.#readings.get(session)?.first !== undefined;
+  }
+
   /** Resumes a session that has free capacity again or has reconnected. */
   resume(session: Session): void {
-    if (this.#readings.size === 0 || !this.#readings.has(session) || this.#due.has(session)) return;
+    if (this.#readings.size === 0 || !this.isReading(session) || this.#due.has(session)) return;
     this.#due.add(session);
     this.#next();
   }
@@ -164,10 +173,16 @@ export class PagedRetainedDelivery {
   stop(session: Session, topicFilter: string): void {
     const readings = this.#readings.get(session);
     readings?.delete(topicFilter);
-    if (readings?.isEmpty) this.forget(session);
+    if (readings?.isEmpty) this.#readings.delete(session);
+    const order = this.#deps.orders.of(session);
+    if (order === undefined) return;
+    order.cancelRead(topicFilter);
+    this.#due.add(session); // live messages may wait for this read
+    this.#next();
   }
 
   forget(session: Session): void {
+    this.#deps.orders.forget(session);
     this.#readings.delete(session);
     this.#due.delete(session);
   }
@@ -194,6 +209,7 @@ export class PagedRetainedDelivery {
     for (const session of this.#due) {
       this.#due.delete(session);
       if (this.#reading(session, budget) === 'more') this.#due.add(session);
+      else if (!this.isReading(session)) this.#deps.orders.of(session)?.advance();
       if (this.#isSpent(budget)) return; // all sessions share the budget
     }
   }
@@ -209,6 +225,8 @@ export class PagedRetainedDelivery {
     const readings = this.#readings.get(session);
     const reading = readings?.first;
     if (readings === undefined || reading === undefined) return 'idle';
+    const order = this.#deps.orders.of(session);
+    if (order !== undefined && order.current === undefined) return 'idle';
     if (reading.at === reading.page.length && reading.rest === 'more') {
       const limits = {
         valuesMax: Math.min(PAGE_MESSAGES, budget.messages),
@@ -237,7 +255,7 @@ export class PagedRetainedDelivery {
         this.#deps.onComplete(session, reading.subscription);
       }
     }
-    return readings.isEmpty ? 'idle' : 'more';
+    return readings.first === undefined ? 'idle' : 'more';
   }
 
   async #scheduleCheck(session: Session, readings: Readings, reading: Reading): Promise<void> {
@@ -257,7 +275,7 @@ export class PagedRetainedDelivery {
   #sendPage(session: Session, reading: Reading, budget: Budget): 'through' | 'blocked' {
     const nowMs = this.#deps.clock.wallTime();
     while (reading.at < reading.page.length) {
-      const stored = this.#stillDue(reading);
+      const stored = this.#stillDue(session, reading);
       if (stored !== undefined) {
         if (this.#sendNext(session, reading, { stored, nowMs }) === 'blocked') return 'blocked';
         budget.bytes -= stored.bytes.length;
@@ -271,14 +289,15 @@ export class PagedRetainedDelivery {
 
   /**
    * Returns the next message to send. A match from an earlier event-loop iteration is sent only if it is still
-   * retained. If the client was blocked meanwhile, the topic's current message is sent instead.
+   * retained. If the client was blocked meanwhile, or its live messages wait, it gets the current message instead.
    */
-  #stillDue({ page, at: next, waited, room }: Reading): StoredMessage | undefined {
+  #stillDue(session: Session, { page, at: next, waited, room }: Reading): StoredMessage | undefined {
     const found = new StoredMessage(at(page, next));
     if (!waited) return found;
     const current = this.#deps.retained.bytesOf(found.topicName);
     if (current === found.bytes) return found;
-    return current !== undefined && room === 'missing' ? new StoredMessage(current) : undefined;
+    const mayLackIt = room === 'missing' || this.#deps.orders.of(session) !== undefined;
+    return current !== undefined && mayLackIt ? new StoredMessage(current) : undefined;
   }
 
   #sendNext(
@@ -286,9 +305,15 @@ export class PagedRetainedDelivery {
     { terms, replaced, subscription }: Reading,
     { stored, nowMs }: { readonly stored: StoredMessage; readonly nowMs: number },
   ): 'done' | 'blocked' {
-    const { retained } = this.#deps;
+    const { retained, orders } = this.#deps;
     const { topicName, publisherId } = stored;
-    if (retained.isBeingReplaced(topicName)) replaced.push(stored.bytes);
+    const order = orders.of(session);
+    const change = order?.firstChangeOf(topicName);
+    if (change !== undefined && change.publishedAtMs <= stored.publishedAtMs) {
+      const isOwn = subscription.record.noLocal && change.publisherId === session.clientId;
+      return isOwn || change.payload.length === 0 ? 'done' : this.#send(session, terms, change);
+    }
+    if (retained.isBeingReplaced(topicName) && order?.current?.isSettled !== true) replaced.push(stored.bytes);
     else if (retained.expiryOf(stored) <= nowMs)
       retained.expire(stored); // [MQTT-3.3.2-5]
     else if (subscription.record.noLocal && publisherId === session.clientId)

@@ -5,6 +5,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { MigrationKnowledge } from '../cluster/filter-announcer.js';
 import type { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
+import type { SessionOrders } from '../retained/session-orders.js';
 import type { UndeliveredRetainedTracker } from '../retained/undelivered-retained-tracker.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { LinkToClient, Session } from '../session/session.js';
@@ -26,6 +27,7 @@ interface SessionRoutingDeps {
   readonly shares: ShareDispatcher;
   readonly inboxes: MemberInboxes;
   readonly retainedReader: PagedRetainedDelivery;
+  readonly orders: SessionOrders;
   readonly retainedOnSubscribe: RetainedOnSubscribe;
   readonly pendingRetained: UndeliveredRetainedTracker;
   readonly replays: ReplaySubscriptions;
@@ -45,7 +47,8 @@ export class SessionRouting {
 
   /** Resumes delivery to a session that has free capacity or a connection again. */
   onCapacity(session: Session): void {
-    const { retainedReader, shares, replays, inboxes } = this.#deps;
+    const { orders, retainedReader, shares, replays, inboxes } = this.#deps;
+    orders.of(session)?.advance();
     retainedReader.resume(session);
     inboxes.onCapacity(session);
     shares.onCapacity(session);
@@ -57,13 +60,14 @@ export class SessionRouting {
     const { index, pendingRetained, retainedOnSubscribe } = this.#deps;
     assert(session.link !== undefined, 'an online session must have a connection');
     index.recordLink(session); // no packet may precede CONNACK [MQTT-3.2.0-1]
-    void retainedOnSubscribe.send(session, pendingRetained.started(session));
+    retainedOnSubscribe.onStarted(session, pendingRetained.started(session));
     this.#deps.groups.connected(session);
     this.onCapacity(session);
   }
 
   /** Called when the client has closed its connection while its packets are still being processed. */
   onLeaving(session: Session): void {
+    this.#deps.orders.of(session)?.onDisconnected();
     this.#deps.groups.connected(session);
     this.#deps.inboxes.onDisconnected(session);
   }
@@ -92,6 +96,7 @@ export class SessionRouting {
   onEnded(session: Session, link: LinkToClient | undefined): Promise<void> | undefined {
     assert(session.phase === 'ended', 'only an ended session can be removed');
     if (link !== undefined) this.#recordUnanswered(link);
+    this.#deps.orders.forget(session);
     this.#deps.inboxes.onDisconnected(session);
     if (session.subscriptionCount > 0 || session.hasRecord || session.durable !== undefined)
       return this.#remove(session);

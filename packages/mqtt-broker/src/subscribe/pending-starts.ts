@@ -6,6 +6,7 @@
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
@@ -35,6 +36,8 @@ interface Round {
 /** Long enough to replace an unreachable broker or journal writer. */
 export const SUBACK_MS_MAX = 25_000;
 const RETRY_MS = 1_000;
+/** Retained messages do not wait longer for a log that is unavailable. */
+const DISPATCH = { msMax: 1_000, pollMs: 10 } as const;
 
 export class PendingStarts {
   readonly #deps: PendingStartsDeps;
@@ -55,15 +58,41 @@ export class PendingStarts {
    * without peers.
    */
   add(session: Session, filter: string, onOutcome: (outcome: StartOutcome) => void): void {
-    const { cluster, shards } = this.#deps;
-    // A peer that has just stopped may have appended messages that this broker has not seen.
-    if (!cluster.admitsPeers || (cluster.peers.length === 0 && cluster.isSettled)) return;
-    this.#nextRound ??= this.#newRound();
-    const round = this.#nextRound;
-    for (const { shard } of shards.streams.overlapping(filter)) round.shards.add(shard);
-    for (const shard of shards.rules.overlapping(filter)) round.shards.add(shard);
+    const round = this.#roundFor([filter]);
+    if (round === undefined) return;
     this.#pending.set(session, (this.#pending.get(session) ?? new Map()).set(filter, round));
     round.listeners.push((outcome) => this.#pending.get(session)?.get(filter) === round && onOutcome(outcome));
+  }
+
+  /** Asks for the log ends of these filters. Returns undefined on a broker without peers. Never rejects. */
+  logEnds(filters: readonly string[]): Promise<readonly number[]> | undefined {
+    return this.#roundFor(filters)?.done.then(() => this.#deps.dispatched.knownEnds());
+  }
+
+  /** Resolves with the ends when this broker has dispatched the log up to them, or with undefined if that takes long. */
+  async dispatchedSoon(asked: Promise<readonly number[]>): Promise<readonly number[] | undefined> {
+    const { clock, dispatched } = this.#deps;
+    const untilMs = clock.now() + DISPATCH.msMax;
+    if ((await waitAtMost(clock, DISPATCH.msMax, asked)) !== 'done') return undefined;
+    const ends = await asked;
+    while (ends.some((end, shard) => dispatched.endOf(shard) < end)) {
+      if (clock.now() >= untilMs) return undefined;
+      await pause(clock, DISPATCH.pollMs);
+    }
+    return ends;
+  }
+
+  #roundFor(filters: readonly string[]): Round | undefined {
+    const { cluster, shards } = this.#deps;
+    // A peer that has just stopped may have appended messages that this broker has not seen.
+    if (!cluster.admitsPeers || (cluster.peers.length === 0 && cluster.isSettled)) return undefined;
+    this.#nextRound ??= this.#newRound();
+    const round = this.#nextRound;
+    for (const filter of filters) {
+      for (const { shard } of shards.streams.overlapping(filter)) round.shards.add(shard);
+      for (const shard of shards.rules.overlapping(filter)) round.shards.add(shard);
+    }
+    return round;
   }
 
   has(session: Session, filter: string): boolean {

@@ -1,5 +1,5 @@
 // Sends the retained messages for a SUBSCRIBE. They follow SUBACK and reflect everything published before the
-// SUBSCRIBE.
+// SUBSCRIBE. retained/session-order.ts orders them among the session's other messages.
 //
 //   - This broker may not have all retained messages yet, because a peer retained them or storage is slow. Within a
 //     second, it sends those that it has. Once it has caught up, it sends the full set.
@@ -14,14 +14,26 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { BarrierOutcome } from '../cluster/retained-write-barrier.js';
 import type { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
 import type { RetainedStore } from '../retained/retained-store.js';
+import type { Position } from '../retained/session-order.js';
+import type { SessionOrders } from '../retained/session-orders.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
 import { subscriptionInEitherForm } from './exclusive-prefix.js';
+import type { PendingStarts } from './pending-starts.js';
 
 export interface RetainedOnSubscribeDeps {
   readonly retained: RetainedStore;
   readonly retainedReader: PagedRetainedDelivery;
+  readonly orders: SessionOrders;
+  readonly pendingStarts: PendingStarts;
   readonly logger: Logger;
+}
+
+/** What a SUBSCRIBE has begun for its retained messages. */
+export interface Reservation {
+  readonly position?: Position | undefined;
+  readonly catchUp?: Promise<BarrierOutcome> | undefined;
+  readonly logEnds?: Promise<readonly number[]> | undefined;
 }
 
 export class RetainedOnSubscribe {
@@ -35,17 +47,47 @@ export class RetainedOnSubscribe {
     this.#deps = deps;
   }
 
-  /** Sends retained messages after SUBACK, or to a reconnected client for which they are pending. Never rejects. */
+  /** Must be called when the subscriptions are granted, and be followed by send(). `started` is their start. */
+  reserve(
+    session: Session,
+    subscriptions: readonly ActiveSubscription[],
+    { started, hasQueue }: { readonly started: Promise<unknown> | undefined; readonly hasQueue: boolean },
+  ): Reservation {
+    const { retained, orders, pendingStarts } = this.#deps;
+    if (subscriptions.length === 0) return {};
+    const catchUp = retained.beginCatchUp(started);
+    const filters = subscriptions.map(({ target }) => target.filter);
+    if (catchUp === undefined && !filters.some((filter) => retained.mayMatch(filter))) return {};
+    return {
+      position: orders.reserve(session),
+      catchUp,
+      logEnds: hasQueue ? pendingStarts.logEnds(filters) : undefined,
+    };
+  }
+
+  /** Sends a reconnected client its queue, and then the `pending` and the interrupted retained messages. */
+  onStarted(session: Session, pending: readonly ActiveSubscription[]): void {
+    const { retainedReader, orders, pendingStarts } = this.#deps;
+    if (pending.length === 0 && !retainedReader.isReading(session) && orders.of(session) === undefined) return;
+    const logEnds = pending.length > 0 ? pendingStarts.logEnds(pending.map(({ target }) => target.filter)) : undefined;
+    void this.send(session, pending, { position: orders.reserve(session), logEnds });
+  }
+
+  /** Sends retained messages after SUBACK. Never rejects. */
   async send(
     session: Session,
     subscriptions: readonly ActiveSubscription[],
-    catchUp?: Promise<BarrierOutcome>,
+    { position, catchUp, logEnds: asked }: Reservation = {},
   ): Promise<void> {
-    if (subscriptions.length === 0) return;
+    const { retained, orders, pendingStarts } = this.#deps;
+    if (subscriptions.length === 0) return orders.resolve(session, position, { subscriptions });
     for (const { record } of subscriptions) this.#resolving.add(record);
-    const known = await this.#deps.retained.settledSoon(catchUp);
-    for (const subscription of subscriptions) this.#begin(session, subscription);
-    if (known === 'all') return;
+    const known = await retained.settledSoon(catchUp);
+    const followsLog = asked !== undefined && subscriptions.some(({ target }) => retained.mayMatch(target.filter));
+    const logEnds = followsLog ? await pendingStarts.dispatchedSoon(asked) : undefined;
+    const due = subscriptions.flatMap((subscription) => this.#dueOf(session, subscription) ?? []);
+    orders.resolve(session, position, { subscriptions: due, isSettled: known === 'all', logEnds });
+    if (known === 'all' && followsLog === (logEnds !== undefined)) return;
     for (const { record } of subscriptions) void this.#sendLater(session, record);
   }
 
@@ -54,19 +96,20 @@ export class RetainedOnSubscribe {
     return this.#resolving.has(record) ? { ...record, retained: 'owed' } : record;
   }
 
-  #begin(session: Session, { record, target }: ActiveSubscription): void {
-    const { retained, retainedReader } = this.#deps;
+  /** Returns the subscription for which retained messages must be read, if any. */
+  #dueOf(session: Session, { record, target }: ActiveSubscription): ActiveSubscription | undefined {
+    const { retained } = this.#deps;
     this.#resolving.delete(record);
     const held = subscriptionInEitherForm(session, record.topicFilter, target);
-    if (held?.record.number !== record.number) return; // unsubscribed meanwhile
+    if (held?.record.number !== record.number) return undefined; // unsubscribed meanwhile
     const isPending = held.record.retained === 'owed';
     // Most subscriptions match no retained message, and a read costs an event-loop iteration.
-    if (!isPending && !retained.mayMatch(target.filter)) return;
+    if (!isPending && !retained.mayMatch(target.filter)) return undefined;
     // If a newer subscription to this filter requested the retained messages, they are sent for that subscription
     // instead. Otherwise they are still sent for the older subscription.
     const isReplaced = held.record !== record;
-    if (isReplaced && held.record.retainHandling === 0) return;
-    retainedReader.begin(session, isPending ? held : this.#markPending(session, held));
+    if (isReplaced && held.record.retainHandling === 0) return undefined;
+    return isPending ? held : this.#markPending(session, held);
   }
 
   /** Sends all retained messages once the retained store has caught up. The client may receive some twice. */
@@ -87,7 +130,8 @@ export class RetainedOnSubscribe {
     }
     waiting.delete(topicFilter);
     const held = session.subscriptions.get(topicFilter);
-    if (held !== undefined && held.record.number === asked?.number) this.#deps.retainedReader.begin(session, held);
+    if (held !== undefined && held.record.number === asked?.number)
+      this.#deps.orders.resolve(session, undefined, { subscriptions: [held] });
   }
 
   /**

@@ -17,7 +17,6 @@ import type { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
 import type { FilterAnnouncer, MigrationKnowledge } from '../cluster/filter-announcer.js';
 import type { FilterKind } from '../cluster/peer-routing-table.js';
-import type { BarrierOutcome } from '../cluster/retained-write-barrier.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import { NO_PACKET } from '../engine-api/engine-contract.js';
@@ -35,6 +34,7 @@ import type { DeclaredQueues } from '../queues/declared-queues.js';
 import type { RemoteWorkers } from '../queues/remote-workers.js';
 import type { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
 import type { RetainedStore } from '../retained/retained-store.js';
+import type { SessionOrders } from '../retained/session-orders.js';
 import type { Subscription } from '../routing/subscription.js';
 import type { ActiveSubscription, LinkToClient, Session } from '../session/session.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
@@ -45,7 +45,7 @@ import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import { isExclusive, subscriptionInEitherForm } from './exclusive-prefix.js';
 import { inheritGrants, isInherited } from './inherited-grants.js';
 import { type PendingStarts, type StartOutcome, SUBACK_MS_MAX } from './pending-starts.js';
-import type { RetainedOnSubscribe } from './retained-on-subscribe.js';
+import type { Reservation, RetainedOnSubscribe } from './retained-on-subscribe.js';
 
 /** Limit on the downgrades remembered per subscription. */
 const EARLIER_MAX = 8;
@@ -62,6 +62,7 @@ export interface SubscribeHandlerDeps {
   readonly index: SessionIndex;
   readonly retained: RetainedStore;
   readonly retainedReader: PagedRetainedDelivery;
+  readonly orders: SessionOrders;
   readonly retainedOnSubscribe: RetainedOnSubscribe;
   /** Called before subscriptions of a session that continues lose their backlog. */
   readonly onEnding: (session: Session, ended: readonly ActiveSubscription[], cause: DiscardCause) => void;
@@ -111,7 +112,7 @@ interface AppliedPart {
   readonly reasonString?: string | undefined;
   /** Empty unless they were kept. */
   readonly granted: readonly Granted[];
-  readonly catchUp?: Promise<BarrierOutcome> | undefined;
+  readonly reservation?: Reservation;
 }
 
 /** What a large packet needs from its connection to take effect over several event-loop iterations. */
@@ -214,10 +215,12 @@ export class SubscribeHandler {
   ): Promise<AppliedPart> {
     const { session } = link;
     this.#deps.onGranting(link.port);
+    const { retainedOnSubscribe } = this.#deps;
+    const hasQueue = session.lifetime === 'durable' && session.subscriptionCount > 0;
     const { codes, granted, reasonString } = this.#grantAll(session, packet, refusals);
     // The barrier follows the new filters on each peer connection, so it need not wait for their confirmation.
     const started = this.started(session);
-    const catchUp = granted.some(sendsRetained) ? this.#deps.retained.beginCatchUp(started) : undefined;
+    const reservation = retainedOnSubscribe.reserve(session, granted.filter(sendsRetained), { started, hasQueue });
     const kept = granted.length === 0 || (await this.#persist(session, 'a subscription', granted)) === 'kept';
     const isTimedOut = started !== undefined && (await started) === 'timedOut';
     if (!kept || isTimedOut) for (const one of granted.reverse()) await this.#rollBack(session, one);
@@ -225,7 +228,8 @@ export class SubscribeHandler {
     const isOwner = session.phase === 'connected' || session.phase === 'offline';
     if (started !== undefined && (kept || isTimedOut) && isOwner)
       void session.writeChanges(this.#deps.logger, 'subscriptions');
-    if (kept && !isTimedOut) return { outcome: 'kept', codes, reasonString, granted, catchUp };
+    if (kept && !isTimedOut) return { outcome: 'kept', codes, reasonString, granted, reservation };
+    void retainedOnSubscribe.send(session, [], reservation);
     const failures = codes.map((code) => (code < 0x80 ? ReasonCode.unspecifiedError : code));
     return { outcome: isTimedOut ? 'timedOut' : 'failed', codes: failures, reasonString, granted: [] };
   }
@@ -259,9 +263,9 @@ export class SubscribeHandler {
 
   /** Starts the deliveries that follow SUBACK. */
   async #beginAll(session: Session, parts: readonly AppliedPart[]): Promise<void> {
-    const sending = parts.map(({ granted, catchUp }) => {
+    const sending = parts.map(({ granted, reservation }) => {
       this.#begin(session, granted);
-      return this.#deps.retainedOnSubscribe.send(session, granted.filter(sendsRetained), catchUp);
+      return this.#deps.retainedOnSubscribe.send(session, granted.filter(sendsRetained), reservation);
     });
     await Promise.all(sending);
   }
@@ -320,7 +324,10 @@ export class SubscribeHandler {
     const topicFilters = this.#effectiveFilters(session, packet);
     const reasonCodes: ReasonCode[] = [];
     const end = (some: readonly string[]) => {
-      this.#passOnBacklog(session, new Set(some));
+      const ending = new Set(some);
+      const isEnding = ({ record }: ActiveSubscription) => ending.has(record.topicFilter);
+      this.#deps.orders.of(session)?.releaseIf((topicName) => [...session.matching(topicName)].some(isEnding));
+      this.#passOnBacklog(session, ending);
       this.#beforeEnd(session, some, 'unsubscribed');
       for (const topicFilter of some)
         reasonCodes.push(this.#withdraw(session, topicFilter) ? ReasonCode.success : ReasonCode.noSubscriptionExisted);
@@ -825,7 +832,7 @@ export class SubscribeHandler {
       await withSubackTimeout(this.#deps.clock, [activated]);
       const held = session.subscriptions.get(record.topicFilter);
       // The rolled-back subscription may have stopped the sending of retained messages, so restart it.
-      if (held?.record.retained === 'owed') this.#deps.retainedReader.begin(session, held);
+      if (held?.record.retained === 'owed') this.#deps.orders.resolve(session, undefined, { subscriptions: [held] });
     } catch (error) {
       this.#deps.logger.error(
         { ...fields, error: errorMessage(error) },

@@ -28,6 +28,7 @@ import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Dispatcher } from '../publish/dispatcher.js';
+import type { SessionOrders } from '../retained/session-orders.js';
 import { TopicTrie } from '../routing/topic-trie.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { SubscribeHandler } from './subscribe-handler.js';
@@ -61,6 +62,7 @@ interface SubscriptionRecheckDeps {
   readonly permissions: CurrentPermissions;
   readonly subscriptions: Pick<SubscribeHandler, 'revoke' | 'suspendedOf' | 'endSuspension'>;
   readonly dispatcher: Pick<Dispatcher, 'receiversChanged'>;
+  readonly orders: Pick<SessionOrders, 'of'>;
   readonly sessions: () => Iterable<Session>;
   readonly onCapacity: (session: Session) => void;
   readonly onLoginChanged: (session: Session, previous: string | undefined) => void;
@@ -390,7 +392,9 @@ export class SubscriptionRecheck {
     // Runs even if no subscription was revoked, because messages may still be queued for filters that the client
     // unsubscribed from.
     const wasOnlyInEnded = matcherOfEnded(ended, session);
-    session.delivery.revoke((topicName) => this.#mayRead(session, port, topicName) && !wasOnlyInEnded(topicName));
+    const mayRead = (topicName: string) => this.#mayRead(session, port, topicName) && !wasOnlyInEnded(topicName);
+    session.delivery.revoke(mayRead);
+    this.#deps.orders.of(session)?.revoke(mayRead);
     if (closedQueue !== undefined && session.link?.isStarted)
       port.disconnect(
         ReasonCode.notAuthorized,

@@ -50,7 +50,7 @@ export interface ToldConnect {
 export interface ToldMessage {
   readonly topic: string;
   readonly payload: string;
-  readonly qos: 1 | 2;
+  readonly qos: QoS;
   readonly retain?: boolean;
   readonly expirySeconds?: number;
   /** Resends the message with this packet id. */
@@ -135,9 +135,9 @@ export class ToldClient {
     return this.#ask(packetId, encodeUnsubscribe({ packetId, topicFilters: [topicFilter], properties: undefined }, 5));
   }
 
-  /** Resolves with PUBACK or PUBREC. */
+  /** Resolves with PUBACK or PUBREC, or at QoS 0 like ping(). */
   publish({ topic, payload, qos, retain = false, expirySeconds, again }: ToldMessage): Promise<ReasonCode> {
-    const packetId = again ?? ++this.#packetId;
+    const packetId = qos === 0 ? 0 : (again ?? ++this.#packetId);
     const packet: PublishPacket = {
       topicName: topic,
       payload: Buffer.from(payload),
@@ -148,7 +148,10 @@ export class ToldClient {
       properties: expirySeconds === undefined ? undefined : { messageExpiryInterval: expirySeconds },
     };
     this.#deps.say(this.clientId, `publishes ${payload.trimEnd()} on ${topic}`);
-    return this.#ask(packetId, encodePublish(packet, 5));
+    const bytes = encodePublish(packet, 5);
+    if (qos > 0) return this.#ask(packetId, bytes);
+    this.#socket.write(bytes);
+    return this.ping();
   }
 
   /** Resolves with PINGRESP, when the broker has read all earlier packets. */

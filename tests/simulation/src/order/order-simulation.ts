@@ -13,6 +13,7 @@ import { checkLateAcknowledgements } from './late-acknowledgements.js';
 import { checkNewSubscriptions } from './new-subscriptions.js';
 import { checkRefusedBursts } from './refused-bursts.js';
 import { checkReplacedFilters } from './replaced-filters.js';
+import { checkRetainedPositions } from './retained-positions.js';
 
 const FEATURES: readonly Feature[] = [
   'journal',
@@ -58,6 +59,7 @@ async function play(deps: Omit<QueueDeps, 'prng'>, prng: Prng, seconds: number):
     checkNewSubscriptions({ ...deps, prng: prng.fork('subscriptions') }, isOver),
     checkReplacedFilters({ ...deps, prng: prng.fork('filters') }, isOver),
     checkLateAcknowledgements({ ...deps, prng: prng.fork('late') }, isOver),
+    checkRetainedPositions({ ...deps, prng: prng.fork('retained') }, isOver),
     checkDeadLetterIds({ ...deps, prng: prng.fork('ids') }, isOver),
     checkRefusedBursts({ ...deps, prng: prng.fork('bursts') }, isOver),
   ]);

@@ -1,0 +1,59 @@
+// Keeps a SessionOrder for each session whose retained or live messages wait for the others.
+
+import { MiB } from '@robustmq/stdx/byte-size';
+import { isBridge } from '../access/bridge-client-id.js';
+import type { Session } from '../session/session.js';
+import type { SessionMatch } from '../session/subscription-index-types.js';
+import { type Position, type Resolution, SessionOrder, type SessionOrderDeps } from './session-order.js';
+
+/** The waiting messages of all sessions may move to the node's queues at once, so they get a small part of that limit. */
+const NODE_LIMIT = { bytes: 48 * MiB, queueShare: 1 / 8 } as const;
+
+export class SessionOrders {
+  readonly #deps: SessionOrderDeps;
+  readonly #orders = new Map<Session, SessionOrder>();
+
+  constructor(deps: Omit<SessionOrderDeps, 'memory' | 'onIdle'>, queuedBytesNodeMax: number) {
+    const memory = { bytes: 0, bytesMax: Math.min(NODE_LIMIT.bytes, queuedBytesNodeMax * NODE_LIMIT.queueShare) };
+    this.#deps = { ...deps, memory, onIdle: (session) => this.#orders.delete(session) };
+  }
+
+  of(session: Session): SessionOrder | undefined {
+    return this.#orders.size === 0 ? undefined : this.#orders.get(session);
+  }
+
+  /** Whether a receiver may have to wait. Costs no more than asking each receiver. */
+  mayHold({ receivers, subscribers }: SessionMatch): boolean {
+    if (this.#orders.size === 0) return false;
+    if (this.#orders.size > receivers.length) return true;
+    for (const [session, order] of this.#orders)
+      if (order.isHolding && subscribers.some((ofFilter) => ofFilter.of(session) !== undefined)) return true;
+    return false;
+  }
+
+  /** The caller must call resolve(). A bridge gets no position, because it orders its backlogs and its state itself. */
+  reserve(session: Session): Position | undefined {
+    return session.openPort?.isLeaving !== false || isBridge(session.clientId)
+      ? undefined
+      : this.#open(session).reserve();
+  }
+
+  /** Sends the retained messages of these subscriptions at the position, or else after the session's queue. */
+  resolve(session: Session, position: Position | undefined, resolution: Resolution): void {
+    const { subscriptions } = resolution;
+    if (session.phase === 'ended') return;
+    if (isBridge(session.clientId)) for (const one of subscriptions) this.#deps.reader().begin(session, one);
+    else (subscriptions.length > 0 ? this.#open(session) : this.of(session))?.resolve(position, resolution);
+  }
+
+  forget(session: Session): void {
+    this.of(session)?.onDisconnected();
+    this.#orders.delete(session);
+  }
+
+  #open(session: Session): SessionOrder {
+    const order = this.#orders.get(session) ?? new SessionOrder(session, this.#deps);
+    this.#orders.set(session, order);
+    return order;
+  }
+}

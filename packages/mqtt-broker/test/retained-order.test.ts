@@ -1,0 +1,164 @@
+import { describe, expect, it } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { AccessStore } from '../src/index.js';
+import { encodeSubscribe } from '../src/protocol/encode.js';
+import type { QoS } from '../src/protocol/packets.js';
+import { TestBroker, type TestBrokerOptions, type TestClient } from '../src/testing/index.js';
+
+const LOGINS = {
+  clean: { clientId: 'hub', properties: { receiveMaximum: 1 } },
+  persistent: { clientId: 'hub', cleanStart: false, properties: { receiveMaximum: 1, sessionExpiryInterval: 600 } },
+} as const;
+const STATE = ['a/0 old retained', 'a/1 old retained', 'a/2 old retained'];
+
+async function start(options?: TestBrokerOptions) {
+  const test = await TestBroker.start(options);
+  const publish = async (topicName: string, payload: string, qos: QoS, retain = true) => {
+    await test.broker.publish({ topicName, payload, qos, retain });
+    await test.idle();
+  };
+  /** Acknowledges messages until no more arrive. */
+  const read = async (client: TestClient): Promise<string[]> => {
+    await test.idle();
+    const messages = client.take().filter((packet) => packet.type === 'publish');
+    for (const { qos, packetId } of messages) if (qos > 0) client.puback(packetId);
+    const texts = messages.map(
+      ({ topicName, payload, retain }) => `${topicName} ${payload}${retain ? ' retained' : ''}`,
+    );
+    return texts.length === 0 ? [] : [...texts, ...(await read(client))];
+  };
+  for (const topicName of ['a/0', 'a/1', 'a/2']) await publish(topicName, 'old', 1);
+  return Object.assign(test, { publish, read });
+}
+
+function sendSubscribe(client: TestClient, topicFilter: string): void {
+  const request = { topicFilter, qos: 1, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
+  client.send(encodeSubscribe({ packetId: client.nextPacketId(), subscriptions: [request], properties: undefined }, 5));
+}
+
+const arrived = (client: TestClient) => client.pending.flatMap((one) => (one.type === 'publish' ? one.topicName : []));
+
+describe.each(['clean', 'persistent'] as const)('The retained messages of a %s session', (kind) => {
+  /** The client has not acknowledged the first retained message. */
+  async function stalled(test: TestBroker): Promise<TestClient> {
+    const client = await test.connect(LOGINS[kind]);
+    await client.subscribe('a/#', { qos: 1 });
+    await test.idle();
+    return client;
+  }
+
+  it.each([0, 1] as const)('precede a marker at QoS %d', async (qos) => {
+    await using test = await start();
+    const client = await test.connect(LOGINS[kind]);
+    for (const filter of ['a/#', 'end']) sendSubscribe(client, filter);
+    client.publish({ topicName: 'end', payload: 'x', qos });
+    expect(await test.read(client)).toEqual([...STATE, 'end x']);
+  });
+
+  it('precede a message for many subscribers, which the others get at once', async () => {
+    await using test = await start();
+    const others = await Promise.all(Array.from({ length: 70 }, () => test.connect()));
+    for (const other of others) await other.subscribe('a/news');
+    const client = await stalled(test);
+    await test.publish('a/news', 'x', 0, false);
+    expect(others.flatMap(arrived)).toHaveLength(70);
+    expect(await test.read(client)).toEqual([...STATE, 'a/news x']);
+  });
+
+  it.each([0, 60_000])('follow the queue, if it takes %d ms', async (ms) => {
+    await using test = await start();
+    const client = await test.connect(LOGINS[kind]);
+    await client.subscribe('b', { qos: 1 });
+    for (const [payload, qos] of [
+      ['1', 1],
+      ['2', 1],
+      ['3', 0],
+    ] as const)
+      await test.publish('b', payload, qos);
+    sendSubscribe(client, 'b');
+    await test.idle();
+    if (ms > 0) await test.publish('b', 'live', 0, false);
+    await test.advance(ms);
+    expect((await test.read(client)).slice(-2)).toEqual(['b 2', 'b 3 retained']);
+  });
+
+  it('never go back to an older value, whatever its QoS', async () => {
+    await using test = await start();
+    const client = await stalled(test);
+    for (const [n, qos] of ([1, 0, 1, 0] as const).entries()) await test.publish('a/2', `${n}`, qos);
+    const live = ['a/2 0', 'a/2 1', 'a/2 2', 'a/2 3'];
+    expect(await test.read(client)).toEqual([...STATE.slice(0, 2), 'a/2 0 retained', ...live]);
+  });
+
+  it('include a topic whose replacement is being stored', async () => {
+    await using test = await start();
+    const client = await stalled(test);
+    await test.advance(10);
+    const release = test.holdAppends();
+    const published = test.publish('a/2', 'new', 0);
+    expect(await test.read(client)).toEqual([...STATE, 'a/2 new']);
+    release();
+    await published;
+  });
+
+  it('let live messages pass after two seconds', async () => {
+    await using test = await start();
+    const client = await stalled(test);
+    await test.publish('a/live', 'x', 0, false);
+    await test.advance(1999);
+    expect(arrived(client)).toEqual(['a/0']);
+    await test.advance(1);
+    await test.publish('a/next', 'x', 0, false);
+    expect(await test.read(client)).toEqual([STATE[0], 'a/live x', 'a/next x', ...STATE.slice(1)]);
+  });
+
+  it('are repeated if QoS 0 has overtaken a value that waited', async () => {
+    await using test = await start();
+    const client = await stalled(test);
+    await test.publish('a/0', 'offline', 1);
+    await test.publish('a/0', 'online', 0);
+    await test.advance(3000);
+    expect(arrived(client)).toEqual(['a/0', 'a/0']);
+    expect((await test.read(client)).findLast((text) => text.startsWith('a/0'))).toBe('a/0 online retained');
+  });
+
+  it.each([0, 1] as const)('let QoS %d pass at the memory limit, and none is dropped', async (qos) => {
+    await using test = await start({ limits: { burstBytesMax: 20_000 }, engine: { queuedMessagesMax: 40 } });
+    const client = await stalled(test);
+    const live = Array.from({ length: 30 }, (_, n) => `${n}`);
+    for (const payload of live) await test.publish('a/live', payload, qos, false);
+    expect(await test.read(client)).toEqual([STATE[0], ...live.map((n) => `a/live ${n}`), ...STATE.slice(1)]);
+  });
+
+  it('let a message pass that would expire', async () => {
+    await using test = await start();
+    const client = await stalled(test);
+    client.publish({ topicName: 'a/now', properties: { messageExpiryInterval: 0 } });
+    await test.idle();
+    expect(arrived(client)).toEqual(['a/0', 'a/now']);
+  });
+
+  it('keep no message beyond the end of its permission', async () => {
+    const meta = createMemoryMeta();
+    await using test = await start({ meta });
+    const client = await stalled(test);
+    for (const qos of [0, 1] as const) await test.publish('a/live', 'x', qos, false);
+    for (const rule of ['deny all #', 'allow all #']) {
+      await new AccessStore(meta).setRules('10', [rule]);
+      await test.idle();
+    }
+    expect(await test.read(client)).not.toContain('a/live x');
+  });
+});
+
+it.each(['reconnect', 'restart', 'kill'] as const)('After a %s, the rest follows what has waited', async (event) => {
+  await using test = await start();
+  const client = await test.connect(LOGINS.persistent);
+  await client.subscribe('a/#', { qos: 1 });
+  await test.publish('a/2', 'offline', 1);
+  client.link.cut();
+  await test.publish('a/2', 'online', 0);
+  if (event !== 'reconnect') await test[event]();
+  const received = await test.read(await test.connect(LOGINS.persistent));
+  expect(received.filter((text) => text.startsWith('a/2'))).toEqual(['a/2 offline', 'a/2 online retained']);
+});
