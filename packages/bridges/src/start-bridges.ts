@@ -34,6 +34,7 @@ import {
   routesOf,
 } from './queue/queue-preparation.js';
 import { minimumWindow } from './queue/rejection-hold.js';
+import { wasRoutedBy } from './queue/replaced-routes.js';
 import { DeadLetterResender } from './queue/resend-dead-letters.js';
 import { SinkSession } from './sinks/sink-session.js';
 
@@ -261,13 +262,13 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
       if (queue.name !== current?.name) history = { ...newHistory(), retained };
       current = queue;
       window = minimumWindow(history, clock);
-      const reading = { ...options, queue, out: routesOf(options.out, queue) };
+      const reading = { ...options, queue, out: routesOf(options.out, queue), wasRouted: wasRoutedBy(queue.replaced) };
       const isDraining = () => bridge.isDraining;
       const session = {
         clock,
         history,
         onRejected,
-        onDiscarded: (why: 'tooOld' | 'noDeadLetter', messages: number) =>
+        onDiscarded: (why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number) =>
           broker.admin.bridges.onDiscarded?.(clientIdOf(name), why, messages),
         onStalled,
         broker,

@@ -31,6 +31,16 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
     expect((await edge.subscriptionsOf())?.sort()).toEqual(after.out.map((filter) => `${filter} active`));
   });
 
+  it('is recorded as discarded if a new exclusion skips it, unlike later messages', async () => {
+    await using edge = await ChangingEdge.start(target, { out: ['-s/c', 's/#'] });
+    for (const topic of ['s/a', 's/a', 's/b', 's/c']) await edge.publish(topic, 0);
+    await edge.restartWith({ out: ['-s/a', '-s/c', 's/#'] });
+    await edge.two.advance(1000);
+    await edge.publish('s/a', 1);
+    expect(await edge.drain()).toEqual(['s/b 0']);
+    expect(edge.two.edge.broker.stats.messagesDiscarded.operator).toBe(2);
+  });
+
   it.each([
     ['off', 3],
     ['running', 0],

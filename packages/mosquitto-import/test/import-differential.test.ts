@@ -13,7 +13,6 @@ import { type MemoryLink, TestBroker, TestClient } from '@robustmq/mqtt-broker/t
 import type { LoadedConfig } from '@robustmq/node-runtime';
 import { brokerOptions } from '@robustmq/roles/testing';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { APP, HASH_FIELDS, ImportFixture, PASSWORD, selfSignedCertificate } from './import-fixture.js';
 import {
@@ -162,7 +161,7 @@ async function inMosquitto(fixture: ImportFixture, scenario: Scenario): Promise<
 }
 
 async function afterImport(loaded: LoadedConfig, scenario: Scenario): Promise<Fact[]> {
-  const { auth = {}, listeners = [] } = brokerOptions({ app: APP, config: loaded.config, loaded, log: nullLogger });
+  const { auth = {}, listeners = [] } = brokerOptions({ app: APP, config: loaded.config, loaded });
   await using server = await TestBroker.start({ auth, listeners });
   return await observe(scenario, async (topics) => {
     for (const topicName of topics) await server.broker.publish({ topicName, payload: '' });

@@ -7,7 +7,6 @@ import { promisify } from 'node:util';
 import { expect, it } from '@jest/globals';
 import { TestBroker } from '@robustmq/mqtt-broker/testing';
 import { brokerOptions } from '@robustmq/roles/testing';
-import { nullLogger } from '@robustmq/stdx/logger';
 import { APP, ImportFixture, selfSignedCertificate } from './import-fixture.js';
 
 const [KEY, OTHER] = ['00ab'.repeat(8), 'cd'.repeat(16)];
@@ -20,7 +19,7 @@ if (!hasClient) process.stderr.write('skipped: mosquitto_pub is not installed (a
 async function serve(options: string, psk = `pump:${KEY}\n`) {
   using fixture = new ImportFixture({ ...pem, psk, 'mosquitto.conf': `listener 8883 127.0.0.1\n${options}\n` });
   const loaded = await fixture.import();
-  const { auth = {}, listeners = [] } = brokerOptions({ app: APP, config: loaded.config, loaded, log: nullLogger });
+  const { auth = {}, listeners = [] } = brokerOptions({ app: APP, config: loaded.config, loaded });
   const server = await TestBroker.start({ auth, listeners: listeners.map((one) => ({ ...one, port: 0 })) });
   return Object.assign(server, { port: server.broker.addresses[0]?.port ?? 0, report: fixture.output });
 }

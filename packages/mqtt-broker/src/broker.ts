@@ -12,6 +12,7 @@ import type { FileStatus } from '@robustmq/stdx/watched-files';
 import type { AclDefault } from './access/acl.js';
 import { claimsIn } from './access/acl-rule.js';
 import { storedRuleWarnings } from './access/acl-rule-warnings.js';
+import type { RuleBound } from './access/auth-options.js';
 import type { Access } from './access/auth-setup.js';
 import type { ClientIdentity } from './access/authorizer.js';
 import type { BanEnforcer } from './access/ban-enforcer.js';
@@ -90,6 +91,8 @@ export interface Reconfiguration {
   readonly rules: readonly string[];
   /** @internal Replaces `auth.acl.default`. Default: unchanged. */
   readonly aclDefault?: AclDefault;
+  /** @internal Replaces `auth.acl.bounds`. Default: none. */
+  readonly aclBounds?: readonly RuleBound[] | undefined;
   /** Replaces `limits`. */
   readonly limits: LimitOptions;
   /** Replaces `quotas`. Default: unchanged. */
@@ -652,7 +655,7 @@ export class Broker implements AsyncDisposable {
     const { quotas: given } = check.object('changes', changes);
     const quotas = given === undefined ? undefined : this.#resolveQuotas(given);
     if (quotas !== undefined && Object.keys(changes).length === 1) return await this.#applyQuotas(quotas);
-    const { rules, aclDefault, limits = {}, shareGroups, queues } = changes as Reconfiguration; // checked below
+    const { rules, aclDefault, aclBounds, limits = {}, shareGroups, queues } = changes as Reconfiguration; // checked below
     checkStrings('rules', rules);
     check.object('limits', limits);
     const { connects, engine } = this.#options;
@@ -660,7 +663,7 @@ export class Broker implements AsyncDisposable {
     const resolved = resolveLimits(limits);
     const keepsQueues = shareGroups === undefined && queues === undefined;
     const applyShareGroups = keepsQueues ? undefined : this.admin.shareGroups.prepare(shareGroups, queues);
-    await this.#access.reload(rules, aclDefault);
+    await this.#access.reload(rules, aclDefault, aclBounds);
     this.#connectLimiter = new ConnectLimiter(
       { ...resolved, connectionsMax: connects.connectionsMax },
       this.#connectionDeps.clock,

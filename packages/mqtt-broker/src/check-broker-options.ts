@@ -5,9 +5,11 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { Acl } from './access/acl.js';
 import type { AclRule } from './access/acl-rule.js';
-import { ruleWarnings } from './access/acl-rule-warnings.js';
+import { RuleTable } from './access/acl-rule-table.js';
+import { RuleWarningCache } from './access/acl-rule-warnings.js';
 import type { AuthOptions } from './access/auth-options.js';
 import { configuredRuleParser, listenerPolicy, orderOf, warnOfUncheckedUsers } from './access/auth-setup.js';
 import { HttpAuthenticator } from './access/http-authenticator.js';
@@ -35,53 +37,77 @@ export interface CheckBrokerDeps {
   readonly runningStreams?: readonly (StreamPolicy | string)[];
 }
 
+export interface OptionProblem {
+  /** The option that has it. `rules` are those of `auth.acl`. */
+  readonly option:
+    | 'rewrite'
+    | 'autoSubscribe'
+    | 'storageRules'
+    | 'streams'
+    | 'watch'
+    | 'queues'
+    | 'listeners'
+    | 'auth'
+    | 'rules'
+    | 'several';
+  readonly message: string;
+}
+
+type Check = (option: OptionProblem['option'], work: () => unknown) => Promise<void>;
+
 /** Returns one message per error in the options, or an empty list if they are valid. */
 export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps): Promise<readonly string[]> {
-  const problems: string[] = [];
-  const check = async (work: () => unknown): Promise<void> => {
+  return (await findOptionProblems(options, deps)).map(({ message }) => message);
+}
+
+export async function findOptionProblems(options: BrokerOptions, deps: CheckBrokerDeps): Promise<OptionProblem[]> {
+  const problems: OptionProblem[] = [];
+  const check: Check = async (option, work) => {
     try {
       await work();
     } catch (error) {
-      problems.push(errorMessage(error));
+      problems.push({ option, message: errorMessage(error) });
     }
   };
   const { rewrite = [], autoSubscribe = [], engine = {}, ...rest } = options;
   const { streams = [], storageRules = [], watch = [], shareGroups = [], queues = {}, ...engineLimits } = engine;
-  await check(() => resolveBrokerOptions({ ...rest, engine: engineLimits }));
-  for (const line of rewrite) await check(() => resolveBrokerOptions({ rewrite: [line] }));
-  for (const one of autoSubscribe) await check(() => resolveBrokerOptions({ autoSubscribe: [one] }));
-  for (const rule of storageRules) await check(() => checkHolders({ storageRules: [rule] }, deps));
-  for (const stream of streams) await check(() => checkHolders({ streams: [stream] }, deps));
-  for (const entry of watch) await check(() => resolveBrokerOptions({ engine: { watch: [entry] } }));
-  for (const entry of shareGroups) await check(() => resolveBrokerOptions({ engine: { shareGroups: [entry] } }));
+  await check('several', () => resolveBrokerOptions({ ...rest, engine: engineLimits }));
+  for (const line of rewrite) await check('rewrite', () => resolveBrokerOptions({ rewrite: [line] }));
+  for (const one of autoSubscribe) await check('autoSubscribe', () => resolveBrokerOptions({ autoSubscribe: [one] }));
+  for (const rule of storageRules) await check('storageRules', () => checkHolders({ storageRules: [rule] }, deps));
+  for (const stream of streams) await check('streams', () => checkHolders({ streams: [stream] }, deps));
+  for (const entry of watch) await check('watch', () => resolveBrokerOptions({ engine: { watch: [entry] } }));
+  for (const entry of shareGroups)
+    await check('queues', () => resolveBrokerOptions({ engine: { shareGroups: [entry] } }));
   for (const [name, queue] of Object.entries(queues))
-    await check(() => resolveBrokerOptions({ engine: { queues: { [name]: queue } } }));
+    await check('queues', () => resolveBrokerOptions({ engine: { queues: { [name]: queue } } }));
   // Counts and overlaps can only be checked on the complete options.
   if (problems.length === 0)
-    await check(() => {
+    await check('several', () => {
       for (const warning of resolveBrokerOptions(options).warnings) deps.logger.warn(warning);
       if (deps.runningStreams)
         checkStreamChange(resolveStreamPolicies(deps.runningStreams), resolveStreamPolicies(streams));
     });
   for (const listener of options.listeners ?? []) {
     const { kind, name = kind, auth = {} } = listener;
-    await check(() => checkListener(listener, deps));
-    await check(() => listenerPolicy(options.auth ?? {}, { name, auth }));
-    await check(() => auth.passwordFile !== undefined && readPasswordFile(auth.passwordFile));
+    await check('listeners', () => checkListener(listener, deps));
+    await check('auth', () => listenerPolicy(options.auth ?? {}, { name, auth }));
+    await check('listeners', () => auth.passwordFile !== undefined && readPasswordFile(auth.passwordFile));
   }
-  problems.push(...(await checkAuth(options.auth ?? {}, deps)));
+  await checkAuth(options.auth ?? {}, deps, check);
   if (problems.length === 0) warnOfOpenQueues(options, deps.logger);
   return problems;
 }
 
 function warnOfOpenQueues({ auth = {}, engine = {} }: BrokerOptions, logger: Logger): void {
+  const warnings = resolveQueueEntries(engine).flatMap(openQueueWarning);
+  if (warnings.length === 0) return;
   const parse = configuredRuleParser(auth);
   const acl = new Acl(
     (auth.acl?.rules ?? []).map((rule) => parse(rule)),
     auth.acl ?? {},
   );
-  if (acl.leavesGroupsOpen)
-    for (const warning of resolveQueueEntries(engine).flatMap(openQueueWarning)) logger.warn(warning);
+  if (acl.leavesGroupsOpen) for (const warning of warnings) logger.warn(warning);
 }
 
 function checkHolders(given: NonNullable<BrokerOptions['engine']>, { storages }: CheckBrokerDeps): void {
@@ -101,18 +127,19 @@ async function checkListener(listener: ListenerOptions, deps: CheckBrokerDeps): 
 }
 
 /**
- * Validates the options without starting a broker. Returns a message for each error that openAccess() would throw, and
+ * Validates the options without starting a broker. Reports each error that openAccess() would throw, and
  * logs the warnings. Reads files, but does not contact HTTP services.
  */
 async function checkAuth(
   options: AuthOptions,
   { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
-): Promise<readonly string[]> {
+  check: Check,
+): Promise<void> {
   const { users = {}, passwordFile, jwt, http, acl } = options;
   const parse = configuredRuleParser(options);
   const rules: AclRule[] = [];
+  await forEachTimeSliced(clock, acl?.rules ?? [], (rule) => void check('rules', () => rules.push(parse(rule))));
   const checks: (() => unknown)[] = [
-    ...(acl?.rules ?? []).map((rule) => () => rules.push(parse(rule))),
     ...(acl?.shareRules ?? []).map((rule) => () => parse(rule)),
     ...Object.entries(users).map(
       ([name, hash]) =>
@@ -126,14 +153,6 @@ async function checkAuth(
     () => orderOf(options.order, options),
   ];
   warnOfUncheckedUsers(options, logger);
-  const problems: string[] = [];
-  for (const check of checks) {
-    try {
-      await check();
-    } catch (error) {
-      problems.push(errorMessage(error));
-    }
-  }
-  for (const warning of ruleWarnings(rules)) logger.warn(warning);
-  return problems;
+  for (const work of checks) await check('auth', work);
+  for (const warning of await new RuleWarningCache().refresh(RuleTable.of(rules), rules, clock)) logger.warn(warning);
 }

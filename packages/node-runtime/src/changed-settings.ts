@@ -1,10 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
+import { assert } from '@robustmq/stdx/assert';
+import type { ValueChange } from './config/change-conditions.js';
 import type { Config, LoadedConfig } from './config/load-config.js';
 import { printedValue, printToml } from './config/print-config.js';
 import { type Setting, settingsIn, valueAt } from './config/schema-key-tree.js';
 import type { SettingForm } from './config/setting-assignment.js';
 import { existsInForm, settingKey } from './config/setting-forms.js';
-import { isClusterSetting } from './config/setting-owners.js';
+import { isAmong, isClusterSetting, rowOf } from './config/setting-owners.js';
+import type { SettingRow } from './config/setting-table.js';
 
 function changed(before: Config, after: Config): Setting[] {
   return settingsIn(before, after)
@@ -61,20 +64,44 @@ export function overriddenSettings(own: LoadedConfig, effective: Config): string
   return keys.filter((key) => isClusterSetting(key) && own.given.has(key)).map((key) => settingKey(key, 'current'));
 }
 
-/** 0 stands for no limit. */
-const RETENTION =
-  /^(journal\.retention\w+|streams\..+\.(retention_ms|max_bytes)|mqtt\.limits\.retained_max_age_seconds)$/;
-const EXPIRY = /^mqtt\.(limits\.session_expiry_max|presence\.offline_expiry)_seconds$/;
-const BY_STRICTNESS = ['allow', 'deny-with-rules', 'deny'];
+/** Returns those of overriddenSettings() that have another value than in `previous`, or were not given there. */
+export function overriddenEdits(previous: LoadedConfig, own: LoadedConfig, effective: Config): string[] {
+  const edits = [...own.given].filter(([key, value]) => !isDeepStrictEqual(previous.given.get(key), value));
+  return overriddenSettings({ ...own, given: new Map(edits) }, effective);
+}
+
+/** A changed setting, with its row of the table. */
+export interface ClassifiedChange extends ValueChange {
+  readonly path: readonly string[];
+  readonly row: SettingRow;
+}
+
+/** `secrets` are the keys of those that the nodes add to the new settings. */
+export function classifyChanges(
+  before: Config,
+  { config: after, given }: { readonly config: Config; readonly given?: LoadedConfig['given'] },
+  secrets: readonly string[] = [],
+): ClassifiedChange[] {
+  return changed(before, after).map(({ path }) => {
+    const [row, table] = [rowOf(path), path.slice(0, -1)];
+    assert(row !== undefined, 'every setting has a row', path);
+    const tableOf = (config: Config) => valueAt(config, table) as ValueChange['tableBefore']; // above a setting
+    return {
+      path,
+      row,
+      before: valueAt(before, path),
+      after: valueAt(after, path),
+      isOmitted: given?.has(path.join('.')) === false,
+      tableBefore: tableOf(before),
+      tableAfter: tableOf(after),
+      hasSecret: secrets.some((key) => isAmong(key, [table.join('.')]) && !key.endsWith('url')),
+    };
+  });
+}
 
 /** Returns the declared keys of the lower retentions and expiries, and of a stricter default rule. @internal */
 export function stricterSettings(before: Config, after: Config): string[] {
-  return changed(before, after).flatMap(({ path }) => {
-    const [key, old, next] = [path.join('.'), valueAt(before, path), valueAt(after, path)];
-    if (key === 'mqtt.acl.default')
-      return BY_STRICTNESS.indexOf(`${next}`) > BY_STRICTNESS.indexOf(`${old}`) ? key : [];
-    if (typeof old !== 'number' || typeof next !== 'number') return [];
-    if (RETENTION.test(key)) return next > 0 && (old === 0 || next < old) ? key : [];
-    return EXPIRY.test(key) && next < old ? key : [];
-  });
+  return classifyChanges(before, { config: after }).flatMap((one) =>
+    one.row.tightens?.(one) ? one.path.join('.') : [],
+  );
 }

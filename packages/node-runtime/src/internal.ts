@@ -1,3 +1,11 @@
 // The parts of the configuration that only the server needs.
 
-export { reloadableSettings } from './config/setting-owners.js';
+export { assessChanges } from './assess-changes.js';
+export { type ClassifiedChange, classifyChanges, overriddenEdits } from './changed-settings.js';
+export { exportSettings } from './config/export-settings.js';
+export { printToml } from './config/print-config.js';
+export { settingAt } from './config/schema-key-tree.js';
+export { isClusterSetting, reloadableSettings, rowOf } from './config/setting-owners.js';
+export { type Risk, SETTING_TABLE } from './config/setting-table.js';
+export { checkFileToStore, readSharedFile, withMessageShards } from './config/shared-file.js';
+export { parseFileContents } from './config/sources.js';

@@ -27,7 +27,7 @@ export { describeBacklogs, localBacklogs, mayNameClients, reportBacklogs } from 
 export { BridgeMetadataStore } from './node/bridge-metadata-store.js';
 export { addressesOf, clientCount, runningBroker } from './node/broker-instance.js';
 export { watchHttpCertificate } from './node/certificate-files.js';
-export { describeSources } from './node/config-reload.js';
+export { describeSources, INTERIM_RULES } from './node/config-reload.js';
 export { listenerAddresses, listenersOf } from './node/describe-listeners.js';
 export { localState } from './node/local-state.js';
 export { type AppIdentity, type Node, nodeHosts, type Page, runNode, runsRole } from './node/node.js';
@@ -78,6 +78,8 @@ export { reachableNodes } from './rpc-clients/node-reachability-probe.js';
 export { randomSeed } from './rpc-clients/random-seed.js';
 export { withMetadata } from './rpc-clients/with-metadata-client.js';
 export { describeByNode } from './settings/compare-settings.js';
+export { isSharedError, refuseIfAny } from './settings/findings.js';
+export { enforcedRules, OVERRIDE_ADVICE } from './settings/node-settings.js';
 export {
   type Revision,
   readRevision,
@@ -85,8 +87,8 @@ export {
   readStoredState,
   releaseSettings,
   restoreSettings,
-  STORED_BYTES_MAX,
   type StoredState,
+  sourceOf,
   storeRevision,
   withCurrentRevision,
 } from './settings/stored-settings.js';

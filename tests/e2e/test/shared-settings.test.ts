@@ -80,6 +80,17 @@ it('a broker without a file inherits the retention, and serves only while no fil
   });
 });
 
+it('beside a stored configuration, a new broker serves without the plug-ins only on purpose', async () => {
+  const { cluster, write, launch, run, mayPublish } = await found('');
+  await run('config', 'apply', await write('cluster.toml', rules('red')));
+  await cluster.end(1, 'SIGTERM');
+  await launch(1, ['--set', `mqtt.plugins=${await write('plugin.mjs', 'export default () => {};')}`]).ready();
+  await launch(2).waitFor(({ msg }) => msg.includes('accepts no clients, because it has no plug-ins'));
+  await cluster.end(2, 'SIGTERM');
+  await launch(2, ['--set', 'mqtt.plugins=[]']).ready();
+  expect([await mayPublish(2, 'red/a'), await mayPublish(2, 'blue/a')]).toEqual([true, false]);
+});
+
 it('the preview of a reload names a narrowed subscription, and a queue that outlasts its table', async () => {
   const { cluster, write, run } = await found(`${rules('red')}queues.mail.filter = "red/mail/#"\n`);
   const consumer = await connect(cluster.urlOf(1), DASHBOARD);
@@ -142,7 +153,8 @@ it('one command changes all brokers, and stores no secret', async () => {
     result(0, /Revision 2 .*Restart nodes 1, \d+ for mqtt.auth.session_takeover/s),
   );
   expect(await mayPublish(2, 'blue/3')).toBe(false);
-  expect(await run('config', 'rollback')).toEqual(result(0, /Revision 3 is stored/));
+  expect((await run('config', 'rollback')).text).toMatch(/drops a protection in mqtt.auth.session_takeover/);
+  expect(await run('config', 'rollback', '--yes')).toEqual(result(0, /Revision 3 is stored/));
   expect(await (await resume(cluster.urlOf(2))).until((payloads) => payloads.length > 0)).toEqual(['blue/2']);
 
   const token = (await run('tokens', 'add', 'ci', '--role', 'admin')).text.match(/\S{30,}/)?.[0] ?? '';

@@ -30,6 +30,11 @@ export function Settings(): JSX.Element {
       <ErrorText error={error} />
       {data?.items.length === 0 && <p class="dim">All settings have their default values.</p>}
       <DataTable class="stack after" columns={COLUMNS} items={data?.items ?? []} keyOf={({ key }) => key} />
+      {data?.pendingRestart?.map(({ key, value }) => (
+        <p key={key}>
+          After a restart, <code>{key}</code> is {value === undefined ? 'not set' : <code dir="auto">{value}</code>}.
+        </p>
+      ))}
       <p class="dim">
         To list all settings, including defaults: <code>robust-server config print</code>
       </p>

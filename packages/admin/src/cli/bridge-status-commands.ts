@@ -1,19 +1,20 @@
 // `bridges list` and `bridges check`.
 
-import { EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
+import { EXIT_CODES, type ExitCode, RuntimeError, secretAdvice } from '@robustmq/node-runtime';
 import { clusterBridgeProblems, clusterOrphans, describeBridge, type NodeBridges } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { toBridge, toOrphanedQueue } from '../operations/bridges.js';
 import type { CommandContext } from './command-context.js';
 import type { RemoteFlags } from './config-flags.js';
+import { withStoredConfig } from './stored-config-source.js';
 
 /** Uses the report of the brokers, which needs no metadata. */
 export async function listBridges(
   { url }: RemoteFlags,
   { client, load, remark, result }: CommandContext,
 ): Promise<undefined> {
-  const configured = url === undefined ? Object.keys(load().config.bridges) : [];
+  const configured = url === undefined ? Object.keys((await withStoredConfig(load())).config.bridges) : [];
   const bridges = allBridges(await client.report('brokers'), configured);
   if (bridges.length === 0) remark('no bridges are configured; see docs/bridges.md');
   const lines = bridges.map(({ say }) => say);
@@ -61,12 +62,14 @@ export function allBridges(
 
 /** Errors: USAGE for an unknown name. */
 export async function testBridge(name: string, { load, result, remark }: CommandContext): Promise<ExitCode> {
-  const { bridges } = load().config;
+  const { bridges } = (await withStoredConfig(load())).config;
   const settings = bridges[name];
   if (settings === undefined) {
     const known = Object.keys(bridges).join(', ') || 'none';
     throw new RuntimeError('USAGE', `bridge ${name} not found in the configuration; configured bridges: ${known}`);
   }
+  if (settings.url.length === 0)
+    throw new RuntimeError('CONFIG_INVALID', `this command lacks the URL: ${secretAdvice(`bridges.${name}.url`)}`);
   const { connectOnce } = await import('@robustmq/bridges');
   try {
     const findings = await connectOnce(name, settings, { clock: systemClock, clusterId: 'robustmq' });

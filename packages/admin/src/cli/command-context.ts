@@ -27,6 +27,8 @@ export interface CommandContext extends Terminal {
   readonly client: AdminClient;
   /** If so, a list is a table. Piped output keeps the lines that scripts may parse. */
   readonly isOutputTerminal: boolean;
+  /** Prints without escaping, so the output must not be a terminal. */
+  readonly printVerbatim: (line: string) => unknown;
   readonly times: TimeFormats;
   /** The system user, for the audit log. */
   readonly user: LocalUser;
@@ -56,7 +58,13 @@ interface LocalUser {
 export function commandContext(
   flags: ConfigFlags & RemoteFlags & { readonly dryRun?: boolean },
   terminal: Terminal,
-  { app, runContext, load, isOutputTerminal }: Pick<CommandContext, 'app' | 'runContext' | 'load' | 'isOutputTerminal'>,
+  {
+    app,
+    runContext,
+    load,
+    isOutputTerminal,
+    printVerbatim,
+  }: Pick<CommandContext, 'printVerbatim' | 'app' | 'runContext' | 'load' | 'isOutputTerminal'>,
 ): CommandContext {
   const { environment } = runContext;
   const { url, token = environment.token, tokenFile, caFile } = flags;
@@ -81,6 +89,7 @@ export function commandContext(
     runContext,
     client: new AdminClient(connect, terminal, flags.dryRun === true),
     isOutputTerminal,
+    printVerbatim,
     times: isOutputTerminal ? TERMINAL_TIMES : PIPED_TIMES,
     user,
     warn,

@@ -96,7 +96,7 @@ export function programOf(app: App, context: Required<RunContext>, streams = pro
       { typed: 'dashboard', does: 'print a dashboard login URL' },
       { typed: 'users add ann', does: 'add a user who can connect from any machine' },
     ],
-    epilogue: `Precedence of settings: defaults < file < environment (ROBUSTMQ_…) < --set. List all settings: ${app.name} config print`,
+    epilogue: `Precedence of settings: defaults < file < environment (ROBUSTMQ_…) < --set < config apply. List all settings: ${app.name} config print`,
   };
 }
 
@@ -133,6 +133,7 @@ async function run(
     app,
     runContext,
     load,
+    printVerbatim: streams.writeOutput,
     isOutputTerminal: streams.isOutputTerminal,
   });
   try {
@@ -218,7 +219,8 @@ const configCommands = [
       const ignored = ignoredFileNotice(loaded);
       if (ignored !== undefined) remark(ignored);
       const warnings: string[] = [];
-      await checkConfig({ app, loaded, context }, (line) => (flags.json ? warnings.push(line) : report(line)));
+      const stored = await (await import('./stored-config-source.js')).withStoredConfig(loaded);
+      await checkConfig({ app, loaded, stored, context }, (line) => (flags.json ? warnings.push(line) : report(line)));
       return result({ valid: true, warnings }, 'the configuration is valid');
     },
   }),

@@ -1,8 +1,10 @@
 // The commands for the configuration that is stored in the cluster.
 
-import { EXIT_CODES, parseSharedFile, RuntimeError, readConfigFile } from '@robustmq/node-runtime';
+import { EXIT_CODES, RuntimeError, readConfigFile } from '@robustmq/node-runtime';
+import { checkFileToStore } from '@robustmq/node-runtime/internal';
 import type { z } from 'zod';
 import type { BrokerConfig, ConfigRevision } from '../api-schemas/v2/index.js';
+import { hasCode } from '../client/admin-client.js';
 import type { applySettings } from '../operations/stored-settings.js';
 import type { CommandContext } from './command-context.js';
 import { type AdminCommand, type Outcome, serverCommand } from './command-definition.js';
@@ -23,7 +25,7 @@ type ChangeFlags = {
   readonly dryRun?: boolean | undefined;
 };
 
-/** Shows the preview, asks if the change has a risk, and makes it. */
+/** Shows the preview, asks unless the change is harmless, and makes it. */
 async function change(operation: object, input: object, flags: ChangeFlags, context: CommandContext): Outcome {
   const { client, print, warn, report, result, confirm, asks } = context;
   if (flags.url !== undefined)
@@ -37,10 +39,12 @@ async function change(operation: object, input: object, flags: ChangeFlags, cont
   if (flags.dryRun) return report(preview);
   print(preview.message);
   warn(preview);
-  await confirm(() =>
-    preview.risks.length > 0 ? `Confirm this change, because ${preview.risks.join(', and ')}.` : undefined,
-  );
-  const isConfirmed = flags.yes === true || (asks && preview.risks.length > 0);
+  const { risks, notable = ['the configuration'] } = preview; // a node of 0.8.0 calls no change harmless
+  await confirm(() => {
+    if (risks.length > 0) return `Confirm this change, because ${risks.join(', and ')}.`;
+    return notable.length > 0 ? `Confirm this change of ${notable.join(', ')}.` : undefined;
+  });
+  const isConfirmed = flags.yes === true || (asks && risks.length > 0);
   const output = await client.callConfirmed(call, { ...given, version: preview.version, isConfirmed });
   result(output, output.message);
   return output.laggingNodeIds.length > 0 ? EXIT_CODES.config : EXIT_CODES.ok;
@@ -84,7 +88,7 @@ export const storedConfigCommands: readonly AdminCommand[] = [
     ],
     run: async ({ file: name, ...flags }, context) => {
       const file = { name, text: readConfigFile(name, '`config apply`') };
-      parseSharedFile(file); // so that a secret does not leave this process
+      checkFileToStore(file); // so that a secret does not leave this process
       return change((await operations()).applySettings, file, flags, context);
     },
   }),
@@ -108,12 +112,25 @@ export const storedConfigCommands: readonly AdminCommand[] = [
   }),
   serverCommand({
     typed: 'config export [revision]',
-    about: 'print the file that is stored in the cluster',
+    about: 'print the file that is stored in the cluster, or else the shared settings in effect',
     args: { revision: { type: 'string', describe: 'an earlier revision' } },
     examples: [{ typed: 'config export > cluster.toml', does: 'get the current file, to edit and apply it' }],
-    run: async ({ revision }, { client, result }) => {
-      const stored = await client.call((await operations()).getConfigRevision, { revision: revisionOf(revision) ?? 0 });
-      result(stored, stored.text.replace(/\n$/, ''));
+    run: async ({ revision, url, json }, { client, result, warn, isOutputTerminal, printVerbatim }) => {
+      const { getConfigRevision } = await operations();
+      const file = await client
+        .call(getConfigRevision, { revision: revisionOf(revision) ?? 0 })
+        .catch(async (error: unknown) => {
+          if (!hasCode(error, 'NOT_FOUND') || revision !== undefined || url !== undefined) throw error;
+          const inEffect = await client.call(
+            (await import('../operations/settings-export.js')).exportSharedSettings,
+            {},
+          );
+          warn(inEffect);
+          return inEffect;
+        });
+      const text = file.text.replace(/\n$/, '');
+      if (json || isOutputTerminal) result(file, text);
+      else printVerbatim(text);
     },
   }),
   serverCommand({

@@ -1,12 +1,13 @@
 // Asks every broker about a change of the stored configuration, and words their answers.
 
-import { secretAdvice } from '@robustmq/node-runtime';
+import { clusterChanges, type SharedFile, secretAdvice } from '@robustmq/node-runtime';
+import { assessChanges, type Risk } from '@robustmq/node-runtime/internal';
 import { describeByNode } from '@robustmq/roles';
 import type { z } from 'zod';
 import { plural } from '../peer-queries/status-descriptions.js';
 import type { Context } from './operation.js';
 import { OperationError, unavailable } from './operation-error.js';
-import { CandidateVerdict, checkCandidate } from './settings-candidate.js';
+import { CandidateVerdict, checkCandidate, readIfValid } from './settings-candidate.js';
 import { type Effects, sumOfEffects } from './settings-effects.js';
 
 /** A broker reads files, and counts messages. */
@@ -14,13 +15,17 @@ const TIMEOUT_MS = 30_000;
 
 type File = z.input<typeof checkCandidate.input>['file'];
 type Verdict = CandidateVerdict & { readonly node: number };
+type Comparison = Pick<Verdict, 'node' | 'changes' | 'assessment'>;
+type Assessment = NonNullable<Verdict['assessment']>;
 
 export interface SettingsPreview extends Effects {
   /** The keys of the changed settings. */
   readonly changed: readonly string[];
   /** The secrets that every broker needs for the file. */
   readonly secrets: readonly string[];
-  /** What the operator must confirm. */
+  /** The changes that are not harmless, about which a terminal asks. */
+  readonly notable: readonly string[];
+  /** What a script must confirm too. */
   readonly risks: readonly string[];
 }
 
@@ -29,7 +34,7 @@ export interface SettingsPreview extends Effects {
  * all. Errors: INVALID_CONFIG, UNAVAILABLE.
  */
 export async function previewSettings(
-  { file, isRemedy, secretsInUse }: { file: File; isRemedy: boolean; secretsInUse: readonly string[] },
+  { file, isRemedy, current }: { file: File; isRemedy: boolean; current: SharedFile | undefined },
   context: Context<'cluster'>,
 ): Promise<SettingsPreview> {
   let { verdicts, silent } = await askBrokers(file, isRemedy, context);
@@ -37,22 +42,38 @@ export async function previewSettings(
   // A broker learns only now which secrets it lacks.
   if (file && verdicts.some((one) => one.secrets.length < secrets.length))
     ({ verdicts, silent } = await askBrokers({ ...file, secrets }, isRemedy, context));
+  // Only a broker knows its own file and its secrets. Two stored files can be compared without one.
+  const ofFiles = file && compareFiles(current, { ...file, secrets });
+  const compared = verdicts.length > 0 || !ofFiles ? verdicts : [ofFiles];
+  const differences = describeChanges(compared);
+  if (!isRemedy && verdicts.length === 0)
+    throw unavailable(
+      ['Nothing was changed, because no broker is running that could validate the file.', ...differences].join('\n'),
+    );
+  const assessments = compared.map((one) => one.assessment ?? (current && ofFiles?.assessment) ?? assessBlindly(one));
+  const hasCounted = silent.length === 0 && verdicts.some((one) => one.hasCounted);
   const withheld = verdicts.flatMap(({ node, withheldBridges }) =>
     Object.entries(withheldBridges).map(([name, why]) => ({ node, name, why })),
   );
   const { wouldDelete, warnings = [], incomplete } = sumOfEffects(verdicts.map(({ effects }) => effects));
-  const unique = (texts: readonly string[]) => [...new Set(texts)].filter((text) => text !== '');
   const deleted = Object.entries(wouldDelete).filter(([, count]) => count > 0);
-  const stricter = unique(verdicts.flatMap((one) => one.stricter));
+  const risks = [
+    ...assessments.flatMap((one) => one.risks).filter(({ risk }) => risk !== 'deletesUncounted' || !hasCounted),
+    ...verdicts.flatMap(({ stricter }) => stricter.map((key) => ({ risk: 'tightens', key }))),
+  ];
   const lost = unique(verdicts.flatMap((one) => one.lostPermissions));
   // Its value is not in the file, so only this shows that a login service would be switched off.
-  const dropped = file ? secretsInUse.filter((key) => key.startsWith('mqtt.') && !secrets.includes(key)) : [];
+  const dropped = file
+    ? (current?.secrets ?? []).filter((key) => key.startsWith('mqtt.') && !secrets.includes(key))
+    : [];
   const restarts = describeByNode(
     verdicts.map(({ node, restartRequired }) => [node, restartRequired]),
     'for',
   );
   const lines = [
-    ...describeChanges(verdicts),
+    ...differences,
+    ...(verdicts.length === 0 ? ['No broker is running.'] : []),
+    ...unique(assessments.flatMap(({ kept }) => kept)),
     ...unique(verdicts.flatMap(({ closingQueues }) => closingQueues)),
     ...lost,
     ...unique(verdicts.map(({ effects }) => effects.message.replace(/ ?This would delete.*/s, '').trim())),
@@ -60,7 +81,7 @@ export async function previewSettings(
     ...(restarts.length > 0 ? [`Afterwards, restart ${restarts.join(', and ')}.`] : []),
   ];
   return {
-    message: lines.join('\n') || (verdicts.length > 0 ? 'No setting changes.' : 'No broker is running.'),
+    message: lines.join('\n') || 'No setting changes.',
     wouldDelete,
     ...(incomplete && { incomplete }),
     warnings: [
@@ -68,7 +89,8 @@ export async function previewSettings(
       ...withheld.map(({ node, name, why }) => `Node ${node} cannot run the bridge ${name}: ${why}.`),
       ...silent.map(({ node, reason }) => `Node ${node} did not check it: ${reason}.`),
     ],
-    changed: unique(verdicts.flatMap(({ changes }) => changes.map(({ key }) => key))),
+    notable: unique(assessments.flatMap(({ notable }) => notable)),
+    changed: unique(compared.flatMap(({ changes }) => changes.map(({ key }) => key))),
     secrets,
     risks: [
       ...(deleted.length > 0 ? ['it deletes data'] : []),
@@ -76,10 +98,43 @@ export async function previewSettings(
       ...(verdicts.some(({ removesRules }) => removesRules) ? ['it removes all of mqtt.acl.rules'] : []),
       // A failed `config export > FILE` leaves such a file.
       ...(!isRemedy && file?.text.trim() === '' ? ['the file is empty'] : []),
-      ...(stricter.length > 0 ? [`it lowers or tightens ${stricter.join(', ')}`] : []),
+      ...describeRisks(risks),
+      ...(file && !current && verdicts.length === 0 ? ["it replaces the brokers' own files, which are unknown"] : []),
       ...dropped.map((key) => `no running broker has ${key} any more (to keep it, ${secretAdvice(key)})`),
     ],
   };
+}
+
+const unique = (texts: readonly string[]): string[] => [...new Set(texts)].filter((text) => text !== '');
+
+function compareFiles(current: SharedFile | undefined, file: SharedFile): Comparison | undefined {
+  const [before, after] = [current ?? { name: 'the defaults', text: '' }, file].map(readIfValid);
+  if (before === undefined || after === undefined) return undefined;
+  return { node: 0, changes: clusterChanges(before, after), assessment: assessChanges(before, after, file.secrets) };
+}
+
+/** A broker of 0.8.0 only lists how its own file differs, so whatever the new file replaces counts as a risk. */
+const assessBlindly = ({ changes }: Comparison): Assessment => ({
+  notable: changes.map(({ key }) => key),
+  risks: changes.flatMap(({ type, key }) => (type === 'added' ? [] : { risk: 'unknown', key })),
+  kept: [],
+});
+
+const REASONS: Readonly<Record<string, string>> = {
+  tightens: 'it lowers or tightens',
+  deletes: 'messages may be deleted by',
+  deletesUncounted: 'no broker can count the messages that may be deleted by',
+  removes: 'it removes',
+  isPermanent: 'no rollback can undo',
+  movesSecret: 'a secret goes to another host with',
+  unprotects: 'it drops a protection in',
+} satisfies Record<Risk, string>;
+
+function describeRisks(risks: Assessment['risks']): string[] {
+  return unique(risks.map(({ risk }) => risk)).map((risk) => {
+    const keys = unique(risks.flatMap((one) => (one.risk === risk ? one.key : [])));
+    return `${REASONS[risk] ?? 'it replaces'} ${keys.join(', ')}`;
+  });
 }
 
 async function askBrokers(file: File, isRemedy: boolean, { cluster, caller }: Context<'cluster'>) {
@@ -89,7 +144,10 @@ async function askBrokers(file: File, isRemedy: boolean, { cluster, caller }: Co
     dryRun: false,
     caller,
   };
-  const { answers, missing: silent } = await cluster.query('command', request, 'brokers', TIMEOUT_MS);
+  const { answers: all, missing } = await cluster.query('command', request, 'brokers', TIMEOUT_MS);
+  const starting = all.filter(({ problem }) => isRemedy && problem?.code === 'UNAVAILABLE');
+  const answers = all.filter((one) => !starting.includes(one));
+  const silent = [...missing, ...starting.map(({ node }) => ({ node, reason: 'it is not ready' }))];
   const nodesByRefusal = new Map<string, number[]>();
   for (const { node, problem } of answers)
     if (problem) nodesByRefusal.set(problem.detail, [...(nodesByRefusal.get(problem.detail) ?? []), node]);
@@ -100,8 +158,6 @@ async function askBrokers(file: File, isRemedy: boolean, { cluster, caller }: Co
       `Nothing was changed, because every broker must validate the file. ${silent.map(({ node, reason }) => `Node ${node} did not: ${reason}.`).join(' ')}`,
       'Upgrade a broker of an earlier release, and stop one that does not respond.',
     );
-  if (!isRemedy && answers.length === 0)
-    throw unavailable('Nothing was changed, because no broker is running that could validate the file.');
   const verdicts = answers.map(({ node, output }): Verdict => ({ node, ...CandidateVerdict.parse(output) }));
   return { verdicts, silent };
 }
@@ -112,7 +168,7 @@ export const nodesText = (nodes: readonly number[], word = 'node'): string =>
 const MARKS = { added: '+', removed: '-', changed: '~' } as const;
 
 /** A change that only some brokers see names them. */
-function describeChanges(verdicts: readonly Verdict[]): string[] {
+function describeChanges(verdicts: readonly Comparison[]): string[] {
   const nodesByLine = new Map<string, number[]>();
   for (const { node, changes } of verdicts)
     for (const { type, key, before, after } of changes) {

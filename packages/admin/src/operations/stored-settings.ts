@@ -2,6 +2,7 @@
 // secret: only a command on a node runs it, and the HTTP API has no route for it.
 
 import { parseSharedFile, type RuntimeError, secretAdvice } from '@robustmq/node-runtime';
+import { checkFileToStore, withMessageShards } from '@robustmq/node-runtime/internal';
 import {
   describeByNode,
   type Revision,
@@ -9,11 +10,10 @@ import {
   readRevisions,
   readStoredState,
   releaseSettings,
-  STORED_BYTES_MAX,
   type StoredState,
+  sourceOf,
   storeRevision,
 } from '@robustmq/roles';
-import { formatByteSize } from '@robustmq/stdx/byte-size';
 import { pause } from '@robustmq/stdx/pause';
 import * as z from 'zod';
 import {
@@ -26,7 +26,8 @@ import {
 } from '../api-schemas/v2/index.js';
 import { type Context, defineOperation } from './operation.js';
 import { conflict, notFound, OperationError, unsafe } from './operation-error.js';
-import { checkCandidate } from './settings-candidate.js';
+import { checkCandidate, readIfValid } from './settings-candidate.js';
+import { exportBrokerSettings, exportSharedSettings } from './settings-export.js';
 import { nodesText, previewSettings, type SettingsPreview } from './settings-preview.js';
 
 /** How long a change waits for the brokers to adopt it. */
@@ -95,7 +96,11 @@ const Confirmation = {
   isConfirmed: z.boolean().default(false),
 };
 
-const ChangePreview = Preview.extend({ version: z.string(), risks: z.array(z.string()) });
+const ChangePreview = Preview.extend({
+  version: z.string(),
+  risks: z.array(z.string()),
+  notable: z.array(z.string()).optional(),
+});
 
 const ChangeResult = Result.extend({
   /** Absent after a release. */
@@ -110,6 +115,32 @@ const ChangeResult = Result.extend({
 interface Change {
   readonly file?: z.input<typeof checkCandidate.input>['file'];
   readonly rollbackTo?: number;
+  readonly warnings?: readonly string[];
+  /** What to store if the brokers refuse the file. */
+  readonly fallback?: Change | undefined;
+}
+
+async function previewChange(
+  change: Change,
+  state: StoredState,
+  context: Context<'cluster'>,
+): Promise<{ readonly change: Change; readonly preview: SettingsPreview }> {
+  const { file, rollbackTo, warnings = [], fallback } = change;
+  const isRemedy = file === undefined || rollbackTo !== undefined;
+  try {
+    const preview = await previewSettings(
+      { file, isRemedy, current: state.current && sourceOf(state.current) },
+      context,
+    );
+    if (file) assertHasUrls(file, preview);
+    const risks = file ? preview.risks : [...preview.risks, 'each broker then uses its own file'];
+    // A stored secret cannot be taken back.
+    const notable = warnings.length > 0 && preview.notable.length === 0 ? ['the stored file'] : preview.notable;
+    return { change, preview: { ...preview, risks, notable, warnings: [...warnings, ...(preview.warnings ?? [])] } };
+  } catch (error) {
+    if (fallback === undefined || !(error instanceof OperationError)) throw error;
+    return await previewChange(fallback, state, context);
+  }
 }
 
 function defineChange<Shape extends z.ZodRawShape>(
@@ -119,14 +150,7 @@ function defineChange<Shape extends z.ZodRawShape>(
   const plan = async (given: object, context: Context<'cluster'>) => {
     const state = await readStoredState(await context.meta());
     const change = await changeOf(given as z.output<z.ZodObject<Shape>>, state, context); // parsed by `input`
-    const isRemedy = change.file === undefined || change.rollbackTo !== undefined;
-    const preview = await previewSettings(
-      { file: change.file, isRemedy, secretsInUse: state.current?.secrets ?? [] },
-      context,
-    );
-    if (change.file) assertHasUrls(change.file, preview);
-    const risks = change.file ? preview.risks : [...preview.risks, 'each broker then uses its own file'];
-    return { state, change, preview: { ...preview, risks } };
+    return { state, ...(await previewChange(change, state, context)) };
   };
   return defineOperation({
     summary,
@@ -139,8 +163,8 @@ function defineChange<Shape extends z.ZodRawShape>(
     previewOutput: ChangePreview,
     preview: async (given, context) => {
       const { state, preview } = await plan(given, context);
-      const { changed: _changed, secrets: _secrets, risks, ...shown } = preview;
-      return { ...shown, risks: [...risks], version: state.version };
+      const { changed: _changed, secrets: _secrets, risks, notable, ...shown } = preview;
+      return { ...shown, risks: [...risks], notable: [...notable], version: state.version };
     },
     run: async (given, context) => {
       const { version, isConfirmed } = z.object(Confirmation).parse(given);
@@ -246,17 +270,11 @@ export const applySettings = defineChange(
     input: { name: z.string(), text: z.string() },
   },
   async (file) => {
-    if (Buffer.byteLength(file.text) > STORED_BYTES_MAX)
-      throw new OperationError(
-        'INVALID_CONFIG',
-        `${file.name} is larger than ${formatByteSize(STORED_BYTES_MAX)}. Store many users or rules with their commands instead.`,
-      );
     try {
-      parseSharedFile(file);
+      return { file: { name: file.name, text: file.text }, warnings: checkFileToStore(file) };
     } catch (error) {
       throw new OperationError('INVALID_CONFIG', (error as RuntimeError).message); // it throws no other
     }
-    return { file: { name: file.name, text: file.text } };
   },
 );
 
@@ -276,7 +294,15 @@ export const rollBackSettings = defineChange(
       );
     const target = await readRevision(await meta(), number);
     if (target === undefined) throw unknownRevision(number);
-    return { file: { name: `revision ${number}`, text: target.text, secrets: target.secrets }, rollbackTo: number };
+    const file = { name: `revision ${number}`, text: target.text, secrets: target.secrets };
+    const [had = 1, has = 1] = [target, await readRevision(await meta(), last)].map(
+      (one) => one && readIfValid(sourceOf(one))?.config.mqtt.cluster.message_shards,
+    );
+    if (has <= had) return { file, rollbackTo: number };
+    // The brokers accept the lower number only while the raise is pending.
+    const warnings = [`Once in effect, mqtt.cluster.message_shards cannot be lowered, and stays ${has}.`];
+    const change = { file, rollbackTo: number, warnings };
+    return { ...change, fallback: { ...change, file: { ...file, text: withMessageShards(file.text, has) } } };
   },
 );
 
@@ -291,4 +317,11 @@ export const releaseStoredSettings = defineChange(
 export const storedSettingsOperations = { getConfigHistory, getConfigRevision };
 
 /** The operations that have no route. */
-export const COMMAND_OPERATIONS = [checkCandidate, applySettings, rollBackSettings, releaseStoredSettings];
+export const COMMAND_OPERATIONS = [
+  checkCandidate,
+  applySettings,
+  rollBackSettings,
+  releaseStoredSettings,
+  exportBrokerSettings,
+  exportSharedSettings,
+];

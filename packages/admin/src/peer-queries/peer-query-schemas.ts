@@ -417,7 +417,10 @@ export const QUERIES = {
   settings: { input: z.object({}), answer: BrokerConfig.omit({ nodeId: true }) },
   command: {
     input: z.object({ operation: z.string(), input: z.unknown(), dryRun: z.boolean(), caller: z.unknown() }),
-    answer: z.object({ output: z.unknown().optional(), problem: z.object({ detail: z.string() }).optional() }),
+    answer: z.object({
+      output: z.unknown().optional(),
+      problem: z.object({ detail: z.string(), code: z.string().optional() }).optional(),
+    }),
   },
 } as const;
 

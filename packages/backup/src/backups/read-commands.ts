@@ -179,7 +179,7 @@ export async function restoreCommand(
   const restored = await restoreBackup(loaded, manifest, { store: restoring, clock, takeOver, offsetGap });
   const { counts, settings } = restored;
   const { cluster_name: cluster } = loaded.config;
-  const differences = differingSettings({ backup: settings, here: printConfig(loaded) });
+  const differences = differingSettings({ backup: settings, here: printConfig(restored.inEffect) });
   const lines = [
     `${formatContent({ ...manifest.counts, ...counts })}: as of ${manifest.name}`,
     ...omissionsOf(manifest),

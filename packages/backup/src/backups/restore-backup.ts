@@ -10,7 +10,7 @@ import type { JournalBackup } from '@robustmq/journal-engine/client';
 import type { MetaService } from '@robustmq/meta-raft';
 import { pauseSessions } from '@robustmq/mqtt-broker/cluster';
 import { type Config, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
-import { fillDataDirectory, writeBackupStatus } from '@robustmq/roles';
+import { fillDataDirectory, withCurrentRevision, writeBackupStatus } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { StoredRecord } from '@robustmq/storage-adapter';
 import { counted } from './backup-output.js';
@@ -36,6 +36,8 @@ export interface RestoredBackup extends RestoredNode {
   readonly ageWarnings: readonly string[];
   /** The settings with which the backup was created, as TOML. */
   readonly settings: string;
+  /** The settings with which the restored node will start, including the stored ones. */
+  readonly inEffect: LoadedConfig;
 }
 
 /** The clocks of two machines may differ by this much. */
@@ -53,7 +55,8 @@ export async function restoreBackup(
   const nowMs = Math.floor(clock.wallTime());
   assertClockIsAfter(manifest, nowMs);
   await assertMayRestore(config, nowMs);
-  const counter = new MessageCounter(nowMs, config.mqtt.limits.retained_max_age_seconds * 1000);
+  const counter = new MessageCounter(nowMs, { keepsAges: true });
+  let inEffect = loaded;
   async function* countedPages(shard: BackupShard): AsyncGenerator<readonly StoredRecord[]> {
     for await (const records of readShard(store, shard)) {
       counter.add(shard.name, records);
@@ -68,6 +71,7 @@ export async function restoreBackup(
   };
   const finish = async (meta: MetaService) => {
     const sessions = config.meta.groups.includes('mqtt') ? meta.group('mqtt').client : meta.client;
+    inEffect = await withCurrentRevision(loaded, meta.client).catch(() => loaded); // the broker reports an unusable one
     await pauseSessions({ meta: meta.client, sessions }, backup.pause);
     // The metadata snapshot was taken before this backup finished, so it does not record the backup's success. Record
     // it now.
@@ -81,7 +85,13 @@ export async function restoreBackup(
       const snapshot = { file, groups: config.meta.groups };
       const source = { snapshot, messages: { from: [], backup }, takeOver, offsetGap, clock, finish };
       const restored = await restoreNode(loaded, directories, source);
-      return { ...restored, counts: counter.counts, ageWarnings: ageWarningsOf(config, counter), settings };
+      return {
+        ...restored,
+        counts: counter.counts,
+        ageWarnings: ageWarningsOf(inEffect.config, counter),
+        settings,
+        inEffect,
+      };
     } finally {
       await rm(file, { force: true });
     }
@@ -92,7 +102,8 @@ export async function restoreBackup(
  * Warns about maximum-age settings that will discard restored messages. Unlike retention, these settings also count the
  * time between the backup and the restore.
  */
-function ageWarningsOf({ bridges }: Config, { retainedTooOld }: MessageCounter): string[] {
+function ageWarningsOf({ bridges, mqtt }: Config, counter: MessageCounter): string[] {
+  const retainedTooOld = counter.retainedOlderThan(mqtt.limits.retained_max_age_seconds * 1000);
   const retained = `older than mqtt.limits.retained_max_age and deleted at startup, unless you raise it first: ${counted(retainedTooOld, 'retained message')}`;
   return [
     ...(retainedTooOld > 0 ? [retained] : []),

@@ -8,7 +8,7 @@ import { snapshotChanges } from '@robustmq/meta-raft';
 import { fetchSnapshot, type MetaClient } from '@robustmq/meta-raft/client';
 import { type Config, type LoadedConfig, listNodes, printConfig, RuntimeError } from '@robustmq/node-runtime';
 import { loadClusterTls } from '@robustmq/node-runtime/tls';
-import { BACKUP_KEYS, JournalNodeCache, knownMetaEndpoints } from '@robustmq/roles';
+import { BACKUP_KEYS, JournalNodeCache, knownMetaEndpoints, withCurrentRevision } from '@robustmq/roles';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -121,13 +121,16 @@ export async function runBackup(target: BackupTarget, deps: RunBackupDeps): Prom
 
 async function copy(
   { store, keep }: BackupTarget,
-  { loaded, config, version, meta, stop, audit }: RunBackupDeps,
+  { loaded, config, version, meta, stop, audit, nodeId }: RunBackupDeps,
   { lock, onProgress }: { readonly lock: BackupLock; readonly onProgress: (shard: string, bytes: number) => void },
 ): Promise<CreatedBackup> {
   await using storage = await openJournal(meta, config);
   const { cluster_name: clusterName, backup } = config;
   const clusterId = await ensureClusterId(meta);
-  const options = { clusterName, clusterId, version, settings: printConfig(loaded), pace: backup.pace, keep };
+  // Only a running broker follows the stored file. A file that this node cannot use must not prevent a backup.
+  const isInEffect = nodeId !== undefined && config.roles.includes('broker');
+  const inEffect = isInEffect ? loaded : await withCurrentRevision(loaded, meta).catch(() => loaded);
+  const options = { clusterName, clusterId, version, settings: printConfig(inEffect), pace: backup.pace, keep };
   const metadata = { snapshot: () => snapshotFromAnyNode(meta, config), keys: snapshotChanges };
   const signal = AbortSignal.any([lock.lost, stop]);
   const onDelete = (names: readonly string[]) =>

@@ -43,17 +43,16 @@ export interface MessageCounts {
 
 export class MessageCounter {
   readonly #nowMs: number;
-  readonly #retainedAgeMsMax: number;
-  /** The retained messages that have not expired, but exceed the maximum age. */
-  readonly #tooOld = new Set<string>();
+  readonly #keepsAges: boolean;
+  /** The age of each retained message, or 0 if no maximum age would delete it. */
+  readonly #agesMs = new Map<string, number>();
   #messages = 0;
   #expiredMessages = 0;
   /** Whether the latest record of each key has expired. */
   readonly #keyed = { retained: new Map<string, boolean>(), delayed: new Map<string, boolean>() };
 
-  /** `retainedAgeMsMax` is 0 for no limit. */
-  constructor(nowMs: number, retainedAgeMsMax = 0) {
-    this.#retainedAgeMsMax = retainedAgeMsMax;
+  constructor(nowMs: number, { keepsAges = false } = {}) {
+    this.#keepsAges = keepsAges;
     this.#nowMs = nowMs;
   }
 
@@ -66,8 +65,7 @@ export class MessageCounter {
       for (const { key, payload } of records) {
         if (payload.length === 0) this.#keyed[kind].delete(`${shard} ${key}`);
         else this.#keyed[kind].set(`${shard} ${key}`, this.#isExpired(payload));
-        if (kind === 'retained' && this.#isTooOld(payload)) this.#tooOld.add(`${shard} ${key}`);
-        else this.#tooOld.delete(`${shard} ${key}`);
+        if (kind === 'retained' && this.#keepsAges) this.#agesMs.set(`${shard} ${key}`, this.#ageMsOf(payload));
       }
     }
   }
@@ -78,18 +76,19 @@ export class MessageCounter {
     return { messages: this.#messages, retained: retained.size, delayed: delayed.size, expired };
   }
 
-  get retainedTooOld(): number {
-    return this.#tooOld.size;
+  /** Needs `keepsAges`. 0 stands for no limit. */
+  retainedOlderThan(ageMsMax: number): number {
+    return ageMsMax === 0 ? 0 : [...this.#agesMs.values()].filter((ageMs) => ageMs >= ageMsMax).length;
   }
 
-  #isTooOld(payload: Buffer): boolean {
-    if (this.#retainedAgeMsMax === 0 || payload.length === 0 || this.#isExpired(payload)) return false;
+  #ageMsOf(payload: Buffer): number {
+    if (payload.length === 0 || this.#isExpired(payload)) return 0;
     try {
       const { topicName, publisherId, publishedAtMs } = new StoredMessage(payload);
-      if (topicName.startsWith('$presence/') && publisherId === '') return false; // exempt from the maximum age
-      return publishedAtMs + this.#retainedAgeMsMax <= this.#nowMs;
+      if (topicName.startsWith('$presence/') && publisherId === '') return 0; // exempt from the maximum age
+      return this.#nowMs - publishedAtMs;
     } catch {
-      return false; // the broker reports an unreadable message
+      return 0; // the broker reports an unreadable message
     }
   }
 

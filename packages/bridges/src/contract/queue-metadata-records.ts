@@ -9,6 +9,8 @@ export interface QueueRecord {
   readonly target?: number | undefined;
   /** Routes of earlier configurations that still have queued messages, newest first. */
   readonly previous: readonly string[];
+  /** The routes before each change that involved an exclusion, oldest first. Earlier releases omit them. */
+  readonly replaced?: readonly { readonly out: readonly string[]; readonly untilMs: number }[] | undefined;
   /** Oldest first. */
   readonly filters: readonly QueuedFilter[];
   /** The filters to which the session is being subscribed. Their streams must not change meanwhile. */

@@ -93,6 +93,10 @@ export class TopicRoutes {
     return new TopicRoutes([...this.#routes, ...others.#routes, ...unchanged]);
   }
 
+  get hasExclusions(): boolean {
+    return this.#routes.some(({ template }) => template === undefined);
+  }
+
   /** The destination topics as written, with placeholders or wildcards. */
   get names(): readonly string[] {
     return this.#routes.flatMap(({ name, template }) => (template === undefined ? [] : [name]));

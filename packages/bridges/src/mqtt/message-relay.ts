@@ -25,6 +25,7 @@ import { type Preset, topicViolation } from '../contract/cloud-broker-limits.js'
 import { type DeadLetter, INBOUND_REASON_PREFIX, toDeadLetter } from '../contract/dead-letter-format.js';
 import { INVALID_DESTINATION, type TopicRoutes } from '../contract/topic-routes.js';
 import { enlargeWindow, type RejectionHistory, RejectionHold } from '../queue/rejection-hold.js';
+import type { WasRouted } from '../queue/replaced-routes.js';
 import type { PoisonDetector } from './poison-messages.js';
 import {
   hasPassed,
@@ -46,12 +47,13 @@ export interface MessageRelayOptions {
   readonly maxAgeMs: number | undefined;
   /** Whether outbound messages carry their publish time. */
   readonly sendsPublishedAt: boolean;
+  readonly wasRouted?: WasRouted | undefined;
   readonly preset: Preset;
 }
 
 /** Whether the local broker must add the publish time to messages. */
-export const needsPublishedAt = ({ maxAgeMs, sendsPublishedAt }: MessageRelayOptions): boolean =>
-  maxAgeMs !== undefined || sendsPublishedAt;
+export const needsPublishedAt = ({ maxAgeMs, sendsPublishedAt, wasRouted }: MessageRelayOptions): boolean =>
+  maxAgeMs !== undefined || sendsPublishedAt || wasRouted !== undefined;
 
 /** The limits that the remote broker announced. */
 export interface RemoteLimits {
@@ -77,7 +79,7 @@ export interface MessageRelayDeps {
   readonly history: RelayHistory;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
-  readonly onDiscarded: (why: 'tooOld' | 'noDeadLetter', messages: number) => void;
+  readonly onDiscarded: (why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number) => void;
   /** Called when a hold begins. */
   readonly onStalled: (why: string) => void;
   /** Ends the session because the remote broker accepts nothing. Messages stay queued. */
@@ -219,9 +221,12 @@ export class MessageRelay {
 
   #handleUnrouted(packet: PublishPacket): void {
     const why = this.#options.out.rejectionReason(packet);
-    if (why === undefined) this.#done(packet);
-    else {
-      const { message, publishedAtMs } = this.#withoutTime(packet);
+    const { message, publishedAtMs } = this.#withoutTime(packet);
+    if (why === undefined) {
+      if (packet.qos > 0 && this.#options.wasRouted?.(packet.topicName, publishedAtMs))
+        this.#deps.onDiscarded('excluded', 1);
+      this.#done(packet);
+    } else {
       this.#storeDeadLetter({ packet: message, why, publishedAtMs }, () => this.#done(packet));
     }
   }

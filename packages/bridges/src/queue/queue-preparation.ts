@@ -8,6 +8,7 @@ import { ROUTES_MAX, TopicRoutes } from '../contract/topic-routes.js';
 import { BridgeError } from '../errors.js';
 import { clientIdOf, connectLocal, IGNORED } from './local-session.js';
 import { activeFor, applyChanges, changesOf } from './reconcile-subscriptions.js';
+import { replacedRoutes } from './replaced-routes.js';
 import { countDeadLetters, type DeadLetterResenderDeps, queueDeadLetters } from './resend-dead-letters.js';
 
 export interface QueueDeps extends DeadLetterResenderDeps {
@@ -35,6 +36,7 @@ export interface Queue {
   readonly retired: readonly BridgeSubscription[];
   /** Fallback routes for messages that this node's routes do not match. */
   readonly previous: readonly string[];
+  readonly replaced?: QueueRecord['replaced'];
 }
 
 /**
@@ -109,12 +111,13 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
     out,
     target,
     previous: previous.slice(0, ROUTES_MAX),
+    replaced: replacedRoutes(before, out, deps.clock.wallTime()),
     filters: [...older, ...newer],
     resent: before?.resent,
   };
   if (JSON.stringify(record) !== JSON.stringify(before)) await records.put(name, record);
   const active = record.filters.map((one) => ({ ...one, topicFilter: activeFor(all, one)?.topicFilter ?? one.filter }));
-  return { name, active, retired, previous: record.previous };
+  return { name, active, retired, previous: record.previous, replaced: record.replaced };
 }
 
 async function subscribeTo(

@@ -18,6 +18,7 @@ import { BridgeError } from '../errors.js';
 import type { LocalSessionDeps } from '../queue/local-session.js';
 import type { Queue } from '../queue/queue-preparation.js';
 import { enlargeWindow, type RejectionHistory, RejectionHold } from '../queue/rejection-hold.js';
+import type { WasRouted } from '../queue/replaced-routes.js';
 import { DeadLetterPublisher } from './dead-letter-publisher.js';
 import { LocalBrokerReader, type SourceMessage } from './local-broker-reader.js';
 import { type Queued, SendQueue } from './send-queue.js';
@@ -25,6 +26,7 @@ import { type Queued, SendQueue } from './send-queue.js';
 export interface SinkSessionOptions {
   readonly name: string;
   readonly queue: Queue;
+  readonly wasRouted?: WasRouted | undefined;
   readonly out: TopicRoutes;
   readonly clusterId: string;
   readonly maxAgeMs: number | undefined;
@@ -35,7 +37,7 @@ export interface SinkSessionDeps extends Omit<LocalSessionDeps, 'events'> {
   readonly history: RejectionHistory;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
-  readonly onDiscarded: (why: 'tooOld' | 'noDeadLetter', messages: number) => void;
+  readonly onDiscarded: (why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number) => void;
   /** Called when a message is held, or has been deferred several times. */
   readonly onStalled: (why: string) => void;
   readonly sink: Sink;
@@ -182,6 +184,9 @@ export class SinkSession {
       this.#rejectUnrouted(packet, source, why).catch((error: unknown) => this.close(errorMessage(error)));
       return;
     }
+    const isExcluded = source !== undefined && routed === undefined && !isTooOld && packet.qos > 0;
+    if (isExcluded && this.#options.wasRouted?.(packet.topicName, source.publishedAtMs))
+      this.#deps.onDiscarded('excluded', 1);
     if (source === undefined || routed === undefined || isTooOld) {
       this.#acknowledge(packet);
       return;

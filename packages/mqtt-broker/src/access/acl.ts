@@ -15,6 +15,7 @@
 //   - A share group's dead letter is readable only if its original topic is too. A bridge's needs no allow rule for its
 //     original topic, but a deny rule that names that topic applies. Dead letters are checked one by one.
 //   - An unparsable rule acts as `deny all #` at its position, so that a typo never grants access.
+//   - While new rules await a restart, one of their bounds must also allow a request (interim-rules.ts).
 //   - A rule change applies from the next check. Cached verdicts are valid for one generation of the rules.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -25,6 +26,7 @@ import {
   type AclRule,
   appliesToUser,
   claimsIn,
+  DENY_ALL,
   filterFor,
   filtersFor,
   type PlainNames,
@@ -33,7 +35,7 @@ import {
 } from './acl-rule.js';
 import type { RuleEntry } from './acl-rule-index.js';
 import { compareEntries, type RuleChanges, RuleTable } from './acl-rule-table.js';
-import type { AclOptions } from './auth-options.js';
+import type { AclOptions, RuleBound } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
 import { decodeLogin, LOGIN_SOURCES } from './login-permissions.js';
 import { isAlarm, isOwnState, isRefusedMessage, isReserved } from './reserved-topics.js';
@@ -49,6 +51,16 @@ type ClientRule = readonly [Verdict, topicFilter: string];
 
 /** The rule that decides a request. A rule of the login belongs to no set. */
 type Match = RuleEntry | Omit<RuleEntry, 'set'>;
+
+/** Stands for the denial by all bounds. */
+const OUT_OF_BOUNDS: Match = { rule: DENY_ALL, position: 0 };
+const UNTIL_RESTART = 'the previous mqtt.acl.rules, which apply until this broker restarts';
+
+interface Bound {
+  readonly rules: readonly AclRule[];
+  readonly byDefault: AclDefault;
+  readonly except: ReadonlySet<string>;
+}
 
 const SHARE = '$share/';
 
@@ -86,6 +98,8 @@ export class Acl implements Authorizer {
   /** Share rules use the claims of a login, but not its rules. */
   #usesLoginRules = true;
   #generation = 0;
+  /** Each `acl` has the rules of its bound, followed by the stored rules. */
+  #bounds: readonly (Bound & { readonly acl: Acl })[] = [];
   readonly #byClient = new WeakMap<ClientIdentity, VerdictCache>();
 
   /** `first` holds the configured rules, which are evaluated before the stored rules. */
@@ -106,6 +120,8 @@ export class Acl implements Authorizer {
     other.#shareRules = this.#shareRules;
     other.consumers = this.consumers;
     other.#rules = this.#rules.with(changes);
+    if (changes.size === 0) other.#bounds = this.#bounds;
+    else if (!changes.has(undefined)) other.#bind(this.#bounds);
     return other;
   }
 
@@ -115,10 +131,20 @@ export class Acl implements Authorizer {
   }
 
   /** Replaces some sets at once. */
-  update(changes: RuleChanges, byDefault = this.#default): void {
+  update(changes: RuleChanges, byDefault = this.#default, bounds?: readonly RuleBound[]): void {
+    const parsed = bounds?.map((one) => ({
+      rules: one.rules.map(parseConfiguredRule),
+      byDefault: one.default,
+      except: new Set(one.except),
+    }));
     this.#default = byDefault;
     this.#rules = this.#rules.update(changes);
+    this.#bind(parsed ?? this.#bounds);
     this.#generation++;
+  }
+
+  #bind(bounds: readonly Bound[]): void {
+    this.#bounds = bounds.map((one) => ({ ...one, acl: this.with(new Map([[undefined, one.rules]]), one.byDefault) }));
   }
 
   get rules(): RuleTable {
@@ -208,6 +234,9 @@ export class Acl implements Authorizer {
     return {
       server: entries.flatMap(({ rule }) => resolve(rule)),
       login: login?.rules?.flatMap(resolve) ?? [],
+      ...(this.#bounds.length > 0 && {
+        bounds: this.#boundsOf(client).flatMap((acl) => acl.readRules(client, topicFilter).server),
+      }),
     };
   }
 
@@ -243,6 +272,7 @@ export class Acl implements Authorizer {
     if (original !== undefined) return `dead letters also need permission for their original topic, ${original}`;
     const concerns = action === 'publish' ? concernsName : concernsFilter;
     const decided = this.#decidingRule(client, action, topic, concerns);
+    if (decided === OUT_OF_BOUNDS) return `it is denied by ${UNTIL_RESTART}`;
     let cause = 'no access rule allows it';
     if (decided !== undefined) {
       const where = 'set' in decided ? '' : ` in ${loginSourceOf(client)}`;
@@ -259,6 +289,7 @@ export class Acl implements Authorizer {
     for (const concerns of action === 'publish' ? [concernsName] : [concernsFilter, concernsPart]) {
       const decided = this.#decidingRule(client, action, topic, concerns);
       if ((decided?.rule.permission ?? this.defaultFor(client)) !== verdict) continue;
+      if (decided === OUT_OF_BOUNDS) return UNTIL_RESTART;
       if (decided !== undefined) return `rule ${decided.position + 1} of ${listOf(decided, client)}`;
       const hasLoginRules = this.#cacheOf(client).login?.rules !== undefined;
       if (hasLoginRules)
@@ -306,6 +337,19 @@ export class Acl implements Authorizer {
   }
 
   #decidingRule(client: ClientIdentity, action: Action, topic: string, concerns: Concerns): Match | undefined {
+    const decided = this.#firstMatch(client, action, topic, concerns);
+    if (this.#bounds.length === 0) return decided;
+    const needsNoRule = concerns === concernsBridged || (action === 'publish' && isOwnState(client.clientId, topic));
+    const allows = (acl: Acl, match = acl.#firstMatch(client, action, topic, concerns)): boolean =>
+      (match?.rule.permission ?? (needsNoRule ? 'allow' : acl.defaultFor(client))) === 'allow';
+    return !allows(this, decided) || this.#boundsOf(client).some((acl) => allows(acl)) ? decided : OUT_OF_BOUNDS;
+  }
+
+  #boundsOf({ username = '' }: ClientIdentity): Acl[] {
+    return this.#bounds.flatMap(({ acl, except }) => (except.has(username) ? [] : acl));
+  }
+
+  #firstMatch(client: ClientIdentity, action: Action, topic: string, concerns: Concerns): Match | undefined {
     // Without rules, do not allocate a cache. An existing one must still learn that the rules have changed.
     if (this.#rules.size === 0 && client.loginPermissions === undefined && !this.#byClient.has(client))
       return undefined;

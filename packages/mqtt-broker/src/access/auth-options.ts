@@ -74,6 +74,14 @@ export interface AclOptions {
   readonly shareRules?: readonly string[] | undefined;
   /** An external HTTP service that must also approve each request that the rules allow. Default: none. */
   readonly http?: HttpAuthorizerOptions | undefined;
+  /** @internal If there are any, one of them must also allow a request (interim-rules.ts). */
+  readonly bounds?: readonly RuleBound[];
+}
+
+/** @internal A list that takes the place of the configured rules. */
+export interface RuleBound extends Required<Pick<AclOptions, 'rules' | 'default'>> {
+  /** The users to whom it allows nothing. An empty name stands for anonymous clients. */
+  readonly except?: readonly string[];
 }
 
 /** Returns the claims that the logins supply. */

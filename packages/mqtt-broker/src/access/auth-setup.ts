@@ -15,7 +15,7 @@ import { type AclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.j
 import type { RuleChanges } from './acl-rule-table.js';
 import { RuleWarningCache } from './acl-rule-warnings.js';
 import { TIMEOUT_MS_MAX } from './auth-http-client.js';
-import { AUTH_METHODS, type AuthMethod, type AuthOptions, claimNames } from './auth-options.js';
+import { AUTH_METHODS, type AuthMethod, type AuthOptions, claimNames, type RuleBound } from './auth-options.js';
 import type { Authenticator } from './authenticator.js';
 import { type Authorizer, both } from './authorizer.js';
 import { CertificateAuthenticator } from './certificate-authenticator.js';
@@ -74,7 +74,7 @@ export interface Access extends AuthMethods {
    * Replaces the configured rules and rereads `files`. Errors: INVALID_OPTION, in which case nothing has
    * changed.
    */
-  reload(rules: readonly string[], byDefault?: AclDefault): Promise<void>;
+  reload(rules: readonly string[], byDefault?: AclDefault, bounds?: readonly RuleBound[]): Promise<void>;
   /**
    * Previews the ACL with the named rule set replaced by `rules`, which may be empty. Without a name, they replace the
    * configured rules. `changed` lists the added, removed and reordered rules. Errors: INVALID_OPTION.
@@ -135,16 +135,16 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   const services: Opening['services'] = httpAuthorizer ? [httpAuthorizer] : [];
   const listeners: (() => void)[] = [];
   const warnings = trackWarnings(acl, deps);
-  const update = (changes: RuleChanges, byDefault?: AclDefault): void => {
+  const update = (changes: RuleChanges, byDefault?: AclDefault, bounds?: readonly RuleBound[]): void => {
     const changed = [...changes].flatMap(([set, after]) => [...acl.rules.rulesOf(set), ...after]);
-    acl.update(changes, byDefault);
+    acl.update(changes, byDefault, bounds);
     warnings.refresh(changed);
     for (const listener of listeners) listener();
   };
-  update(new Map([[undefined, rules.map(parse)]]));
+  update(new Map([[undefined, rules.map(parse)]]), undefined, aclOptions.bounds);
   const files: Opening['files'] = [];
-  const reload = async (given: readonly string[], byDefault?: AclDefault): Promise<void> => {
-    update(new Map([[undefined, given.map(parse)]]), byDefault);
+  const reload: Access['reload'] = async (given, byDefault, bounds = []) => {
+    update(new Map([[undefined, given.map(parse)]]), byDefault, bounds);
     await warnings.refreshed;
     for (const file of files) await file.reload();
   };

@@ -29,6 +29,7 @@ export interface BridgeSessionQueriesDeps {
 const PAGE = { valuesMax: 256, visitsMax: 2048 } as const;
 const DISCARDS = {
   tooOld: { cause: 'expired', details: "the bridge's max_age passed" },
+  excluded: { cause: 'operator', details: "a change of the bridge's routes excluded their topics" },
   noDeadLetter: { cause: 'rejected', details: 'the delivery was rejected, and no dead letter could be stored' },
 } as const;
 const REMOVED = { payload: Buffer.alloc(0), properties: undefined, publisherId: '' } as const;
@@ -49,7 +50,7 @@ export class BridgeSessionQueries implements BridgeSessions {
     return this.#deps.streams.coveringThroughout(filter)?.shard;
   }
 
-  onDiscarded(queue: string, why: 'tooOld' | 'noDeadLetter', messages: number): void {
+  onDiscarded(queue: string, why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number): void {
     this.#deps.discards.record({ queue, messages, ...DISCARDS[why] });
   }
 

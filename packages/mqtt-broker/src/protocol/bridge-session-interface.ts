@@ -46,5 +46,5 @@ export interface BridgeSessions {
   /** Returns the message shard of the stream that covers the whole filter, if there is one. */
   shardOf(filter: string): number | undefined;
   /** Records messages that a bridge has neither forwarded nor stored as dead letters. */
-  onDiscarded?(clientId: string, why: 'tooOld' | 'noDeadLetter', messages: number): void;
+  onDiscarded?(clientId: string, why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number): void;
 }

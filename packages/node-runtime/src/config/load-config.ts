@@ -23,7 +23,7 @@ import { environmentAssignments, flagAssignments, programAssignments, readFileCo
 import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning, warnOfFilters } from './suspicious-value-warnings.js';
 import { matchTableNames } from './table-names.js';
-import { explainUnknownKey } from './unknown-keys.js';
+import { explainUnknownKey, explainUnknownKeys } from './unknown-keys.js';
 import { type ValidSettings, validate } from './validate-settings.js';
 import { listProblems } from './validation-messages.js';
 
@@ -164,12 +164,7 @@ function loadAll(sources: ConfigSources): LoadedConfig {
     used,
     [...skipped, ...unknown, ...refused].map(({ path }) => path),
   );
-  const problems = [
-    ...skipped.map(({ problem }) => problem),
-    ...unknown.map(explainUnknownKey),
-    ...ofForms,
-    ...ofValues,
-  ];
+  const problems = [...skipped.map(({ problem }) => problem), ...explainUnknownKeys(unknown), ...ofForms, ...ofValues];
   const form = (['current', 'earlier'] as const).find((one) => assignments.some((each) => each.form === one));
   const loaded = valid && {
     ...complete(withJoin(valid, record, warn), sources, warnings),

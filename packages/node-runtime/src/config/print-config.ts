@@ -43,7 +43,7 @@ const shownSettings = ({ config, form = 'earlier' }: LoadedConfig): Setting[] =>
 const shownName = (name: string, form: SettingForm | undefined): string =>
   form === 'current' ? publicName(name) : name;
 
-const tomlKey = (path: readonly string[]): string =>
+export const tomlKey = (path: readonly string[]): string =>
   path.map((part) => (/^[\w-]+$/.test(part) ? part : printToml(part))).join('.');
 
 /** Translates a setting that was printed in either form, with its value as TOML, to the current form. */

@@ -99,6 +99,12 @@ export function isTable(path: readonly string[]): boolean {
   });
 }
 
+/** Like isTable(), but any name of a listener counts. */
+export const hasSettings = (path: readonly string[]): boolean =>
+  settingsOfKey(path[0] ?? '').some(
+    ({ path: own }) => own.length > path.length && path.every((part, depth) => segmentMatches(own[depth], part)),
+  );
+
 function segmentMatches(
   own: string | undefined,
   written: string | undefined,

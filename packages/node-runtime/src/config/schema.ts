@@ -312,6 +312,9 @@ const settings = z.strictObject({
   shutdown,
 });
 
+/** Validates each setting by itself. */
+export const fieldSchema = settings;
+
 /** The complete schema, including cross-field validation. */
 export const configSchema = settings.superRefine((config, context) => {
   const conflicts = [
@@ -334,4 +337,11 @@ export interface Config extends Settings {
   /** An absolute path. */
   readonly data_path: string;
   readonly journal: Settings['journal'] & { readonly replication_factor: number };
+  /** @internal What the broker enforces in place of `mqtt.acl.rules` and its default, while new ones await a restart. */
+  readonly interimRules?: (RuleList & { readonly bounds: readonly RuleList[] }) | undefined;
+}
+
+interface RuleList {
+  readonly rules: readonly string[];
+  readonly default: Settings['mqtt']['acl']['default'];
 }

@@ -27,14 +27,16 @@ import {
 } from './change-conditions.js';
 
 /** Why even a script must confirm a change. `deletesUncounted` applies only if the brokers cannot count the deletions. */
-export type Risk =
-  | 'tightens'
-  | 'deletes'
-  | 'deletesUncounted'
-  | 'removes'
-  | 'isPermanent'
-  | 'movesSecret'
-  | 'unprotects';
+export const RISKS = [
+  'tightens',
+  'deletes',
+  'deletesUncounted',
+  'removes',
+  'isPermanent',
+  'movesSecret',
+  'unprotects',
+] as const;
+export type Risk = (typeof RISKS)[number];
 
 export interface SettingRow extends Readonly<Partial<Record<Risk, Condition>>> {
   readonly owner: 'cluster' | 'node';
@@ -235,6 +237,7 @@ export const SETTING_TABLE: Readonly<Record<string, SettingRow>> = {
   'queues.NAME.ack_timeout_ms': onReload({ ...IN_NEW_TABLE, resetBy: '--ack-timeout off', followsTable: true }),
   'queues.NAME.consumers': onReload({
     deletes: all(isShareGroup, isSet, either(not(wasSet), losesItem())),
+    unprotects: all(omitted, ({ tableBefore: queue }) => queue?.['filter'] === undefined),
     resetBy: '--any-consumer',
   }),
   'queues.NAME.job_properties': onReload({ harmless: isSet, resetBy: '--job-properties off' }),

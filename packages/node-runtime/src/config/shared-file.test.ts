@@ -7,7 +7,14 @@ import { recordedSettings } from '../shared-settings.js';
 import { loadConfig } from './load-config.js';
 import { allSettings } from './schema-key-tree.js';
 import { CLUSTER_SETTINGS, isAmong, isClusterSetting } from './setting-owners.js';
-import { parseSharedFile, printClusterSettings, withoutBridges, withSharedFile } from './shared-file.js';
+import {
+  checkFileToStore,
+  parseSharedFile,
+  printClusterSettings,
+  withMessageShards,
+  withoutBridges,
+  withSharedFile,
+} from './shared-file.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'shared-file-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -131,3 +138,43 @@ it('removes the bridges of a file', () => {
   const { names, text } = withoutBridges(`journal.retention = "1d"\n${BRIDGE}`);
   expect([names, withSharedFile(own(), file(text)).config]).toEqual([['cloud'], own('journal.retention=1d').config]);
 });
+
+it.each([
+  [`${BRIDGE}# authorization = "Bearer hunter2"`, 'CLOUD__HEADERS__AUTHORIZATION'],
+  [`${BRIDGE}notify = true #password: hunter2`, 'CLOUD__PASSWORD'],
+  [`${BRIDGE}# was mqtt://ann:hunter2@host`, 'CLOUD__URL'],
+  ['bridges.a.url = "https://host/hunter2Zk9Lw-4RfVn8sYc1H_pD6gJ"', 'A__URL'],
+])('only warns of %j, and names the variable', (text, variable) => {
+  const warnings = checkFileToStore(file(text));
+  expect(warnings).toEqual([expect.stringContaining(`ROBUSTMQ_BRIDGES__${variable}`)]);
+  expect(warnings.join()).not.toContain('hunter2');
+});
+
+it('takes a path of plain words for no secret', () => {
+  expect(checkFileToStore(file('bridges.a.url = "https://host/receiveTelemetryEvents" # Basic settings'))).toEqual([]);
+  expect(() => checkFileToStore(file('bridges.a.url = "https://host/qZkLwRfVnsYcHpDgJeUaK"'))).toThrow('secret');
+});
+
+const numbered = (line: (n: number) => string): string => Array.from({ length: 500 }, (_, n) => line(n)).join('\n');
+
+it.each([
+  ['a deep key', `quotas.${'a.'.repeat(3000)}a = 1`, /^cluster.toml: .*more than 16 levels/],
+  ['a large file', '['.repeat(300_000), /larger than 256 ?KiB/],
+  [
+    'a mistyped table',
+    `[mqtt.auth.clientids]\n${numbered((n) => `p${n} = "p"`)}`,
+    /^.*500 entries; did you mean \[mqtt.auth.client_ids\]\?$/,
+  ],
+  ['many unknown keys', numbered((n) => `key${n} = 1`), /unknown setting key99\n {2}and 400 more$/],
+])('refuses %s briefly', (_, text, problem) => {
+  expect(() => checkFileToStore(file(text))).toThrow(problem);
+});
+
+it.each(['# ours\n', '# ours\nmqtt.cluster.message_shards = 2', '# ours\nmqtt.acl.rules = []', 'mqtt = { acl = {} }'])(
+  'sets the message shards in %j',
+  (text) => {
+    const edited = withMessageShards(text, 4);
+    expect(withSharedFile(own(), file(edited)).config.mqtt.cluster.message_shards).toBe(4);
+    expect(edited.includes('# ours')).toBe(text.includes('# ours'));
+  },
+);

@@ -1,19 +1,23 @@
 // Combines a node's own settings with a file that the cluster shares. That file is then the only source of the cluster
 // settings, apart from their secrets.
 
+import { isDeepStrictEqual } from 'node:util';
+import { formatByteSize, KiB } from '@robustmq/stdx/byte-size';
 import { parse as parseToml, stringify as printToml } from 'smol-toml';
 import { InvalidSettings, type LoadedConfig } from './load-config.js';
 import { expandPaths } from './path-expansion.js';
 import { givenSettings } from './print-config.js';
+import { fieldSchema } from './schema.js';
 import { settingAt, valueAt } from './schema-key-tree.js';
+import { isRefusedUrl, secretAdvice, secretsInComments, secretWarnings } from './secret-detection.js';
 import { type Assignment, asList } from './setting-assignment.js';
 import { isSetting, toDeclaredForm } from './setting-forms.js';
-import { CLUSTER_SETTINGS, isAmong, isClusterSetting, isSecret, isSecretUrl } from './setting-owners.js';
-import { parseFileContents } from './sources.js';
+import { CLUSTER_SETTINGS, isAmong, isClusterSetting, isSecret } from './setting-owners.js';
+import { isToml, parseFileContents } from './sources.js';
 import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning, warnOfFilters } from './suspicious-value-warnings.js';
 import { publicName } from './units.js';
-import { explainUnknownKey } from './unknown-keys.js';
+import { explainUnknownKeys } from './unknown-keys.js';
 import { validate } from './validate-settings.js';
 
 export interface SharedFile {
@@ -32,11 +36,6 @@ export interface SharedConfig extends LoadedConfig {
 }
 
 const keyOf = ({ path }: Pick<Assignment, 'path'>): string => path.join('.');
-const variableOf = (key: string): string => `ROBUSTMQ_${key.toUpperCase().replaceAll('.', '__')}`;
-
-/** Says where a secret goes. */
-export const secretAdvice = (key: string): string =>
-  `set ${key} in the file of each broker, or in the variable ${variableOf(key)}`;
 
 /** Finds what makes a file unfit for sharing, on any node. Errors: CONFIG_UNREADABLE, CONFIG_INVALID. */
 export function parseSharedFile({ name, text }: SharedFile, warn = (_warning: string): void => {}): Assignment[] {
@@ -50,7 +49,7 @@ export function parseSharedFile({ name, text }: SharedFile, warn = (_warning: st
   const { assignments, problems: ofForms } = toDeclaredForm([known], warn);
   const problems = [
     ...skipped.map(({ problem }) => problem),
-    ...written.filter(({ path }) => !isSetting(path)).map(explainUnknownKey),
+    ...explainUnknownKeys(written.filter(({ path }) => !isSetting(path))),
     ...ofForms,
     ...assignments.flatMap((one) => whyNotShared(one) ?? []),
     ...secretsInComments(name, text),
@@ -62,24 +61,24 @@ export function parseSharedFile({ name, text }: SharedFile, warn = (_warning: st
   return [...assignments];
 }
 
+const STORED_BYTES_MAX = 256 * KiB;
+
+/** Checks a file that is about to be stored. Returns the warnings about possible secrets. Errors: as parseSharedFile(). */
+export function checkFileToStore(file: SharedFile): string[] {
+  if (Buffer.byteLength(file.text) > STORED_BYTES_MAX)
+    throw new InvalidSettings('CONFIG_INVALID', [
+      `${file.name} is larger than ${formatByteSize(STORED_BYTES_MAX)}. Store many users or rules with their commands instead.`,
+    ]);
+  return secretWarnings(file, parseSharedFile(file));
+}
+
 function whyNotShared(assignment: Assignment): string | undefined {
   const [key, { origin, path }] = [keyOf(assignment), assignment];
   if (!isClusterSetting(key))
     return `${origin}: ${publicName(key)} belongs to each node, so it cannot be stored: move it to the nodes' own files`;
-  if (!isSecret(assignment)) return undefined;
+  if (!isSecret(assignment, isRefusedUrl)) return undefined;
   const what = path.at(-1)?.endsWith('url') ? 'seems to contain a secret' : 'is a secret';
   return `${origin}: ${key} ${what}, so it cannot be stored: remove it here, and ${secretAdvice(key)}`;
-}
-
-/** Comments are stored too. */
-function secretsInComments(name: string, text: string): string[] {
-  return text.split('\n').flatMap((line, index) => {
-    const comment = /^\s*#(.*)/.exec(line)?.[1] ?? /\s#\s([^"]*(?:"[^"]*"[^"]*)*)$/.exec(line)?.[1] ?? '';
-    const hasSecret =
-      /\b(password|secret|headers(\.[\w-]+)?)\s*=\s*("(?!\*{8})|'|\{\s*[\w"])/.test(comment) ||
-      (comment.match(/(?<=")[a-z]+:\/\/[^"]+/g) ?? []).some((url) => !url.includes('********') && isSecretUrl(url));
-    return hasSecret ? `${name}:${index + 1}: a comment seems to contain a secret, and would be stored: remove it` : [];
-  });
 }
 
 /** Stands in for a missing URL, so that the other settings can be validated. */
@@ -118,6 +117,20 @@ export function withSharedFile(own: LoadedConfig, file: SharedFile): SharedConfi
   };
 }
 
+/**
+ * Reads a shared file without a node, to compare it with another. Only its cluster settings have a meaning. Errors:
+ * CONFIG_UNREADABLE, CONFIG_INVALID.
+ */
+export function readSharedFile(file: SharedFile): LoadedConfig {
+  const urls = (file.secrets ?? []).filter((key) => key.endsWith('url'));
+  const standIns = urls.map((key) => ({ path: key.split('.'), value: 'https://secret.invalid', origin: file.name }));
+  const { valid, problems } = validate([...standIns, ...parseSharedFile(file)], [], fieldSchema);
+  if (valid === undefined || problems.length > 0) throw new InvalidSettings('CONFIG_INVALID', problems);
+  const { settings, given, origins } = valid;
+  const config = { ...settings, advertise_host: '', journal: { ...settings.journal, replication_factor: 1 } };
+  return { config, given, origins };
+}
+
 const ownWarnings = ({ warnings = [], unusedSecrets = [] }: LoadedConfig): string[] =>
   warnings.filter((warning) => !unusedSecrets.includes(warning));
 
@@ -132,13 +145,17 @@ type Source = Pick<LoadedConfig, 'given' | 'origins'> & { readonly config: objec
 
 /** Returns `base` with the cluster settings of `source`. */
 export function takeClusterSettings(base: LoadedConfig, source: Source): LoadedConfig {
-  return takeSettings(base, source, CLUSTER_SETTINGS);
+  return takeSettings(base, source, [...CLUSTER_SETTINGS, 'interimRules']);
 }
 
 /** Returns `base` with these settings and tables of `source`. */
 export function takeSettings(base: LoadedConfig, source: Source, keys: readonly string[]): LoadedConfig {
-  const withValue = (table: unknown, [name, ...below]: readonly string[], value: unknown): unknown =>
-    name === undefined ? value : { ...Object(table), [name]: withValue(Object(table)[name], below, value) };
+  const withValue = (table: unknown, [name, ...below]: readonly string[], value: unknown): unknown => {
+    if (name === undefined) return value;
+    const copy = { ...Object(table), [name]: withValue(Object(table)[name], below, value) };
+    if (copy[name] === undefined) delete copy[name];
+    return copy;
+  };
   const take = (config: unknown, path: readonly string[]) =>
     valueAt(source.config, path) === valueAt(base.config, path)
       ? config
@@ -168,4 +185,16 @@ export function printClusterSettings(loaded: LoadedConfig, omitted: readonly str
 export function withoutBridges(text: string): { readonly names: string[]; readonly text: string } {
   const { bridges = {}, ...others } = parseToml(text);
   return { names: Object.keys(bridges), text: printToml(others) };
+}
+
+/** Returns the text with this number of message shards. It keeps the comments, unless the layout prevents that. */
+export function withMessageShards(text: string, count: number): string {
+  const tables = parseToml(text);
+  const wanted = printToml({ ...tables, mqtt: { ...Object(tables['mqtt']), cluster: { message_shards: count } } });
+  const edits = [
+    text.replace(/^([^#\n]*message_shards\s*=\s*)\d+/m, `$1${count}`),
+    `${text}\n[mqtt.cluster]\nmessage_shards = ${count}\n`,
+  ];
+  const isRight = (edit: string): boolean => isToml(edit) && isDeepStrictEqual(parseToml(edit), parseToml(wanted));
+  return edits.find(isRight) ?? wanted;
 }

@@ -18,6 +18,9 @@ const KEY_PREFIX_SETTINGS = new Set(['prefix', 'namespace']);
 /** More syntax errors than this suggest a file in another format. */
 const SYNTAX_ERRORS_MAX = 10;
 
+/** Far above the deepest setting. */
+const DEPTH_MAX = 16;
+
 export interface FileContents {
   readonly assignments: readonly Assignment[];
   /** The lines that are not TOML, each with the key that it would set. */
@@ -53,7 +56,7 @@ function parseLeniently(
   }
 }
 
-function isToml(text: string): boolean {
+export function isToml(text: string): boolean {
   try {
     parseToml(text);
     return true;
@@ -69,6 +72,7 @@ export const readFileContents = (file: string, warn: Warn): FileContents =>
 /** `file` is the name in messages. Throws CONFIG_UNREADABLE. */
 export function parseFileContents(file: string, original: string, warn: Warn): FileContents {
   const { text, tables, skipped } = parseLeniently(file, original);
+  assertShallow(file, tables);
   const lines = findTomlLines(text);
   const written = text.split('\n');
   const assignments = [...leaves(tables, [])].map(({ path, value }) => {
@@ -84,8 +88,20 @@ export function parseFileContents(file: string, original: string, warn: Warn): F
   return { assignments, skipped };
 }
 
+/** Throws CONFIG_UNREADABLE. */
+function assertShallow(origin: string, value: unknown, depth = 0): void {
+  if (typeof value !== 'object' || value === null) return;
+  if (depth >= DEPTH_MAX)
+    throw new RuntimeError(
+      'CONFIG_UNREADABLE',
+      `${origin}: a key or a value has more than ${DEPTH_MAX} levels, which no setting has. Quote a name that contains dots`,
+    );
+  for (const inner of Object.values(value)) assertShallow(origin, inner, depth + 1);
+}
+
 function hasThousandsSeparator(line: string | undefined, path: readonly string[], value: unknown): boolean {
-  const numbers = line?.matchAll(/([\w-]+)["']?\s*=\s*\+?(\d+)\.000(?!\d)/g) ?? [];
+  if (!line?.includes('.000')) return false;
+  const numbers = line.matchAll(/(?<![\w-])([\w-]+)["']?\s*=\s*\+?(\d+)\.000(?!\d)/g);
   return [...numbers].some(([, key, digits]) => key === path.at(-1) && digits === String(value));
 }
 
@@ -177,5 +193,6 @@ function textAssignments(path: readonly string[], text: string, origin: string):
   if (quantityAt(path)) return [{ path, value: parseText(text), origin }];
   const table = isTable(path) ? parseTomlValue(text) : undefined;
   if (!isTomlTable(table)) return [{ path, value: text, origin }];
+  assertShallow(origin, table);
   return Array.from(leaves(table, path), (leaf) => ({ ...leaf, origin }));
 }

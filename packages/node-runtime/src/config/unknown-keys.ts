@@ -4,7 +4,7 @@ import { nearestKey, wordsOf } from '@robustmq/stdx/spelling-suggestion';
 import { formatAddress, parseAddress } from './address.js';
 import { ENVIRONMENT_PREFIX } from './environment.js';
 import { isPathSetting } from './path-expansion.js';
-import { allSettings, isTable, namedAs, type Setting } from './schema-key-tree.js';
+import { allSettings, hasSettings, isTable, namedAs, type Setting } from './schema-key-tree.js';
 import { type Assignment, parseSettingText } from './setting-assignment.js';
 import { existsInForm } from './setting-forms.js';
 import { parseQuantity, publicName, QUANTITIES, unitOf } from './units.js';
@@ -13,6 +13,9 @@ import { parseQuantity, publicName, QUANTITIES, unitOf } from './units.js';
 const SMALL_TABLES = ['queues', 'quotas', 'streams'];
 /** The maximum number of suggestions for an unknown key. */
 const SUGGESTIONS_MAX = 3;
+/** A search compares the key with every setting, so only the first mistakes get one, and no key that is far too long. */
+const SEARCHES_MAX = 10;
+const KEY_CHARACTERS_MAX = 120;
 
 /** Among equal matches, most users mean the setting for MQTT clients. The last prefix matches every key. */
 const PREFERRED = ['mqtt.limits.', 'mqtt.auth.', 'mqtt.listeners.', ''];
@@ -37,6 +40,36 @@ const SYNONYMS = new Map(
     '': ['allow', 'server', 'broker', 'interval', 'file'],
   }).flatMap(([ours, others]) => others.map((other) => [other, ours] as const)),
 );
+
+/** Returns one message for each mistake. An unknown table is one mistake, however many entries it has. */
+export function explainUnknownKeys(unknown: readonly Assignment[]): string[] {
+  const mistakes = new Map<string, { readonly first: Assignment; readonly table: readonly string[]; count: number }>();
+  for (const one of unknown) {
+    const table = unknownTableOf(one.path);
+    const name = table.length > 0 ? table.join('.') : `${one.origin} ${one.path.join('.')}`;
+    const mistake = mistakes.get(name) ?? { first: one, table, count: 0 };
+    mistake.count++;
+    mistakes.set(name, mistake);
+  }
+  return Array.from(mistakes.values(), ({ first, table, count }, rank) => {
+    const key = first.path.join('.');
+    if (rank >= SEARCHES_MAX || key.length > KEY_CHARACTERS_MAX)
+      return `${first.origin}: unknown setting ${key.slice(0, KEY_CHARACTERS_MAX)}`;
+    if (count === 1) return explainUnknownKey(first);
+    const described = `unknown table [${table.join('.')}] with ${count} entries`;
+    const maps = candidatesFor(table).filter(({ kind }) => kind === 'map');
+    const nearest = nearestKey(table.join('.'), maps.map(keyOf));
+    if (nearest !== undefined) return `${first.origin}: ${described}; did you mean [${nearest}]?`;
+    return `${explainUnknownKey(first)} (${described})`;
+  });
+}
+
+/** Returns the outermost table on the path that does not exist, or an empty path. */
+function unknownTableOf(path: readonly string[]): readonly string[] {
+  let depth = path.length - 1;
+  while (depth > 0 && !hasSettings(path.slice(0, depth))) depth--;
+  return depth === path.length - 1 ? [] : path.slice(0, depth + 1);
+}
 
 export function explainUnknownKey({ path, value, origin }: Assignment): string {
   const unknown = `${origin}: unknown setting ${path.join('.')}`;

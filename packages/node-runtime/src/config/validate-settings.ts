@@ -30,25 +30,32 @@ interface Validation {
 }
 
 /** `unread` has the keys whose values are missing from `assignments`, because they have been refused already. */
-export function validate(assignments: readonly Assignment[], unread: readonly Path[]): Validation {
+export function validate(
+  assignments: readonly Assignment[],
+  unread: readonly Path[],
+  schema = configSchema,
+): Validation {
   const problems: string[] = [];
   const incomplete = new Set(unread.map(areaOf));
   for (let left = assignments; ; ) {
     const { tree, given, origins } = merge(left);
     // runs only once, unless a setting is invalid
-    const { data: settings, error } = configSchema.safeParse(withDefaultRoles(tree), {
+    const { data: settings, error } = schema.safeParse(withDefaultRoles(tree), {
       reportInput: true,
       jitless: true,
     });
     if (settings !== undefined) return { valid: { settings, given, origins }, problems };
     const issues = error.issues.map((issue) => ({ issue, path: issue.path.map(String) }));
+    const keysOf = (some: readonly Assignment[]) => new Set(some.map(({ path }) => path.join('.')));
+    const written = keysOf(left.filter(({ value }) => value !== undefined));
+    const asDeclared = keysOf(left.filter(({ form }) => form !== 'current'));
     for (const { issue, path } of issues) {
       const key = path.join('.');
-      const isWritten = left.some((one) => one.path.join('.') === key && one.value !== undefined);
+      const isWritten = written.has(key);
       const isRelation = issue.input === undefined || isTomlTable(issue.input);
       // What seems to be missing or in conflict may be among the settings that could not be read.
       if (incomplete.has(areaOf(path)) && isRelation && !(isWritten && issue.code !== 'custom')) continue;
-      const isAsDeclared = left.some((one) => one.form !== 'current' && one.path.join('.') === key);
+      const isAsDeclared = asDeclared.has(key);
       problems.push(explainIssue(issue, isAsDeclared ? key : publicName(key), originOf(origins, path)));
     }
     const areas = new Set(issues.map(({ path }) => areaOf(path)));

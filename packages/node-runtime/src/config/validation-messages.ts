@@ -3,10 +3,13 @@ import type { z } from 'zod';
 import { type Setting, settingAt } from './schema-key-tree.js';
 import { publicValue, quantityAdvice, unitOf } from './units.js';
 
+const LISTED_MAX = 100;
+
 type Issue = z.core.$ZodIssue;
 
 export function listProblems(problems: readonly string[]): string {
-  const lines = problems.map((problem) => `  ${problem}`).join('\n');
+  const more = problems.length > LISTED_MAX ? [`and ${problems.length - LISTED_MAX} more`] : [];
+  const lines = [...problems.slice(0, LISTED_MAX), ...more].map((problem) => `  ${problem}`).join('\n');
   return maskUrlsIn(problems.length === 1 ? lines.trimStart() : `${problems.length} settings are invalid:\n${lines}`);
 }
 

@@ -3,6 +3,7 @@
 
 import type { CheckResult } from '@robustmq/node-runtime';
 import { type Difference, describeByNode } from '../settings/compare-settings.js';
+import { OVERRIDE_ADVICE } from '../settings/node-settings.js';
 
 export interface SettingsReport {
   /** Why no broker starts. */
@@ -21,6 +22,9 @@ export interface SettingsReport {
   readonly ignored: readonly string[];
 }
 
+export const PLUGIN_ADVICE =
+  'Plug-ins are not stored, so restart this node with the same mqtt.plugins. To serve without them, set mqtt.plugins = []';
+
 export function checkSettings(report: SettingsReport): CheckResult {
   const { obstacle, failure, missingSupplies, hasDifferedForLong, restarts, ignored } = report;
   if (obstacle !== undefined) return { ok: false, reason: obstacle };
@@ -28,10 +32,13 @@ export function checkSettings(report: SettingsReport): CheckResult {
   const detail = [
     failure,
     missingSupplies &&
-      `this broker serves without shared settings, although ${missingSupplies}. Store them with \`config apply FILE\`, or restart this node with the same file`,
+      (report.isStored
+        ? `this broker serves without plug-ins, although ${missingSupplies}. ${PLUGIN_ADVICE}`
+        : `this broker serves without shared settings, although ${missingSupplies}. Store them with \`config apply FILE\`, or restart this node with the same file`),
     describeDifferences(report),
     awaited.length > 0 && `restart ${awaited.join(', and ')}`,
-    ignored.length > 0 && `the stored configuration overrides this node's own ${ignored.join(', ')}: remove that here`,
+    ignored.length > 0 &&
+      `the stored configuration overrides this node's own ${ignored.join(', ')}. ${OVERRIDE_ADVICE}`,
   ]
     .filter(Boolean)
     .join('; ');

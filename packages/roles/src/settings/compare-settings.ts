@@ -5,6 +5,7 @@ import { type Config, isAmong, recordedSettings } from '@robustmq/node-runtime';
 import { KiB } from '@robustmq/stdx/byte-size';
 import { digestOf } from '../node-state/setting-digests.js';
 import type { SettingsRecord } from '../node-state/settings-record.js';
+import { enforcedRules, RULE_KEYS } from './node-settings.js';
 
 /** What is known about the settings of a broker. */
 export interface BrokerView extends Pick<SettingsRecord, 'digests' | 'acl'> {
@@ -31,11 +32,12 @@ export function describeSettings(config: Config): Description {
 }
 
 function describe(config: Config): Description {
-  const { rules, default: byDefault } = config.mqtt.acl;
+  const { rules, default: byDefault } = enforcedRules(config);
   const digests = Array.from(recordedSettings(config), ([key, value]) => [key, digestOf(value)]);
+  if (config.interimRules) digests.push(['mqtt.acl.rules', digestOf(config.interimRules)]);
   return {
     digests: Object.fromEntries(digests),
-    acl: rules.join().length > RULES_BYTES_MAX ? undefined : { rules, default: byDefault },
+    acl: rules.join().length > RULES_BYTES_MAX ? undefined : { rules: [...rules], default: byDefault },
     retention: retentionOf(config),
   };
 }
@@ -57,7 +59,6 @@ export const NOT_INHERITED: readonly string[] = [...Object.values(ESSENTIAL), 'b
 export const suppliedBy = (keys: readonly string[]): string[] =>
   Object.entries(ESSENTIAL).flatMap(([name, table]) => (keys.some((key) => isAmong(key, [table])) ? name : []));
 
-const RULE_KEYS = ['mqtt.acl.rules', 'mqtt.acl.default'];
 const ALLOW_ALL = { rules: ['allow all #'], default: 'allow' } as const;
 
 export function accessDifferences(differences: readonly Difference[]): AccessDifferences {

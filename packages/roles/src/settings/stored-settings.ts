@@ -7,7 +7,6 @@
 import { type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { SETTINGS_MARKER_KEY } from '@robustmq/mqtt-broker/cluster';
 import { type LoadedConfig, type SharedFile, withoutBridges, withSharedFile } from '@robustmq/node-runtime';
-import { KiB } from '@robustmq/stdx/byte-size';
 import * as z from 'zod';
 import { NODE_KEYS } from '../node-table/node-keys.js';
 
@@ -17,7 +16,6 @@ const CURRENT_KEY = `${ACTIVE_PREFIX}current`;
 const REVISIONS_PREFIX = 'settings/revisions/';
 
 export const REVISIONS_MAX = 20;
-export const STORED_BYTES_MAX = 256 * KiB;
 
 /** 0.7.0 quotes a value that is not JSON in its error, if it has at most 20 characters. */
 const MARKER = 'run config release';

@@ -46,7 +46,7 @@ export interface BrokerLifecycleDeps {
   /** Handles a reload while an instance stands by. */
   readonly standbyReload?: Reloadable;
   /** Undefined in an application, which has its options in code. */
-  readonly settings?: Pick<SharedSettings, 'awaitUsable' | 'onClaimed'>;
+  readonly settings?: Pick<SharedSettings, 'awaitUsable' | 'onClaimed' | 'onFailedStart'>;
   /** Resolves when the instance has recovered its sessions and opened its listeners. */
   readonly startBroker: (node: Node, deps: BrokerRoleDeps, signal: AbortSignal) => Promise<AsyncDisposable>;
 }
@@ -68,7 +68,13 @@ export async function runBrokers(node: Node, deps: BrokerLifecycleDeps): Promise
       failingSinceMs ??= node.clock.now();
       // The operator needs this node running, to see which disk is awaited and to give up on it.
       if (await isWaitingForDisk(deps.meta.client, error)) failingSinceMs = node.clock.now();
-      await prepareRetry(node, { instance, error, failingSinceMs });
+      const mayRetry = isTransient(error) && node.clock.now() - failingSinceMs <= node.config.start.deadline_ms;
+      if (node.context.stopSignal.aborted) throw error;
+      if (!mayRetry) {
+        if (node.recoveryRequested.aborted || !(await deps.settings?.onFailedStart(error))) throw error;
+        failingSinceMs = undefined;
+      }
+      await prepareRetry(node, instance, error);
     });
     if (started === undefined) continue;
     const { lost, epoch } = started;
@@ -81,21 +87,9 @@ export async function runBrokers(node: Node, deps: BrokerLifecycleDeps): Promise
   }
 }
 
-interface FailedStart {
-  readonly instance: BrokerInstance;
-  readonly error: unknown;
-  /** When the current series of failures began. */
-  readonly failingSinceMs: number;
-}
-
-/**
- * Resolves when the start may be retried. A retry is safe, because startup writes are idempotent. Rethrows the error if
- * it is permanent, or has persisted beyond the startup deadline.
- */
-async function prepareRetry(node: Node, { instance, error, failingSinceMs }: FailedStart): Promise<void> {
-  const { clock, context, config, log, steps } = node;
-  const isStopped = context.stopSignal.aborted || clock.now() - failingSinceMs > config.start.deadline_ms;
-  if (isStopped || !isTransient(error)) throw error;
+/** Resolves when the start may be retried. A retry is safe, because startup writes are idempotent. */
+async function prepareRetry(node: Node, instance: BrokerInstance, error: unknown): Promise<void> {
+  const { clock, context, log, steps } = node;
   log.warn(`${errorMessage(error)}; retrying`);
   if ((await waitAtMost(clock, TEARDOWN_MS_MAX, dispose(node, instance))) === 'late') throw error;
   steps.note(errorMessage(error));

@@ -1,22 +1,20 @@
 // `config check`: finds every configuration error that would fail startup, and TLS files that do not work. It neither
 // starts the server nor writes files.
-// If a server is running on the same data directory, the command reads its stored access rules, and does not
-// report its ports as conflicts. No other server is contacted.
+// If a server is running on the same data directory, the command reads its stored settings and rules, and does
+// not report its ports as conflicts. No other server is contacted.
 
-import { checkBroker } from '@robustmq/mqtt-broker';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import {
   checkDataDirectory,
   collidingListeners,
   type LoadedConfig,
-  otherStorages,
   type RunContext,
   RuntimeError,
 } from '@robustmq/node-runtime';
 import { loadClusterTls, loadTlsFiles } from '@robustmq/node-runtime/tls';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { checkServerUrl } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
@@ -27,17 +25,19 @@ import type { AppIdentity } from '../node/node.js';
 import { withRunningAddresses } from '../node/running-server.js';
 import { metaClientFor } from '../rpc-clients/create-meta-client.js';
 import { withMetadata } from '../rpc-clients/with-metadata-client.js';
-import { checkBridges } from './bridge-role.js';
-import { brokerOptions } from './broker-role.js';
-import { bridgeWarnings, filesInUrl } from './configuration-warnings.js';
-import { kafkaListeners, kafkaWarnings } from './kafka-role.js';
+import { isError } from '../settings/findings.js';
+import { overrideWarning } from '../settings/node-settings.js';
+import { filesInUrl, warningLogger } from './configuration-warnings.js';
 import { explainUnreachable } from './meta-role.js';
 import { withSetting } from './open-storages.js';
 import { checkPlugins } from './plugins.js';
+import { validateSettings } from './validate-settings.js';
 
 interface ConfigCheck {
   readonly app: AppIdentity;
   readonly loaded: LoadedConfig;
+  /** The same with the stored configuration, if there is one. */
+  readonly stored?: LoadedConfig;
   readonly context?: RunContext;
   /** Whether TLS files that load, but do not work, are only a warning. Default false. */
   readonly toleratesTlsProblems?: boolean;
@@ -45,7 +45,7 @@ interface ConfigCheck {
 
 /** Prints warnings. Rejects with a CONFIG_INVALID error that lists all problems. */
 export async function checkConfig(
-  { app, loaded, context, toleratesTlsProblems = false }: ConfigCheck,
+  { app, loaded, stored = loaded, context, toleratesTlsProblems = false }: ConfigCheck,
   print: (line: string) => unknown,
 ): Promise<void> {
   const { config } = loaded;
@@ -65,7 +65,7 @@ export async function checkConfig(
       );
     }
   }
-  for (const warning of loaded.warnings ?? []) print(`warning: ${warning}`);
+  for (const warning of stored.warnings ?? []) print(`warning: ${warning}`);
   const unreached = explainUnreachable(config);
   if (unreached !== undefined) print(`warning: ${unreached}`);
   const onTlsProblem = (problem: string): void => {
@@ -96,16 +96,23 @@ export async function checkConfig(
   }
   await check(() => loadTlsFiles(filesInUrl(config.storage.postgres.url), 'storage.postgres.url'));
   if (roles.includes('broker')) {
-    const logger = warningLogger(print);
-    const ofBroker = await brokerProblems({ app, loaded }, logger, onTlsProblem);
-    problems.push(...ofBroker);
-    await check(() => checkPlugins(loaded, logger, context));
-    for (const warning of [
-      ...(await bridgeWarnings(config)),
-      ...kafkaWarnings(config),
-      ...(await storedRuleWarnings(loaded)),
-    ])
-      print(`warning: ${warning}`);
+    const warnings = new Set<string>();
+    // The node's own settings count too, because they apply after a release.
+    for (const one of new Set([loaded, stored]))
+      for (const { kind, message } of await validateSettings({ app, clock: systemClock }, one))
+        if (kind === 'warning') warnings.add(message);
+        else if (kind === 'unusableTls') onTlsProblem(message);
+        else if (one === loaded) problems.push(message);
+        else if (!problems.includes(message)) problems.push(`with the stored configuration: ${message}`);
+    await check(() =>
+      checkPlugins(
+        loaded,
+        warningLogger((warning) => warnings.add(warning)),
+        context,
+      ),
+    );
+    for (const warning of [...warnings, overrideWarning(loaded, stored.config), ...(await storedRuleWarnings(stored))])
+      if (warning !== undefined) print(`warning: ${warning}`);
   }
   const [only] = problems;
   if (only === undefined) return;
@@ -114,21 +121,8 @@ export async function checkConfig(
 }
 
 /** Returns the errors in the rules, filters, routes and files that only a broker reads. */
-export async function brokerProblems(
-  { app, loaded }: { readonly app: AppIdentity; readonly loaded: LoadedConfig },
-  logger: Logger = nullLogger,
-  onTlsProblem?: (problem: string) => void,
-): Promise<string[]> {
-  const { config } = loaded;
-  if (!config.roles.includes('broker')) return [];
-  const options = brokerOptions({ app, config, loaded, log: nullLogger });
-  const deps = { clock: systemClock, logger, onTlsProblem, storages: [...otherStorages(config)] };
-  const listeners = [...(options.listeners ?? []), ...kafkaListeners(config)];
-  const ofBridges = await checkBridges(config).then(
-    () => [],
-    (error: unknown) => [errorMessage(error)],
-  );
-  return [...(await checkBroker({ ...options, listeners }, deps)), ...ofBridges];
+export async function brokerProblems({ app, loaded }: Pick<ConfigCheck, 'app' | 'loaded'>): Promise<string[]> {
+  return (await validateSettings({ app, clock: systemClock }, loaded)).filter(isError).map(({ message }) => message);
 }
 
 /** Access rules in the metadata can only be read through a server that is running. */
@@ -142,13 +136,4 @@ async function storedRuleWarnings(loaded: LoadedConfig): Promise<readonly string
   } catch (error) {
     return [`the access rules in the metadata were not checked: ${errorMessage(error)}`];
   }
-}
-
-/** Returns a logger that prints warnings and errors as plain lines. */
-function warningLogger(print: (line: string) => unknown): Logger {
-  const say = (fields: object | string, message?: string): void => {
-    const details = typeof fields === 'string' ? fields : Object.values(fields).join(', ');
-    print(`warning: ${message === undefined ? details : `${message} (${details})`}`);
-  };
-  return { ...nullLogger, warn: say, error: say };
 }

@@ -31,6 +31,13 @@ export const Setting = z.object({
 });
 
 export const SettingList = z
-  .object({ respondingNodeId, items: z.array(Setting) })
+  .object({
+    respondingNodeId,
+    items: z.array(Setting).describe('The values in effect.'),
+    pendingRestart: z
+      .array(Setting.omit({ source: true }).partial({ value: true }))
+      .optional()
+      .describe('The new values that await a restart. A setting that will be unset has no value.'),
+  })
   .describe('The settings of the responding node that are set explicitly. All others have their defaults.');
 export type SettingList = z.infer<typeof SettingList>;

@@ -1,7 +1,9 @@
 // Files that differ, and the stored configuration. configuration.ts and the clients' history have the invariants.
 
+import { isFailure } from '@robustmq/mqtt-broker/client';
 import { configurationOf, OUTDATED } from '../configuration.js';
 import { form, heal } from '../healing.js';
+import { insist } from '../operator.js';
 import { CLIENTS } from '../traffic.js';
 import { type Scenario, WAIT_MS_MAX } from './stage.js';
 
@@ -78,6 +80,29 @@ export const CONFIGURATION: Readonly<Record<string, Scenario>> = {
     configuration.onRolledBack();
     if ((await configuration.untilAdopted(traffic)) !== 0) run.violate('a released configuration is still in force');
     await traffic.finish();
+  },
+
+  /** The survivor of a recovery keeps its reloaded rules, and the settings of the lost nodes no longer count. */
+  'reload-then-recover': async (stage) => {
+    const { run, prng } = stage;
+    const parts = stage.install();
+    const { cluster } = parts;
+    await form(cluster);
+    const survivor = prng.pick(cluster.nodes);
+    const lost = cluster.nodes.filter((node) => node !== survivor);
+    survivor.fileOverrides = { 'mqtt.acl.rules': ['deny subscribe revoked', 'allow all #'] };
+    await insist(cluster, () => survivor, 'reload');
+    await stage.reports([survivor], /differs from/);
+    for (const node of lost) node.hold('power cut');
+    await run.pause(15_000);
+    const { server } = survivor;
+    await insist(cluster, () => survivor, `recover --lost ${lost.map(({ id }) => id)} --yes`);
+    const client = await stage.connect(parts, survivor, 'reader');
+    if (survivor.server !== server) run.violate('the recovery has ended the process');
+    const reason = await client.subscribe('revoked', 0);
+    if (reason === undefined || !isFailure(reason)) run.violate('the recovery has undone a reload');
+    const { detail } = (await survivor.health())?.checks['settings'] ?? {};
+    if (detail !== undefined) run.violate(`after the recovery, ${detail}`);
   },
 
   /** An apply waits for the last upgrade, and afterwards a broker of 0.7.0 does not serve. */

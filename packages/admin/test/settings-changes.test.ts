@@ -1,0 +1,122 @@
+// What `reload` and the `config` commands do with edits, mistakes, and settings that await a restart.
+
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
+import { ConfiguredServer, type Services, startServices } from './configured-server.js';
+
+jest.setTimeout(60_000);
+
+let services: Services;
+beforeAll(async () => {
+  services = await startServices();
+});
+afterAll(() => services.close());
+
+const result = (outcome: number | string, pattern = /^/) => ({ outcome, text: expect.stringMatching(pattern) });
+const rules = (...lines: string[]) => ({ 'mqtt.acl.rules': lines });
+
+it('a terminal asks unless the change is harmless, and a script only for a risk', async () => {
+  await using server = await ConfiguredServer.start();
+  const declining = { isTerminal: true, input: 'n\n' };
+  const longer = { 'journal.retention': '30d' };
+  expect(await server.apply(longer, '', declining)).toEqual(result(0));
+  const closed = { ...longer, 'mqtt.auth.anonymous': 'nowhere' };
+  expect(await server.apply(closed, '', declining)).toEqual(result('DECLINED'));
+  expect(await server.apply(closed, '')).toEqual(result(0));
+  expect(await server.run('config rollback')).toEqual(result('NOT_SAFE', /drops a protection in mqtt.auth.anonymous/));
+  expect(await server.run('config rollback', { isTerminal: true, input: 'y\n' })).toEqual(result(0));
+});
+
+it('denies at once, and grants only when the new authorizer runs', async () => {
+  await using server = await ConfiguredServer.start(rules('allow all old', 'allow all both'));
+  const topics = ['old', 'both', 'new', 'payroll'];
+  const file = { ...rules('deny all old', 'allow all #'), 'mqtt.acl.http.url': `http://${services.address}/` };
+  expect(await server.apply(file)).toEqual(result(0, /Restart node 1 for mqtt.acl.http.url, mqtt.acl.rules/));
+  expect(await server.readable(topics)).toEqual(['both']);
+  await server.restart();
+  expect(await server.readable(topics)).toEqual(['both', 'new']);
+});
+
+it('holds back only the rule and the quota that use a new claim', async () => {
+  await using server = await ConfiguredServer.start({
+    ...services.jwt,
+    ...rules('allow all acme/in', 'allow all old'),
+  });
+  const readable = () =>
+    server.readable(['acme/in', 'beta/in', 'old', 'new'], services.login('ann', { tenant: 'acme' }));
+  server.write({
+    ...services.jwt,
+    'mqtt.auth.jwt.claims': ['tenant'],
+    ...rules(`allow all \${claim.tenant}/in`, 'allow all new'),
+    quotas: { tenants: { per: 'claim.tenant', max_sessions: 5 }, users: { max_sessions: 5 } },
+  });
+  expect(await server.run('reload')).toEqual(result(0, /restart required: .*mqtt.acl.rules, quotas.tenants/));
+  expect([await readable(), Object.keys(server.node.config.quotas)]).toEqual([['acme/in', 'new'], ['users']]);
+});
+
+it('grants nothing new to anonymous clients that the new file refuses', async () => {
+  await using server = await ConfiguredServer.start({ ...services.jwt, ...rules('allow all old') });
+  await server.apply({ ...services.jwt, 'mqtt.auth.anonymous': 'nowhere', ...rules('allow all #') });
+  expect(await server.readable(['old', 'new'])).toEqual(['old']);
+  expect(await server.readable(['old', 'new'], services.login('ann', {}))).toEqual(['old', 'new']);
+});
+
+it('fails one reload for an edit that the stored file overrides, and warns of it afterwards', async () => {
+  await using server = await ConfiguredServer.start();
+  await server.apply(rules('allow all a'));
+  server.write({ ...rules('allow all b'), 'log.level': 'warn' });
+  await server.apply(rules('allow all c')); // this reads the node's file too
+  expect(await server.run('reload')).toEqual(result('CONFIG_INVALID', /overrides it: mqtt.acl.rules.*config apply/));
+  expect(server.node.config.log.level).toBe('warn');
+  expect(await server.run('reload')).toEqual(result(0));
+  const warning = /overrides this node's own mqtt.acl.rules/;
+  expect(await server.run('config check')).toEqual(result(0, warning));
+  await server.restart();
+  expect(server.warnings).toContainEqual(expect.stringMatching(warning));
+  for (const own of [rules('allow all c'), {}]) {
+    server.write(own);
+    expect(await server.run('reload')).toEqual(result(0));
+  }
+});
+
+it('exports no secret, and escapes the stored text only on a terminal', async () => {
+  const bridge = { url: `http://${services.address}/in`, out: ['a'], headers: { authorization: 'hunter2' } };
+  await using server = await ConfiguredServer.start({ 'bridges.erp': bridge });
+  const { text } = await server.run('config export');
+  expect([text.includes('[bridges.erp]'), text.includes('hunter2')]).toEqual([true, false]);
+  await server.apply(`${text}\n# \u200f\n`);
+  expect((await server.run('config export')).text).toBe(`${text}\n# \u200f`);
+  expect((await server.run('config export', { isTerminal: true })).text).toContain('\\u200f');
+});
+
+it("refuses a file that contradicts a node's listener", async () => {
+  await using server = await ConfiguredServer.start({ 'mqtt.listeners.tcp.auth.password_file': services.passwordFile });
+  expect(await server.apply({ 'mqtt.auth.order': ['http'] })).toEqual(result('CONFIG_INVALID', /listener tcp/));
+});
+
+it('rolls back while the broker cannot use the revision, and shows how the revisions differ', async () => {
+  await using server = await ConfiguredServer.start();
+  const passwords = join(server.directory, 'passwords');
+  writeFileSync(passwords, '');
+  await server.apply({ 'journal.retention': '10d' });
+  await server.apply({ 'journal.retention': '30d', 'mqtt.auth.password_file': passwords });
+  rmSync(passwords);
+  const serving = server.restart();
+  await Promise.race([serving, server.warns(/cannot use revision 2/)]);
+  expect(await server.run('config rollback')).toEqual(result('NOT_SAFE', /lowers or tightens journal.retention/));
+  expect(await server.run('config rollback --yes')).toEqual(result(0, /"30d" -> "10d"/));
+  await serving;
+});
+
+it('keeps the metadata running if a valid revision fails the start of the broker', async () => {
+  await using server = await ConfiguredServer.start({ 'storage.rules': ['level'] });
+  await server.apply({ 'streams.a': { filter: 'a/#', store: 'level' } });
+  await server.apply({ 'journal.retention': '30d' });
+  server.write({}); // now nothing opens the storage that has the stream's messages
+  const serving = server.restart();
+  await Promise.race([serving, server.warns(/cannot use revision 2/)]);
+  expect(await server.run('config history')).toEqual(result(0, /accepts no clients/));
+  expect(await server.run('config rollback --yes')).toEqual(result(0));
+  await serving;
+});

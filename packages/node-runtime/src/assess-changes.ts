@@ -1,0 +1,38 @@
+// Says what a change of the cluster settings means for an operator, according to the table of settings. Pure.
+
+import { shellQuoted } from '@robustmq/stdx/shell-quoting';
+import { type ClassifiedChange, classifyChanges } from './changed-settings.js';
+import type { LoadedConfig } from './config/load-config.js';
+import { settingKey } from './config/setting-forms.js';
+import { RISKS, type Risk } from './config/setting-table.js';
+
+export interface Assessment {
+  /** The changed settings and tables that are not harmless. */
+  readonly notable: string[];
+  readonly risks: { readonly risk: Risk; readonly key: string }[];
+  /** Sentences about the values that stay, although the new file omits them. */
+  readonly kept: string[];
+}
+
+/** `secrets` are the keys of those that the nodes add to the new settings. */
+export function assessChanges(before: LoadedConfig, after: LoadedConfig, secrets?: readonly string[]): Assessment {
+  const changes = classifyChanges(before.config, after, secrets).filter(({ row }) => row.owner === 'cluster');
+  const risksOf = (change: ClassifiedChange) => RISKS.filter((risk) => change.row[risk]?.(change));
+  const notable = changes.filter((one) => !one.row.harmless?.(one) || risksOf(one).length > 0);
+  return {
+    notable: [...new Set(notable.map(nameOf))],
+    risks: changes.flatMap((one) => risksOf(one).map((risk) => ({ risk, key: nameOf(one) }))),
+    kept: changes.flatMap((one) => describeKept(one) ?? []),
+  };
+}
+
+/** A table that is added or removed is named as a whole. */
+const nameOf = ({ path, tableBefore, tableAfter }: ClassifiedChange): string =>
+  tableBefore && tableAfter ? settingKey(path.join('.'), 'current') : path.slice(0, -1).join('.');
+
+function describeKept({ path, row, after, tableBefore, tableAfter }: ClassifiedChange): string | undefined {
+  const [wasQueue, isQueue] = [tableBefore, tableAfter].map((table) => table?.['filter'] !== undefined);
+  if (row.resetBy === undefined || after !== undefined || (row.followsTable && isQueue)) return undefined;
+  const keeper = wasQueue ? 'the queue' : 'an existing queue of this name';
+  return `${settingKey(path.join('.'), 'current')} is omitted, so ${keeper} keeps its value. To reset it, run \`queues add ${shellQuoted(path[1] ?? '')} ${row.resetBy}\`.`;
+}

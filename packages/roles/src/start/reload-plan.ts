@@ -1,0 +1,53 @@
+// Decides what a broker that is running, starting or on standby takes of new settings.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { type Config, changedSettings, isAmong, otherStorages, RuntimeError } from '@robustmq/node-runtime';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { runningBroker } from '../node/broker-instance.js';
+import type { ReloadPlan, ReloadRequest } from '../node/config-reload.js';
+import type { Node } from '../node/node.js';
+import { assertOwnBridges, readRestoreRecord } from '../node/restore-record.js';
+import { type Finding, isError, refuseIfAny } from '../settings/findings.js';
+import { interimSettings } from '../settings/interim-settings.js';
+import { validateSettings } from './validate-settings.js';
+
+/**
+ * Only an error in the settings that are taken refuses a reload, so that a missing file cannot delay a denial. Errors:
+ * CONFIG_INVALID, MetaError.
+ */
+export async function planBrokerReload(node: Node, request: ReloadRequest, meta: MetaClient): Promise<ReloadPlan> {
+  const { loaded, withheldBridges, keys, source } = request;
+  const findings = await validateSettings(node, loaded, withheldBridges);
+  refuseIfAny(findings.filter(isError).filter(({ setting }) => setting !== undefined && isAmong(setting, keys)));
+  const effective = interimSettings(node.loaded, loaded, keys);
+  const next = effective.config;
+  const isWhole = changedSettings(next, loaded.config).length === 0;
+  const ofEffective = isWhole ? findings : await validateSettings(node, effective, withheldBridges);
+  refuseIfAny(ofEffective.filter(isError).filter(({ setting }) => setting === undefined || isAmong(setting, keys)));
+
+  // The settings are valid. What follows depends on the data that the cluster has.
+  const broker = runningBroker(node);
+  if (keys.includes('streams') && (broker || source === undefined)) assertKeepsStorages(node.config, loaded.config);
+  if (Object.keys(next.bridges).some((name) => !Object.hasOwn(node.config.bridges, name)))
+    assertOwnBridges(next, await readRestoreRecord(meta));
+  try {
+    broker?.publisherShards.validate(next.mqtt.cluster.message_shards);
+  } catch (error) {
+    throw new RuntimeError('CONFIG_INVALID', errorMessage(error), { cause: error });
+  }
+  return { effective, findings: [...findings, ...streamsStayingOnDisk(node.config, loaded.config)] };
+}
+
+function assertKeepsStorages({ streams }: Config, next: Config): void {
+  const closed = [...otherStorages({ ...next, streams })].find((one) => !otherStorages(next).has(one));
+  if (closed !== undefined)
+    throw new RuntimeError('CONFIG_INVALID', `${closed} may hold queued messages: add "${closed}" to storage.rules`);
+}
+
+const streamsStayingOnDisk = ({ streams }: Config, next: Config): Finding[] =>
+  Object.entries(streams)
+    .filter(([name, { store }]) => store !== 'memory' && next.streams[name]?.store === 'memory')
+    .map(([name]) => ({
+      kind: 'warning',
+      message: `the stream ${name} stays on disk: a memory stream needs a new name`,
+    }));

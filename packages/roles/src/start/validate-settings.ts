@@ -1,0 +1,54 @@
+// Finds what would keep a broker from starting with some settings. It reads files, and changes nothing. Each command has
+// its own reaction to the findings (DESIGN.md).
+
+import { findOptionProblems, type OptionProblem } from '@robustmq/mqtt-broker/internal';
+import { type LoadedConfig, otherStorages } from '@robustmq/node-runtime';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { nullLogger } from '@robustmq/stdx/logger';
+import type { Node } from '../node/node.js';
+import type { Finding } from '../settings/findings.js';
+import { checkBridges } from './bridge-role.js';
+import { brokerOptions, connectionLimit } from './broker-options.js';
+import { bridgeWarnings, warningLogger } from './configuration-warnings.js';
+import { kafkaListeners, kafkaWarnings } from './kafka-role.js';
+
+const SETTING_OF: Readonly<Record<OptionProblem['option'], string | undefined>> = {
+  rewrite: 'mqtt.topics.rewrite',
+  autoSubscribe: 'mqtt.topics.auto_subscribe',
+  storageRules: 'storage.rules',
+  streams: 'streams',
+  watch: 'mqtt.topics.watch',
+  queues: 'queues',
+  listeners: 'mqtt.listeners',
+  auth: 'mqtt.auth',
+  rules: 'mqtt.acl.rules',
+  several: undefined,
+};
+
+/** Of the `withheld` bridges, only the routes are checked. */
+export async function validateSettings(
+  { app, clock }: Pick<Node, 'app' | 'clock'>,
+  loaded: LoadedConfig,
+  withheld?: ReadonlyMap<string, string>,
+): Promise<Finding[]> {
+  const { config } = loaded;
+  if (!config.roles.includes('broker')) return [];
+  const findings: Finding[] = [];
+  const warn = (message: string): void => void findings.push({ kind: 'warning', message });
+  const refuse = (setting: string | undefined, message: string): void =>
+    void findings.push({ kind: 'error', setting, message });
+  const onTlsProblem = (message: string): void => void findings.push({ kind: 'unusableTls', message });
+  const options = brokerOptions({ app, config, loaded });
+  const listeners = [...(options.listeners ?? []), ...kafkaListeners(config)];
+  const deps = { clock, logger: warningLogger(warn), onTlsProblem, storages: [...otherStorages(config)] };
+  for (const { option, message } of await findOptionProblems({ ...options, listeners }, deps))
+    refuse(SETTING_OF[option], message);
+  try {
+    connectionLimit(loaded, nullLogger);
+  } catch (error) {
+    refuse('mqtt.limits.max_connections', errorMessage(error));
+  }
+  await checkBridges(config, withheld).catch((error: unknown) => refuse('bridges', errorMessage(error)));
+  for (const warning of [...(await bridgeWarnings(config)), ...kafkaWarnings(config)]) warn(warning);
+  return findings;
+}
