@@ -151,7 +151,9 @@ export async function startServices() {
   writeFileSync(keyFile, key);
   writeFileSync(passwordFile, '');
   const http = createServer(async (request, response) => {
-    response.writeHead((await readText(request).catch(() => '')).includes('payroll') ? 403 : 200).end('{"result":"allow"}');
+    response
+      .writeHead((await readText(request).catch(() => '')).includes('payroll') ? 403 : 200)
+      .end('{"result":"allow"}');
   });
   await once(http.listen(0, '127.0.0.1'), 'listening');
   return {

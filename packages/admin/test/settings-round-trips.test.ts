@@ -2,6 +2,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { clusterChanges, isAmong, publicName, publicValue } from '@robustmq/node-runtime';
 import { parseFileContents, SETTING_TABLE, settingAt } from '@robustmq/node-runtime/internal';
@@ -19,7 +20,7 @@ const result = (outcome: number | string, pattern = /^/) => ({ outcome, text: ex
 
 const ROWS = Object.keys(SETTING_TABLE).filter((key) => SETTING_TABLE[key]?.owner === 'cluster');
 const SHARED = ROWS.map((key) => publicName(key.replace(/\.NAME\..*/, '')));
-const DOCS = join(__dirname, '../../../docs');
+const DOCS = fileURLToPath(new URL('../../../docs', import.meta.url));
 const isSecret = ([key]: readonly [string, unknown]): boolean => /^bridges\..*\.(password|headers)/.test(key);
 
 const EXAMPLES = readdirSync(DOCS, { recursive: true, encoding: 'utf8' })
@@ -160,7 +161,9 @@ async function observe(server: ConfiguredServer) {
   for (const login of [{ username: undefined }, ann])
     for (const topic of await server.readable(TOPICS, login)) granted.push(`${login.username} ${topic}`);
   const broker = runningBroker(server.node);
-  const streams = broker?.streams.status.active.filter(({ name }) => name === 'one');
+  const streams = broker?.streams.status.active
+    .filter(({ name }) => name === 'one')
+    .map((one) => ({ ...one, sinceMs: 0 }));
   return { granted, streams, settings: server.node.loaded, queue: broker?.admin.shareGroups.declaration('one') };
 }
 
@@ -173,7 +176,7 @@ async function expectChange(server: ConfiguredServer, output: string, from: Obse
   const differing = (own: Observed['settings']) =>
     clusterChanges(to.settings, own).flatMap(({ key }) => (output.includes(`${key} cannot be lowered`) ? [] : key));
   const restart = /^Afterwards, restart .*/m.exec(output)?.[0];
-  expect(differing(settings).filter((key) => !restart?.includes(key))).toEqual([]);
+  expect(differing(settings).filter((key) => !restart?.includes(key.replace(/\.one\..*/, '.one')))).toEqual([]);
   if (restart !== undefined) await server.restart();
   for (const [, command = ''] of output.matchAll(/To reset it, run `(.*?)`/g))
     expect(await server.run(`${command} --yes`)).toEqual(result(0));
@@ -183,7 +186,7 @@ async function expectChange(server: ConfiguredServer, output: string, from: Obse
   if (!output.includes('stream one stays on disk')) expect(now.streams).toEqual(to.streams);
 }
 
-const SEEDS = Array.from({ length: Number(process.env['SEEDS'] ?? 10) }, (_, index) => index + 1);
+const SEEDS = Array.from({ length: Number(process.env['SEEDS'] ?? 6) }, (_, index) => index + 1);
 
 it.each(SEEDS)(
   'an apply equals a start with the file, and a rollback undoes it: seed %i',

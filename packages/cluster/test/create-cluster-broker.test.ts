@@ -147,10 +147,16 @@ it('leaves no monitor of the process behind', async () => {
 });
 
 it('reports a login service that fails', async () => {
-  await using broker = await start({ port: 0, host: '127.0.0.1', auth: { http: { url: `http://127.0.0.1:${silentPort}/` } } });
+  await using broker = await start({
+    port: 0,
+    host: '127.0.0.1',
+    auth: { http: { url: `http://127.0.0.1:${silentPort}/` } },
+  });
   const socket = connect(broker.addresses[0]?.port ?? 0, '127.0.0.1').on('error', () => {});
   const login = { clientId: 'c', username: 'ann', password: Buffer.from('a'), will: undefined, bridge: false };
-  socket.resume().write(encodeConnect({ ...login, protocolVersion: 5, cleanStart: true, keepAlive: 0, properties: undefined }));
+  socket
+    .resume()
+    .write(encodeConnect({ ...login, protocolVersion: 5, cleanStart: true, keepAlive: 0, properties: undefined }));
   await new Promise((resolve) => socket.on('close', resolve));
   expect((await broker.health()).problems).toContainEqual(expect.stringMatching(/^listeners: /));
 });

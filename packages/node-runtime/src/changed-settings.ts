@@ -72,7 +72,6 @@ export function overriddenEdits(previous: LoadedConfig, own: LoadedConfig, effec
 
 /** A changed setting, with its row of the table. */
 export interface ClassifiedChange extends ValueChange {
-  readonly path: readonly string[];
   readonly row: SettingRow;
 }
 

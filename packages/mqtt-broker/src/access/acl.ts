@@ -60,7 +60,15 @@ interface Bound {
   readonly rules: readonly AclRule[];
   readonly byDefault: AclDefault;
   readonly except: ReadonlySet<string>;
+  readonly bounds: readonly Bound[];
 }
+
+const parseBound = ({ rules, default: byDefault, except, bounds = [] }: RuleBound): Bound => ({
+  rules: rules.map(parseConfiguredRule),
+  byDefault,
+  except: new Set(except),
+  bounds: bounds.map(parseBound),
+});
 
 const SHARE = '$share/';
 
@@ -132,11 +140,7 @@ export class Acl implements Authorizer {
 
   /** Replaces some sets at once. */
   update(changes: RuleChanges, byDefault = this.#default, bounds?: readonly RuleBound[]): void {
-    const parsed = bounds?.map((one) => ({
-      rules: one.rules.map(parseConfiguredRule),
-      byDefault: one.default,
-      except: new Set(one.except),
-    }));
+    const parsed = bounds?.map(parseBound);
     this.#default = byDefault;
     this.#rules = this.#rules.update(changes);
     this.#bind(parsed ?? this.#bounds);
@@ -145,6 +149,7 @@ export class Acl implements Authorizer {
 
   #bind(bounds: readonly Bound[]): void {
     this.#bounds = bounds.map((one) => ({ ...one, acl: this.with(new Map([[undefined, one.rules]]), one.byDefault) }));
+    for (const { acl, bounds: inner } of this.#bounds) acl.#bind(inner);
   }
 
   get rules(): RuleTable {
@@ -235,7 +240,7 @@ export class Acl implements Authorizer {
       server: entries.flatMap(({ rule }) => resolve(rule)),
       login: login?.rules?.flatMap(resolve) ?? [],
       ...(this.#bounds.length > 0 && {
-        bounds: this.#boundsOf(client).flatMap((acl) => acl.readRules(client, topicFilter).server),
+        bounds: this.#boundsOf(client).flatMap((acl) => Object.values(acl.readRules(client, topicFilter)).flat()),
       }),
     };
   }
@@ -340,9 +345,10 @@ export class Acl implements Authorizer {
     const decided = this.#firstMatch(client, action, topic, concerns);
     if (this.#bounds.length === 0) return decided;
     const needsNoRule = concerns === concernsBridged || (action === 'publish' && isOwnState(client.clientId, topic));
-    const allows = (acl: Acl, match = acl.#firstMatch(client, action, topic, concerns)): boolean =>
+    const allows = (acl: Acl, match: Match | undefined): boolean =>
       (match?.rule.permission ?? (needsNoRule ? 'allow' : acl.defaultFor(client))) === 'allow';
-    return !allows(this, decided) || this.#boundsOf(client).some((acl) => allows(acl)) ? decided : OUT_OF_BOUNDS;
+    const isWithin = (acl: Acl): boolean => allows(acl, acl.#decidingRule(client, action, topic, concerns));
+    return !allows(this, decided) || this.#boundsOf(client).some(isWithin) ? decided : OUT_OF_BOUNDS;
   }
 
   #boundsOf({ username = '' }: ClientIdentity): Acl[] {

@@ -82,6 +82,7 @@ export interface AclOptions {
 export interface RuleBound extends Required<Pick<AclOptions, 'rules' | 'default'>> {
   /** The users to whom it allows nothing. An empty name stands for anonymous clients. */
   readonly except?: readonly string[];
+  readonly bounds?: readonly RuleBound[];
 }
 
 /** Returns the claims that the logins supply. */

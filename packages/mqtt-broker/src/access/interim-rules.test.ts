@@ -60,3 +60,16 @@ it('keeps each verdict on which both lists agree, whatever the value of a new cl
     expect([seed, interim.filter((is, at) => is !== before[at] && is !== after[at])]).toEqual([seed, []]);
   }
 });
+
+it('continues from the interim rules at a second change, and repeats a change without effect', () => {
+  for (let seed = 0; seed < 100; seed++) {
+    const prng = createPrng(seed);
+    const [first, second, third] = [draw(prng, PLAIN), draw(prng, [...PLAIN, `${CLAIM}/x`]), draw(prng, PLAIN)];
+    const running = interimRules(first, second, { ...NOTHING, claims: ['tenant'] }) ?? second;
+    const pending = { ...NOTHING, restricted: 'all' } as const;
+    const interim = interimRules(running, third, pending) ?? third;
+    const after = verdictsOf(third, []);
+    expect([seed, verdictsOf(interim, [])]).toEqual([seed, verdictsOf(running, []).map((was, at) => was && after[at])]);
+    expect(interimRules(interim, third, pending) ?? third).toEqual(interim);
+  }
+});

@@ -8,9 +8,13 @@
 // rules that are certain.
 
 import { isDeepStrictEqual } from 'node:util';
+import { MqttError } from '../protocol/errors.js';
 import { type AclRule, parseConfiguredRule, widenRule } from './acl-rule.js';
 import type { RuleBound } from './auth-options.js';
 import type { ConfiguredRules } from './peer-access.js';
+
+/** Each change before the restart adds a list that requests are checked against. */
+const CHANGES_MAX = 32;
 
 /** What the broker learns only at its restart. */
 export interface PendingAccess {
@@ -27,12 +31,8 @@ export interface InterimRules extends ConfiguredRules {
   readonly bounds: readonly RuleBound[];
 }
 
-/** Returns undefined if the new rules can apply as they are. Errors: INVALID_OPTION. */
-export function interimRules(
-  old: ConfiguredRules,
-  next: ConfiguredRules,
-  pending: PendingAccess,
-): InterimRules | undefined {
+/** `old` may be interim rules too. Returns undefined if the new rules can apply as they are. Errors: INVALID_OPTION. */
+export function interimRules(old: RuleBound, next: ConfiguredRules, pending: PendingAccess): InterimRules | undefined {
   const { claims, hasUsernames, hasLoginRules, restricted } = pending;
   const isRestricted = restricted === 'all' || restricted.length > 0;
   if (isDeepStrictEqual(old, next) || (!isRestricted && claims.length === 0)) return undefined;
@@ -50,10 +50,21 @@ export function interimRules(
     default: hasLoginRules ? 'allow' : byDefault,
   };
   const isKnown = isDeepStrictEqual(possible, { rules: next.rules, default: byDefault });
-  if (isKnown && !(isRestricted && mayGrantMore(old, next))) return undefined;
-  if (restricted === 'all') return { ...possible, bounds: [old] };
-  return { ...possible, bounds: [old, { rules: favoring('deny', ofClaims), default: byDefault, except: restricted }] };
+  if (isKnown && !(isRestricted && (old.bounds || mayGrantMore(old, next)))) return undefined;
+  const certain =
+    restricted === 'all' ? [] : [{ rules: favoring('deny', ofClaims), default: byDefault, except: restricted }];
+  const after = (previous: RuleBound): InterimRules => ({ ...possible, bounds: [previous, ...certain] });
+  const repeated = old.bounds?.[0] && after(old.bounds[0]);
+  if (isDeepStrictEqual(repeated, old)) return repeated;
+  if (changesIn(old) >= CHANGES_MAX)
+    throw new MqttError(
+      'INVALID_OPTION',
+      `${CHANGES_MAX} changes of the access rules await a restart: restart this broker first`,
+    );
+  return after(old);
 }
+
+const changesIn = ({ bounds: [previous] = [] }: RuleBound): number => (previous ? 1 + changesIn(previous) : 0);
 
 const defaultOf = ({ rules, default: byDefault }: ConfiguredRules): ConfiguredRules['default'] =>
   byDefault === 'deny-with-rules' && rules.length > 0 ? 'deny' : byDefault;

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { parseDuration } from '@robustmq/stdx/duration';
 
 export interface ValueChange {
+  readonly path: readonly string[];
   /** Undefined if the setting has no value, or its named table does not exist. */
   readonly before: unknown;
   readonly after: unknown;

@@ -120,7 +120,7 @@ export const SETTING_TABLE: Readonly<Record<string, SettingRow>> = {
 
   'mqtt.processes': NODE,
   'mqtt.commit_delay_ms': NODE,
-  'mqtt.listeners': NODE,
+  'mqtt.listeners': { ...NODE, holdsGrants: all(tableKept, ({ path }) => path[3] === 'auth') },
   'mqtt.plugins': { ...NODE, holdsGrants: always },
 
   'mqtt.auth.anonymous': onRestart({ unprotects: all(omitted, movesAlong('nowhere', 'loopback', 'everywhere')) }),

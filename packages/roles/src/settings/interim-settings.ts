@@ -8,7 +8,7 @@ import { RULE_KEYS } from './node-settings.js';
 /** Takes these reloadable `keys`, except for the parts that rely on a restart. The new rules must be valid. */
 export function interimSettings(running: LoadedConfig, requested: LoadedConfig, keys: readonly string[]): LoadedConfig {
   const [before, after] = [running.config, requested.config];
-  const rules = interimRules(rulesOf(before), rulesOf(after), pendingAccess(before, after));
+  const rules = interimRules(before.interimRules ?? rulesOf(before), rulesOf(after), pendingAccess(before, after));
   const [quotas, streams] = [waitingQuotas(before, after), waitingStreams(before, after)];
   const held = [
     ...(rules ? RULE_KEYS : []),
