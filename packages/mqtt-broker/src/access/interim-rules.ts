@@ -16,7 +16,7 @@ import type { ConfiguredRules } from './peer-access.js';
 /** Each change before the restart adds a list that requests are checked against. */
 const CHANGES_MAX = 32;
 
-/** What the broker learns only at its restart. */
+/** @internal What the broker learns only at its restart. */
 export interface PendingAccess {
   readonly claims: readonly string[];
   /** Whether clients may get other usernames. */
@@ -31,7 +31,7 @@ export interface InterimRules extends ConfiguredRules {
   readonly bounds: readonly RuleBound[];
 }
 
-/** `old` may be interim rules too. Returns undefined if the new rules can apply as they are. Errors: INVALID_OPTION. */
+/** @internal `old` may be interim rules too. Returns undefined if the new rules can apply as they are. Errors: INVALID_OPTION. */
 export function interimRules(old: RuleBound, next: ConfiguredRules, pending: PendingAccess): InterimRules | undefined {
   const { claims, hasUsernames, hasLoginRules, restricted } = pending;
   const isRestricted = restricted === 'all' || restricted.length > 0;
