@@ -70,8 +70,8 @@ module.exports = {
     {
       name: 'no-apps',
       severity: 'error',
-      comment: 'nobody imports an app',
-      from: { pathNot: '^apps/' },
+      comment: 'nobody imports an app, except a test that runs its real startup sequence',
+      from: { pathNot: ['^apps/', '^packages/admin/test/configured-server\\.ts$'] },
       to: { path: '^apps/' },
     },
     {
@@ -106,7 +106,7 @@ module.exports = {
           '^packages/$2/',
           '^packages/stdx/src/[^/]+\\.ts$',
           '/src/index\\.ts$',
-          '^packages/node-runtime/src/rpc-nodes\\.ts$',
+          '^packages/node-runtime/src/(rpc-nodes|internal)\\.ts$',
           '^packages/kafka-wire/src/apis\\.ts$',
           '^packages/(meta-raft|mqtt-broker)/src/client/internal\\.ts$',
           '^packages/mqtt-broker/src/(aedes|internal)\\.ts$',

@@ -89,7 +89,7 @@ const MOSTLY_LONG = {
   },
   'packages/admin': {
     short: ['http-server'],
-    longest: ['dashboard-live', 'dashboard-access', 'dashboard-login'],
+    longest: ['settings-round-trips', 'dashboard-live', 'dashboard-access', 'dashboard-login'],
   },
   'packages/roles': {
     short: ['config-check', 'startup-banner'],

@@ -50,14 +50,15 @@ let reloaded: string[];
 /** Gives the node a configuration to reload, and the queue of a removed bridge. */
 function prepare({ facts }: Node): void {
   const preview = async () => ({
-    loaded: loadConfig({ set: [`mqtt.topics.streams=${STREAM}`, ...reloaded] }),
+    effective: loadConfig({ set: [`mqtt.topics.streams=${STREAM}`, ...reloaded] }),
+    ignored: [],
     own: {},
     unconfirmed: [],
     applied: reloaded.map((setting) => setting.replace(/=.*/, '')),
     waiting: [],
   });
   const reload = async () => {
-    const { loaded, ...changes } = await preview();
+    const { effective: loaded, ...changes } = await preview();
     const { config } = loaded;
     await api.broker.broker.reconfigure({ rules: config.mqtt.acl.rules, limits: {} });
     await api.broker.broker.streams.set(config.mqtt.topics.streams);

@@ -84,10 +84,11 @@ it('beside a stored configuration, a new broker serves without the plug-ins only
   const { cluster, write, launch, run, mayPublish } = await found('');
   await run('config', 'apply', await write('cluster.toml', rules('red')));
   await cluster.end(1, 'SIGTERM');
-  await launch(1, ['--set', `mqtt.plugins=${await write('plugin.mjs', 'export default () => {};')}`]).ready();
+  await write('plugin.mjs', 'export default () => {};');
+  await launch(1, ['--config', await write('1.toml', 'mqtt.plugins = ["./plugin.mjs"]')]).ready();
   await launch(2).waitFor(({ msg }) => msg.includes('accepts no clients, because it has no plug-ins'));
   await cluster.end(2, 'SIGTERM');
-  await launch(2, ['--set', 'mqtt.plugins=[]']).ready();
+  await launch(2, ['--config', await write('2.toml', 'mqtt.plugins = []')]).ready();
   expect([await mayPublish(2, 'red/a'), await mayPublish(2, 'blue/a')]).toEqual([true, false]);
 });
 

@@ -23,7 +23,7 @@ export interface SettingsReport {
 }
 
 export const PLUGIN_ADVICE =
-  'Plug-ins are not stored, so restart this node with the same mqtt.plugins. To serve without them, set mqtt.plugins = []';
+  'Plug-ins are not stored, so restart this node with the same mqtt.plugins. To serve without them, set mqtt.plugins = [] in its file';
 
 export function checkSettings(report: SettingsReport): CheckResult {
   const { obstacle, failure, missingSupplies, hasDifferedForLong, restarts, ignored } = report;

@@ -35,7 +35,9 @@ export async function planBrokerReload(node: Node, request: ReloadRequest, meta:
   } catch (error) {
     throw new RuntimeError('CONFIG_INVALID', errorMessage(error), { cause: error });
   }
-  return { effective, findings: [...findings, ...streamsStayingOnDisk(node.config, loaded.config)] };
+  const staying = streamsStayingOnDisk(node.config, loaded.config);
+  if (source === undefined && keys.includes('streams')) refuseIfAny(staying); // it must not prevent a rollback
+  return { effective, findings: [...findings, ...staying] };
 }
 
 function assertKeepsStorages({ streams }: Config, next: Config): void {
