@@ -47,7 +47,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     from: 1018,
     timing: 11,
     file: `${MIGRATION}/session-receiver.ts`,
-    changes: [['recovered: recovered.get(clientId) });', 'recovered: undefined });']],
+    changes: [['recovered: logged, saved });', 'recovered: undefined, saved });']],
   },
   {
     name: 'floor-not-lowered',
@@ -279,7 +279,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'retained-not-awaited',
     what: 'a subscription does not wait for retained messages in flight on other brokers',
     seconds: 1,
-    from: 17,
+    from: 41,
     file: `${BROKER}/retained/retained-store.ts`,
     changes: [['Promise.all([this.#awaitPeerWrites(), ', "Promise.all(['all', "]],
   },
