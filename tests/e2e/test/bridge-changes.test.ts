@@ -53,3 +53,12 @@ it('a rolling change of the filter and the name loses no queued message', async 
   await all;
   expect(arrived.size).toBe(EACH * (1 + NODES.length));
 }, 240_000);
+
+it('a filter that the remote broker refuses is a health problem of a connected bridge', async () => {
+  await using cloud = await ServingTogether.start([1], { 'mqtt.acl.rules': '["allow all a/#"]' });
+  await using edge = await ServingTogether.start([1], { 'bridges.up.url': cloud.urlOf(1), 'bridges.up.in': 'b/#' });
+  const run = async (...args: string[]) => (await runCommand([...args, '--data-path', edge.pathOf(1)])).stdout;
+  await edge.serverOf(1).waitFor(({ msg }) => msg === 'a bridge is connected');
+  expect(await run('bridges', 'list')).toMatch(/connected.*rejected the subscription to b/);
+  expect(await run('status')).toContain('bridge up: the remote broker rejected');
+}, 120_000);

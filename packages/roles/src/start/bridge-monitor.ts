@@ -1,6 +1,7 @@
 // Follows which node runs each bridge, and finds the bridges that none runs. It reads the metadata only after an owner
 // has changed, or while a queue has no reader.
 
+import type { Bridge } from '@robustmq/bridges';
 import type { CheckResult } from '@robustmq/node-runtime';
 import { BridgeMetadataStore } from '../node/bridge-metadata-store.js';
 import { type BridgeNodes, ownerOf, whyNoOwner } from '../node/bridge-owners.js';
@@ -105,8 +106,9 @@ export class BridgeMonitor {
     return [...withheld, ...unowned];
   }
 
-  check(): CheckResult {
+  check(running: readonly Bridge[]): CheckResult {
     const messages = this.problems().map(({ message }) => message);
+    for (const { name, refusal } of running) if (refusal !== undefined) messages.push(`bridge ${name}: ${refusal}`);
     return messages.length === 0 ? { ok: true } : { ok: true, degraded: true, detail: messages.join('. ') };
   }
 }
