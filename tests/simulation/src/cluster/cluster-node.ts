@@ -58,7 +58,7 @@ export interface Health {
 
 export const DATA_PATH = '/data';
 const CONFIG_FILE = '/etc/robustmq.toml';
-/** As in broker-only.mjs. */
+/** Selects broker-only in the shared bundle (scripts/bundle.mjs). */
 const SELECTED_APP = Symbol.for('robustmq.program');
 const HTTP_PORT = 8080;
 const EXIT = { ok: 0, unavailable: 69, internal: 70, terminated: 143 } as const;
