@@ -10,7 +10,6 @@ import type { Node } from '../node/node.js';
 import { cachedReplicaCounter } from '../status/actual-replica-count.js';
 import type { BrokerRoleDeps } from './broker-restart-loop.js';
 import { addClusterControls } from './cluster-controls.js';
-import { reportWarnings } from './configuration-warnings.js';
 import { type ClaimedBrokerDeps, startClaimedBroker } from './fenced-broker-start.js';
 import { reportQuotas, reportSizeLimit } from './limit-reports.js';
 
@@ -50,7 +49,6 @@ export async function startNodeBroker(
     memoryLimitBytes: facts.memory?.limitBytes,
     steps,
     onProgress: steps.progress,
-    onWarnings: await reportWarnings(node, instance),
     storage: storages.storage,
     storages: storages.others,
     meta: meta.client,
