@@ -12,7 +12,7 @@ it.each([
   ['mqtt.auth.anonymous = "nowhere"', '', 'unprotects'],
   ['mqtt.auth.session_takeover = "same-user"', '', 'unprotects'],
   ['mqtt.acl.http.url = "https://a"', '', 'unprotects'],
-  ['quotas.q.max_sessions = 1', '', 'unprotects'],
+  ['quotas.q.max_sessions = 1', '', 'liftsLimit'],
   ['mqtt.acl.rules = ["deny all a", "allow all #"]', 'mqtt.acl.rules = ["allow all #"]', 'unprotects'],
   ['mqtt.acl.rules = ["allow all a"]', 'mqtt.acl.rules = ["allow all b", "allow all a"]', 'notable'],
   [

@@ -1,5 +1,6 @@
 // Asks every broker about a change of the stored configuration, and words their answers.
 
+import { isDeepStrictEqual } from 'node:util';
 import { clusterChanges, type SharedFile, secretAdvice } from '@robustmq/node-runtime';
 import { assessChanges, type Risk } from '@robustmq/node-runtime/internal';
 import { describeByNode } from '@robustmq/roles';
@@ -50,15 +51,20 @@ export async function previewSettings(
     throw unavailable(
       ['Nothing was changed, because no broker is running that could validate the file.', ...differences].join('\n'),
     );
-  const assessments = compared.map((one) => one.assessment ?? (current && ofFiles?.assessment) ?? assessBlindly(one));
+  const ofSame = ({ changes }: Comparison) =>
+    compared.find((other) => other.assessment && isDeepStrictEqual(other.changes, changes))?.assessment;
+  const assessments = compared.map(
+    (one) => one.assessment ?? ofSame(one) ?? (current && ofFiles?.assessment) ?? assessBlindly(one),
+  );
   const hasCounted = silent.length === 0 && verdicts.some((one) => one.hasCounted);
   const withheld = verdicts.flatMap(({ node, withheldBridges }) =>
     Object.entries(withheldBridges).map(([name, why]) => ({ node, name, why })),
   );
   const { wouldDelete, warnings = [], incomplete } = sumOfEffects(verdicts.map(({ effects }) => effects));
   const deleted = Object.entries(wouldDelete).filter(([, count]) => count > 0);
+  const waived: readonly (string | false)[] = [hasCounted && 'deletesUncounted', isRemedy && 'liftsLimit'];
   const risks = [
-    ...assessments.flatMap((one) => one.risks).filter(({ risk }) => risk !== 'deletesUncounted' || !hasCounted),
+    ...assessments.flatMap((one) => one.risks).filter(({ risk }) => !waived.includes(risk)),
     ...verdicts.flatMap(({ stricter }) => stricter.map((key) => ({ risk: 'tightens', key }))),
   ];
   const lost = unique(verdicts.flatMap((one) => one.lostPermissions));
@@ -128,6 +134,7 @@ const REASONS: Readonly<Record<string, string>> = {
   isPermanent: 'no rollback can undo',
   movesSecret: 'a secret goes to another host with',
   unprotects: 'it drops a protection in',
+  liftsLimit: 'it lifts a limit by omitting',
 } satisfies Record<Risk, string>;
 
 function describeRisks(risks: Assessment['risks']): string[] {

@@ -26,7 +26,10 @@ import {
   wasSet,
 } from './change-conditions.js';
 
-/** Why even a script must confirm a change. `deletesUncounted` applies only if the brokers cannot count the deletions. */
+/**
+ * Why even a script must confirm a change. `deletesUncounted` applies only if the brokers cannot count the deletions.
+ * `liftsLimit` does not apply to a rollback, which is how a limit that is too tight is undone.
+ */
 export const RISKS = [
   'tightens',
   'deletes',
@@ -35,6 +38,7 @@ export const RISKS = [
   'isPermanent',
   'movesSecret',
   'unprotects',
+  'liftsLimit',
 ] as const;
 export type Risk = (typeof RISKS)[number];
 
@@ -71,8 +75,8 @@ const receives: Condition = ({ tableBefore: bridge }) => [bridge?.['in'] ?? []].
 const isShareGroup: Condition = ({ tableAfter: queue }) => queue?.['filter'] === undefined;
 
 const TUNING: Meaning = { harmless: always };
-const MAXIMUM: Meaning = { harmless: raised, unprotects: all(omitted, raised) };
-const OPTIONAL_LIMIT: Meaning = { harmless: loosened, unprotects: all(omitted, loosened) };
+const MAXIMUM: Meaning = { harmless: raised, liftsLimit: all(omitted, raised) };
+const OPTIONAL_LIMIT: Meaning = { harmless: loosened, liftsLimit: all(omitted, loosened) };
 const RETENTION: Meaning = { harmless: loosened, tightens: all(tableKept, tightened) };
 const EXPIRY: Meaning = { harmless: raised, tightens: lowered };
 const PROTECTION: Meaning = { unprotects: omitted };
