@@ -44,8 +44,7 @@ export const ORDER_PLANTED_FAULTS = [
   },
   {
     name: 'restored-message-overtakes',
-    from: 9_000_007,
-    timing: 1,
+    from: 9_000_018,
     seconds: 4,
     what: 'after a crash, a QoS 2 message is resent before the earlier ones at QoS 1',
     file: `${BROKER}/delivery/persistent-session-delivery.ts`,
@@ -53,14 +52,14 @@ export const ORDER_PLANTED_FAULTS = [
   },
   {
     name: 'crash-reuses-packet-ids',
-    from: 1,
+    from: 5,
     what: 'a restored session continues with packet ids that its client may still acknowledge',
     file: `${BROKER}/delivery/packet-id-allocator.ts`,
     changes: [['start > LARGEST_PACKET_ID', 'true']],
   },
   {
     name: 'shutdown-forgets-inflight',
-    from: 1,
+    from: 3,
     what: 'a graceful shutdown does not save the messages in flight',
     file: `${BROKER}/session-lifecycle/save-inflight.ts`,
     changes: [['!session.keepsInflight', 'true']],
