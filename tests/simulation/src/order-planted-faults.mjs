@@ -99,8 +99,7 @@ export const ORDER_PLANTED_FAULTS = [
   {
     name: 'feed-pattern-ignored',
     what: 'a broker relies on a feed pattern that its peers do not apply',
-    from: 9_000_009,
-    timing: 6,
+    from: 9_000_013,
     seconds: 4,
     file: `${BROKER}/cluster/peer-routing-table.ts`,
     changes: [['if (topicMatches(pattern, topicName)) readers', 'if (false) readers']],
