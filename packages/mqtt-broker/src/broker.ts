@@ -144,6 +144,9 @@ const LINK_BYTES = 64 * 1024;
 /** The maximum number of refused connections awaiting a CONNACK. Further ones are closed without a response. */
 const REFUSING_MAX = 64;
 
+/** How long close() waits for storage to answer a publisher. A shutdown has further steps. */
+const CLOSE_ANSWERS_MS_MAX = 2_000;
+
 /** A running broker. The error codes of its methods are those of MqttError. */
 export class Broker implements AsyncDisposable {
   /** @internal Serves streams over another protocol than MQTT. */
@@ -180,6 +183,8 @@ export class Broker implements AsyncDisposable {
   #state: 'open' | 'drained' | 'closing' | 'closed' = 'open';
   /** Aborted to cancel the drain in progress. */
   #drainAbort: AbortController | undefined;
+  /** The drains that wait for workers. */
+  readonly #workerWatchers = new Set<(worker: Connection) => void>();
   #drained: Promise<void> = Promise.resolve();
   #connectLimiter: ConnectLimiter;
   #rejected = 0;
@@ -193,6 +198,10 @@ export class Broker implements AsyncDisposable {
   readonly #forget = (connection: Connection): void => {
     this.#connections.delete(connection);
     if (this.#connections.size === 0) this.#onEmpty?.();
+  };
+
+  readonly #onWorker = (worker: Connection): void => {
+    for (const watcher of this.#workerWatchers) watcher(worker);
   };
 
   private constructor(options: ResolvedBrokerOptions, deps: BrokerDeps) {
@@ -510,7 +519,7 @@ export class Broker implements AsyncDisposable {
     }
     if (load !== undefined) load.open++;
     assert(load === undefined || load.open <= load.connectionsMax, 'a listener must stay within its connection limit');
-    this.#start(new Connection(transport, this.#connectionDeps, origin));
+    this.#start(new Connection(transport, this.#connectionDeps, { ...origin, onWorker: this.#onWorker }));
   }
 
   #start(connection: Connection): void {
@@ -564,6 +573,10 @@ export class Broker implements AsyncDisposable {
       clock: this.#connectionDeps.clock,
       connections: this.#connections,
       peerAvailability: () => this.#peerAvailability(),
+      watchWorkers: (watcher: (worker: Connection) => void) => {
+        this.#workerWatchers.add(watcher);
+        return () => void this.#workerWatchers.delete(watcher);
+      },
       closeListeners: () => {
         this.#state = 'drained';
         // QUIC connections share the listening socket, so it stays open and new clients are refused individually.
@@ -877,7 +890,11 @@ export class Broker implements AsyncDisposable {
     const emptied = new Promise<void>((resolve) => {
       this.#onEmpty = resolve;
     });
-    for (const connection of this.#connections) connection.disconnect(ReasonCode.serverShuttingDown, 'operator');
+    for (const connection of this.#connections) {
+      const disconnect = (): void => connection.disconnect(ReasonCode.serverShuttingDown, 'operator');
+      if (connection.resendsUnstored) connection.afterAnswering(disconnect, CLOSE_ANSWERS_MS_MAX);
+      else disconnect();
+    }
     if (this.#connections.size > 0) await emptied;
     this.#sockets.close();
     await Promise.all([...listeners, workersClosed]);

@@ -32,7 +32,13 @@ function come(count: number, clientId = 'sensor'): void {
       connections.delete(connection);
     };
     const disconnect: Connection['disconnect'] = (reason, _cause, why) => leave(reason, why);
-    const fake: Partial<Connection> = { clientId, phase: 'attached', disconnect, redirect: leave };
+    const fake: Partial<Connection> = {
+      clientId,
+      phase: 'attached',
+      disconnect,
+      redirect: leave,
+      afterAnswering: (go) => go(),
+    };
     const connection = fake as Connection;
     connections.add(connection);
   }
@@ -42,7 +48,13 @@ function empty(options: Partial<Parameters<typeof drainBroker>[1]> = {}): Promis
   const closeListeners = () => {
     listenersClosedMs = clock.now() - beganMs;
   };
-  const broker = { clock, connections, peerAvailability: () => peerAvailability, closeListeners };
+  const broker = {
+    clock,
+    connections,
+    peerAvailability: () => peerAvailability,
+    closeListeners,
+    watchWorkers: () => () => {},
+  };
   return drainBroker(broker, { ...DRAIN, ...options }, signal.signal);
 }
 

@@ -6,6 +6,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { isBridge } from './access/bridge-client-id.js';
 import type { Connection } from './connection/connection.js';
 import { ReasonCode } from './protocol/reason-codes.js';
+import { WorkerDrain } from './worker-drain.js';
 
 export interface RebalanceOptions {
   /**
@@ -37,6 +38,8 @@ interface DrainedBroker {
   readonly connections: Iterable<Connection> & { readonly size: number };
   readonly peerAvailability: () => PeerAvailability;
   readonly closeListeners: () => void;
+  /** Reports each worker that connects, until the returned function is called. */
+  readonly watchWorkers: (onConnected: (worker: Connection) => void) => () => void;
 }
 
 const PER_SECOND_MIN = 100;
@@ -52,13 +55,15 @@ assert(PER_SECOND_MIN * STEP_MS >= 1000, 'each step must disconnect at least one
 type Step = 'go' | 'wait' | 'end';
 
 /** Returns a function that decides the next step. Call it once per step. */
-function stepsWhile(peerAvailability: () => PeerAvailability): () => Step {
+function stepsWhile(peerAvailability: () => PeerAvailability, onGo: () => void): () => Step {
   let unreachable = 0;
   return () => {
     const answer = peerAvailability();
     unreachable = answer === 'unreachable' ? unreachable + 1 : 0;
-    if (answer === 'available') return 'go';
-    return answer === 'unreachable' && unreachable <= UNREACHABLE_STEPS_MAX ? 'wait' : 'end';
+    if (answer !== 'available')
+      return answer === 'unreachable' && unreachable <= UNREACHABLE_STEPS_MAX ? 'wait' : 'end';
+    onGo();
+    return 'go';
   };
 }
 
@@ -68,25 +73,37 @@ export async function drainBroker(
   { delayMs = 0, ...options }: DrainOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const { clock, connections, peerAvailability, closeListeners } = broker;
+  const { clock, connections, peerAvailability, closeListeners, watchWorkers } = broker;
+  const durationMs = durationOf(options);
   const untilMs = clock.now() + delayMs;
-  const look = stepsWhile(peerAvailability);
-  const next = () => (connections.size === 0 || signal.aborted ? 'end' : look());
-  while (clock.now() < untilMs && next() !== 'end') await pause(clock, STEP_MS, signal);
-  if (signal.aborted) return;
-  closeListeners();
   const reference = rotating(options.serverReference);
   const leave = (connection: Connection) => send(connection, reference(), ReasonCode.serverShuttingDown);
-  await evenly([...connections], { clock, durationMs: durationOf(options), next }, leave);
-  while (next() !== 'end') await pause(clock, STEP_MS, signal); // wait for the connections to close
+  const workers = new WorkerDrain(clock, leave);
+  const look = stepsWhile(peerAvailability, () => workers.step(untilMs + durationMs));
+  const next = () => (connections.size === 0 || signal.aborted ? 'end' : look());
+  if (peerAvailability() !== 'none') for (const one of connections) if (isWorker(one)) workers.add(one);
+  // A load balancer would send a new worker here again until the listeners close.
+  const unwatch = watchWorkers((worker) => workers.add(worker, untilMs));
+  try {
+    while (clock.now() < untilMs && next() !== 'end') await pause(clock, STEP_MS, signal);
+    if (signal.aborted) return;
+    closeListeners();
+    await evenly([...connections], { clock, durationMs, next }, (one) => workers.has(one) || leave(one));
+    while (next() !== 'end') await pause(clock, STEP_MS, signal); // wait for the connections to close
+  } finally {
+    unwatch();
+    workers.cancel();
+  }
 }
+
+const isWorker = ({ remoteWorker }: Connection): boolean => remoteWorker !== undefined;
 
 /**
  * Disconnects up to `count` clients, as long as a peer accepts clients. Resolves when they have been notified. Bridges
  * are skipped because they connect only to their own node's broker.
  */
 export async function rebalanceClients(
-  { clock, connections, peerAvailability }: Omit<DrainedBroker, 'closeListeners'>,
+  { clock, connections, peerAvailability }: Omit<DrainedBroker, 'closeListeners' | 'watchWorkers'>,
   { count, serverReference, ...options }: RebalanceOptions & { readonly count: number },
 ): Promise<void> {
   const chosen = [...connections]
@@ -95,7 +112,14 @@ export async function rebalanceClients(
   const reference = rotating(serverReference);
   const leave = (connection: Connection) =>
     send(connection, reference(), ReasonCode.useAnotherServer, 'other nodes have fewer clients');
-  await evenly(chosen, { clock, durationMs: durationOf(options), next: stepsWhile(peerAvailability) }, leave);
+  const durationMs = durationOf(options);
+  const deadlineMs = clock.now() + durationMs;
+  const workers = new WorkerDrain(clock, leave);
+  const next = stepsWhile(peerAvailability, () => workers.step(deadlineMs));
+  for (const worker of chosen.filter(isWorker)) workers.add(worker);
+  await evenly(chosen, { clock, durationMs, next }, (one) => isWorker(one) || leave(one));
+  while (!workers.isDone && next() !== 'end') await pause(clock, STEP_MS);
+  workers.cancel();
 }
 
 /** Rotates the server list on each call, because clients connect to the first server listed. */
@@ -110,9 +134,11 @@ function rotating(serverReference: string | undefined): () => string | undefined
 }
 
 function send(connection: Connection, serverReference: string | undefined, otherwise: ReasonCode, text?: string): void {
-  if (serverReference !== undefined && connection.phase === 'attached')
-    connection.redirect({ kind: 'now', serverReference });
-  else connection.disconnect(otherwise, 'operator', text);
+  connection.afterAnswering(() => {
+    if (serverReference !== undefined && connection.phase === 'attached')
+      connection.redirect({ kind: 'now', serverReference });
+    else connection.disconnect(otherwise, 'operator', text);
+  });
 }
 
 interface Pace {

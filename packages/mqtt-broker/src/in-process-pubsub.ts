@@ -4,12 +4,19 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { PendingCalls } from '@robustmq/stdx/pending-calls';
+import { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import { type Durability, StorageError } from '@robustmq/storage-adapter';
 import { PRESENCE } from './access/reserved-topics.js';
 import type { LocalMessage, MessageListener, SubscriptionScope } from './delivery/in-process-message-types.js';
 import type { SessionEngine } from './engine-api/engine-contract.js';
 import { RateLimitedEventLog } from './limits/rate-limited-event-log.js';
-import { type ApplicationMessage, checkedMessage, shown, whyUnwanted } from './protocol/application-message.js';
+import {
+  type ApplicationMessage,
+  checkedMessage,
+  shown,
+  warnOfUnknownFields,
+  whyUnwanted,
+} from './protocol/application-message.js';
 import { isGroupDeadLetter } from './protocol/dead-letter-format.js';
 import { check, MqttError } from './protocol/errors.js';
 import { parseTopicFilter, type TopicLimits } from './protocol/topic-filter.js';
@@ -30,6 +37,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
   readonly #presence: boolean;
   readonly #calls: PendingCalls;
   readonly #logger: Logger;
+  readonly #unknownOptions: UnknownOptions;
   readonly #durability: Durability | undefined;
   readonly #refusals: RateLimitedEventLog<'publish()' | 'subscribe()'>;
   /** `closed and said`: the warning about calls after close() has been logged. */
@@ -41,6 +49,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
     this.#presence = deps.presence;
     this.#calls = deps.calls;
     this.#logger = deps.logger;
+    this.#unknownOptions = new UnknownOptions(deps.logger);
     this.#durability = deps.durability;
     this.#refusals = new RateLimitedEventLog(deps.clock, (call, fields) =>
       deps.logger.warn(fields, `${call} was called with an invalid argument and has no effect`),
@@ -57,6 +66,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
       this.#refusals.count('publish()', { error: errorMessage(error) });
       return markHandled(Promise.reject(error));
     }
+    warnOfUnknownFields(message, this.#unknownOptions);
     return isOpen ? this.#calls.track(this.#engine.publish(checked)) : markHandled(this.#publishLate(checked));
   }
 

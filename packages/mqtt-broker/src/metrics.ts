@@ -160,6 +160,13 @@ function registerConnectionMetrics(metrics: MetricsRegistry, numbers: BrokerNumb
   metrics.counter({ name: 'mqtt_enhanced_logins_total', help: 'Enhanced authentication exchanges, by outcome.' }, () =>
     labelled(counters.enhancedLogins, (outcome) => ({ outcome })),
   );
+  metrics.counter(
+    {
+      name: 'mqtt_publish_dropped_total',
+      help: 'Unacknowledged PUBLISH packets dropped at the end of a connection, by QoS.',
+    },
+    () => labelled(counters.publishDropped, (qos) => ({ qos })),
+  );
   metrics.counter({ name: 'mqtt_redirects_total', help: 'Clients redirected to another server, by kind.' }, () =>
     labelled(counters.redirected, (kind) => ({ kind })),
   );

@@ -12,6 +12,8 @@ import type { Engine } from '../src/engine.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { LimitViolationReporter } from '../src/limits/limit-violation-reporter.js';
 import type { MemoryPressure } from '../src/limits/memory-admission.js';
+import { type QuotaOptions, resolveQuotas } from '../src/limits/quota-options.js';
+import { QuotaTable } from '../src/limits/quota-table.js';
 import { ReplacedBrokerCheck } from '../src/metadata/replaced-broker-check.js';
 import { KillableMeta, KillableStorage } from '../src/testing/crash-simulating-stores.js';
 import { transportPair } from '../src/testing/transport-pair.js';
@@ -54,6 +56,7 @@ export class Cluster {
   servesDuringAdoption = false;
 
   /** For brokers that start from now on. */
+  quotas: Record<string, QuotaOptions> | undefined;
   sessionTakeover: 'any' | 'same-user' = 'any';
 
   /** By node. Default: normal. */
@@ -128,12 +131,21 @@ export class Cluster {
     const storages = this.cold && { cold: new MemoryShardStorage({ clock, shards: this.cold }) };
     const traces = new PacketTraces(clock);
     const events = new EventLog(clock, traces);
+    const limitReporter = new LimitViolationReporter(
+      clock,
+      logger,
+      events,
+      () => this.memoryPressure.get(node) ?? 'normal',
+    );
     const starting = createTestEngine(resolveEngineOptions(options), {
       ...deps,
       storages,
       sessionTakeover: this.sessionTakeover,
       servesDuringAdoption: this.servesDuringAdoption,
-      limitReporter: new LimitViolationReporter(clock, logger, events, () => this.memoryPressure.get(node) ?? 'normal'),
+      limitReporter,
+      quotas:
+        this.quotas &&
+        new QuotaTable(resolveQuotas(this.quotas, []), { clock, limitReporter, claimOf: () => undefined }),
       traces,
       events,
     });

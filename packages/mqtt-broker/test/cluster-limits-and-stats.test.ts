@@ -86,3 +86,16 @@ it('a trace lists the receiving clients of a message, and the peer nodes', async
   const said = traces.entriesOf('x', { behind: 0, limit: 10 }).filter(({ way }) => way === 'broker');
   expect(said.map(({ say }) => say)).toEqual(['for clients of node 1', 'nobody has subscribed to it']);
 });
+
+it.each([
+  ['a Clean Start', { username: 'ann', cleanStart: true }],
+  ['another user', { username: 'bob' }],
+])('keeps a session on its broker if max_sessions refuses %s on another', async (_, fields) => {
+  cluster.quotas = { q: { per: 'all', sessionsMax: 1 } };
+  await cluster.stop(b);
+  const full = await cluster.start(2, {});
+  await cluster.connect(full, durable('other'));
+  await cluster.connect(a, { ...durable('pump'), username: 'ann' });
+  await expect(cluster.connect(full, { ...durable('pump'), ...fields })).rejects.toThrow('max_sessions');
+  expect(a.engine.stats.sessionsOnline).toBe(1);
+});

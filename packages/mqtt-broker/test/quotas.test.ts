@@ -4,10 +4,12 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { KiB } from '@robustmq/stdx/byte-size';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import fc from 'fast-check';
 import { BanStore } from '../src/access/index.js';
 import { type QuotaOptions, ReasonCode } from '../src/index.js';
 import { LimitViolationReporter } from '../src/limits/limit-violation-reporter.js';
+import { QuotaAccount } from '../src/limits/quota-account.js';
 import { resolveQuotas, selects } from '../src/limits/quota-options.js';
 import { IDLE_ACCOUNTS_MAX, QuotaTable } from '../src/limits/quota-table.js';
 import { PacketType } from '../src/protocol/packets.js';
@@ -442,4 +444,164 @@ it('a kicked client is closed without CONNACK, so that it keeps trying', async (
   await expect(test.connect({ clientId: 'a' })).rejects.toThrow('the connection was closed');
   await test.advance('3s');
   await test.connect({ clientId: 'a' });
+});
+
+describe('A quota burdens only the client that exceeds it', () => {
+  const used = async (test: TestBroker) => (await accounts(test)).map(({ limits }) => limits[0]?.used);
+  const will = (payload: string, qos: 0 | 1 = 1) => ({
+    will: { topicName: 'gone', payload: Buffer.from(payload), qos, retain: false, properties: undefined },
+  });
+
+  it('makes the sender of a large message wait for it, even after a reconnect, but not its neighbors', async () => {
+    await using test = await start({ q: { bytesPerSecond: KiB } });
+    const reader = await subscriber(test);
+    const send = async (clientId: string, payload: string) => {
+      (await test.connect({ clientId, username: 'acme', keepAlive: 0 })).publish({ topicName: 't', payload });
+      await test.idle();
+    };
+    await send('camera', 'file'.padEnd(21 * KiB));
+    await send('camera', 'next');
+    await send('other camera', 'second file'.padEnd(2 * KiB));
+    await send('sensor', 'reading');
+    await test.advance('19s');
+    expect(payloads(reader)).toEqual(['file', 'reading']);
+    await test.advance('2s');
+    expect(payloads(reader).slice(2)).toEqual(['next', 'second file']);
+  });
+
+  it('holds the rate of an account over time, whatever the sizes and client ids', () => {
+    const message = fc.record({ clientId: fc.constantFrom(...'abcdef'), size: fc.constantFrom(10, 900, 1500, 9000) });
+    const holdsRate = (messages: { clientId: string; size: number }[]) => {
+      const [quota] = resolveQuotas({ q: { bytesPerSecond: KiB } }, []);
+      const account = new QuotaAccount({ key: '', name: '' }, quota as never, 0);
+      let [nowMs, passed] = [0, 0];
+      for (const { clientId, size } of messages) {
+        nowMs += account.byteDelayMs(clientId, size, nowMs);
+        account.chargeBytes(clientId, size, nowMs);
+        passed += size;
+        expect(passed).toBeLessThanOrEqual((nowMs / 1000 + 2) * KiB + 9000 + 900);
+      }
+    };
+    fc.assert(fc.property(fc.array(message, { minLength: 100, maxLength: 200 }), holdsRate), { numRuns: 30 });
+  });
+
+  it('charges the topic behind an alias', async () => {
+    await using test = await start({ q: { bytesPerSecond: KiB } });
+    const [reader, client] = [await subscriber(test), await test.connect({ username: 'acme' })];
+    flood(client, 1, '', { topicName: 't'.repeat(200), properties: { topicAlias: 1 } });
+    flood(client, 50, '', { topicName: '', properties: { topicAlias: 1 } });
+    await test.idle();
+    expect(payloads(reader)).toHaveLength(6);
+  });
+
+  it.each([
+    ['the retained limit', { retain: true }],
+    ['a full disk', {}],
+    ['a full disk', { topicName: '$delayed/60/t' }],
+  ])('refunds a message that %s refuses: %j', async (cause, fields) => {
+    await using test = await start(
+      { q: { users: ['acme'], storedBytesPerDay: 10 * KiB } },
+      { engine: { retainedMessagesMax: 1 } },
+    );
+    await test.broker.publish({ topicName: 'other', payload: 'x', qos: 1, retain: true });
+    await subscriber(test);
+    const client = await test.connect({ username: 'acme' });
+    if (cause === 'a full disk') test.failAppends('DISK_FULL');
+    flood(client, 3, '', { qos: 1, ...fields });
+    await test.advance('1ms');
+    expect([codes(client), await used(test)]).toEqual([Array(3).fill(ReasonCode.quotaExceeded), [0]]);
+    test.failAppends(undefined);
+  });
+
+  it('refuses nothing else because of a message that can never fit', async () => {
+    await using test = await start({ q: { storedBytesPerDay: KiB } });
+    await subscriber(test);
+    const client = await test.connect({ username: 'acme' });
+    for (const size of [2 * KiB, 10]) client.publish({ topicName: 't', payload: ' '.repeat(size), qos: 1 });
+    await test.idle();
+    expect(codes(client)).toEqual([ReasonCode.quotaExceeded, ReasonCode.success]);
+  });
+
+  it.each([
+    ['a takeover', ReasonCode.normalDisconnection, 0],
+    ['a takeover', ReasonCode.disconnectWithWill, 1],
+    ['a delay that is too long', ReasonCode.normalDisconnection, 0],
+  ])('honors a DISCONNECT behind throttled input at %s (%i), and counts the rest', async (end, reasonCode, wills) => {
+    const counters = new Map<string, () => unknown>();
+    const metrics: MetricsRegistry = { ...nullMetrics, counter: ({ name }, read) => counters.set(name, read) };
+    await using test = await start({ q: { messagesPerSecond: 5, bytesPerSecond: KiB } }, { metrics });
+    const reader = await subscriber(test, '#', { username: 'backend', keepAlive: 0 });
+    const fields = { clientId: 'pump', username: 'acme', keepAlive: 10 };
+    const client = await test.connect({ ...fields, ...will('will') });
+    flood(client, 1, end === 'a takeover' ? '' : ' '.repeat(20 * KiB));
+    flood(client, 99);
+    client.disconnect({ reasonCode });
+    await test.idle();
+    if (end === 'a takeover') test.open().sendConnect(fields);
+    for (let i = 0; i < 24; i++) await test.advance(250);
+    const got = payloads(reader);
+    expect(got.filter((one) => one === 'will')).toHaveLength(wills);
+    expect(counters.get('mqtt_publish_dropped_total')?.()).toEqual([
+      { labels: { qos: '0' }, value: 100 - got.length + wills },
+    ]);
+  });
+
+  it('charges stored wills, and admits no further will for ten minutes once they have doubled the allowance', async () => {
+    await using test = await start({ q: { users: ['acme'], storedBytesPerDay: 10 * KiB } });
+    const reader = await subscriber(test, '#', { ...persistent('reader', 'backend'), keepAlive: 0 });
+    const fields = { username: 'acme', ...will('will'.padEnd(8 * KiB)) };
+    const lose = async (...all: ConnectFields[]) => {
+      const connected = await Promise.all(all.map((one) => test.connect(one)));
+      for (const client of connected) client.disconnect({ reasonCode: ReasonCode.disconnectWithWill });
+      await test.idle();
+    };
+    await lose({ username: 'acme', ...will('not stored', 0) });
+    expect(await used(test)).toEqual([]);
+    await lose(fields, fields);
+    await lose(...Array(10).fill(fields));
+    expect(payloads(reader)).toHaveLength(13);
+    await test.advance('9m');
+    const refused = test.open();
+    refused.sendConnect(fields);
+    await test.idle();
+    expect([refused.isOpen, refused.take()]).toEqual([false, []]);
+    expect(await connack(test, { username: 'acme' })).toBe(ReasonCode.success);
+    await test.advance('1m');
+    expect(await connack(test, fields)).toBe(ReasonCode.success);
+  });
+
+  it('delivers a Sparkplug birth whose copy does not fit, and deletes the outdated copy', async () => {
+    await using test = await start({ q: { storedBytesPerDay: 2 * KiB } });
+    const [reader, node] = [await subscriber(test, 'spBv1.0/#', {}), await test.connect({ username: 'acme' })];
+    const copies = [];
+    for (const name of ['first', 'second']) {
+      node.publish({ topicName: 'spBv1.0/acme/NBIRTH/edge', payload: name.padEnd(KiB) });
+      await test.idle();
+      const late = await subscriber(test, '$sparkplug/#', {});
+      await test.idle();
+      copies.push(payloads(late));
+    }
+    expect([payloads(reader), copies]).toEqual([
+      ['first', 'second'],
+      [['first'], []],
+    ]);
+  });
+
+  it("gives each user's client id its own account", async () => {
+    await using test = await start({ q: { per: 'client', storedBytesPerDay: 2 * KiB } });
+    for (const username of ['acme', 'beta']) {
+      const client = await test.connect({ clientId: 'pump', username });
+      client.publish({ topicName: username, payload: ' '.repeat(KiB), qos: 1, retain: true });
+      await test.idle();
+      expect(codes(client)).toEqual([ReasonCode.success]);
+    }
+    expect((await accounts(test)).map(({ account }) => account)).toEqual(['pump', 'pump']);
+  });
+
+  it('names the quota in CONNACK', async () => {
+    await using test = await start({ q: { connectionsMax: 1 } });
+    await test.connect({ username: 'acme' });
+    const { properties } = await test.open().connect({ username: 'acme' });
+    expect(properties?.reasonString).toContain('quotas.q.max_connections');
+  });
 });

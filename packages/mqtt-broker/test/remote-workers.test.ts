@@ -149,7 +149,7 @@ describe('work()', () => {
     await client.publish(job('a'));
     await test.idle();
     await test[how]();
-    for (let i = 0; i < 5; i++) await test.advance('1s');
+    for (let i = 0; i < 15; i++) await test.advance('1s');
     at(jobs, 0).resolve(); // must not acknowledge the second delivery, which has the same packet id
     await test.idle();
     expect(jobs.map(({ jobId, signal }) => [jobId, signal.aborted])).toEqual([
@@ -204,7 +204,7 @@ describe('connect()', () => {
     expect(tried).toEqual(['down', 'b', 'b']);
   });
 
-  it('asks for the password at each connection, and continues when its token expires', async () => {
+  it('asks for the password at each connection and renewal, and continues when its token expires', async () => {
     let tokens = 0;
     const seen: string[] = [];
     const authenticate = ({ password }: Credentials) => {
@@ -218,7 +218,7 @@ describe('connect()', () => {
     await client.publish(job('a'));
     await test.idle();
     expect(jobs).toHaveLength(1);
-    expect(seen).toEqual(['token-1', 'token-2', 'token-3', 'token-4']);
+    expect(seen).toEqual([1, 2, 3, 4, 5, 6].map((n) => `token-${n}`));
   });
 
   it('gives up on a password function that hangs', async () => {

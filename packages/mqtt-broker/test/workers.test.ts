@@ -197,6 +197,7 @@ describe.each(['embedded', 'remote'] as const)('a worker that is %s', (chosen) =
     await publish('b');
     expect([started(), at(jobs, 0).signal.aborted]).toEqual(['a', true]);
     expect(JSON.stringify(warn.mock.calls)).toContain('queue billing');
+    at(jobs, 0).resolve();
     await shareGroups.declare('billing filter=orders/# retry_delay=1s', { replacesFilter: filter });
     await publish('c');
     await test.advance('5s');

@@ -17,8 +17,8 @@ export class UnknownOptions {
     this.#logger = logger;
   }
 
-  /** Ignores values that are not options objects, which the argument checks refuse. */
-  check(call: string, options: unknown, known: readonly string[]): void {
+  /** Ignores values that are not options objects, which the argument checks refuse. `remedies` are by name. */
+  check(call: string, options: unknown, known: readonly string[], remedies?: ReadonlyMap<string, string>): void {
     if (typeof options !== 'object' || options === null || Symbol.iterator in options) return;
     for (const name in options) {
       if (known.includes(name) || Reflect.get(options, name) === undefined) continue;
@@ -27,7 +27,7 @@ export class UnknownOptions {
       this.#reported.add(problem);
       const nearest = nearestKey(name, known);
       const advice = nearest === undefined ? `there are ${known.join(', ')}` : `did you mean ${nearest}?`;
-      loggerForMistakes(this.#logger).warn(`${problem}, so it has no effect: ${advice}`);
+      loggerForMistakes(this.#logger).warn(`${problem}, so it has no effect: ${remedies?.get(name) ?? advice}`);
     }
   }
 }

@@ -8,6 +8,7 @@ import { waitAtMost } from '@robustmq/stdx/pause';
 import { ClientFrameDecoder } from '../protocol/client-frame-decoder.js';
 import {
   encodeAck,
+  encodeAuth,
   encodeConnect,
   encodeDisconnect,
   encodeSubscribe,
@@ -16,6 +17,7 @@ import {
   PLAIN_PROFILE,
 } from '../protocol/encode.js';
 import {
+  type AuthPacket,
   type ClientPacketHandler,
   type ConnackPacket,
   type ConnectPacket,
@@ -37,8 +39,8 @@ export interface ConnectionEvents<Failure> {
   /** Called with a PUBLISH that cannot be decoded. If absent, such a packet closes the connection. */
   onUnreadable?(packet: UnreadablePublish): void;
   onPuback(packetId: number, reasonCode: ReasonCode, properties?: Properties): void;
-  /** Called exactly once, including after close(). */
-  onClosed(why: Failure): void;
+  /** Called exactly once, including after close(). `properties` are those of the broker's DISCONNECT. */
+  onClosed(why: Failure, properties?: Properties): void;
 }
 
 /** The timeout for a response to CONNECT, SUBSCRIBE or UNSUBSCRIBE. The connection is closed when it expires. */
@@ -78,6 +80,9 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   #closedBecause: Failure | undefined;
   /** The error from the broker's DISCONNECT packet. */
   #disconnectError: Failure | undefined;
+  #disconnectProperties: Properties | undefined;
+  /** Set while a re-authentication is pending. Other requests may run beside it. */
+  #onAuth: ((properties: Properties | undefined) => void) | undefined;
   #keepAlive: Timer | undefined;
   #hasReceived = true;
   /** One callback per outstanding PINGREQ, oldest first. */
@@ -138,6 +143,18 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   async unsubscribe(topicFilters: readonly string[]): Promise<void> {
     const packet = { packetId: REQUEST_ID, topicFilters, properties: undefined };
     await this.#request<SubscriptionAckPacket>(encodeUnsubscribe(packet, this.version));
+  }
+
+  /** Resolves with the properties of the broker's AUTH, or with undefined if the connection ends first. */
+  reauthenticate(authenticationMethod: string, authenticationData: Buffer): Promise<Properties | undefined> {
+    this.assertOpen();
+    const properties = { authenticationMethod, authenticationData };
+    const auth = encodeAuth({ reasonCode: ReasonCode.reAuthenticate, properties }, PLAIN_PROFILE[5]);
+    assert(auth !== undefined, 'a plain profile admits every packet');
+    this.#write(auth);
+    return new Promise((resolve) => {
+      this.#onAuth = resolve;
+    });
   }
 
   publish(packet: PublishPacket, bytesMax = Number.POSITIVE_INFINITY): 'written' | 'too large' {
@@ -294,7 +311,8 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
     this.#stream.destroy();
     this.#pending?.reject(error);
     this.#pending = undefined;
-    this.#events.onClosed(error);
+    this.#onAuth?.(undefined);
+    this.#events.onClosed(error, this.#disconnectProperties);
   }
 
   // Called by the decoder.
@@ -332,7 +350,10 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
   onPubrec(): void {}
   onPubrel(): void {}
   onPubcomp(): void {}
-  onAuth(): void {}
+
+  onAuth({ properties }: AuthPacket): void {
+    this.#onAuth?.(properties);
+  }
 
   onDisconnect({ reasonCode, properties }: DisconnectPacket): void {
     const code = `0x${reasonCode.toString(16)}`;
@@ -340,6 +361,7 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
     const why = isTakenOver
       ? `another client took over the client id (${code})`
       : (properties?.reasonString ?? describeReason(reasonCode));
+    this.#disconnectProperties = properties;
     this.#disconnectError = this.#toError(`${this.#peer} disconnected: ${why}`, reasonCode);
   }
 }

@@ -3,11 +3,13 @@ import { Backoff } from '@robustmq/stdx/backoff';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { toLogger } from '@robustmq/stdx/logger';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import { createPrng } from '@robustmq/stdx/prng';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { loggerForMistakes, UnknownOptions } from '@robustmq/stdx/unknown-options';
+import { warnOfUnknownFields } from '../protocol/application-message.js';
 import { check, MqttError } from '../protocol/errors.js';
-import { QUEUE_OPTIONS, WorkerSet } from '../workers/worker-set.js';
+import { optionalTimeout, QUEUE_OPTIONS, WorkerSet } from '../workers/worker-set.js';
 import type { Client, ConnectOptions } from './client-types.js';
 import { dialUrl } from './dial-socket.js';
 import { Publisher } from './publisher.js';
@@ -15,6 +17,8 @@ import { RemoteQueues } from './remote-queues.js';
 import { type Network, ServerConnector } from './server-connector.js';
 
 const RECONNECT_MS = { firstMs: 200, longestMs: 3000 };
+const NO_QOS =
+  'publish() without qos uses QoS 0, which no queue stores: pass qos: 1 for a job, or qos: 0 if the message may be lost';
 
 /**
  * Connects to a RobustMQ server, to work on its queues and to publish jobs. It tries each address once. Errors:
@@ -29,7 +33,8 @@ export async function connectOver(network: Network, options: ConnectOptions): Pr
   check.object('options', options);
   const { clock } = network;
   const logger = loggerForMistakes(toLogger(options.logger));
-  new UnknownOptions(logger).check('connect()', options, ['url', 'username', 'password', 'tls', 'logger']);
+  const unknownOptions = new UnknownOptions(logger);
+  unknownOptions.check('connect()', options, ['url', 'username', 'password', 'tls', 'logger']);
   const connector = new ServerConnector(options, network);
   const prng = createPrng(randomInt(2 ** 32));
   const delays = (): Backoff => new Backoff(RECONNECT_MS, prng);
@@ -40,9 +45,15 @@ export async function connectOver(network: Network, options: ConnectOptions): Pr
   await publisher.connect();
 
   let closed: Promise<void> | undefined;
-  const close = (): Promise<void> => {
+  let hasWarnedOfQoS = false;
+  const close = async (given?: { readonly timeoutMs?: number | undefined }): Promise<void> => {
+    const timeoutMs = optionalTimeout('timeoutMs', given?.timeoutMs);
     closed ??= Promise.resolve(workers.close()).then(() => publisher.close()); // a handler may still publish
-    return closed;
+    if (timeoutMs !== undefined && (await waitAtMost(clock, timeoutMs, closed)) === 'late') {
+      workers.abort();
+      publisher.abort(`close() has waited for ${timeoutMs} ms`);
+    }
+    await closed;
   };
   return {
     work: async (queue, topicFilter, handler, given) => {
@@ -53,6 +64,11 @@ export async function connectOver(network: Network, options: ConnectOptions): Pr
     },
     // As with an embedded broker, a failure that nobody awaits must not end the process.
     publish: (message) => {
+      warnOfUnknownFields(message, unknownOptions);
+      if (!hasWarnedOfQoS && message?.topicName !== undefined && message.qos == null) {
+        hasWarnedOfQoS = true;
+        logger.warn({ topic: message.topicName }, NO_QOS);
+      }
       const published = publisher.publish(message);
       published.catch((error: unknown) => failures.log({ error: errorMessage(error) }, 'publish() failed'));
       return published;

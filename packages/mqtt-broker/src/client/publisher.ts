@@ -2,6 +2,7 @@
 //
 //   - Workers have their own connections, so a quota that delays a PUBLISH delays no acknowledgement of a job.
 //   - A lost connection fails all pending messages, including the unsent ones, which would otherwise overtake the rest.
+//   - They are sent again only if the server's DISCONNECT says that it has stored none of them.
 
 import { randomBytes } from 'node:crypto';
 import type { Backoff } from '@robustmq/stdx/backoff';
@@ -9,10 +10,12 @@ import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { type Clock, keepProcessAliveFor, type Timer } from '@robustmq/stdx/clock';
 import { retry } from '@robustmq/stdx/retry';
+import { isLate } from '../limits/process-pause-detection.js';
 import { type ApplicationMessage, checkedMessage, WIRE_LIMITS } from '../protocol/application-message.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Properties, PublishPacket } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
+import { hasUserProperty, PUBLISHER_PROPERTY, UNSTORED_PROPERTY } from '../protocol/worker-protocol.js';
 import { KEEP_ALIVE_SECONDS, refusal, type ServerConnection, type ServerConnector } from './server-connector.js';
 
 const PENDING_MAX = { messages: 1_000_000, bytes: 512 * MiB };
@@ -22,6 +25,9 @@ const PACKET_ID_MAX = 65_534;
 const RECONNECT_MS_MAX = 30_000;
 /** Outlasts the longest delay by a quota, which is half the keep alive. */
 const STALL_MS_MAX = 40_000;
+
+/** How many connections in a row may end with that DISCONNECT before any message is answered. */
+const RESENDS_MAX = 20;
 
 interface PublisherDeps {
   readonly clock: Clock;
@@ -41,6 +47,12 @@ export class Publisher {
   readonly #clientId = `publisher-${randomBytes(8).toString('hex')}`;
   readonly #unsent = new BoundedQueue<Pending>(PENDING_MAX.messages);
   readonly #inflight = new Map<number, Pending>();
+  /** The messages that precede `#unsent` on the next connection, last first. */
+  #returned: Pending[] = [];
+  #resends = 0;
+  /** Aborts the attempts to connect. */
+  #connecting = new AbortController();
+  readonly #aborted = new AbortController();
   #pendingBytes = 0;
   #lastPacketId = 0;
   #link: { readonly connection: ServerConnection; readonly window: number } | 'connecting' | undefined;
@@ -55,16 +67,18 @@ export class Publisher {
   }
 
   async connect(): Promise<void> {
+    this.#connecting = new AbortController(); // a socket keeps its listener
     const { connection, connack } = await this.#deps.connector.open({
       clientId: this.#clientId,
       pingSeconds: KEEP_ALIVE_SECONDS,
-      signal: new AbortController().signal,
+      properties: { userProperties: [PUBLISHER_PROPERTY] },
+      signal: this.#connecting.signal,
       events: {
         onPublish: ({ qos, packetId }) => {
           if (qos === 1 && typeof this.#link === 'object') this.#link.connection.acknowledge(packetId); // of an automatic subscription
         },
         onPuback: (packetId, reasonCode, properties) => this.#onPuback(packetId, reasonCode, properties),
-        onClosed: (why) => this.#onClosed(why),
+        onClosed: (why, properties) => this.#onClosed(why, properties),
       },
     });
     connection.assertOpen();
@@ -74,7 +88,7 @@ export class Publisher {
   }
 
   async publish(message: ApplicationMessage): Promise<void> {
-    if (this.#onIdle !== undefined)
+    if (this.#onIdle !== undefined || this.#aborted.signal.aborted)
       throw new MqttError('ENGINE_CLOSED', 'publish() after close(): this client is closed');
     const packet = packetOf(message);
     if (this.#unsent.isFull || this.#pendingBytes + packet.payload.length > PENDING_MAX.bytes)
@@ -95,12 +109,21 @@ export class Publisher {
     if (typeof this.#link === 'object') await this.#link.connection.closeGracefully('the client was closed');
   }
 
+  /** Fails the pending messages and all later ones. */
+  abort(why: string): void {
+    const error = new MqttError('CONNECTION_CLOSED', `${why}; the message was not stored`);
+    this.#aborted.abort(error);
+    if (typeof this.#link === 'object') this.#link.connection.close(why);
+    else this.#connecting.abort(error);
+    this.#failAll(error);
+  }
+
   #send(): void {
-    if (this.#link === undefined && this.#unsent.length > 0) void this.#reconnect();
+    if (this.#link === undefined && !this.#isIdle) void this.#reconnect();
     if (typeof this.#link !== 'object') return;
     const { connection, window } = this.#link;
     while (this.#inflight.size < window && !connection.isFull) {
-      const pending = this.#unsent.shift();
+      const pending = this.#takeNext();
       if (pending === undefined) break;
       const packetId = pending.packet.qos === 0 ? 0 : this.#nextPacketId();
       if (connection.publish({ ...pending.packet, packetId }, connection.packetBytesMax) === 'too large') {
@@ -113,11 +136,16 @@ export class Publisher {
     this.#notifyIfIdle();
   }
 
+  #takeNext(): Pending | undefined {
+    return this.#returned.pop() ?? this.#unsent.shift();
+  }
+
   async #reconnect(): Promise<void> {
     const { clock, delays } = this.#deps;
     this.#link = 'connecting';
     const connected = retry(() => this.connect(), {
       clock,
+      signal: this.#aborted.signal,
       delays: delays(),
       deadlineMs: clock.now() + RECONNECT_MS_MAX,
       isRetryable: (error) => error instanceof MqttError && error.next !== 'never',
@@ -133,8 +161,10 @@ export class Publisher {
     if (this.#stallTimer !== undefined || this.#isIdle) return;
     const { clock } = this.#deps;
     const remainingMs = (): number => this.#progressAtMs + STALL_MS_MAX - clock.now();
+    const dueMs = this.#progressAtMs + STALL_MS_MAX;
     this.#stallTimer = clock.setTimer(Math.max(0, remainingMs()), () => {
       this.#stallTimer = undefined;
+      if (isLate(clock, dueMs)) this.#progressAtMs = clock.now(); // this process has neither written nor read
       if (this.#isIdle || remainingMs() > 0) this.#watch(connection);
       else connection.close(`the server acknowledged nothing for ${STALL_MS_MAX / 1000} seconds`);
     });
@@ -155,32 +185,42 @@ export class Publisher {
     this.#send();
   }
 
-  #onClosed(cause: MqttError): void {
+  #onClosed(cause: MqttError, properties: Properties | undefined): void {
+    if (hasUserProperty(properties, UNSTORED_PROPERTY) && !this.#isIdle && this.#resends++ < RESENDS_MAX) {
+      this.#dropLink();
+      this.#send();
+      return;
+    }
     const { reasonCode } = cause;
     const code = reasonCode === ReasonCode.messageRateTooHigh ? 'RATE_EXCEEDED' : cause.code;
     const text = `${cause.message}; the message may or may not have been stored`;
     this.#failAll(new MqttError(code, text, { cause, reasonCode }));
   }
 
-  #failAll(error: unknown): void {
+  #dropLink(): void {
     this.#link = undefined;
     this.#stallTimer?.cancel();
     this.#stallTimer = undefined;
-    for (const pending of this.#inflight.values()) this.#settle(pending, error);
+    this.#returned = this.#returned.concat([...this.#inflight.values()].reverse());
     this.#inflight.clear();
-    for (let next = this.#unsent.shift(); next !== undefined; next = this.#unsent.shift()) this.#settle(next, error);
+  }
+
+  #failAll(error: unknown): void {
+    this.#dropLink();
+    for (let next = this.#takeNext(); next !== undefined; next = this.#takeNext()) this.#settle(next, error);
     this.#notifyIfIdle();
   }
 
   #settle({ packet, resolve, reject }: Pending, error?: unknown): void {
     this.#pendingBytes -= packet.payload.length;
     this.#progressAtMs = this.#deps.clock.now();
+    this.#resends = 0;
     if (error === undefined) resolve();
     else reject(error);
   }
 
   get #isIdle(): boolean {
-    return this.#inflight.size + this.#unsent.length === 0;
+    return this.#inflight.size + this.#returned.length + this.#unsent.length === 0;
   }
 
   #notifyIfIdle(): void {

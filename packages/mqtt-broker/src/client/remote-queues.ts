@@ -4,6 +4,7 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Rejection } from '../delivery/delivery-interfaces.js';
@@ -13,7 +14,7 @@ import type { ConnackPacket, PublishPacket, SubscriptionAckPacket } from '../pro
 import { isFailure } from '../protocol/reason-codes.js';
 import { parseTopicFilter } from '../protocol/topic-filter.js';
 import {
-  hasWorkerProperty,
+  hasUserProperty,
   JOB_PROPERTIES,
   MAX_INFLIGHT,
   userProperty,
@@ -36,6 +37,8 @@ interface RemoteQueuesDeps {
 export class RemoteQueues implements QueueHost {
   readonly #connector: ServerConnector;
   readonly #log: RateLimitedLog;
+  /** A worker keeps its client id, so that it takes over a connection whose end the server has not noticed. */
+  readonly #clientIds = new WeakMap<QueueName, string>();
 
   constructor({ clock, logger, connector }: RemoteQueuesDeps) {
     this.#connector = connector;
@@ -56,7 +59,9 @@ export class RemoteQueues implements QueueHost {
   join(queue: QueueName, runner: JobRunner, onCreated: (membership: Membership) => void): Promise<void> {
     const membership = new RemoteMembership(queue, runner, this.#log);
     onCreated(membership);
-    return membership.join(this.#connector);
+    const clientId = this.#clientIds.get(queue) ?? `worker-${randomBytes(8).toString('hex')}`;
+    this.#clientIds.set(queue, clientId);
+    return membership.join(this.#connector, clientId);
   }
 }
 
@@ -80,14 +85,16 @@ class RemoteMembership implements Membership {
     this.#log = log;
   }
 
-  async join(connector: ServerConnector): Promise<void> {
+  async join(connector: ServerConnector, clientId: string): Promise<void> {
     const { concurrency } = this.#runner;
     const { connection } = await connector.open({
-      clientId: `worker-${randomBytes(8).toString('hex')}`,
+      clientId,
       properties: { receiveMaximum: concurrency, userProperties: [WORKER_PROPERTY] },
       pingSeconds: PING_SECONDS,
       signal: this.#connecting.signal,
       checkConnack,
+      onRenewalFailure: (error) =>
+        this.#log.log({ queue: this.#queue.group }, `the worker's login was not renewed: ${errorMessage(error)}`),
       events: {
         onPublish: (packet) => this.#onJob(packet),
         onPuback: () => {},
@@ -181,7 +188,7 @@ class RemoteMembership implements Membership {
 
 /** An earlier release would send jobs before its SUBACK, and count their return against them. */
 function checkConnack({ properties }: ConnackPacket): void {
-  if (hasWorkerProperty(properties)) return;
+  if (hasUserProperty(properties, WORKER_PROPERTY)) return;
   throw new MqttError(
     'UNSUPPORTED_PROTOCOL_VERSION',
     'the server does not support work(): upgrade it to RobustMQ 0.8 or later, or use a stock MQTT client',

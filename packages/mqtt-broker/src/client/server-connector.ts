@@ -11,10 +11,12 @@ import { maskUrl } from '@robustmq/stdx/url-secrets';
 import { check, MqttError, type MqttErrorCode } from '../protocol/errors.js';
 import type { ConnackPacket, Properties } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
+import { RENEWAL_METHOD } from '../protocol/worker-protocol.js';
 import { tryEachAddress } from './address-failover.js';
 import { ClientConnection, type ConnectionEvents, describeReason } from './client-connection.js';
 import type { ConnectOptions } from './client-types.js';
 import { type DialOptions, isMqttUrl } from './dial-socket.js';
+import { keepLoginRenewed } from './renew-login.js';
 
 export interface Network {
   readonly clock: Clock;
@@ -32,6 +34,8 @@ interface Request {
   readonly pingSeconds: number;
   /** Throws to move on to the next address. */
   readonly checkConnack?: (connack: ConnackPacket) => void;
+  /** If set, a password function also renews the login of the open connection. */
+  readonly onRenewalFailure?: ((error: unknown) => void) | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -115,20 +119,21 @@ export class ServerConnector {
 
   async #openAt(url: URL, request: Request): Promise<Opened> {
     const { clientId, properties, events, signal } = request;
+    const onFailure = typeof this.#options.password === 'function' ? request.onRenewalFailure : undefined;
     const { clock, dial } = this.#network;
     signal.throwIfAborted();
-    const password = await this.#resolve('password', this.#options.password, signal);
-    if (typeof password !== 'string' && this.#options.password !== undefined)
-      throw new MqttError('INVALID_ARGUMENT', 'the password function must return a string');
+    const password = this.#options.password === undefined ? undefined : await this.#password(signal);
     const tls = checkedTls(await this.#resolve('tls', this.#options.tls, signal));
     const stream = await dial(url, { tls, signal }).catch((cause: unknown) => {
       throw new MqttError('CONNECTION_CLOSED', `${errorMessage(cause)}${adviceFor(cause)}`, { cause });
     });
     let isAccepted = false;
-    const onClosed = (why: MqttError): void => {
+    const closed = new AbortController();
+    const onClosed = (why: MqttError, said?: Properties): void => {
+      closed.abort();
       if (!isAccepted) return;
       this.#demote(url);
-      events.onClosed(why);
+      events.onClosed(why, said);
     };
     const deps = { clock, peer: 'the server', events: { ...events, onClosed }, toError };
     const connection = new ClientConnection(stream, 5, deps);
@@ -140,8 +145,8 @@ export class ServerConnector {
         keepAlive: KEEP_ALIVE_SECONDS,
         will: undefined,
         username: this.#options.username,
-        password: password === undefined ? undefined : Buffer.from(password),
-        properties,
+        password,
+        properties: onFailure ? { ...properties, authenticationMethod: RENEWAL_METHOD } : properties,
         bridge: false,
       });
       const { reasonCode, properties: granted } = connack;
@@ -151,12 +156,24 @@ export class ServerConnector {
       connection.assertOpen();
       connection.keepAlive(Math.min(request.pingSeconds, granted?.serverKeepAlive || KEEP_ALIVE_SECONDS));
       isAccepted = true;
+      const renew = async () => await connection.reauthenticate(RENEWAL_METHOD, await this.#password(closed.signal));
+      if (onFailure) void keepLoginRenewed(granted, { clock, signal: closed.signal, renew, onFailure });
       return { connection, connack };
     } catch (error) {
       connection.close('it was not accepted');
-      if (!(error instanceof MqttError) || error.code !== 'CONNECTION_CLOSED') throw error;
+      if (!(error instanceof MqttError)) throw error;
+      // Release 0.8 cannot renew a login.
+      if (onFailure && error.reasonCode === ReasonCode.badAuthenticationMethod)
+        return await this.#openAt(url, { ...request, onRenewalFailure: undefined });
+      if (error.code !== 'CONNECTION_CLOSED') throw error;
       throw toError(`${error.message}; check that this is an MQTT port, and whether it requires TLS (mqtts)`);
     }
+  }
+
+  async #password(signal: AbortSignal): Promise<Buffer> {
+    const password = await this.#resolve('password', this.#options.password, signal);
+    if (typeof password === 'string') return Buffer.from(password);
+    throw new MqttError('INVALID_ARGUMENT', 'the password function must return a string');
   }
 
   async #resolve<Value extends string | object>(
@@ -170,8 +187,12 @@ export class ServerConnector {
       .catch((cause: unknown) => {
         throw new MqttError('CONNECTION_CLOSED', `the ${name} function failed: ${errorMessage(cause)}`, { cause });
       });
-    const aborted = new Promise<void>((resolve) => onAbort(signal, resolve));
-    if ((await waitAtMost(this.#network.clock, CREDENTIALS_MS_MAX, Promise.race([result, aborted]))) === 'late')
+    let forget = (): void => {};
+    const aborted = new Promise<void>((resolve) => {
+      forget = onAbort(signal, resolve);
+    });
+    const waited = waitAtMost(this.#network.clock, CREDENTIALS_MS_MAX, Promise.race([result, aborted]));
+    if ((await waited.finally(forget)) === 'late')
       throw toError(`the ${name} function did not return within ${CREDENTIALS_MS_MAX / 1000} seconds`);
     signal.throwIfAborted();
     return await result;

@@ -274,7 +274,7 @@ export function decodeForwarded(content: Buffer): ForwardedMessage {
 function decodeMonitoring(content: Buffer, flags: number, end: number): Monitoring {
   const timeoutMs = content.readUInt32BE(HEAD_BYTES + 4);
   if ((flags & Flag.details) === 0) return { timeoutMs, batchMax: flags & Flag.suspect ? 1 : undefined };
-  const { batchMax, failures, group, jobId, addsProperties } = object(
+  const { batchMax, isolationMs, failures, group, jobId, addsProperties } = object(
     JSON.parse(content.toString('utf8', DETAILS_AT, end)),
     'monitoring',
   );
@@ -282,6 +282,7 @@ function decodeMonitoring(content: Buffer, flags: number, end: number): Monitori
   return {
     timeoutMs,
     batchMax: optionalNumber(batchMax, 'batchMax'),
+    isolationMs: optionalNumber(isolationMs, 'isolationMs'),
     failures: optionalNumber(failures, 'failures'),
     jobId: jobId === undefined ? undefined : text(jobId, 'jobId'),
     addsProperties: addsProperties === true || undefined,

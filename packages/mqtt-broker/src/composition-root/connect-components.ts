@@ -111,6 +111,7 @@ export function createConnectComponents(
     duplicatePublish,
     delayed,
     subscriptions,
+    recheck,
     unreleased,
     qos2Tracker,
     routing,

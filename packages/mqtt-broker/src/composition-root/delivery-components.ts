@@ -121,7 +121,13 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
   const offlineIndex = new OfflineIndex({ clock, logger }, ids.length);
   const jobIds = new JobIds(shards.ids);
   // Queues and monitors the share group messages of each local member.
-  const inboxes = new MemberInboxes({ clock, stats, jobIds, options: { inflightMax, queuedBytesMax } });
+  const inboxes: MemberInboxes = new MemberInboxes({
+    clock,
+    stats,
+    jobIds,
+    onCapacity: (consumer) => shares.onCapacity(consumer),
+    options: { inflightMax, queuedBytesMax },
+  });
   // The attempts and due times of the jobs that have failed.
   const jobStore = new JobStore({
     tenant,

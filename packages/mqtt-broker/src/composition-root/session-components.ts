@@ -160,6 +160,7 @@ export function createSessionComponents(
     retained,
     permissions,
     stats,
+    quotas: deps.quotas,
     onSent: (clientId, stored) => pendingWrites.add(clientId, stored),
   });
   // Applies an operator's rewind, or completes an interrupted one.

@@ -11,6 +11,7 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import type { AuthenticatedIdentity } from './aedes-extension-point.js';
 import { type ConnectionDeps, countUp } from './connection-deps.js';
 import { type AuthExchangeOwner, type Authenticated, EnhancedAuthExchange } from './enhanced-auth-exchange.js';
+import { PasswordRenewal, type RenewLogin } from './password-renewal.js';
 
 /** The connection methods that ClientAuthState needs. */
 export interface AuthStateOwner extends SessionPort {
@@ -22,16 +23,20 @@ export interface AuthStateOwner extends SessionPort {
   onAuthenticated(proved: AuthenticatedIdentity): void;
   onAuthRefused(reasonCode: ReasonCode, why: string): void;
   refuse(error: unknown): void;
+  readonly resendsUnstored?: true;
+  afterAnswering(disconnect: () => void): void;
 }
 
 /** Created only for clients that use enhanced authentication or whose credentials expire. */
 export class ClientAuthState implements AuthExchangeOwner {
   readonly #owner: AuthStateOwner;
   readonly #deps: ConnectionDeps;
-  #exchange: EnhancedAuthExchange | undefined;
+  #exchange: EnhancedAuthExchange | PasswordRenewal | undefined;
   /** The server's final data from the initial exchange, sent in CONNACK. */
   #data: Buffer | undefined;
   #expiry: Timer | undefined;
+  /** On the monotonic clock. */
+  #expiresAtMs: number | undefined;
   /** The key that signed the client's token. */
   keyId: string | undefined;
 
@@ -56,6 +61,10 @@ export class ClientAuthState implements AuthExchangeOwner {
     this.#exchange.begin(data);
   }
 
+  offerRenewal(renew: RenewLogin | undefined): void {
+    this.#exchange = new PasswordRenewal(this, this.#deps.clock, renew);
+  }
+
   /** Errors: PROTOCOL_ERROR. */
   onAuth(packet: AuthPacket): void {
     if (this.#exchange === undefined) throw noMethod();
@@ -63,17 +72,32 @@ export class ClientAuthState implements AuthExchangeOwner {
   }
 
   /** Disconnects the client when its credentials expire. */
-  expireAt(expiresAtMs: number): void {
+  expireAt(expiresAtMs: number | undefined): void {
     const { clock } = this.#deps;
     this.#expiry?.cancel();
-    this.#expiry = clock.setTimer(Math.max(0, expiresAtMs - clock.wallTime()), () =>
-      this.#owner.disconnect(ReasonCode.maximumConnectTime, 'broker', 'the client’s credentials have expired'),
-    );
+    this.#expiresAtMs = undefined;
+    if (expiresAtMs === undefined) return;
+    const lifetimeMs = Math.max(0, expiresAtMs - clock.wallTime());
+    this.#expiresAtMs = clock.now() + lifetimeMs;
+    this.#expiry = clock.setTimer(lifetimeMs, () => this.#expire());
+  }
+
+  get expiresInMs(): number | undefined {
+    return this.#expiresAtMs === undefined ? undefined : Math.max(0, this.#expiresAtMs - this.#deps.clock.now());
+  }
+
+  #expire(): void {
+    const owner = this.#owner;
+    const disconnect = (): void =>
+      owner.disconnect(ReasonCode.maximumConnectTime, 'broker', 'the client’s credentials have expired');
+    if (owner.resendsUnstored) owner.afterAnswering(disconnect);
+    else disconnect();
   }
 
   /** Properties for CONNACK. [MQTT-4.12.0-5] */
   get properties(): Properties {
     if (this.#exchange === undefined) return {};
+    if (this.#exchange instanceof PasswordRenewal) return this.#exchange.properties;
     const { method: authenticationMethod } = this.#exchange;
     const authenticationData = this.#data;
     return authenticationData === undefined ? { authenticationMethod } : { authenticationMethod, authenticationData };
@@ -108,8 +132,7 @@ export class ClientAuthState implements AuthExchangeOwner {
 
   onReauthenticated({ expiresAtMs }: Authenticated): void {
     countUp(this.#deps.counters.enhancedLogins, 'renewed');
-    this.#expiry?.cancel();
-    if (expiresAtMs !== undefined) this.expireAt(expiresAtMs);
+    this.expireAt(expiresAtMs);
   }
 
   onAuthRefused(reasonCode: ReasonCode, why: string): void {

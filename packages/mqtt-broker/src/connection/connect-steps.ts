@@ -6,7 +6,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nextTurn } from '@robustmq/stdx/pause';
-import { credentialsOf } from '../access/authenticator.js';
+import { type Authentication, credentialsOf } from '../access/authenticator.js';
 import { type Ban, bannedBecause, reasonOfBan } from '../access/ban-record-codec.js';
 import { isBridge } from '../access/bridge-client-id.js';
 import { isOwnState } from '../access/reserved-topics.js';
@@ -23,7 +23,7 @@ import type { ConnectPacket, Properties, Will } from '../protocol/packets.js';
 import { quoted } from '../protocol/quote-client-text.js';
 import { ReasonCode, reasonForConnack } from '../protocol/reason-codes.js';
 import { checkTopicName } from '../protocol/topic-filter.js';
-import { hasWorkerProperty, WORKER_PROPERTY } from '../protocol/worker-protocol.js';
+import { hasUserProperty, RENEWAL_METHOD, WORKER_PROPERTY } from '../protocol/worker-protocol.js';
 import { isTransient } from '../session/session-record-writer.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
 import type { PeerAddress } from '../transport/transport.js';
@@ -31,6 +31,7 @@ import type { AuthenticatedIdentity, ExtendedConnection, TrackedClient } from '.
 import { type NegotiatedConnack, negotiateConnack } from './connack-negotiation.js';
 import { type ConnectionDeps, countUp } from './connection-deps.js';
 import { maySetWill } from './packet-authorization.js';
+import type { RenewLogin } from './password-renewal.js';
 import { qosNotSupported } from './qos-not-supported.js';
 import { type Redirect, reasonOfRedirect } from './server-redirect.js';
 
@@ -41,7 +42,9 @@ export interface ConnectingOwner extends ExtendedConnection {
   clientId: string;
   username: string | undefined;
   claimedName: string | undefined;
-  loginPermissions?: string;
+  loginPermissions?: string | undefined;
+  revocationGeneration: number;
+  readonly tracked: TrackedClient | undefined;
   remoteWorker?: RemoteWorker | undefined;
   readonly phase: 'awaiting-connect' | ConnectSteps['phase'] | 'attached' | 'closing' | 'closed';
   readonly profile: WireProfile;
@@ -59,7 +62,9 @@ export interface ConnectingOwner extends ExtendedConnection {
    * method.
    */
   beginEnhancedAuth(connect: ConnectPacket, method: string): void;
-  expireAt(expiresAtMs: number, keyId: string | undefined): void;
+  /** Answers the client's AUTH packets with `renew`. */
+  offerRenewal(renew: RenewLogin | undefined): void;
+  expireAt(expiresAtMs: number | undefined, keyId: string | undefined): void;
   recordRedirect(redirect: Redirect): void;
   /** Counts the connection in the quotas of its verified identity. Errors: QUOTA_EXCEEDED. */
   joinQuotas(): void;
@@ -112,10 +117,15 @@ export class ConnectSteps {
       this.#owner.awaitConnack(this.#negotiated);
       // Steps that do not apply are skipped without an await. Most clients have no authentication method or will, and
       // most brokers have no hooks.
-      const { properties } = this.#connect;
-      const method = properties?.authenticationMethod;
+      const original = this.#connect;
+      const { properties } = original;
+      const renews = asksForRenewal(original);
+      const method = renews ? undefined : properties?.authenticationMethod;
       const proved = method === undefined ? this.#authenticatedEarlier() : await this.#authenticateEnhanced(method);
       this.#admitAs(await this.#authenticate(proved));
+      // A plug-in cannot repeat its changes once the client is connected.
+      if (renews)
+        this.#owner.offerRenewal(this.#connect === original ? (password) => this.#renew(password) : undefined);
       const { hooks } = this.#deps;
       if (hooks.mayRedirect) await this.#callRedirectHook();
       if (hooks.seesConnect) await this.#callConnectHook();
@@ -133,6 +143,30 @@ export class ConnectSteps {
     } catch (error) {
       this.#fail(error);
     }
+  }
+
+  /** Repeats the steps that depend on the login, for a connected worker. */
+  async #renew(password: Buffer | undefined): Promise<void> {
+    const owner = this.#owner;
+    const { hooks, revocations, counters } = this.#deps;
+    const generation = revocations?.generation ?? 0;
+    const connect = { ...this.#connect, password };
+    const extended = await owner.tracked?.authenticate(connect, undefined);
+    const identity = identityIn(
+      extended?.result ?? (await this.#deps.authenticate(credentialsOf(connect, owner.peer))),
+    );
+    if (identity.username !== owner.username) throw notAuthorized('re-authentication must not change the user');
+    // Such a login may come from a plug-in, which can no longer name its user.
+    if (extended !== undefined && (extended.modified !== undefined || identity.expiresAtMs === undefined))
+      throw notAuthorized('this login needs a new connection');
+    if (hooks.mayRedirect) await this.#callRedirectHook();
+    if (hooks.seesConnect) await this.#callConnectHook();
+    if (owner.phase !== 'attached') return;
+    owner.revocationGeneration = generation;
+    this.#admitAs(identity);
+    owner.joinQuotas();
+    countUp(counters.enhancedLogins, 'renewed');
+    this.link?.onLoginRenewed?.();
   }
 
   /** Called when enhanced authentication succeeds. */
@@ -185,9 +219,7 @@ export class ConnectSteps {
     const result = extended?.result ?? (await this.#deps.authenticate(credentialsOf(connect, this.#owner.peer)));
     this.#checkStillConnected();
     if (extended?.modified !== undefined) this.#continueWith(extended.modified);
-    if (result.kind === 'accepted') return result;
-    if (result.kind === 'unknown') throw notAuthorized('unknown');
-    throw notAuthorized(result.why, result.reasonCode);
+    return identityIn(result);
   }
 
   /** Continues with the CONNECT as modified by a plug-in. */
@@ -209,7 +241,7 @@ export class ConnectSteps {
   #admitAs({ username, expiresAtMs, keyId, loginPermissions }: AuthenticatedIdentity): void {
     const owner = this.#owner;
     owner.username = username;
-    if (loginPermissions !== undefined) owner.loginPermissions = loginPermissions;
+    if (loginPermissions !== owner.loginPermissions) owner.loginPermissions = loginPermissions;
     if (username === undefined) owner.claimedName = this.#connect.username;
     const ban = owner.banFor(username);
     if (ban !== undefined) throw new ConnectRefusal('banned', bannedBecause(ban), reasonOfBan(ban));
@@ -218,7 +250,7 @@ export class ConnectSteps {
       throw new ConnectRefusal('client_id', `this user must connect with the client id ${quoted(required)}`);
     if (expiresAtMs !== undefined && expiresAtMs <= this.#deps.clock.wallTime())
       throw notAuthorized('its credentials have expired');
-    if (expiresAtMs !== undefined) owner.expireAt(expiresAtMs, keyId);
+    owner.expireAt(expiresAtMs, keyId);
     if (owner.revocation !== undefined) throw notAuthorized(owner.revocation);
   }
 
@@ -282,6 +314,7 @@ export class ConnectSteps {
    */
   async #claimSession(will: Will | undefined) {
     this.#checkStillConnected();
+    if (will !== undefined) this.#deps.quotas?.checkWill(this.#owner);
     this.#owner.joinQuotas();
     const connect = will === undefined ? this.#connect : { ...this.#connect, will };
     const { sessionExpirySeconds } = this.#negotiated;
@@ -301,11 +334,12 @@ export class ConnectSteps {
     assert(this.link === link, 'the client must attach to the claimed session');
     // A worker's jobs must return with its connection, so its session may not outlive that.
     const isClean = this.#negotiated.sessionExpirySeconds === 0 && !sessionPresent;
-    if (isClean && hasWorkerProperty(this.#connect.properties)) owner.remoteWorker = {};
+    if (isClean && hasUserProperty(this.#connect.properties, WORKER_PROPERTY)) owner.remoteWorker = { pauses: 0 };
     const echoed =
       this.#clusterId === undefined ? owner.remoteWorker && WORKER_PROPERTY : ([BRIDGE_PATH, this.#clusterId] as const);
-    const named = echoed && { userProperties: [echoed] };
-    const properties = { ...this.#negotiated.properties, ...owner.authProperties, ...named };
+    const { authProperties } = owner;
+    const named = echoed && { userProperties: [echoed, ...(authProperties.userProperties ?? [])] };
+    const properties = { ...this.#negotiated.properties, ...authProperties, ...named };
     const connack = encodeConnack({ sessionPresent, reasonCode: ReasonCode.success, properties }, owner.profile);
     owner.onAttached(this, link);
     if (connack === undefined) {
@@ -342,6 +376,19 @@ function reasonOfError(error: unknown): ReasonCode {
   if (!(error instanceof MqttError)) return ReasonCode.serverUnavailable;
   const isUnspecific = reasonForConnack(error.reasonCode) === ReasonCode.unspecifiedError;
   return isUnspecific && error.next !== 'never' ? ReasonCode.serverUnavailable : error.reasonCode;
+}
+
+/** Only a worker may renew its login, because no stored session or will keeps the earlier permissions. */
+function asksForRenewal({ properties, cleanStart, will }: ConnectPacket): boolean {
+  if (properties?.authenticationMethod !== RENEWAL_METHOD) return false;
+  return cleanStart && !properties.sessionExpiryInterval && !will && hasUserProperty(properties, WORKER_PROPERTY);
+}
+
+/** Errors: NOT_AUTHORIZED. */
+function identityIn(result: Authentication): AuthenticatedIdentity {
+  if (result.kind === 'accepted') return result;
+  if (result.kind === 'unknown') throw notAuthorized('unknown');
+  throw notAuthorized(result.why, result.reasonCode);
 }
 
 function notAuthorized(why: string, reasonCode?: ReasonCode): MqttError {

@@ -64,6 +64,8 @@ export interface ConnectionCounters {
   readonly enhancedLogins: Map<string, number>;
   /** Redirected clients, by kind of redirect. */
   readonly redirected: Map<string, number>;
+  /** PUBLISH packets that were discarded because their connection was ending, by QoS. */
+  readonly publishDropped: Map<string, number>;
   publishRefused: number;
   subscribeRefused: number;
   slowConsumersClosed: number;
@@ -81,6 +83,7 @@ export function newConnectionCounters(): ConnectionCounters {
     disconnected: new Map(),
     enhancedLogins: new Map(),
     redirected: new Map(),
+    publishDropped: new Map(),
     publishRefused: 0,
     subscribeRefused: 0,
     slowConsumersClosed: 0,

@@ -9,13 +9,14 @@
 //   - On close, pending output has `lingerMs` to flush, and then the socket is destroyed.
 
 import { assert } from '@robustmq/stdx/assert';
+import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { ClientIdentity } from '../access/authorizer.js';
 import type { Ban } from '../access/ban-record-codec.js';
 import type { WriteBufferOwner } from '../delivery/connection-write-buffer.js';
 import { ConnectionWriteBuffer } from '../delivery/connection-write-buffer.js';
 import { OutboundAliases } from '../delivery/outbound-aliases.js';
-import type { CloseCause, SessionPort } from '../delivery/session-connection-interface.js';
+import { type CloseCause, DISCARD_MS, type SessionPort } from '../delivery/session-connection-interface.js';
 import type { DetachReason, LinkToSession } from '../engine-api/engine-contract.js';
 import type { ClientQuota } from '../limits/client-quota.js';
 import type { ClientRateLimits } from '../limits/client-rate-limiter.js';
@@ -39,6 +40,7 @@ import {
   reasonForDisconnect,
 } from '../protocol/reason-codes.js';
 import { reasonText } from '../protocol/reason-text.js';
+import { hasUserProperty, PUBLISHER_PROPERTY, UNSTORED_PROPERTY } from '../protocol/worker-protocol.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
 import type { ClientTransport, PeerAddress, TransportReceiver } from '../transport/transport.js';
 import type { TrackedClient } from './aedes-extension-point.js';
@@ -50,6 +52,7 @@ import { type ConnectingOwner, ConnectSteps } from './connect-steps.js';
 import { type ConnectionCounters, type ConnectionDeps, countUp } from './connection-deps.js';
 import { moveSecrets } from './move-secrets.js';
 import { Hold, PacketHandler, type PacketHandlerOwner } from './packet-handler.js';
+import type { RenewLogin } from './password-renewal.js';
 import { type Redirect, reasonOfRedirect } from './server-redirect.js';
 
 const TIMEOUTS = {
@@ -77,6 +80,9 @@ assert(OVER_LIMIT_MS < CONNECTION_OPTIONS.connectTimeoutMs.standard, 'over-limit
 const LAST_PACKETS_MS = 60_000;
 assert(LAST_PACKETS_MS > CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'this must outlast a slow authorizer');
 
+/** How long a planned disconnect waits for storage to answer the client's messages. */
+const ANSWERS_MS_MAX = 5_000;
+
 /** Reason codes whose cause is logged elsewhere: once per takeover, or once per shutdown. */
 const LOGGED_ELSEWHERE: ReadonlySet<ReasonCode> = new Set([ReasonCode.sessionTakenOver, ReasonCode.serverShuttingDown]);
 /** Reason codes that do not indicate an error. */
@@ -89,6 +95,7 @@ export class Connection
   readonly #transport: ClientTransport;
   readonly #deps: ConnectionDeps;
   readonly #onClosed: (connection: Connection) => void;
+  readonly #onWorker: ((connection: Connection) => void) | undefined;
   readonly #limitRefusal: LimitRefusal | undefined;
   readonly #packets: PacketHandler;
   readonly writeBuffer: ConnectionWriteBuffer;
@@ -102,7 +109,8 @@ export class Connection
   /** The session expiry interval requested in CONNECT. The server may have granted a shorter one. */
   requestedSessionExpiry = 0;
   cleanStart = true;
-  #revocationGeneration = 0;
+  /** The RevocationTracker's generation from before the login was checked. */
+  revocationGeneration = 0;
   /** Set if the listener has its own authentication options. */
   readonly #peer: PeerAddress | undefined;
   /** Set if the client uses enhanced authentication or its credentials expire. */
@@ -121,7 +129,11 @@ export class Connection
   username: string | undefined;
   claimedName: string | undefined;
   /** Only a connection that has them gets the property. */
-  declare loginPermissions?: string;
+  declare loginPermissions?: string | undefined;
+  /** Whether the client has asked to be told that its unanswered messages were not stored. */
+  declare resendsUnstored?: true;
+  /** Set while a planned disconnect waits for storage, and once nothing is left to answer. */
+  #answers: Timer | 'complete' | undefined;
 
   /** `onClosed` is called once, after the transport has closed. With `limitRefusal`, CONNECT is refused. */
   constructor(
@@ -129,12 +141,14 @@ export class Connection
     deps: ConnectionDeps,
     liveness: {
       readonly onClosed: (connection: Connection) => void;
+      readonly onWorker?: (connection: Connection) => void;
       readonly limitRefusal?: LimitRefusal;
       readonly listener?: string | undefined;
     },
   ) {
     super();
     this.#onClosed = liveness.onClosed;
+    this.#onWorker = liveness.onWorker;
     this.#limitRefusal = liveness.limitRefusal;
     this.#transport = transport;
     this.#peer = liveness.listener === undefined ? undefined : { ...transport.peer, listener: liveness.listener };
@@ -261,6 +275,43 @@ export class Connection
     const error = GRACEFUL.has(reason) ? undefined : closedBecause(cause);
     const end: End = { kind: 'server', by, detach: { kind: 'lost', cause }, ...(error && { error }) };
     this.#endWithPacket(reason, isLogged ? { ...end, log: 'said' } : end, text, packet);
+  }
+
+  /** Accepts no further message, and calls `disconnect` once the accepted ones are answered, or after `timeoutMs`. */
+  afterAnswering(disconnect: () => void, timeoutMs = ANSWERS_MS_MAX): void {
+    const { link } = this.#packets;
+    if (link?.onceAnswered === undefined || this.#deps.serves === 'a bridge') {
+      disconnect();
+      return;
+    }
+    this.#packets.stopAccepting();
+    if (this.#state.phase !== 'attached') return; // the input has ended with DISCONNECT
+    this.#cancelAnswerTimer();
+    this.#answers = this.#deps.clock.setTimer(timeoutMs, disconnect);
+    link.onceAnswered(() => {
+      this.#cancelAnswerTimer();
+      this.#answers = 'complete';
+      disconnect();
+    });
+  }
+
+  #cancelAnswerTimer(): void {
+    if (this.#answers !== 'complete') this.#answers?.cancel();
+  }
+
+  discardThrottledInput(): boolean {
+    return this.#packets.discardIfThrottled();
+  }
+
+  /** Adds or removes a reason to assign a worker no new job. */
+  pauseJobs(change: 1 | -1): void {
+    assert(this.remoteWorker !== undefined, 'only a worker has jobs');
+    this.remoteWorker.pauses += change;
+    this.#packets.link?.onJobsPaused?.();
+  }
+
+  get owesAcks(): boolean {
+    return this.#packets.link?.owesAcks === true;
   }
 
   /** Disconnects the client. The caller is responsible for logging the cause. */
@@ -419,6 +470,8 @@ export class Connection
   }
 
   #abandonLastPackets(): number {
+    // Without the rate limit, the input ends at once.
+    if (this.discardThrottledInput()) return this.phase === 'attached' ? TimerWheel.ticksFor(DISCARD_MS) : 0;
     const cause = `closed by the client, and its last packets could not be processed within ${LAST_PACKETS_MS / 1000} s`;
     this.#end({ kind: 'client-lost', by: 'broker', detach: { kind: 'lost', cause } });
     this.writeBuffer.endTransport();
@@ -449,7 +502,8 @@ export class Connection
     this.profile = wireProfile(packet);
     this.requestedSessionExpiry = requestedExpiry(packet);
     this.cleanStart = packet.cleanStart;
-    this.#revocationGeneration = this.#deps.revocations?.generation ?? 0;
+    if (hasUserProperty(packet.properties, PUBLISHER_PROPERTY)) this.resendsUnstored = true;
+    this.revocationGeneration = this.#deps.revocations?.generation ?? 0;
     this.clientId = packet.clientId === '' ? this.#deps.newClientId() : packet.clientId;
     const steps = new ConnectSteps(this, moveSecrets(packet, this.#transport.kind), this.#deps);
     this.#state = steps;
@@ -479,8 +533,17 @@ export class Connection
   }
 
   joinQuotas(): void {
-    this.quota = this.#deps.quotas?.join(this);
+    this.quota = this.#deps.quotas?.join(this, this.quota);
     this.#hasJoinedQuotas = true;
+  }
+
+  offerRenewal(renew: RenewLogin | undefined): void {
+    this.#auth ??= new ClientAuthState(this, this.#deps);
+    this.#auth.offerRenewal(renew);
+  }
+
+  get tracked(): TrackedClient | undefined {
+    return 'tracked' in this.#state ? this.#state.tracked : undefined;
   }
 
   /** Called after the quotas have changed. */
@@ -535,6 +598,7 @@ export class Connection
   startSession(link: LinkToSession): void {
     this.#packets.accept(link);
     link.start();
+    if (this.remoteWorker !== undefined) this.#onWorker?.(this);
     this.#deps.hooks.connected(this);
     this.#packets.autoSubscribe(link);
   }
@@ -598,7 +662,8 @@ export class Connection
     this.#endWithPacket(reason, { kind: 'client-fault', by, detach, error, log: 'said' }, error.message);
   }
 
-  expireAt(expiresAtMs: number, keyId: string | undefined): void {
+  expireAt(expiresAtMs: number | undefined, keyId: string | undefined): void {
+    if (expiresAtMs === undefined && this.#auth === undefined) return;
     this.#auth ??= new ClientAuthState(this, this.#deps);
     this.#auth.keyId = keyId;
     this.#auth.expireAt(expiresAtMs);
@@ -625,7 +690,8 @@ export class Connection
       `a client was refused: ${why}`,
     );
     this.#deps.connectionLog.refused(this, why, cause);
-    this.#endWithPacket(reason, { kind: 'refused', by: 'broker', detach: { kind: 'lost', cause: why } });
+    const end: End = { kind: 'refused', by: 'broker', detach: { kind: 'lost', cause: why } };
+    this.#endWithPacket(reason, end, cause === 'quota' ? why : undefined); // other causes could help an attacker
   }
 
   /** Returns and counts the ban that matches the client, if any. `username` may be unverified. */
@@ -640,7 +706,7 @@ export class Connection
     const { revocations } = this.#deps;
     return (
       revocations?.reasonFor(this.peer) ??
-      revocations?.reasonSince(this.#revocationGeneration, this.username, this.#auth?.keyId)
+      revocations?.reasonSince(this.revocationGeneration, this.username, this.#auth?.keyId)
     );
   }
 
@@ -664,10 +730,12 @@ export class Connection
 
   /** Sends a final CONNACK or DISCONNECT if the phase and protocol version call for one, and closes the connection. */
   #endWithPacket(reason: ReasonCode, end: End, reasonString?: string, packet?: 'omit'): void {
+    if (end.kind === 'server') this.discardThrottledInput(); // it may end with DISCONNECT
     const { phase } = this.#state;
     if (phase === 'closing' || phase === 'closed') return;
     const { version } = this.#packets;
-    const about = { reason, reasonString, serverReference: this.#serverReference };
+    const isMarked = this.resendsUnstored === true && this.#answers === 'complete';
+    const about = { reason, reasonString, serverReference: this.#serverReference, isMarked };
     const receiver = { phase, version, profile: this.profile };
     const last = packet === 'omit' ? undefined : lastPacket(about, receiver, this.#deps.counters);
     this.writeBuffer.releaseDeferred();
@@ -688,6 +756,7 @@ export class Connection
     this.#state = CLOSING;
     this.closeCause = end.by;
     this.#auth?.close();
+    this.#cancelAnswerTimer();
     this.#packets.end();
     this.#hasJoinedQuotas = false;
     if (this.quota !== undefined) this.#deps.quotas?.leave(this.quota);
@@ -721,6 +790,8 @@ interface Ending {
   readonly reason: ReasonCode;
   readonly reasonString: string | undefined;
   readonly serverReference: string | undefined;
+  /** Whether to say that no unanswered message was stored. */
+  readonly isMarked: boolean;
 }
 
 interface Receiver {
@@ -747,9 +818,10 @@ function lastPacket(
   return encodeConnack({ reasonCode, properties, sessionPresent: false }, profile); // [MQTT-3.2.2-6]
 }
 
-function propertiesOf({ reasonString, serverReference }: Omit<Ending, 'reason'>): Properties | undefined {
-  if (reasonString === undefined && serverReference === undefined) return undefined;
+function propertiesOf({ reasonString, serverReference, isMarked }: Omit<Ending, 'reason'>): Properties | undefined {
+  if (reasonString === undefined && serverReference === undefined && !isMarked) return undefined;
   return {
+    ...(isMarked && { userProperties: [UNSTORED_PROPERTY] }),
     ...(reasonString === undefined ? {} : { reasonString }),
     ...(serverReference === undefined ? {} : { serverReference }), // MQTT5 §3.2.2.3.16, §3.14.2.2.5
   };

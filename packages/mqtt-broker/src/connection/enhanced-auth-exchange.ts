@@ -214,6 +214,6 @@ function isStep(step: unknown): step is EnhancedStep {
   return kind === 'continue' || (kind === 'accepted' && typeof username === 'string');
 }
 
-function unexpectedAuth(what: string, clause: string): MqttError {
+export function unexpectedAuth(what: string, clause: string): MqttError {
   return new MqttError('PROTOCOL_ERROR', what, { clause });
 }

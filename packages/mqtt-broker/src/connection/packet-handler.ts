@@ -12,7 +12,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { Uploader } from '../delivery/inbound-memory-budget.js';
-import type { SessionPort } from '../delivery/session-connection-interface.js';
+import { DISCARD_MS, type SessionPort } from '../delivery/session-connection-interface.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
 import { NO_PACKET } from '../engine-api/engine-contract.js';
 import type { ClientQuota, QuotaDelay } from '../limits/client-quota.js';
@@ -39,7 +39,7 @@ import type {
 } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { ClientTransport } from '../transport/transport.js';
-import type { ConnectionDeps } from './connection-deps.js';
+import { type ConnectionDeps, countUp } from './connection-deps.js';
 import {
   type AuthorizedRequest,
   authorizeSubscription,
@@ -103,7 +103,11 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   /** Undefined if no rate limit is set. */
   #rates: ClientRateLimiter | undefined;
   /** Set while a PUBLISH waits for a quota. Without `packet`, it is a large one that has not been read yet. */
-  #quotaDelay: { readonly timer: Timer; readonly packet: PublishPacket | undefined } | undefined;
+  #quotaDelay:
+    | { readonly timer: Timer; readonly packet: PublishPacket | undefined; readonly isTooLong: boolean }
+    | undefined;
+  /** Set when the connection is about to end. Only a DISCONNECT still counts, because it decides about the will. */
+  #isDiscarding = false;
   /** Whether the large packet that is being read has had its delay. */
   #hasWaited = false;
   #holds = 0;
@@ -175,7 +179,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   morePackets(): number {
-    if (this.isHeldBy(Hold.end)) return FREE_PACKETS; // the remaining input is dropped and needs no budget
+    if (this.#isDiscarding || this.isHeldBy(Hold.end)) return FREE_PACKETS; // the remaining input is dropped and needs no budget
     const packets = this.#deps.readScheduler.requestQuota(this);
     if (packets === 0) this.hold(Hold.turn);
     return packets;
@@ -193,7 +197,8 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
       this.#large = 'none';
     }
     if (this.#large === 'none') {
-      if (this.#owner.quota !== undefined && !this.#quotaAdmitsLarge(this.#owner.quota)) return false;
+      if (this.#owner.quota !== undefined && !this.#quotaAdmitsLarge(this.#owner.quota, this.#gatheredBytes || bytes))
+        return false;
       this.#large = this.#areUploadsPaused ? 'postponed' : inboundMemory.request(this, bytes);
     }
     if (this.#large === 'granted') {
@@ -209,11 +214,11 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   /** A large packet waits before it is read, so that it holds no memory that other clients need. */
-  #quotaAdmitsLarge(quota: ClientQuota): boolean {
+  #quotaAdmitsLarge(quota: ClientQuota, bytes: number): boolean {
     if (this.#quotaDelay !== undefined) return false;
-    if (this.#hasWaited) return true;
+    if (this.#hasWaited || this.#isDiscarding) return true;
     this.#hasWaited = true;
-    const delay = quota.delay();
+    const delay = quota.delay(bytes);
     if (delay !== undefined) this.#awaitQuota(quota, delay, undefined);
     return delay === undefined;
   }
@@ -224,7 +229,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     const hasWaited = this.#hasWaited;
     this.#hasWaited = false;
     if (quota.tryCharge(bytes)) return true;
-    const delay = hasWaited ? undefined : quota.delay();
+    const delay = hasWaited ? undefined : quota.delay(bytes);
     if (delay === undefined || delay.ms <= this.#quotaDelayMsMax) quota.charge(1, bytes);
     if (delay !== undefined) this.#awaitQuota(quota, delay, packet);
     return delay === undefined;
@@ -238,13 +243,16 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   #awaitQuota(quota: ClientQuota, { ms, account, limit }: QuotaDelay, packet: PublishPacket | undefined): void {
     const longestMs = this.#quotaDelayMsMax;
     const waitMs = Math.min(Math.max(ms, PAUSE_MS_MIN), longestMs);
-    const timer = this.#deps.clock.setTimer(waitMs, () => {
-      if (ms <= longestMs) return this.endQuotaDelay();
+    const { clock } = this.#deps;
+    const isTooLong = ms > longestMs;
+    const timer = clock.setTimer(isTooLong ? waitMs - DISCARD_MS : waitMs, () => {
+      if (!isTooLong) return this.endQuotaDelay();
       const why = `quotas.${account.quota.name}.${limit} would delay its message by ${Math.ceil(ms / 1000)} s, and it may wait only ${longestMs / 1000} s`;
-      this.#owner.disconnect(ReasonCode.messageRateTooHigh, 'broker', why);
+      clock.setTimer(DISCARD_MS, () => this.#owner.disconnect(ReasonCode.messageRateTooHigh, 'broker', why));
+      this.discardIfThrottled();
     });
     quota.onDelayed(waitMs);
-    this.#quotaDelay = { timer, packet };
+    this.#quotaDelay = { timer, packet, isTooLong };
     this.hold(Hold.quota);
   }
 
@@ -262,6 +270,38 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     }
     this.#owner.resumed();
     this.releaseHold(Hold.quota);
+  }
+
+  /** See SessionPort.discardThrottledInput(). */
+  discardIfThrottled(): boolean {
+    if (this.link === undefined || this.#isDiscarding || !this.isHeldBy(Hold.quota | Hold.rate)) return false;
+    this.#discard();
+    return true;
+  }
+
+  /** Passes on the message that has been charged or accepted already, and discards the later input. */
+  stopAccepting(): void {
+    this.#isDiscarding = true;
+    if (this.#quotaDelay?.isTooLong === false) this.endQuotaDelay();
+    this.link?.publishNow();
+    this.#discard();
+  }
+
+  #discard(): void {
+    const { timer, packet } = this.#quotaDelay ?? {};
+    this.#isDiscarding = true;
+    this.#quotaDelay = undefined;
+    timer?.cancel();
+    if (packet !== undefined) this.#drop(packet);
+    this.#rates?.close();
+    this.#rates = undefined;
+    this.#owner.resumed();
+    this.releaseHold(Hold.rate);
+    this.releaseHold(Hold.quota);
+  }
+
+  #drop({ qos }: PublishPacket): void {
+    countUp(this.#deps.counters.publishDropped, String(qos));
   }
 
   #awaitMemory(bytes: number): void {
@@ -407,7 +447,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   /** Replaces the rate limits. The new buckets start full. */
   limitRates(limits: ClientRateLimits): void {
-    if (this.isHeldBy(Hold.end)) return;
+    if (this.#isDiscarding || this.isHeldBy(Hold.end)) return;
     this.#rates?.close();
     this.#rates = ClientRateLimiter.of(limits, { clock: this.#deps.clock, reader: this });
     if (this.isHeldBy(Hold.rate)) this.onRateAllows();
@@ -474,17 +514,18 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#deps.counters.packetsReceived++;
     this.#rates?.onMessage();
     const { quota } = this.#owner;
-    if (quota === undefined || this.#quotaAdmits(quota, packet)) this.#publish(link, packet);
+    const publish = packet.properties === undefined ? packet : this.#resolveAlias(packet);
+    if (this.#isDiscarding) this.#drop(publish);
+    else if (quota === undefined || this.#quotaAdmits(quota, publish)) this.#publish(link, publish);
   }
 
   #publish(link: LinkToSession, packet: PublishPacket): void {
     const { counters, topics, limits, flushScheduler } = this.#deps;
     counters.publishReceived++;
     if (packet.qos > limits.maximumQoS) throw qosNotSupported(packet.qos, limits.maximumQoS, 'MQTT-3.2.2-11');
-    const publish = packet.properties === undefined ? packet : this.#resolveAlias(packet);
-    if (flushScheduler.traces.isOn) flushScheduler.traces.publish(this.#owner, 'in', publish);
-    if (topics.isFinal(publish.topicName)) this.#authorizePublish(link, publish, undefined);
-    else this.#publishRewritten(link, publish);
+    if (flushScheduler.traces.isOn) flushScheduler.traces.publish(this.#owner, 'in', packet);
+    if (topics.isFinal(packet.topicName)) this.#authorizePublish(link, packet, undefined);
+    else this.#publishRewritten(link, packet);
   }
 
   onPuback(packetId: number, reason: ReasonCode, properties?: { readonly reasonString?: string }): void {
@@ -545,6 +586,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   onAuth(packet: AuthPacket): void {
     this.#deps.counters.packetsReceived++;
     if (this.#deps.flushScheduler.traces.isOn) this.#trace('AUTH');
+    if (this.#isDiscarding) return;
     if (this.link !== undefined || this.#owner.phase === 'authenticating') this.#owner.onAuth(packet);
   }
 
@@ -552,7 +594,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#deps.counters.packetsReceived++;
     if (this.#deps.flushScheduler.traces.isOn) this.#trace(name, packetId, about);
     if (this.link === undefined) this.#checkPhase('a packet');
-    return this.link;
+    return this.#isDiscarding ? undefined : this.link;
   }
 
   #trace(name: string, packetId?: number, about: () => readonly string[] = () => []): void {
@@ -591,7 +633,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     const verdict = mayPublish(this.#deps, this.#owner, packet);
     if (verdict instanceof Promise)
       this.#afterPermission(verdict, (live, settled) =>
-        this.#publishAs(live, { packet, verdict: settled, delaySeconds }),
+        this.#isDiscarding ? this.#drop(packet) : this.#publishAs(live, { packet, verdict: settled, delaySeconds }),
       );
     else if (typeof verdict !== 'string' && delaySeconds === undefined)
       link.onPublish(verdict); // common case

@@ -51,7 +51,7 @@ import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishPacket } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { PublishPath } from '../publish/publish-path.js';
-import { chargeStorage } from '../publish/storage-quota.js';
+import { StorageCharge } from '../publish/storage-quota.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { LinkToClient } from '../session/session.js';
 import { acceptorOf, type DelayedEntry, type DelayedStore, type PublishedMark } from './delayed-store.js';
@@ -194,11 +194,14 @@ export class DelayedPublisher {
         link.acks.refuse({ packetId, qos }, ReasonCode.quotaExceeded, 'the delayed message limit is reached');
       return; // the store counts and logs dropped QoS 0 messages
     }
-    if (link.port.quota !== undefined && !chargeStorage(link, link.port.quota, packet, packet.retain ? 2 : 1)) return;
+    const { quota } = link.port;
+    const charge = quota && new StorageCharge(quota, packet, { logged: true, retained: packet.retain });
+    if (charge?.applyTo(link, packet) === false) return;
     // The packet id and session epoch are stored with the message, so that a resent packet is recognized.
     const origin = qos === 2 && session.lifetime === 'durable' ? { packetId, sessionEpoch: session.epoch } : undefined;
     const key = store.nextKey;
     const isStored = this.#store(message, delaySeconds, origin);
+    if (charge !== undefined) isStored.catch((error: unknown) => charge.refund('all', error));
     store.backlog.holdIfFull(link);
     if (qos === 0) {
       isStored.catch((error: unknown) => this.#logStoreFailure(message, error));

@@ -34,6 +34,8 @@ export class AckQueue implements OrderedAcks {
    * must not be stored before the resend.
    */
   refusal: unknown;
+  /** Called when the last queued ack has been written. */
+  declare onEmpty?: () => void;
 
   constructor(link: DeliveryLink & PausablePublisher) {
     this.#link = link;
@@ -148,6 +150,7 @@ export class AckQueue implements OrderedAcks {
       this.#waiting = undefined;
       this.#head = 0;
       this.refusal = undefined;
+      this.onEmpty?.();
     } else if (this.#head > 1024) {
       this.#waiting = waiting.slice(this.#head);
       this.#head = 0;

@@ -76,6 +76,8 @@ export interface Monitoring {
   readonly timeoutMs: number;
   /** Set for a suspect: how many messages the member may have in flight, including this one. */
   readonly batchMax?: number | undefined;
+  /** How long `batchMax` may hold back other messages. Release 0.8 sets no limit. */
+  readonly isolationMs?: number | undefined;
   /** The number of earlier deliveries that failed. Default: 0. */
   readonly failures?: number | undefined;
   /** Set with `addsProperties`, and for a job outside the log. Otherwise the id follows from the position. */

@@ -34,9 +34,14 @@ export type CloseCause = 'orderly' | 'client' | 'broker' | 'operator';
 
 /** Marks the connection of a worker that times its own jobs (protocol/worker-protocol.ts). */
 export interface RemoteWorker {
+  /** The number of drains that wait for its running jobs. While there is one, it gets no new job. */
+  pauses: number;
   /** Set by its subscription. */
   queue?: { readonly group: string; readonly filter: string };
 }
+
+/** The time in which discarded input is read to its end, including the part that is still in the socket. */
+export const DISCARD_MS = 250;
 
 /** The interface through which a session uses its current connection. */
 export interface SessionPort extends ClientIdentity {
@@ -78,6 +83,11 @@ export interface SessionPort extends ClientIdentity {
   readonly isLeaving: boolean;
   /** Whether the client's input has unprocessed bytes, which may end with DISCONNECT. Default: false. */
   readonly isBehind?: boolean;
+  /**
+   * If a rate limit or quota delays the input, discards it from now on, except for DISCONNECT, and returns true. The
+   * caller must then end the connection.
+   */
+  discardThrottledInput?(): boolean;
   /** Set before the session is detached. A session that is detached without it counts as `client`. */
   readonly closeCause?: CloseCause | undefined;
   /** The Reason String of the client's DISCONNECT. */

@@ -14,7 +14,7 @@ export interface WorkerTraits {
 /** A member of a share group, as the dispatching broker sees it: a local Consumer, or one on a peer. */
 export interface GroupMember extends ShareMember {
   readonly lifetime: 'transient' | 'durable';
-  /** True while the client is connected to any broker. */
+  /** True while the client is connected to any broker, unless it is a worker that only finishes its jobs. */
   readonly isConnected: boolean;
   /** Distinguishes the connections of a remote member. */
   readonly connection?: number | undefined;

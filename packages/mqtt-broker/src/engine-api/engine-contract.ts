@@ -109,6 +109,14 @@ export interface LinkToSession {
   onWritable(): void;
   /** Called when the client has closed. Packets already received are still processed, but nothing more is sent. */
   onLeaving(): void;
+  /** @internal Called when `remoteWorker.pauses` has changed. */
+  onJobsPaused?(): void;
+  /** @internal Called when the connection has the permissions of a new login. */
+  onLoginRenewed?(): void;
+  /** @internal Calls the listener once every accepted message has been answered. It replaces an earlier listener. */
+  onceAnswered?(listener: () => void): void;
+  /** @internal Whether the client has messages to acknowledge. */
+  readonly owesAcks?: boolean;
   /** Whether a large message is being transferred to peers before it is published. */
   readonly isPublishing: boolean;
   /**

@@ -1,7 +1,7 @@
 // Charges the messages of one connection to its accounts.
 //
 //   - A message waits for the debt of the messages before it, and is charged at once. The connections of an account
-//     therefore take turns, and a new connection gains nothing.
+//     therefore take turns, and a new connection gains nothing. For large messages, see large-message-debt.ts.
 //   - A message that does not fit into `stored_per_day` is refused. So are the stored messages that its client may have
 //     sent before it saw the refusal, which would otherwise overtake the retry.
 
@@ -82,13 +82,13 @@ export class ClientQuota {
     return true;
   }
 
-  /** Returns and reports the longest debt of the accounts, if any. */
-  delay(): QuotaDelay | undefined {
+  /** Returns and reports the longest delay of a message by the accounts, if any. */
+  delay(size: number): QuotaDelay | undefined {
     const nowMs = this.#deps.clock.now();
     let longest: QuotaDelay | undefined;
     for (const account of this.accounts) {
       const forMessages = account.messages?.charge(0, nowMs) ?? 0;
-      const ms = Math.max(forMessages, account.bytes?.charge(0, nowMs) ?? 0);
+      const ms = Math.max(forMessages, account.byteDelayMs(this.client.clientId, size, nowMs));
       if (ms > (longest?.ms ?? 0))
         longest = { ms, account, limit: ms === forMessages ? 'messages_per_second' : 'bytes_per_second' };
     }
@@ -104,9 +104,9 @@ export class ClientQuota {
 
   charge(count: number, size: number): void {
     const nowMs = this.#deps.clock.now();
-    for (const { messages, bytes } of this.accounts) {
-      messages?.charge(count, nowMs);
-      bytes?.charge(size, nowMs);
+    for (const account of this.accounts) {
+      account.messages?.charge(count, nowMs);
+      account.chargeBytes(this.client.clientId, size, nowMs);
     }
   }
 
@@ -127,7 +127,8 @@ export class ClientQuota {
     for (const account of this.accounts) {
       const { stored } = account;
       if (stored === undefined || stored.unchecked >= bytes || stored.remaining(clock.now()) >= bytes) continue;
-      if (retry !== 'never') {
+      // A message that can never fit has no retry to overtake.
+      if (retry === 'after reconnecting' || (retry !== 'never' && bytes <= stored.amount)) {
         const content = retry === 'on this connection' ? message.content() : undefined;
         this.#refusal = { account, content, untilMs: clock.now() + REFUSAL_MS, followers: 0 };
       }
@@ -140,11 +141,17 @@ export class ClientQuota {
     return undefined;
   }
 
+  /** `accounts` are those that were charged. The connection may have left them. */
+  refundStorage(accounts: readonly QuotaAccount[], bytes: number): void {
+    for (const { stored } of accounts) stored?.refund(bytes, this.#deps.clock.now());
+  }
+
   #refuse(account: QuotaAccount, bytes: number): string {
     this.#deps.report(account, 'stored_per_day', this.client);
     const { name, limits } = account.quota;
     const { stored_per_day: allowed } = limits;
-    if (allowed === undefined) return `the quota ${name} has refused an earlier message`;
+    if (allowed === undefined || bytes <= (account.stored?.remaining(this.#deps.clock.now()) ?? 0))
+      return `the quota ${name} has refused an earlier message, which this one must not overtake; send it again`;
     const cause = bytes > allowed ? 'and this message alone is larger' : 'which is used up; try again later';
     return `the quota ${name} allows ${formatByteSize(allowed)} of stored messages per day, ${cause}`;
   }

@@ -2,6 +2,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { MessageRate } from '../diagnostics/message-rate.js';
+import { LargeMessageDebt } from './large-message-debt.js';
 import { isRate, QUOTA_LIMITS, type Quota, type QuotaLimit } from './quota-options.js';
 import { TokenBucket } from './token-bucket.js';
 
@@ -12,6 +13,9 @@ const UNCHECKED_SHARE = 1 / 64;
 const UNCHECKED_MAX = 2 ** 30 - 1;
 /** A limit counts as exceeded for this long after it has delayed or refused a request. */
 export const EXCEEDED_MS = 30_000;
+
+/** Wills add no debt beyond one allowance and the refill of this time, so that clients are admitted again soon. */
+const WILL_LOCKOUT_SECONDS = 570;
 
 /**
  * A token bucket that holds the amount of one period. Reading the clock would cost more than the rest of a quota, so
@@ -41,6 +45,11 @@ export class Allowance {
     this.#granted = Math.max(0, available) | 0;
     this.unchecked = this.#granted;
     return debtMs;
+  }
+
+  refund(amount: number, nowMs: number): void {
+    this.charge(0, nowMs);
+    this.#bucket.refund(amount);
   }
 
   /** Negative while the bucket is in debt. */
@@ -78,6 +87,8 @@ export interface LimitUsage {
 }
 
 export class QuotaAccount {
+  /** Unique in its quota. The name is not, because several users may have the same client id. */
+  readonly key: string;
   readonly name: string;
   quota: Quota;
   messages: Allowance | undefined;
@@ -89,7 +100,10 @@ export class QuotaAccount {
   #clients: Map<string, number> | undefined;
   #exceeded: Partial<Record<QuotaLimit, { readonly sinceMs: number; lastMs: number }>> | undefined;
 
-  constructor(name: string, quota: Quota, nowMs: number) {
+  #largeDebt: LargeMessageDebt | undefined;
+
+  constructor({ key, name }: Pick<QuotaAccount, 'key' | 'name'>, quota: Quota, nowMs: number) {
+    this.key = key;
     this.name = name;
     this.quota = quota;
     this.apply(quota, nowMs);
@@ -98,9 +112,43 @@ export class QuotaAccount {
   apply(quota: Quota, nowMs: number): void {
     this.quota = quota;
     this.messages = resized(this.messages, quota.limits.messages_per_second, 1, nowMs);
+    if (quota.limits.bytes_per_second !== this.bytes?.amount) this.#largeDebt = undefined;
     this.bytes = resized(this.bytes, quota.limits.bytes_per_second, 1, nowMs);
     this.stored = resized(this.stored, quota.limits.stored_per_day, DAY_SECONDS, nowMs);
     this.#exceeded = undefined;
+  }
+
+  /** Returns how long a client's message of this size must wait for `bytes_per_second`. */
+  byteDelayMs(clientId: string, size: number, nowMs: number): number {
+    const { bytes } = this;
+    const debtMs = bytes?.charge(0, nowMs) ?? 0;
+    if (bytes === undefined || this.#largeDebt === undefined || size > bytes.amount) return debtMs;
+    return Math.min(debtMs, this.#largeDebt.delayMs(clientId, nowMs));
+  }
+
+  chargeBytes(clientId: string, size: number, nowMs: number): void {
+    const { bytes } = this;
+    if (bytes === undefined) return;
+    const before = bytes.remaining(nowMs);
+    const debtMs = bytes.charge(size, nowMs);
+    if (before >= 0) this.#largeDebt = undefined;
+    if (size <= bytes.amount) this.#largeDebt?.others.charge(size, nowMs);
+    else {
+      this.#largeDebt ??= new LargeMessageDebt(bytes.amount, before, nowMs);
+      this.#largeDebt.add(clientId, debtMs, nowMs);
+    }
+  }
+
+  /** A will is never refused, so it may overdraw `stored_per_day`. */
+  chargeWill(size: number, nowMs: number): void {
+    const { stored } = this;
+    if (stored === undefined) return;
+    const debtMax = stored.amount * (1 + WILL_LOCKOUT_SECONDS / DAY_SECONDS);
+    stored.charge(Math.max(0, Math.min(size, stored.remaining(nowMs) + debtMax)), nowMs);
+  }
+
+  admitsWill(nowMs: number): boolean {
+    return this.stored === undefined || this.stored.remaining(nowMs) >= -this.stored.amount;
   }
 
   get connections(): number {

@@ -114,12 +114,14 @@ export class QuotaTable implements ClientQuotaDeps {
     });
   }
 
-  /** Counts a new connection, which must leave(). Undefined if no quota selects it. Errors: QUOTA_EXCEEDED. */
-  join(client: QuotaClient): ClientQuota | undefined {
-    if (this.#quotas.size === 0) return undefined;
+  /**
+   * Counts a new or renewed login, which must leave(). Undefined if no quota selects it. Errors: QUOTA_EXCEEDED.
+   */
+  join(client: QuotaClient, joined?: ClientQuota): ClientQuota | undefined {
+    if (this.#quotas.size === 0) return joined;
     for (const account of this.#existingAccounts(client, 'max_connections'))
       if (!account.isConnected(client.clientId)) this.#checkRoom(account, 'max_connections', client);
-    return this.rejoin(client, undefined);
+    return this.rejoin(client, joined);
   }
 
   /** Moves a connection to the accounts of the current quotas, even if they are full. */
@@ -138,6 +140,31 @@ export class QuotaTable implements ClientQuotaDeps {
       this.#release(account);
     }
     joined.accounts = NONE;
+  }
+
+  /** Refuses a CONNECT with a will, in a way that makes clients retry, while an account is far in debt. */
+  checkWill(client: QuotaClient): void {
+    if (this.#quotas.size === 0) return;
+    const account = this.#existingAccounts(client, 'stored_per_day').find((one) => !one.admitsWill(this.clock.now()));
+    if (account === undefined) return;
+    this.report(account, 'stored_per_day', client);
+    const why = `its account has used twice quotas.${account.quota.name}.stored_per_day, so it may set no will for up to ten minutes`;
+    throw new ConnectRefusal('quota', why, ReasonCode.serverBusy);
+  }
+
+  chargeWill(client: QuotaClient, bytes: number): void {
+    if (this.#quotas.size === 0) return;
+    for (const account of this.#open(client, 'stored_per_day')) {
+      account.chargeWill(bytes, this.clock.now());
+      this.#release(account);
+    }
+  }
+
+  /** Returns whether an account of the client has no room for another persistent session. */
+  lacksSession(client: QuotaClient): boolean {
+    return (
+      this.#limitsSessions && this.#existingAccounts(client, 'max_sessions').some((one) => isFull(one, 'max_sessions'))
+    );
   }
 
   /** Checks that a client may create a persistent session, in place of `replaced`. Errors: QUOTA_EXCEEDED. */
@@ -225,7 +252,7 @@ export class QuotaTable implements ClientQuotaDeps {
       await forEachTimeSliced(this.clock, clients, (client) => {
         if ('lifetime' in client && client.lifetime !== 'durable') return;
         for (const quota of changed) {
-          const name = this.#accountName(quota, client, limit);
+          const name = this.#accountOf(quota, client, limit)?.key;
           if (name === undefined) continue;
           const key = `${quota.name} ${name}`;
           const used = (counts.get(key) ?? 0) + 1;
@@ -242,7 +269,7 @@ export class QuotaTable implements ClientQuotaDeps {
       await forEachTimeSliced(this.clock, known.accounts.values(), (account) => {
         const measured = account.usage(this.clock.now(), 0).filter(({ limit }) => !limit.startsWith('max_'));
         if (measured.some(({ limit, used }) => used > (quota.limits[limit] ?? used)))
-          above.get(quota)?.add(account.name);
+          above.get(quota)?.add(account.key);
       });
     }
     return new Map(Array.from(above, ([{ name }, accounts]) => [name, accounts.size]));
@@ -250,48 +277,45 @@ export class QuotaTable implements ClientQuotaDeps {
 
   #checkRoom(account: QuotaAccount, limit: 'max_connections' | 'max_sessions', client: QuotaClient): void {
     const { name, limits } = account.quota;
-    const [used, what] =
-      limit === 'max_sessions' ? [account.sessions, 'persistent sessions'] : [account.connections, 'connections'];
-    if (used < (limits[limit] ?? Number.POSITIVE_INFINITY)) return;
+    const what = limit === 'max_sessions' ? 'persistent sessions' : 'connections';
+    if (!isFull(account, limit)) return;
     this.report(account, limit, client);
     const why = `its account has reached the limit on ${what} (quotas.${name}.${limit} = ${limits[limit]})`;
     throw new ConnectRefusal('quota', why, ReasonCode.quotaExceeded);
   }
 
   /** Returns undefined if the quota does not select the client, or lacks the limit. */
-  #accountName(quota: Quota, client: QuotaClient, limit?: QuotaLimit): string | undefined {
+  #accountOf(quota: Quota, client: QuotaClient, limit?: QuotaLimit): Pick<QuotaAccount, 'key' | 'name'> | undefined {
     const { clientId, username = '', loginPermissions } = client;
     if ((limit !== undefined && quota.limits[limit] === undefined) || !selects(quota, username)) return undefined;
     const { per } = quota;
     const claim = claimOfPer(per);
     const value = claim === undefined || !loginPermissions ? '' : this.#deps.claimOf(loginPermissions, claim);
-    const name = per === 'user' ? username : per === 'client' ? clientId : (value ?? '');
-    if (name.length <= NAME_LENGTH_MAX) return name;
-    const digest = createHash('sha256').update(name).digest('hex').slice(0, 16);
-    return Buffer.from(`${name.slice(0, NAME_LENGTH_MAX)}…${digest}`).toString(); // a slice would retain the whole name
+    const name = shortened(per === 'user' ? username : per === 'client' ? clientId : (value ?? ''));
+    return { name, key: per === 'client' ? `${name}\0${shortened(username)}` : name }; // no client id contains NUL
   }
 
   /** A new account has room, because no limit is 0. */
   #existingAccounts(client: QuotaClient, limit: QuotaLimit): QuotaAccount[] {
     return [...this.#quotas.values()].flatMap((active) => {
-      const name = this.#accountName(active.quota, client, limit);
-      return (name !== undefined && this.#find(active, name)) || [];
+      const id = this.#accountOf(active.quota, client, limit);
+      return (id && this.#find(active, id.key)) ?? [];
     });
   }
 
-  #find({ quota, accounts }: ActiveQuota, name: string): QuotaAccount | undefined {
-    const account = accounts.get(name);
+  #find({ quota, accounts }: ActiveQuota, key: string): QuotaAccount | undefined {
+    const account = accounts.get(key);
     if (account !== undefined && account.quota !== quota) account.apply(quota, this.clock.now());
     return account;
   }
 
-  /** Returns the client's accounts, in which the caller must count a connection or a session. */
+  /** Returns the client's accounts, in which the caller must count a connection or a session, or release them. */
   #open(client: QuotaClient, limit?: QuotaLimit): QuotaAccount[] {
     const opened = [...this.#quotas.values()].flatMap((active) => {
-      const name = this.#accountName(active.quota, client, limit);
-      if (name === undefined) return [];
-      const account = this.#find(active, name) ?? new QuotaAccount(name, active.quota, this.clock.now());
-      active.accounts.set(name, account);
+      const id = this.#accountOf(active.quota, client, limit);
+      if (id === undefined) return [];
+      const account = this.#find(active, id.key) ?? new QuotaAccount(id, active.quota, this.clock.now());
+      active.accounts.set(id.key, account);
       this.#idle.delete(account);
       return account;
     });
@@ -301,7 +325,7 @@ export class QuotaTable implements ClientQuotaDeps {
   /** Returns undefined if the account's quota was removed or replaced. */
   #activeOf(account: QuotaAccount): ActiveQuota | undefined {
     const active = this.#quotas.get(account.quota.name);
-    return active?.accounts.get(account.name) === account ? active : undefined;
+    return active?.accounts.get(account.key) === account ? active : undefined;
   }
 
   #release(account: QuotaAccount): void {
@@ -326,8 +350,17 @@ export class QuotaTable implements ClientQuotaDeps {
 
   #drop(account: QuotaAccount): void {
     this.#idle.delete(account);
-    this.#activeOf(account)?.accounts.delete(account.name);
+    this.#activeOf(account)?.accounts.delete(account.key);
   }
+}
+
+const isFull = ({ quota, sessions, connections }: QuotaAccount, limit: 'max_connections' | 'max_sessions'): boolean =>
+  (limit === 'max_sessions' ? sessions : connections) >= (quota.limits[limit] ?? Number.POSITIVE_INFINITY);
+
+function shortened(name: string): string {
+  if (name.length <= NAME_LENGTH_MAX) return name;
+  const digest = createHash('sha256').update(name).digest('hex').slice(0, 16);
+  return Buffer.from(`${name.slice(0, NAME_LENGTH_MAX)}…${digest}`).toString(); // a slice would retain the whole name
 }
 
 const urgencyOf = (usage: LimitUsage | undefined): number =>

@@ -41,6 +41,10 @@ export class TokenBucket {
     return this.#tokens >= 0 ? 0 : (-this.#tokens * 1000) / this.#perSecond;
   }
 
+  refund(amount: number): void {
+    this.#tokens = Math.min(this.#burst, this.#tokens + amount);
+  }
+
   /** Returns whether the bucket is full, in which case it can be discarded without effect. */
   isFull(nowMs: number): boolean {
     this.#fill(nowMs);

@@ -3,6 +3,7 @@
 
 import { inspect, isDeepStrictEqual } from 'node:util';
 import { isUint8Array } from 'node:util/types';
+import type { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import { decodeProperties } from './decode-properties.js';
 import { MqttError } from './errors.js';
 import { PacketReader } from './packet-reader.js';
@@ -49,7 +50,8 @@ export function checkedMessage(message: ApplicationMessage, limits: TopicLimits)
   const retain = message.retain ?? false;
   const properties = message.properties ?? undefined;
   const seconds = message.messageExpiryInterval ?? undefined;
-  const why = whyInvalidName(topicName, limits);
+  const isMisnamed = topicName === undefined && 'topic' in message;
+  const why = isMisnamed ? 'rename the field topic to topicName' : whyInvalidName(topicName, limits);
   if (why !== undefined) throw new MqttError('TOPIC_NAME_INVALID', `publish() to ${shown(topicName)}: ${why}`);
   const refused = (text: string) => new MqttError('INVALID_OPTION', `publish() to ${shown(topicName)}: ${text}`);
   if (qos !== 0 && qos !== 1 && qos !== 2) throw refused(`qos is ${shown(qos)}: expected 0, 1 or 2`);
@@ -66,6 +68,29 @@ export function checkedMessage(message: ApplicationMessage, limits: TopicLimits)
     throw refused(`messageExpiryInterval is ${shown(seconds)}: expected whole seconds from 0 to ${EXPIRY_SECONDS_MAX}`);
   if (!canBeSent(properties)) throw refused('properties contain a value that is invalid in MQTT');
   return { topicName, payload, qos, retain, properties, messageExpiryInterval: seconds };
+}
+
+const FIELDS = ['topicName', 'payload', 'qos', 'retain', 'properties', 'messageExpiryInterval'];
+/** For the options of other brokers and job queues. */
+const EQUIVALENTS: ReadonlyMap<string, string> = new Map([
+  ['topic', 'use topicName'],
+  ['delay', 'publish to $delayed/SECONDS/TOPIC'],
+  ['ttl', 'use messageExpiryInterval, in seconds'],
+  ['attempts', "set the queue's max_deliveries"],
+  ['backoff', "set the queue's retry_delay"],
+  ['timeout', "set the queue's ack_timeout"],
+  ['priority', 'use a queue for each priority'],
+  ['jobId', 'the server assigns job ids; put your own id in the payload or in properties.userProperties'],
+  ...['userProperties', 'contentType', 'correlationData', 'responseTopic'].map(
+    (name) => [name, `use properties.${name}`] as const,
+  ),
+]);
+
+export function warnOfUnknownFields(message: unknown, unknownOptions: UnknownOptions): void {
+  if (typeof message !== 'object' || message === null) return;
+  // A received message may be published again as it is.
+  const known = 'publisherId' in message ? Object.keys(message).filter((name) => !EQUIVALENTS.has(name)) : FIELDS;
+  unknownOptions.check('publish()', message, known, EQUIVALENTS);
 }
 
 function whyInvalidName(topicName: unknown, limits: TopicLimits): string | undefined {

@@ -1,10 +1,23 @@
-// The user properties and reason codes of a worker's connection (docs/reference/worker-protocol.md).
+// The user properties and reason codes of the client's connections (docs/reference/worker-protocol.md).
 
 import type { Properties } from './packets.js';
 import { ReasonCode } from './reason-codes.js';
 
 /** A worker sends it in CONNECT, and the broker confirms it in CONNACK. */
 export const WORKER_PROPERTY = ['robustmq-worker', '1'] as const;
+
+/** A publisher sends it in CONNECT, to ask for UNSTORED_PROPERTY. */
+export const PUBLISHER_PROPERTY = ['robustmq-publisher', '1'] as const;
+
+/** In the broker's DISCONNECT: no message that it has left unanswered was stored or delivered. */
+export const UNSTORED_PROPERTY = ['unacknowledged', 'not-stored'] as const;
+
+/** The Authentication Method of a worker that renews its password. */
+export const RENEWAL_METHOD = 'robustmq-password';
+/** In CONNACK and AUTH, with that method: the remaining lifetime of the login. */
+export const EXPIRES_IN_MS = 'expires-in-ms';
+/** Checking a password can be expensive. */
+export const RENEWAL_INTERVAL_MS_MIN = 250;
 
 /** In SUBACK: the number of jobs that the broker lets the worker hold. */
 export const MAX_INFLIGHT = 'max-inflight';
@@ -24,5 +37,7 @@ export const WORKER_CODES = {
 export const userProperty = (properties: Properties | undefined, name: string): string | undefined =>
   properties?.userProperties?.find((property) => property[0] === name)?.[1];
 
-export const hasWorkerProperty = (properties: Properties | undefined): boolean =>
-  userProperty(properties, WORKER_PROPERTY[0]) === WORKER_PROPERTY[1];
+export const hasUserProperty = (
+  properties: Properties | undefined,
+  [name, value]: readonly [string, string],
+): boolean => userProperty(properties, name) === value;

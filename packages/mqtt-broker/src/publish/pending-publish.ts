@@ -5,6 +5,7 @@ import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { Session } from '../session/session.js';
+import type { StorageCharge } from './storage-quota.js';
 
 /** An in-process publisher that is waiting for the outcome of its message. */
 export interface LocalWaiter {
@@ -36,6 +37,8 @@ export class PendingPublish implements PendingAck {
   /** `some`: a peer was unreachable. That peer receives the message later, or never if this broker stops first. */
   peersReached: 'all' | 'some' = 'all';
   failure: unknown;
+  /** Set if a quota has been charged for its records. */
+  readonly charge: StorageCharge | undefined;
 
   constructor(
     message: OutgoingMessage,
@@ -44,6 +47,7 @@ export class PendingPublish implements PendingAck {
       readonly session?: Session;
       readonly acks?: AckQueue;
       readonly waiter?: LocalWaiter;
+      readonly charge?: StorageCharge | undefined;
       readonly producerId?: string | undefined;
     },
   ) {
@@ -54,6 +58,7 @@ export class PendingPublish implements PendingAck {
     assert(from.waiter === undefined || from.acks === undefined, 'a message must be either from a client or local');
     this.session = from.session;
     this.acks = from.acks;
+    this.charge = from.charge;
     this.waiter = from.waiter;
     this.producerId = from.producerId;
   }

@@ -63,7 +63,7 @@ import { feedHintsFor } from './feed-hints.js';
 import { PendingPublish } from './pending-publish.js';
 import { PublishAckTracker } from './publish-ack-tracker.js';
 import { birthCertificateOf } from './sparkplug-birth-certificate.js';
-import { chargeStorage } from './storage-quota.js';
+import { type Records, StorageCharge } from './storage-quota.js';
 import { UndispatchedMessages } from './undispatched-messages.js';
 
 export interface PublishPathDeps {
@@ -103,7 +103,10 @@ interface Matched {
   readonly message: OutgoingMessage;
   readonly match: SessionMatch;
   readonly audience: Audience;
+  readonly charge?: StorageCharge | undefined;
 }
+
+type ChargedMessage = Pick<PublishPacket, 'topicName' | 'payload' | 'qos' | 'retain'>;
 
 /** Publishes all messages of one broker. */
 export class PublishPath implements ShardAppenderHandler<PendingPublish> {
@@ -211,36 +214,62 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const match = dispatcher.match(packet.topicName);
     const audience = dispatcher.audience(match);
     const { quota } = link.port;
-    if (quota !== undefined && !this.#chargeQuota(link, quota, packet, match)) return;
+    const charge = quota && this.#chargeQuota(link, quota, packet, match);
+    if (charge === false) return;
     if (liveTopics.isOn) liveTopics.count(message, audience);
     if (stats.traces.isOn) this.#traceReceivers(link, packet, match);
     if (!order && !packet.retain && !this.#needsStorage(packet.qos, audience) && this.#mayPass(link, packet, audience))
       this.#publishFast(link, packet, { message, match, audience });
-    else this.#publishPending(link, packet, { message, match, audience }, order);
+    else this.#publishPending(link, packet, { message, match, audience, charge }, order);
     if (queueBudget.isTight)
       queueBudget.pauseIfTight(link, message, { isStored: this.#needsStorage(packet.qos, audience) });
     const certificate = birthCertificateOf(packet);
     // storage failures are logged elsewhere
-    if (certificate !== undefined) this.publishLocal(certificate).catch(() => {});
+    if (certificate !== undefined) this.#retainCertificate(certificate, quota).catch(() => {});
   }
 
-  /** Returns false if the message is refused. */
-  #chargeQuota(link: LinkToClient, quota: ClientQuota, packet: PublishPacket, match: SessionMatch): boolean {
+  /** Returns false if the message is refused, and undefined if it needs no storage. */
+  #chargeQuota(
+    link: LinkToClient,
+    quota: ClientQuota,
+    packet: PublishPacket,
+    match: SessionMatch,
+  ): StorageCharge | undefined | false {
     const audience = this.#deps.dispatcher.audience(match);
-    // A message that is stored only because the lease is uncertain is free.
-    const isLogged = audience.kind === 'stream' || (audience.kind === 'durable' && packet.qos > 0);
-    const records = (isLogged ? 1 : 0) + (packet.retain ? 1 : 0);
-    if (records > 0 && !this.#freesStorage(packet, records) && !chargeStorage(link, quota, packet, records))
-      return false;
+    const records = this.#chargedRecords(packet, audience);
+    const charge = records && new StorageCharge(quota, packet, records);
+    if (charge?.applyTo(link, packet) === false) return false;
     if (match.receivers.length >= SUBSCRIBERS_PER_MESSAGE) quota.chargeFanOut(connectedReceivers(match, audience));
-    return true;
+    return charge;
+  }
+
+  /** Returns the records of a message that count toward `stored_per_day`, if any. */
+  chargedRecords(message: ChargedMessage): Records | undefined {
+    const { dispatcher } = this.#deps;
+    return this.#chargedRecords(message, dispatcher.audience(dispatcher.match(message.topicName)));
+  }
+
+  #chargedRecords(message: ChargedMessage, { kind }: Audience): Records | undefined {
+    // A message that is stored only because the lease is uncertain is free.
+    const logged = kind === 'stream' || (kind === 'durable' && message.qos > 0);
+    const isFree = message.retain ? this.#freesStorage(message, logged) : !logged;
+    return isFree ? undefined : { logged, retained: message.retain };
   }
 
   /** An empty retained message for a topic that has none deletes nothing, so it must not fill the log for free. */
-  #freesStorage({ topicName, payload, retain }: PublishPacket, records: number): boolean {
+  #freesStorage({ topicName, payload }: ChargedMessage, isLogged: boolean): boolean {
     const { retained } = this.#deps;
-    if (!retain || payload.length > 0) return false;
-    return records === 1 || retained.bytesOf(topicName) !== undefined || retained.isBeingReplaced(topicName);
+    if (payload.length > 0) return false;
+    return !isLogged || retained.bytesOf(topicName) !== undefined || retained.isBeingReplaced(topicName);
+  }
+
+  /** If the copy exceeds a quota, the earlier one is deleted, because it describes another session of the node. */
+  #retainCertificate(certificate: LocalMessage, quota: ClientQuota | undefined): Promise<void> {
+    const { retained } = this.#deps;
+    const records = quota && this.chargedRecords(certificate);
+    const charge = quota && records && new StorageCharge(quota, { properties: undefined, ...certificate }, records);
+    if (charge?.applyToCopy() !== false) return this.publishLocal(certificate, charge);
+    return retained.removeOlder({ ...certificate, publishedAtMs: retained.timeOfNext(certificate) });
   }
 
   #traceReceivers({ port }: LinkToClient, { topicName, qos, payload }: PublishPacket, match: SessionMatch): void {
@@ -258,13 +287,13 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   #publishPending(
     link: LinkToClient,
     packet: PublishPacket,
-    { message, match, audience }: Matched,
+    { message, match, audience, charge }: Matched,
     order?: 'after will',
   ): void {
     const mustFollow = order !== undefined || (packet.retain && packet.qos > 0) || !link.acks.isClear;
     if (packet.qos === 0) {
       link.acks.waitingQoS0++; // until settled, possibly at once
-      this.#publish(new PendingPublish(message, { acks: link.acks }), { match, mustFollow });
+      this.#publish(new PendingPublish(message, { acks: link.acks, charge }), { match, mustFollow });
       if (link.acks.waitingQoS0 > 0) this.#backlogOf(audience).holdIfFull(link); // streams also store QoS 0
       if (link.acks.retainingQoS0 > 0) this.#deps.retained.backlog.holdIfFull(link);
       return;
@@ -273,6 +302,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       packetId: packet.packetId,
       session: link.session,
       acks: link.acks,
+      charge,
     });
     this.acks.begun(publication);
     if (packet.qos === 2) link.session.incoming.set(packet.packetId, { kind: 'storing', ack: publication });
@@ -337,7 +367,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /** Publishes a message from the broker itself or from the embedding application. */
-  publishLocal(message: LocalMessage): Promise<void> {
+  publishLocal(message: LocalMessage, charge?: StorageCharge): Promise<void> {
     this.received++;
     if (message.topicName.startsWith('$SYS/')) this.sysMessages++;
     this.#deps.ownership.refresh();
@@ -345,7 +375,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const { topicName, payload, qos, retain, properties, messageExpiryInterval } = message;
     const expiresAtMs = messageExpiryInterval === undefined ? undefined : nowMs + messageExpiryInterval * 1000;
     const fields = { topicName, payload, qos, retain, properties, publisherId: '', publishedAtMs: nowMs, expiresAtMs };
-    return this.#publishAndWait(new OutgoingMessage(fields, nowMs, 'lent'), undefined);
+    return this.#publishAndWait(new OutgoingMessage(fields, nowMs, 'lent'), { charge });
   }
 
   /** Publishes a will. The producer id deduplicates it if a restart triggers it again. */
@@ -356,17 +386,21 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   /** Publishes a message idempotently: the message shard stores it once, regardless of retries. */
   publishOnce(message: OutgoingMessage, producer: Producer, isWill = false): Promise<void> {
     this.#deps.ownership.refresh();
-    return this.#publishAndWait(message, producer, isWill);
+    return this.#publishAndWait(message, { producer, isWill });
   }
 
-  #publishAndWait(message: OutgoingMessage, producer: Producer | undefined, isWill = false): Promise<void> {
+  #publishAndWait(
+    message: OutgoingMessage,
+    how: { readonly producer?: Producer; readonly isWill?: boolean; readonly charge?: StorageCharge | undefined },
+  ): Promise<void> {
+    const { producer, isWill, charge } = how;
     return new Promise((resolve, reject) => {
       const { dispatcher, liveTopics } = this.#deps;
       const match = dispatcher.match(message.topicName);
       if (isWill) liveTopics.countUnwatched(message, dispatcher.audience(match));
       else if (liveTopics.isOn) liveTopics.count(message, dispatcher.audience(match));
       this.#publish(
-        new PendingPublish(message, { waiter: { resolve, reject }, producerId: producer?.id }),
+        new PendingPublish(message, { waiter: { resolve, reject }, producerId: producer?.id, charge }),
         { match, mustFollow: message.qos > 0 || message.publisherId !== '' },
         producer,
       );
@@ -400,7 +434,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const isRefused =
       isRefusedToo(publication) || (publication.message.retain && !this.#retain(publication, this.#deps.retained));
     const isDelivered = producer !== undefined && this.#deliveredUnstored.has(producer);
-    if (!isRefused && !isDelivered) {
+    if (isRefused) publication.charge?.refund('all');
+    else if (!isDelivered) {
       if (this.gate.isPaused) this.#hold(publication, matched, producer);
       else this.#storeOrDispatch(publication, matched, producer);
     }
@@ -417,8 +452,10 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     this.gate.hold((error) => {
       const refusal = error ?? (packetId === 0 ? undefined : acks?.refusal); // see isRefusedToo()
       this.#deps.ownership.refresh();
-      if (refusal !== undefined) publication.failure = refusal;
-      else
+      if (refusal !== undefined) {
+        publication.failure = refusal;
+        publication.charge?.refund('logged');
+      } else
         this.#storeOrDispatch(publication, { match: dispatcher.match(message.topicName), mustFollow: true }, producer);
       backlog.remove(bytes);
       this.settlement.end(publication);
@@ -465,12 +502,17 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       publication.answer = ReasonCode.quotaExceeded;
       return false;
     }
+    const { charge } = publication;
+    const refund = charge && ((error?: unknown) => charge.refund('retained', error));
+    if (isFull) refund?.();
     if (message.qos === 0 && publication.acks !== undefined) {
       const written = isFull ? retained.removeOlder(message) : retained.storeLater(message);
       if (written !== undefined) publication.acks.countRetaining(written);
+      if (refund !== undefined) written?.catch(refund);
       return true;
     }
     const isKept = isFull ? retained.removeOlder(message) : retained.store(message, () => this.onOverdue(publication));
+    if (refund !== undefined) isKept.catch(refund);
     this.settlement.waitFor(publication, isKept);
     return true;
   }
@@ -559,6 +601,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     this.#undispatched.remove(publication.message);
     assert(publication.at === undefined, 'a stored message must not fail');
     publication.failure = error; // takes precedence: it shows if the message may be stored
+    publication.charge?.refund('logged', error);
     if (publication.packetId !== 0 && publication.acks !== undefined)
       publication.acks.refusal ??= errorForLaterRecords(error);
     const code = error instanceof StorageError ? error.code : 'UNKNOWN';

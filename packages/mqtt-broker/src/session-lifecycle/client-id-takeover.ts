@@ -8,6 +8,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { DISCARD_MS } from '../delivery/session-connection-interface.js';
 import type { DetachReason } from '../engine-api/engine-contract.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -58,7 +59,10 @@ export class ClientIdTakeover {
         this.#draining.delete(link);
         resolve(reason);
       };
-      const timer = this.#clock.setTimer(LAST_PACKETS_MS, () => settle(undefined));
+      let timer = this.#clock.setTimer(LAST_PACKETS_MS - DISCARD_MS, () => {
+        timer = this.#clock.setTimer(DISCARD_MS, () => settle(undefined));
+        link.port.discardThrottledInput?.();
+      });
       this.#draining.set(link, settle);
       queueMicrotask(() => link.publishNow()); // deferred: it may detach, which needs the client lock
     });

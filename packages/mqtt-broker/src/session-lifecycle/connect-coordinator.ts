@@ -118,6 +118,7 @@ export class ConnectCoordinator {
     const { clientId, cleanStart } = request.connect;
     const { username } = request.port;
     this.#checkMemory('session on this node', clientId);
+    if (this.#deps.quotas?.lacksSession(request.port)) await this.#checkQuotaBeforeFetch(request);
     // Read first, because a peer discards the session without sending it.
     const needsSize =
       cleanStart &&
@@ -184,6 +185,13 @@ export class ConnectCoordinator {
   /** Errors: QUOTA_EXCEEDED. */
   #checkQuota({ port, sessionExpirySeconds }: AttachRequest, replaced?: Session): void {
     if (sessionExpirySeconds > 0 && !isBridge(port.clientId)) this.#deps.quotas?.checkNewSession(port, replaced);
+  }
+
+  /** A peer deletes the session for a Clean Start or another user, even if the client is then refused. */
+  async #checkQuotaBeforeFetch(request: AttachRequest): Promise<void> {
+    const { clientId, cleanStart } = request.connect;
+    const owner = cleanStart ? undefined : (await this.#deps.store.read(clientId))?.record;
+    if (cleanStart || (owner !== undefined && owner.username !== request.port.username)) this.#checkQuota(request);
   }
 
   #checkMemory(request: MemoryRequest, clientId: string): void {

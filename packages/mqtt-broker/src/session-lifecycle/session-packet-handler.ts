@@ -45,6 +45,7 @@ import { contentOf } from '../session/incoming-packets.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { StartOutcome } from '../subscribe/pending-starts.js';
 import type { Slicing, SubscribeHandler, SubscribeSlicing } from '../subscribe/subscribe-handler.js';
+import type { SubscriptionRecheck } from '../subscribe/subscription-recheck.js';
 import type { WillPublisher } from '../will/will-publisher.js';
 import type { Qos2SessionTracker } from './qos2-session-tracker.js';
 import type { SessionLifecycle } from './session-lifecycle.js';
@@ -67,7 +68,8 @@ export interface SessionPacketHandlerDeps {
   readonly subscriptions: SubscribeHandler;
   readonly unreleased: UnreleasedPackets;
   readonly qos2Tracker: Qos2SessionTracker;
-  readonly routing: Pick<SessionRouting, 'onStarted' | 'onLeaving'>;
+  readonly routing: Pick<SessionRouting, 'onStarted' | 'onLeaving' | 'onJobsPaused'>;
+  readonly recheck: Pick<SubscriptionRecheck, 'onLoginRenewed'>;
   readonly registry: Pick<SessionRegistry, 'withLock'>;
   readonly lifecycle: Pick<SessionLifecycle, 'detach'>;
 }
@@ -354,6 +356,20 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     if (this.#state !== 'started') return;
     this.session.delivery.leave();
     this.#deps.routing.onLeaving(this.session);
+  }
+
+  onJobsPaused(): void {
+    if (this.#state === 'started') this.#deps.routing.onJobsPaused(this.session);
+  }
+
+  onLoginRenewed(): void {
+    if (this.#state === 'started') this.#deps.recheck.onLoginRenewed(this.session, this.port);
+  }
+
+  onceAnswered(listener: () => void): void {
+    assert(!this.isPublishing, 'a held message must be published first');
+    if (this.acks.length === 0) listener();
+    else this.acks.onEmpty = listener;
   }
 
   detach(reason: DetachReason): Promise<void> {

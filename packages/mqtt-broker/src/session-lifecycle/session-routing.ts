@@ -72,6 +72,13 @@ export class SessionRouting {
     this.#deps.inboxes.onDisconnected(session);
   }
 
+  /** Called when a worker stops or resumes taking jobs. Those that it has not been sent go back to the queue. */
+  onJobsPaused(session: Session): void {
+    this.#deps.inboxes.onUnsubscribed(session);
+    this.#deps.groups.connected(session);
+    this.onCapacity(session);
+  }
+
   /** Called when a session outlives its connection. Commits its cursors. */
   async onDetached(session: Session, link: LinkToClient): Promise<void> {
     assert(session.link === undefined, 'an offline session must have no connection');

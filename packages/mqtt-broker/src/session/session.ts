@@ -427,7 +427,7 @@ export class Session implements Consumer {
   }
 
   get canTakeMessage(): boolean {
-    return this.delivery.assignmentCapacity > 0;
+    return this.delivery.assignmentCapacity > 0 && !this.link?.port.remoteWorker?.pauses;
   }
 
   get inflightCount(): number {
@@ -435,7 +435,7 @@ export class Session implements Consumer {
   }
 
   get isConnected(): boolean {
-    return this.isLocal;
+    return this.isLocal && !this.link?.port.remoteWorker?.pauses;
   }
 
   /** The connection, once CONNACK is queued. No packet may precede CONNACK. [MQTT-3.2.0-1] */

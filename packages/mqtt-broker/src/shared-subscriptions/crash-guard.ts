@@ -9,7 +9,7 @@
 // quorum to another's crash cannot tell that it was not at fault.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { crashBatchMax } from './delivery-failures.js';
+import { crashBatchMax, ISOLATION } from './delivery-failures.js';
 import type { GroupMessage } from './group-message.js';
 import type { JobHistory } from './job-history.js';
 import type { JobStore } from './job-store.js';
@@ -21,11 +21,6 @@ export interface GuardedQueue {
 }
 
 const RECORDING_MS = 60_000;
-/**
- * How long a running job keeps others from starting, so that a long or stuck handler cannot stop all queues. It doubles
- * with each crash of the job, until it covers the time that the job takes to crash.
- */
-const EXCLUSION = { firstMs: 10_000, msMax: 86_400_000 };
 
 const isSuspect = ({ history }: GroupMessage): boolean => crashBatchMax(history) < Number.POSITIVE_INFINITY;
 
@@ -162,7 +157,7 @@ export class CrashGuard {
 
   /** Returns the end of the job's exclusion. */
   #record(item: GroupMessage, { history }: GuardedQueue): number {
-    const untilMs = this.#clock.now() + Math.min(EXCLUSION.firstMs * 2 ** item.history.crashes, EXCLUSION.msMax);
+    const untilMs = this.#clock.now() + Math.min(ISOLATION.firstMs * 2 ** item.history.crashes, ISOLATION.msMax);
     this.#recorded.set(item, untilMs);
     history.save(item, { state: 'started', epoch: item.member?.worker?.epoch ?? 0 });
     return untilMs;

@@ -1,8 +1,9 @@
 // Decides what becomes of a share group's message after a delivery that was not acknowledged.
 //
 //   - A rejection counts towards the delivery limit. So does a lost connection, if the message was alone in flight.
-//   - If several were in flight, they are suspects. The oldest is sent alone next, because most workers handle messages
-//     in order. The others are sent in smaller batches, until the poison message is alone.
+//   - One lost connection is usually a deployment. From the second on, the messages are suspects. The oldest is sent
+//     alone next, because most workers handle messages in order. The others are sent in smaller batches, until the poison
+//     message is alone.
 //   - An orderly return is free at first. A worker may also exit cleanly on a poison message, so beyond a limit, it is a
 //     failure of the member's oldest message.
 //   - A handler of work() always has retries and dead letters, whatever the declaration.
@@ -24,6 +25,8 @@ export interface DeliveryHistory {
   readonly crashes: number;
   /** Set for a suspect: the size of the largest batch in which it may be sent. */
   readonly batchMax: number | undefined;
+  /** How long it may block a member as a suspect. Absent before its first lost connection, and 0 before its second. */
+  readonly isolationMs?: number | undefined;
 }
 
 export const NO_FAILURES: DeliveryHistory = {
@@ -40,8 +43,15 @@ type Verdict = { readonly history: DeliveryHistory } & (
   | { readonly next: 'giveUp' }
 );
 
-export type RetryPolicy = Pick<ShareGroupPolicy, 'deliveriesMax' | 'retryDelayMs'> & { readonly isDeclared: boolean };
+export type RetryPolicy = Pick<ShareGroupPolicy, 'deliveriesMax' | 'retryDelayMs' | 'ackTimeoutMs'> & {
+  readonly isDeclared: boolean;
+};
 
+/**
+ * How long a suspect keeps other jobs from starting, so that a long or stuck handler cannot stop a queue. It doubles
+ * with each crash, until it covers the time that the job takes to crash.
+ */
+export const ISOLATION = { firstMs: 10_000, msMax: 86_400_000 };
 const FREE_RETURNS_MAX = 20;
 /** Each round costs a crash, so suspects are divided by more than two. */
 const BATCHES_PER_ROUND = 4;
@@ -62,7 +72,7 @@ function withHandlerDefaults(policy: RetryPolicy): RetryPolicy {
 
 export function judgeFailure(before: DeliveryHistory, failure: Failure, policy: RetryPolicy): Verdict {
   const { deliveriesMax, retryDelayMs, isDeclared } = isOfHandler(failure) ? withHandlerDefaults(policy) : policy;
-  const history = withFailure(before, failure);
+  const history = withFailure(before, failure, policy.ackTimeoutMs ?? 0);
   if (history.failures === before.failures) return { history, next: 'retry', delayMs: 0 };
   const isExhausted = history.attempts > before.attempts && history.attempts >= (deliveriesMax ?? Infinity);
   const isFinal = failure.cause === 'abandoned' || (failure.cause === 'rejected' && failure.handler === 'permanent');
@@ -77,7 +87,7 @@ export function backoffMs(firstMs: number, { failures }: DeliveryHistory): numbe
   return Math.min(firstMs * Math.min(2 ** (failures - 1), BACKOFF.factorMax), BACKOFF.msMax);
 }
 
-function withFailure(before: DeliveryHistory, failure: Failure): DeliveryHistory {
+function withFailure(before: DeliveryHistory, failure: Failure, ackTimeoutMs: number): DeliveryHistory {
   const failed = { ...before, failures: before.failures + 1 };
   const attempted = { ...failed, attempts: before.attempts + 1 };
   if (!('suspects' in failure)) return { ...attempted, batchMax: undefined };
@@ -88,14 +98,20 @@ function withFailure(before: DeliveryHistory, failure: Failure): DeliveryHistory
     const wasAlone = suspects === 1 && crashBatchMax(before) === 1;
     return { ...(wasAlone ? attempted : failed), crashes: before.crashes + 1, batchMax };
   }
-  if (cause !== 'orderly') return { ...(suspects === 1 ? attempted : failed), batchMax };
+  // A message that hangs its member fails alone only if its isolation outlasts the timeout.
+  const leastMs = ISOLATION.firstMs + (cause === 'timeout' && isOldest ? ackTimeoutMs : 0);
+  const isolationMs = Math.min(Math.max(2 * (before.isolationMs ?? 0), leastMs), ISOLATION.msMax);
+  if (cause !== 'orderly') {
+    const isFirst = before.isolationMs === undefined && before.batchMax === undefined;
+    return { ...(suspects === 1 ? attempted : failed), ...(isFirst ? { isolationMs: 0 } : { batchMax, isolationMs }) };
+  }
   const returns = before.returns + 1;
   const returnsAsOldest = before.returnsAsOldest + (isOldest ? 1 : 0);
   return {
     ...(isOldest && returnsAsOldest > FREE_RETURNS_MAX ? attempted : before),
     returns,
     returnsAsOldest,
-    batchMax: returns >= FREE_RETURNS_MAX ? batchMax : before.batchMax,
+    ...(returns >= FREE_RETURNS_MAX && { batchMax, isolationMs }),
   };
 }
 

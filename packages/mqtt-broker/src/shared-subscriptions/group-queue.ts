@@ -38,6 +38,7 @@ import {
   crashBatchMax,
   describeFailure,
   type Failure,
+  ISOLATION,
   isOfHandler,
   judgeFailure,
   NO_FAILURES,
@@ -948,7 +949,8 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     const monitoring = { ...this.#monitoring, failures, jobId, addsProperties };
     const isGuarded = item.member?.worker !== undefined && crashBatchMax(history) === batchMax;
     if (isGuarded || this.#policy?.deliveriesMax === undefined) return monitoring;
-    return { ...monitoring, batchMax, group: qos === 2 ? this.#source.name : monitoring.group };
+    const isolationMs = batchMax && (history.isolationMs || ISOLATION.firstMs);
+    return { ...monitoring, batchMax, isolationMs, group: qos === 2 ? this.#source.name : monitoring.group };
   }
 
   #memberFor(message: OutgoingMessage): GroupMember | undefined {

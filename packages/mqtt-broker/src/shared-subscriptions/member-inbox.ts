@@ -4,7 +4,7 @@
 // Invariants:
 //   - Messages are sent in the order of their arrival, so no broker starves another. Each broker queues at most one
 //     send window.
-//   - No more messages are in flight than the smallest `batchMax` among them allows.
+//   - A suspect limits the messages in flight for a bounded time (suspect-isolation.ts).
 //   - A connection that the broker or an operator closes is no failure.
 //   - A message's timeout starts when it becomes the oldest unacknowledged one, so a large window does not time out a
 //     member that works steadily. It also runs while the message is queued behind messages that have no timeout.
@@ -28,11 +28,14 @@ import type { Consumer, ConsumerChannel } from '../delivery/share-group-member.j
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import { JOB_PROPERTIES, WORKER_CODES } from '../protocol/worker-protocol.js';
 import type { JobIds } from './job-id.js';
+import { SuspectIsolation } from './suspect-isolation.js';
 
 export interface MemberInboxDeps {
   readonly clock: Clock;
   readonly stats: DeliveryStats;
   readonly jobIds: JobIds;
+  /** Called when the member takes messages again although it has acknowledged none. */
+  readonly onCapacity: (consumer: Consumer) => void;
   readonly options: { readonly inflightMax: number; readonly queuedBytesMax: number };
 }
 
@@ -61,8 +64,7 @@ export class MemberInbox {
   readonly #timed = new Set<Assignment>();
   /** The queued messages with a timeout, oldest first. */
   readonly #timedWaiting = new Set<Assignment>();
-  /** The number of suspects in flight, and the smallest `batchMax` since there were none. */
-  readonly #suspects = { count: 0, batchMax: Number.POSITIVE_INFINITY };
+  readonly #suspects: SuspectIsolation;
   /** Set while a suspect waits for unmonitored messages. */
   #isolation: Timer | 'timed out' | undefined;
   #oldest: { readonly assignment: Assignment; readonly dueMs: number } | undefined;
@@ -75,6 +77,7 @@ export class MemberInbox {
     this.#channel = consumer.channel;
     this.connection = connection;
     this.#deps = deps;
+    this.#suspects = new SuspectIsolation(deps.clock, () => this.#resume());
   }
 
   /** Whether offerLocal() would accept a message. */
@@ -93,6 +96,7 @@ export class MemberInbox {
 
   get window(): number {
     const { channel, worker } = this.#consumer;
+    if (channel?.remoteWorker?.pauses) return 0;
     return worker?.concurrency ?? Math.min(channel?.receiveMaximum ?? 0, this.#deps.options.inflightMax);
   }
 
@@ -137,6 +141,7 @@ export class MemberInbox {
   close(): void {
     this.#timer?.timer.cancel();
     this.#endIsolation();
+    this.#suspects.close();
     this.#timed.clear();
     this.#timedWaiting.clear();
     this.#oldest = undefined;
@@ -172,16 +177,23 @@ export class MemberInbox {
     return first?.assignment;
   }
 
-  #mayJoin({ monitoring }: Assignment): boolean {
-    const { batchMax = Number.POSITIVE_INFINITY } = monitoring ?? {};
-    if (this.#inflight.size >= Math.min(batchMax, this.#suspects.batchMax)) return false;
-    if (batchMax > 1) return true;
+  #mayJoin(assignment: Assignment): boolean {
+    const batchMax = assignment.monitoring?.batchMax;
+    if (this.#inflight.size >= this.#suspects.batchMax) return false;
+    if (batchMax === undefined) return true;
+    if (!this.#suspects.admits(assignment, this.#inflight)) return false;
+    if (batchMax > 1 || this.#inflight.size > 0) return true;
     if (this.#consumer.inflightCount === 0 || this.#isolation === 'timed out') return true;
     this.#isolation ??= this.#deps.clock.setTimer(ISOLATION_MS_MAX, () => {
       this.#isolation = 'timed out';
-      this.drain();
+      this.#resume();
     });
     return false;
+  }
+
+  #resume(): void {
+    this.drain();
+    this.#deps.onCapacity(this.#consumer);
   }
 
   #endIsolation(): void {
@@ -216,10 +228,7 @@ export class MemberInbox {
     if (monitoring.batchMax !== 1 || this.#consumer.inflightCount === 0) this.#endIsolation();
     const mayBeAlone = this.#consumer.inflightCount === this.#inflight.size;
     this.#inflight.add(assignment);
-    if (monitoring.batchMax !== undefined) {
-      this.#suspects.count++;
-      this.#suspects.batchMax = Math.min(this.#suspects.batchMax, monitoring.batchMax);
-    }
+    this.#suspects.onSent(assignment, this.#inflight.size);
     if (this.#hasTimeout(assignment) && this.#timed.add(assignment).size === 1) this.#timeOldest();
     const message = this.#withJobProperties(assignment);
     const outcome = this.#consumer.take(
@@ -288,8 +297,7 @@ export class MemberInbox {
 
   #forget(assignment: Assignment): void {
     this.#inflight.delete(assignment);
-    if (assignment.monitoring?.batchMax !== undefined && --this.#suspects.count === 0)
-      this.#suspects.batchMax = Number.POSITIVE_INFINITY;
+    if (assignment.monitoring?.batchMax !== undefined) this.#suspects.onEnded(assignment);
     this.#timed.delete(assignment);
     if (this.#oldest?.assignment === assignment || this.#isTimingWaiting) this.#timeOldest();
   }

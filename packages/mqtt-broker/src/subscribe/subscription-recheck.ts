@@ -286,6 +286,14 @@ export class SubscriptionRecheck {
     this.#updatePerMessageCheck(session, port);
   }
 
+  /** Applies the permissions of a connected client's new login. */
+  onLoginRenewed(session: Session, port: SessionPort): void {
+    if (session.loginPermissions === port.loginPermissions) return;
+    session.loginPermissions = port.loginPermissions;
+    this.recheck(session);
+    if (session.link?.port === port) this.#deps.onCapacity(session);
+  }
+
   /** Must be called before new subscriptions take effect. */
   granting(port: SessionPort): void {
     if (this.#deps.permissions.readsPart(port)) this.#checkPerMessage(port);

@@ -26,14 +26,17 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Producer } from '@robustmq/storage-adapter';
+import { isBridge } from '../access/bridge-client-id.js';
 import { narrowLogin } from '../access/login-permissions.js';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { isLate, READING_MS } from '../limits/process-pause-detection.js';
+import type { QuotaTable } from '../limits/quota-table.js';
 import { type AttemptDeps, findEarlierAttempt } from '../log/find-earlier-attempt.js';
 import type { Message } from '../protocol/message.js';
 import type { Will } from '../protocol/packets.js';
 import type { PublishPath } from '../publish/publish-path.js';
+import { storedBytes } from '../publish/storage-quota.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { Session } from '../session/session.js';
 import type { WillRecord } from '../session/session-record.js';
@@ -45,6 +48,7 @@ export interface WillPublisherDeps extends AttemptDeps {
   readonly retained: RetainedStore;
   readonly permissions: CurrentPermissions;
   readonly stats: DeliveryStats;
+  readonly quotas?: Pick<QuotaTable, 'chargeWill'> | undefined;
   /** Called when an attempt starts. `stored` settles when it completes. */
   readonly onSent?: (clientId: string, stored: Promise<void>) => void;
 }
@@ -304,10 +308,10 @@ export class WillPublisher {
   }
 
   async #append(due: DueWill): Promise<void> {
-    const { publishPath, retained, clock, shards } = this.#deps;
+    const { retained, clock, shards } = this.#deps;
     const { topicName, retain } = due.record.will;
     // A will that has not waited is the newest message of its topic, whatever the clock says.
-    if (this.#untried.delete(due.record)) return await publishPath.publishWill(this.#messageOf(due), due.producer);
+    if (this.#untried.delete(due.record)) return await this.#publishAndCharge(due, this.#messageOf(due));
     await shards.bridgesMoved;
     await findEarlierAttempt({ topicName, publisherId: due.session.clientId }, due.producer, this.#deps);
     const earliestMs = Math.min(due.sinceMs, this.#adoptedDueMs.get(due.record) ?? due.sinceMs);
@@ -325,7 +329,15 @@ export class WillPublisher {
     const changedMs = mayBeStale ? retained.lastChangeMs(topicName) : undefined;
     const sinceMs = mayBeStale && this.#isRetainedByOther(due) ? earliestMs : due.sinceMs;
     const isStale = changedMs !== undefined && rebased(clock, changedMs) > rebased(clock, sinceMs);
-    await publishPath.publishWill({ ...this.#messageOf(due), retain: retain && !isStale }, due.producer);
+    await this.#publishAndCharge(due, { ...this.#messageOf(due), retain: retain && !isStale });
+  }
+
+  async #publishAndCharge({ session: { clientId }, record, producer }: DueWill, message: Message): Promise<void> {
+    const { publishPath, quotas } = this.#deps;
+    const { username, loginPermissions } = record;
+    const records = isBridge(clientId) ? undefined : publishPath.chargedRecords(message);
+    await publishPath.publishWill(message, producer);
+    if (records) quotas?.chargeWill({ clientId, username, loginPermissions }, storedBytes(clientId, message, records));
   }
 
   /** The client's own message precedes its will, even if it has expired since or its broker's clock was ahead. */

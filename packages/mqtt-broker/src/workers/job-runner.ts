@@ -4,7 +4,8 @@
 import { inspect } from 'node:util';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { nextTurn } from '@robustmq/stdx/pause';
+import { onAbort } from '@robustmq/stdx/on-abort';
+import { nextTurn, pause } from '@robustmq/stdx/pause';
 import { handlerRejection, type Rejection } from '../delivery/delivery-interfaces.js';
 import { MqttError } from '../protocol/errors.js';
 import { isPermanent } from './permanent-job-error.js';
@@ -45,6 +46,9 @@ export class JobRunner {
   #waitingBytes = 0;
   /** An aborted handler is not among them, so one that hangs cannot keep its slot. */
   readonly #running = new Set<Run>();
+  /** The handlers that abort() has interrupted, until they return. */
+  readonly #aborted = new Set<Run>();
+  #onAbortedReturned: (() => void) | undefined;
   readonly #idleWaiters: (() => void)[] = [];
   /** When the first job of this event-loop iteration started. */
   #sliceStartMs: number | undefined;
@@ -75,10 +79,26 @@ export class JobRunner {
     const runs = [...this.#running];
     for (const run of runs) {
       this.#remove(run);
+      this.#aborted.add(run);
       run.controller.abort(reason);
     }
     this.#notifyIfIdle();
     return [...runs.map(({ job }) => job), ...this.#waiting.splice(0)];
+  }
+
+  /** Resolves when the handlers that abort() has interrupted have returned, at the timeout, or with the signal. */
+  async awaitAborted(timeoutMs: number, signal: AbortSignal): Promise<void> {
+    if (this.#aborted.size === 0) return;
+    const done = new AbortController();
+    this.#onAbortedReturned = () => done.abort();
+    const forget = onAbort(signal, this.#onAbortedReturned);
+    await pause(this.#deps.clock, timeoutMs, done.signal);
+    forget();
+    this.#aborted.clear();
+  }
+
+  #onReturned(run: Run): void {
+    if (this.#aborted.delete(run) && this.#aborted.size === 0) this.#onAbortedReturned?.();
   }
 
   #startNext(): void {
@@ -104,7 +124,7 @@ export class JobRunner {
     const { clock, handler } = this.#deps;
     const { job, controller } = run;
     await (this.#isSliceUsed() ? nextTurn(clock) : undefined); // also leaves the dispatch that sent the job
-    if (!this.#running.has(run)) return;
+    if (!this.#running.has(run)) return this.#onReturned(run);
     // After a pause of this process, the results that have arrived are read first.
     if (job.timeoutMs > 0)
       run.timer = clock.setTimer(job.timeoutMs, () => clock.setImmediate(() => this.#timeOut(run)));
@@ -114,6 +134,7 @@ export class JobRunner {
       this.#fail(run, error);
     }
     this.#finish(run, undefined);
+    this.#onReturned(run);
   }
 
   #timeOut(run: Run): void {

@@ -73,9 +73,14 @@ export class WorkerSet {
     if (this.#workers.size === 0) return undefined;
     return Promise.all(Array.from(this.#workers.values(), (close) => close()));
   }
+
+  /** Ends the wait of close() for the handlers. */
+  abort(): void {
+    for (const worker of this.#workers.keys()) void worker.close(0);
+  }
 }
 
-const optionalTimeout = (name: string, given: number | null | undefined): number | undefined =>
+export const optionalTimeout = (name: string, given: number | null | undefined): number | undefined =>
   given == null ? undefined : check.integer(name, given);
 
 /** Each job gets its own resource, so that a handler's AsyncLocalStorage.enterWith() does not reach the next job. */

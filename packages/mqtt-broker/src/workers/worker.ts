@@ -14,6 +14,8 @@ import type { WorkHandler } from './worker-types.js';
 const RETRY_MS = 500;
 /** Outlasts an election or the start of a peer. */
 const START_TIMEOUT_MS = 30_000;
+/** How long aborted handlers delay the next membership, which could get their jobs again. */
+const ABORTED_MS_MAX = 10_000;
 
 export interface QueueName {
   readonly group: string;
@@ -32,7 +34,7 @@ export interface Membership {
 /** Where the queues are: in a broker of this process, or on a server. */
 export interface QueueHost {
   declare(queue: WorkerQueue): Promise<void>;
-  /** Calls `onCreated` before it returns, unless it rejects at once. */
+  /** Calls `onCreated` before it returns, unless it rejects at once. Each worker has its own `queue` object. */
   join(queue: QueueName, runner: JobRunner, onCreated: (membership: Membership) => void): Promise<void>;
 }
 
@@ -51,6 +53,7 @@ interface WorkerSpec extends WorkerQueue {
 
 export class Worker {
   readonly #spec: WorkerSpec;
+  readonly #queue: QueueName;
   readonly #deps: WorkerDeps;
   readonly #log: RateLimitedLog;
   readonly #closing = new AbortController();
@@ -58,6 +61,7 @@ export class Worker {
 
   constructor(spec: WorkerSpec, deps: WorkerDeps) {
     this.#spec = spec;
+    this.#queue = { group: spec.queue.group, filter: spec.queue.filter };
     this.#deps = deps;
     this.#log = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
   }
@@ -106,6 +110,7 @@ export class Worker {
         { queue: queue.group, topic: message.topicName, jobId, attempt, err },
         message.qos === 0 ? 'a handler failed, and its QoS 0 message is not retried' : 'a handler failed',
       );
+    await this.#membership?.runner.awaitAborted(ABORTED_MS_MAX, this.#closing.signal);
     const runner = new JobRunner(concurrency, { clock, handler, onFailure });
     const onCreated = (consumer: Membership): void => {
       this.#membership = { consumer, runner };
@@ -113,7 +118,7 @@ export class Worker {
     try {
       await withHost(async (host) => {
         this.#closing.signal.throwIfAborted();
-        await host.join({ group: queue.group, filter: queue.filter }, runner, onCreated);
+        await host.join(this.#queue, runner, onCreated);
       });
     } catch (error) {
       this.#membership?.consumer.evict('broker', errorMessage(error));

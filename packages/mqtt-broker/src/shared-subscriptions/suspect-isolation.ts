@@ -1,0 +1,89 @@
+// Limits what one member holds beside a suspect, so that the next lost connection tells which message is poison.
+//
+//   - A suspect waits until the member has fewer messages than its `batchMax`, and then keeps further ones out.
+//   - Both together last at most its `isolationMs`, because any job may run for hours.
+//   - A message that has outlasted one wait does not cause the next suspect to wait as long again. Beside
+//     such messages, a suspect cannot be told apart anyway, so it keeps none out.
+
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { Assignment } from '../delivery/delivery-interfaces.js';
+
+const UNLIMITED = Number.POSITIVE_INFINITY;
+
+export class SuspectIsolation {
+  /** The smallest `batchMax` of the suspects that keep other messages out. */
+  batchMax = UNLIMITED;
+  readonly #clock: Clock;
+  readonly #onExpired: () => void;
+  /** Those suspects, each with the end of its isolation. */
+  readonly #running = new Map<Assignment, number>();
+  /** The suspect that is sent next. */
+  #next: { readonly suspect: Assignment; readonly untilMs: number } | undefined;
+  /** Since when each message in flight has held up others. */
+  readonly #awaitedSinceMs = new WeakMap<Assignment, number>();
+  #timer: { readonly timer: Timer; readonly dueMs: number } | undefined;
+
+  constructor(clock: Clock, onExpired: () => void) {
+    this.#clock = clock;
+    this.#onExpired = onExpired;
+  }
+
+  /** Returns whether the suspect may be sent beside these messages. */
+  admits(suspect: Assignment, inflight: Iterable<Assignment>): boolean {
+    const { batchMax = UNLIMITED, isolationMs = UNLIMITED } = suspect.monitoring ?? {};
+    const nowMs = this.#clock.now();
+    if (this.#next?.suspect !== suspect) this.#next = { suspect, untilMs: nowMs + isolationMs };
+    let awaited = 0;
+    for (const other of inflight) {
+      const sinceMs = this.#awaitedSinceMs.get(other) ?? nowMs;
+      this.#awaitedSinceMs.set(other, sinceMs);
+      if (sinceMs + isolationMs <= nowMs) continue;
+      awaited++;
+      this.#arm(sinceMs + isolationMs);
+    }
+    return awaited < batchMax;
+  }
+
+  /** `inflight` includes the message. */
+  onSent(assignment: Assignment, inflight: number): void {
+    if (this.#next?.suspect !== assignment) return;
+    const { batchMax = 0, isolationMs = 0 } = assignment.monitoring ?? {};
+    const isIsolated = inflight <= batchMax;
+    if (isIsolated) this.#running.set(assignment, this.#next.untilMs);
+    this.#awaitedSinceMs.set(assignment, this.#clock.now() - (isIsolated ? 0 : isolationMs));
+    this.#next = undefined;
+    this.#update();
+  }
+
+  onEnded(assignment: Assignment): void {
+    if (this.#running.delete(assignment)) this.#update();
+  }
+
+  close(): void {
+    this.#running.clear();
+    this.#timer?.timer.cancel();
+  }
+
+  #update(): void {
+    const nowMs = this.#clock.now();
+    this.batchMax = UNLIMITED;
+    for (const [suspect, untilMs] of this.#running) {
+      if (untilMs <= nowMs) this.#running.delete(suspect);
+      else {
+        this.batchMax = Math.min(this.batchMax, suspect.monitoring?.batchMax ?? UNLIMITED);
+        this.#arm(untilMs);
+      }
+    }
+  }
+
+  #arm(dueMs: number): void {
+    if (dueMs >= (this.#timer?.dueMs ?? UNLIMITED)) return;
+    this.#timer?.timer.cancel();
+    const timer = this.#clock.setTimer(Math.max(0, Math.ceil(dueMs - this.#clock.now())), () => {
+      this.#timer = undefined;
+      this.#update();
+      this.#onExpired();
+    });
+    this.#timer = { timer, dueMs };
+  }
+}

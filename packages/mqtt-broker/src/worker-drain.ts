@@ -1,0 +1,44 @@
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Connection } from './connection/connection.js';
+
+/** Moves remote workers between their jobs: each gets no new job, and is disconnected when it runs none. */
+export class WorkerDrain {
+  readonly #clock: Clock;
+  readonly #disconnect: (worker: Connection) => void;
+  /** With the earliest time at which each is disconnected. */
+  readonly #workers = new Map<Connection, number>();
+
+  constructor(clock: Clock, disconnect: (worker: Connection) => void) {
+    this.#clock = clock;
+    this.#disconnect = disconnect;
+  }
+
+  add(worker: Connection, notBeforeMs = 0): void {
+    this.#workers.set(worker, notBeforeMs);
+    worker.pauseJobs(1);
+  }
+
+  has(connection: Connection): boolean {
+    return this.#workers.has(connection);
+  }
+
+  /** Disconnects the idle workers, and from `deadlineMs` on all. */
+  step(deadlineMs: number): void {
+    const nowMs = this.#clock.now();
+    for (const [worker, notBeforeMs] of this.#workers) {
+      if (nowMs < notBeforeMs || (worker.owesAcks && nowMs < deadlineMs)) continue;
+      this.#workers.delete(worker);
+      this.#disconnect(worker);
+    }
+  }
+
+  get isDone(): boolean {
+    return this.#workers.size === 0;
+  }
+
+  /** The remaining workers stay, and get jobs again. */
+  cancel(): void {
+    for (const worker of this.#workers.keys()) worker.pauseJobs(-1);
+    this.#workers.clear();
+  }
+}
