@@ -9,7 +9,7 @@ import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { bundle, faultNamesOf } from './src/bundle.mjs';
+import { bundle, bundleClient, faultNamesOf } from './src/bundle.mjs';
 import { builtReleases, plantedRelease, releaseAt } from './src/releases.mjs';
 import { secondsOf, startSimulator } from './src/simulator.mjs';
 
@@ -104,7 +104,7 @@ const simulators = Array.from({ length: Math.min(jobs, seeds) }, () =>
 
 async function clusterJob() {
   const job = { scenario: values.scenario, faults: values.faults?.split(',') };
-  if (values.release) return { ...job, release: releaseAt(values.release) };
+  if (values.release) return { ...job, release: releaseAt(values.release), client: await bundleClient(folder) };
   if (planted) return { ...job, release: await plantedRelease(folder) };
   return { ...job, ...(await builtReleases(folder, { rebuilds: true })) };
 }

@@ -15,6 +15,7 @@ import { ServingTogether } from '../src/serving-together.js';
 const LIBRARY = pathToFileURL(join(repositoryRoot, 'packages/mqtt-broker/dist/client/index.js')).href;
 const KEYS = Array.from({ length: 12 }, (_, i) => `orders/${i}`);
 const RELEASE_0_7 = launcherOf('323a410b');
+const RELEASE_0_8 = launcherOf('b312c225');
 
 afterEach(cleanUp);
 
@@ -97,3 +98,15 @@ it('loses no job and keeps the order of each key when a worker and a broker are 
   });
   expect(handled).toEqual([]);
 });
+
+(RELEASE_0_8 === undefined ? it.skip : it)(
+  'works with a password function on release 0.8, which cannot renew it',
+  async () => {
+    await using server = await ServingTogether.prepare([1]);
+    await server.run(1, { 'queues.billing.filter': 'orders/#' }, { launcher: RELEASE_0_8 ?? '' });
+    await using client = await connect({ url: server.urlOf(1), password: () => 'token' });
+    const handled = new Promise((resolve, reject) => client.work('billing', 'orders/#', resolve).catch(reject));
+    await client.publish({ topicName: 'orders/1', payload: '1', qos: 1 });
+    expect(await handled).toMatchObject({ topicName: 'orders/1' });
+  },
+);

@@ -90,6 +90,15 @@ export async function bundleApp(app, { outfile, version, plugins = [] }) {
   return outfile;
 }
 
+/** Returns the path of `robustmq/client` as a program of a simulated machine. */
+export async function bundleClient(folder) {
+  const outfile = join(folder, 'client.mjs');
+  const contents = "import { connect } from '@robustmq/mqtt-broker/client'; globalThis.onLoaded(connect);";
+  if (!existsSync(outfile))
+    await build({ ...BUNDLED, stdin: { contents, resolveDir: here }, outfile, plugins: [lazyBuiltins] });
+  return outfile;
+}
+
 /** A source file with planted faults becomes one module per fault, plus a module that selects among them. */
 function planting(faults) {
   const changes = faults.flatMap(({ name, file, changes }) =>

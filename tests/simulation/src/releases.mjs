@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { copyFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { bundleApp, bundlePlantedServer } from './bundle.mjs';
+import { bundleApp, bundleClient, bundlePlantedServer } from './bundle.mjs';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const NOT_AVAILABLE = 77;
@@ -27,6 +27,7 @@ export async function builtReleases(folder, { rebuilds }) {
   return {
     release: { version, isEarlier: false, bundle, metaOnly },
     previous: previous && { ...previous, version }, // the recorded commit precedes the one that has set the version
+    client: await bundleClient(folder),
     beforeStoredSettings: earlier('323a410b'),
   };
 }

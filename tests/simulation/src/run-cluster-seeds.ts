@@ -15,7 +15,7 @@ await runSeeds(
     if (job.scenario === undefined) return run.play(() => playRandomFaults(run, job, seconds));
     const scenario = SCENARIOS[job.scenario];
     if (scenario === undefined) throw new Error(`--scenario must be one of: ${Object.keys(SCENARIOS).join(', ')}`);
-    return run.play(() => scenario(new Stage(run, job.release, job.beforeStoredSettings)));
+    return run.play(() => scenario(new Stage(run, job)));
   },
   { handlesRejections: true },
 );

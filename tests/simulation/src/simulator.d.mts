@@ -16,6 +16,8 @@ export interface ClusterJob {
   readonly previous?: Release;
   /** 0.7.0, the last release without a stored configuration. */
   readonly beforeStoredSettings?: Release;
+  /** The path of a program that passes the client's connect() to its global `onLoaded`. */
+  readonly client?: string;
   /** The faults to choose from. Default: those that are switched on. */
   readonly faults?: readonly string[];
   /** Replaces the random faults. */

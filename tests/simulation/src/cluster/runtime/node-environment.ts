@@ -36,6 +36,16 @@ const MiB = 2 ** 20;
 const MEMORY = { rss: 128 * MiB, heapTotal: 64 * MiB, heapUsed: 32 * MiB, external: 0, arrayBuffers: 0 };
 const HASH_MS = 50;
 
+/** Verifies tokens with HS256. Node's own Web Crypto uses real threads. */
+const HMAC_ONLY = {
+  importKey: async (_format: string, secret: Uint8Array) => ({
+    ...{ secret, type: 'secret', usages: ['verify'], [Symbol.toStringTag]: 'CryptoKey' },
+    algorithm: { name: 'HMAC', hash: { name: 'SHA-256' } },
+  }),
+  verify: async (_algorithm: object, key: { readonly secret: Uint8Array }, signature: Uint8Array, data: Uint8Array) =>
+    crypto.createHmac('sha256', key.secret).update(data).digest().equals(signature),
+};
+
 const realRequire = createRequire(import.meta.url);
 const nothing = () => {};
 
@@ -90,7 +100,7 @@ export function nodeEnvironment(owner: SimProcess, invocation: Invocation): Node
   };
   const log = (...parts: unknown[]) => owner.print(`${parts.join(' ')}\n`);
   const globals = {
-    ...{ ...timers, ...timeClasses(owner, timers), process, performance, crypto: random },
+    ...{ ...timers, ...timeClasses(owner, timers), process, performance, crypto: { ...random, subtle: HMAC_ONLY } },
     ...{ console: { log, warn: log, error: log }, fetch: unsupported(owner, 'fetch') },
   };
   const scope = Object.create(globalThis, Object.getOwnPropertyDescriptors({ ...globals, ...invocation.globals }));

@@ -8,6 +8,7 @@ import { NODE_FAULTS } from './node-faults.js';
 import { PARTITIONS } from './partitions.js';
 import { PAUSED_BROKER } from './paused-broker.js';
 import { PROCEDURES } from './procedures.js';
+import { REMOTE_WORKERS } from './remote-workers.js';
 import type { Scenario } from './stage.js';
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -21,4 +22,5 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...CONFIGURATION,
   ...BACKUP,
   ...LEDGERS,
+  ...REMOTE_WORKERS,
 };

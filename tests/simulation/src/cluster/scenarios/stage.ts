@@ -2,7 +2,7 @@
 
 import type { Prng } from '@robustmq/stdx/prng';
 import type { ToldClient } from '../../brokers/told-client.js';
-import type { Release } from '../../simulator.mjs';
+import type { ClusterJob, Release } from '../../simulator.mjs';
 import { Cluster, IDENTICAL, type Layout } from '../cluster.js';
 import type { ClusterNode } from '../cluster-node.js';
 import { form } from '../healing.js';
@@ -26,9 +26,11 @@ export class Stage {
   readonly release: Release;
   /** Undefined if it is not built. */
   readonly beforeStoredSettings: Release | undefined;
+  readonly client: ClusterJob['client'];
   readonly prng: Prng;
 
-  constructor(run: Run, release: Release, beforeStoredSettings?: Release) {
+  constructor(run: Run, { release, beforeStoredSettings, client }: ClusterJob) {
+    this.client = client;
     this.beforeStoredSettings = beforeStoredSettings;
     this.run = run;
     this.release = release;
