@@ -16,7 +16,7 @@ import type { Ban } from '../access/ban-record-codec.js';
 import type { WriteBufferOwner } from '../delivery/connection-write-buffer.js';
 import { ConnectionWriteBuffer } from '../delivery/connection-write-buffer.js';
 import { OutboundAliases } from '../delivery/outbound-aliases.js';
-import { type CloseCause, DISCARD_MS, type SessionPort } from '../delivery/session-connection-interface.js';
+import type { CloseCause, SessionPort } from '../delivery/session-connection-interface.js';
 import type { DetachReason, LinkToSession } from '../engine-api/engine-contract.js';
 import type { ClientQuota } from '../limits/client-quota.js';
 import type { ClientRateLimits } from '../limits/client-rate-limiter.js';
@@ -470,11 +470,14 @@ export class Connection
   }
 
   #abandonLastPackets(): number {
-    // Without the rate limit, the input ends at once.
-    if (this.discardThrottledInput()) return this.phase === 'attached' ? TimerWheel.ticksFor(DISCARD_MS) : 0;
     const cause = `closed by the client, and its last packets could not be processed within ${LAST_PACKETS_MS / 1000} s`;
-    this.#end({ kind: 'client-lost', by: 'broker', detach: { kind: 'lost', cause } });
-    this.writeBuffer.endTransport();
+    const end = (): void => {
+      this.#end({ kind: 'client-lost', by: 'broker', detach: { kind: 'lost', cause } });
+      this.writeBuffer.endTransport();
+    };
+    this.#packets.finish(end);
+    this.discardThrottledInput(); // it may end with DISCONNECT
+    if (this.phase === 'attached') end();
     return 0; // #end() has set its own deadline
   }
 
