@@ -246,15 +246,15 @@ describe.each([false, true])('With a listener process: %s', (hasListenerProcess)
     expect(numbersOf(device)).toEqual(upTo(300));
   });
 
-  it('live messages arrive between retained ones', async () => {
+  it('live messages arrive between retained ones that take several seconds', async () => {
     await using broker = await TestBroker.start();
-    const backlog = { kind: 'retained', sizes: repeat(2000, 1500), qos: 0 } as const;
+    const backlog = { kind: 'retained', sizes: repeat(6000, 1500), qos: 0 } as const;
     const device = await start(broker, shape, backlog, { keepAlive: 60 });
     for (let i = 0; i < 10; i++) {
       await runUntil(broker, () => false, 100);
       await publish(broker, { kind: 'clean', sizes: [4], qos: 0 });
     }
-    await runUntil(broker, () => device.messages.length === 2010, 10_000);
+    await runUntil(broker, () => device.messages.length === 6010, 30_000);
     expect(device.messages.filter(({ retain }) => !retain)).toHaveLength(10);
     expect(device.messages.at(-1)?.retain).toBe(true);
   });
