@@ -100,6 +100,8 @@ const EXPLAINED = {
   mqtt_enhanced_logins_total:
     'Enhanced authentication exchanges, by `outcome`: `accepted`, `refused`, `renewed` (re-authentication).',
   mqtt_redirects_total: 'Clients redirected to another server, by `kind`: `now` (0x9C), `always` (0x9D).',
+  mqtt_publish_dropped_total:
+    'PUBLISH packets dropped without an acknowledgement because the broker was ending their throttled or drained connection, by `qos`.',
   mqtt_bans: 'Bans known to this node, including expired bans that are not yet removed.',
   mqtt_banned_total: 'Clients refused or disconnected because of a ban, by `kind`: `client`, `user`, `address`.',
   mqtt_flapping_bans_total: 'Client ids banned for disconnecting too often (`mqtt.flapping`).',
