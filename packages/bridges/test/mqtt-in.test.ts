@@ -62,6 +62,17 @@ describe('an inbound message', () => {
     expect(texts(device)).toEqual(all);
   });
 
+  it('is relayed after a reconnect, while SUBACK is behind the backlog on a slow link', async () => {
+    await using two = await TwoBrokers.start();
+    const other = new ScriptedBroker();
+    await (await two.startBridge({ in: ['a/#'] }, { dial: other.dial })).close();
+    Object.assign(other, { isSessionPresent: true, answersRequests: false });
+    await two.startBridge({ in: ['a/#'] }, { dial: other.dial });
+    other.publish({ topicName: 'a/1', packetId: 1 });
+    await two.idle();
+    expect(other.acknowledged).toEqual([1]);
+  });
+
   it('is not sent back to its source, even after a restart', async () => {
     await using two = await TwoBrokers.start();
     const settings = { out: ['both/#'], in: ['both/#'] };

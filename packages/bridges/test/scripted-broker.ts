@@ -10,6 +10,7 @@ export class ScriptedBroker {
   /** `+filter` for each SUBSCRIBE, and `-filter` for the first filter of each UNSUBSCRIBE. */
   readonly requests: string[] = [];
   isSessionPresent = false;
+  answersRequests = true;
   /** Returns the CONNACK code for a connection number (from 1) and protocol level. Undefined closes the connection. */
   answer: (connection: number, level: number) => number | undefined = () => 0;
   /** The reason code of the PUBACK for each PUBLISH; undefined sends none. */
@@ -46,6 +47,7 @@ export class ScriptedBroker {
     const [isMqtt5, isSubscribe] = [this.levels.at(-1) === 5, type === PacketType.subscribe];
     const at = isMqtt5 ? 7 : 6;
     this.requests.push(`${isSubscribe ? '+' : '-'}${packet.subarray(at, at + packet.readUInt16BE(at - 2))}`);
+    if (!this.answersRequests) return;
     const rest = isMqtt5 ? [0, Number(isSubscribe)] : isSubscribe ? [1] : [];
     stream.write(Buffer.from([(type + 1) << 4, 2 + rest.length, ...packet.subarray(2, 4), ...rest]));
   }

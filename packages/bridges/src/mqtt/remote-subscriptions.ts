@@ -72,11 +72,12 @@ export class RemoteSubscriptions {
   async open(session: 'resumed' | 'new' | 'clean'): Promise<void> {
     const unwanted = [...this.#marked].filter((filter) => !this.#wanted.includes(filter));
     this.#resumed = session === 'new' ? [] : this.#wanted.filter((filter) => this.#marked.has(filter));
-    // MQTT 3.1.1 sends retained messages for every SUBSCRIBE, and they could replace newer local ones.
-    const prefersRefresh = session === 'resumed' && this.#deps.remote.version !== 5;
+    // The unchanged filters of a resumed session are left to refresh(). Their SUBACK follows the remote backlog, which
+    // is not acknowledged yet, so it could time out on every connection. MQTT 3.1.1 would also send retained messages,
+    // which could replace newer local ones.
     for (const filter of this.#wanted) {
       if (!this.#resumed.includes(filter)) await this.#subscribe(filter, 'all');
-      else if (!prefersRefresh || overlapsAny(filter, unwanted)) await this.#subscribe(filter, 'none');
+      else if (session === 'clean' || overlapsAny(filter, unwanted)) await this.#subscribe(filter, 'none');
     }
     await this.#reconcile();
   }
