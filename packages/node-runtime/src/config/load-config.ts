@@ -16,9 +16,10 @@ import { expandPaths } from './path-expansion.js';
 import { limitRoles } from './program-roles.js';
 import type { Config, Role, Settings } from './schema.js';
 import { settingAt } from './schema-key-tree.js';
+import { secretOnlyBridges } from './secret-detection.js';
 import { type Assignment, asList, type SettingForm } from './setting-assignment.js';
 import { isSetting, toDeclaredForm } from './setting-forms.js';
-import { isSharedSetting, secretOnlyBridges } from './setting-owners.js';
+import { isSecret, isSharedSetting } from './setting-owners.js';
 import { environmentAssignments, flagAssignments, programAssignments, readFileContents } from './sources.js';
 import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning, warnOfFilters } from './suspicious-value-warnings.js';
@@ -72,6 +73,8 @@ export interface LoadedConfig {
   readonly warnings?: readonly string[];
   /** @internal Whether a cluster setting or a plug-in was given, or else an empty file. */
   readonly hasSharedSettings?: boolean;
+  /** @internal Whether those are all secrets, which a node must be given even beside a stored configuration. */
+  readonly hasOnlySecrets?: boolean;
   /** @internal What all sources have assigned, in the declared form. */
   readonly assignments?: readonly Assignment[];
   /** @internal The warnings about secrets that only a stored configuration can use. */
@@ -157,8 +160,8 @@ function loadAll(sources: ConfigSources): LoadedConfig {
   );
   warnings.push(...unusedSecrets);
   const used = assignments.filter(({ path: [table, name = ''] }) => table !== 'bridges' || !incomplete.has(name));
-  const hasSharedSettings =
-    (sources.file !== undefined && inFile.length === 0) || used.some(({ path }) => isSharedSetting(path.join('.')));
+  const shared = used.filter(({ path }) => isSharedSetting(path.join('.')));
+  const hasSharedSettings = (sources.file !== undefined && inFile.length === 0) || shared.length > 0;
 
   const { valid, problems: ofValues } = validate(
     used,
@@ -170,6 +173,7 @@ function loadAll(sources: ConfigSources): LoadedConfig {
     ...complete(withJoin(valid, record, warn), sources, warnings),
     form,
     hasSharedSettings,
+    hasOnlySecrets: shared.length > 0 && shared.every((one) => isSecret(one)),
     assignments,
     unusedSecrets,
   };

@@ -34,6 +34,18 @@ function isSuspectUrl(url: string): boolean {
 export const mayBeSecret = (assignment: Pick<Assignment, 'path' | 'value'>): boolean =>
   isSecret(assignment, isSuspectUrl);
 
+/** Returns the bridges of which these assignments have nothing but what a node may add to a stored bridge. */
+export function secretOnlyBridges(assignments: readonly Assignment[]): Set<string> {
+  const ofBridges = assignments.filter(({ path }) => path[0] === 'bridges');
+  const isAdded = (one: Assignment): boolean => isSecret(one) || mayBeSecret(one);
+  const names = new Set(ofBridges.filter(isAdded).map(({ path }) => path[1] ?? ''));
+  // A value of another type must reach the validation.
+  const isText = (value: unknown): boolean =>
+    typeof value === 'string' || (typeof value === 'object' && Object.values(value ?? {}).every(isText));
+  for (const one of ofBridges) if (!isAdded(one) || !isText(one.value)) names.delete(one.path[1] ?? '');
+  return names;
+}
+
 interface Line {
   readonly text: string;
   readonly origin: string;

@@ -178,3 +178,15 @@ it.each(['# ours\n', '# ours\nmqtt.cluster.message_shards = 2', '# ours\nmqtt.ac
     expect(edited.includes('# ours')).toBe(text.includes('# ours'));
   },
 );
+
+it.each(['aB3_dE5-gH7_jK9-mN1_pQ3x', 'receiveTelemetryEvents'])(
+  'lets a node have only the URL /%s of a bridge',
+  (path) => {
+    const url = `https://example.com/${path}`;
+    const { secrets, missingSecrets } = withSharedFile(
+      own(`bridges.erp.url=${url}`),
+      file('bridges.erp.out = ["a/#"]'),
+    );
+    expect([secrets, missingSecrets]).toEqual([['bridges.erp.url'], []]);
+  },
+);
