@@ -174,6 +174,17 @@ describe('a voter', () => {
     expect((await beside([1])).waitingFor).toContain('lacks the vote of b:1');
   });
 
+  it.each([
+    [PEERS, ROLES],
+    [{ 1: 'a:1', 3: 'c:1' }, ['journal', 'broker']],
+  ])('gets its meta role back only while it is a member (%#)', async (members, roles) => {
+    const { record } = await attempt(unlisted, {
+      assignment: { ...voter(PEERS).assignment, roles: ['journal', 'broker'] },
+      membership: membersOf(members, [1, 3]),
+    });
+    expect([record?.assignment?.roles, record?.assignment?.peers]).toEqual([roles, members]);
+  });
+
   it('is refused while its original responds', async () => {
     const situation = { ...voter(PEERS), membership: membersOf(PEERS, [1, 2]) };
     await expect(attempt({ 'a:1': member(1), 'y:1': member(2) }, situation)).rejects.toThrow('node 2 runs at b:1');

@@ -113,7 +113,13 @@ async function attemptCase(search: Search): Promise<Attempt> {
       warning: `join.json is damaged: it names node ${nodeId}, but identity.json and the cluster name node ${node.nodeId}. It is rebuilt`,
     };
   await assertStillMember(search, nodeId, membership);
-  const isVoter = hasMetaRole && (record.assignment ? nodeId in record.assignment.peers : raft !== undefined);
+  // join.json still lists a node whose vote was removed while it ran without the meta role.
+  const hasGivenUpVote =
+    record.assignment?.roles.includes('meta') === false &&
+    membership?.leader !== undefined &&
+    membership.members.every(({ id }) => id !== nodeId);
+  const isVoter =
+    hasMetaRole && !hasGivenUpVote && (record.assignment ? nodeId in record.assignment.peers : raft !== undefined);
   return isVoter ? await resumeVoter(search, nodeId, membership) : await resumeNonVoter(search, nodeId, membership);
 }
 

@@ -4,6 +4,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { markFormerBrokers } from './former-brokers.js';
 import { missingRoles } from './missing-roles.js';
 import { keyOf, type NodeValues } from './node-keys.js';
+import { departedMembers } from './node-rows.js';
 import { readNodeRows } from './node-table.js';
 
 const RECORD = {
@@ -81,6 +82,11 @@ it.each([
   expect((await row())?.bridges?.has('erp')).toBe(true);
   await start(1, 'meta');
   expect((await row())?.bridges?.has('erp')).toBe(counts);
+});
+
+it('a removed member has departed, unless it has only given up its vote', async () => {
+  await Promise.all([join('journal'), put('expectation', 2, { roles: ['journal'] }), start(3, 'meta', 'journal')]);
+  expect(departedMembers(await readNodeRows(meta), [1, 2, 3, 4])).toEqual([3, 4]);
 });
 
 it('a role is missing only on a running node on which the cluster counts for it', async () => {

@@ -83,6 +83,13 @@ export const activeIds = (rows: readonly NodeRow[]): number[] =>
 export const runningIds = (rows: readonly NodeRow[], role: NodeRecord['roles'][number]): number[] =>
   rows.flatMap(({ id, registration }) => (registration?.roles.includes(role) ? id : []));
 
+/** Those of the removed members that are not expected back. A node that has only given up its vote is. */
+export const departedMembers = (rows: readonly NodeRow[], removed: readonly number[]): number[] =>
+  removed.filter((member) => {
+    const { roles, decommission } = rows.find(({ id }) => id === member) ?? {};
+    return roles?.includes('meta') !== false || decommission === 'removed';
+  });
+
 /**
  * Lists a node only once the time is stored. The keys of a row are followed separately, so a node that shuts down
  * gracefully may look unreachable for a moment.

@@ -18,7 +18,7 @@ import { PeerMonitor } from '../node-state/peer-monitor.js';
 import { ClusterNodes } from '../node-table/cluster-nodes.js';
 import type { ExpectedNodes } from '../node-table/expected-nodes.js';
 import { markFormerBrokers } from '../node-table/former-brokers.js';
-import { activeIds } from '../node-table/node-rows.js';
+import { activeIds, departedMembers } from '../node-table/node-rows.js';
 import { NodeTable, readNodeRows } from '../node-table/node-table.js';
 import { mismatchedNodes } from '../rpc-clients/credential-probe.js';
 import { localHandlers } from './peer-request-handlers.js';
@@ -62,14 +62,7 @@ export function followCluster(
   const updateExpected = background('recording the unreachable nodes', () => expected.update(table.rows));
   const markFormer = background('marking the former brokers', () => markFormerBrokers(meta, table.rows));
   const storeAlarm = background('storing the memory alarm', () => alarms.store());
-  // A node that has only given up its vote is expected back after a failure, like any other journal node.
-  const hasLeft = (id: number) => {
-    const { roles, decommission } = table.get(id) ?? {};
-    return table.isLoaded && (roles?.includes('meta') !== false || decommission === 'removed');
-  };
-  const exclude = background('excluding removed members', () =>
-    cleanup.excludeFromJournal(facts.removedMembers?.().filter(hasLeft) ?? []),
-  );
+  const exclude = background('excluding removed members', () => cleanup.excludeFromJournal(departedMembersOf(node)));
   let confirmed = table.rows;
   const cleanUp = background('the cleanup of departed nodes', async () => {
     const { rows } = table;
@@ -136,6 +129,11 @@ function memoryAlarmsOf(node: Node, meta: MetaClient): MemoryAlarms {
       (steps.activity !== undefined && health.standsBy === undefined) ||
       (runningBroker(node)?.stats.sessionsAwaitingAdoption ?? 0) > 0,
   });
+}
+
+/** The former members for which the journal does not wait. */
+export function departedMembersOf({ facts: { nodeTable, removedMembers } }: Node): number[] {
+  return nodeTable?.isLoaded ? departedMembers(nodeTable.rows, removedMembers?.() ?? []) : [];
 }
 
 /** Sets up the probes and the reports on the whole cluster, and returns the functions that update them. */

@@ -29,7 +29,7 @@ import { BackupMonitor } from '../status/backup-monitor.js';
 import { adviceFor, thisMachine } from './choose-process-count.js';
 import { confirmJoinedNode } from './confirm-membership.js';
 import { watchCpuSaturation } from './cpu-saturation-warning.js';
-import { followCluster } from './follow-cluster.js';
+import { departedMembersOf, followCluster } from './follow-cluster.js';
 import { hasExited } from './identity-conflicts.js';
 import type { JournalRole } from './journal-role.js';
 import { explainUnreachable } from './meta-role.js';
@@ -122,7 +122,10 @@ export async function startRegistration(
         await node.facts.backups?.drain();
         await clockSteps?.close();
         const isOrdered = context.stopSignal.reason?.kind === 'signal'; // a graceful shutdown, not a failure
-        await Promise.all([journal?.handOver(removed), isOrdered ? expected.leave(registration.record) : undefined]);
+        await Promise.all([
+          journal?.handOver(() => departedMembersOf(node)),
+          isOrdered ? expected.leave(registration.record) : undefined,
+        ]);
       },
     },
   );
