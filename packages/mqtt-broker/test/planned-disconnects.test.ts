@@ -140,6 +140,17 @@ describe('a lost worker', () => {
   });
 });
 
+it('a worker that waits for its queue is not banned for flapping', async () => {
+  await start({ flapping: { disconnectsMax: 3, windowMs: 60_000, banMs: 300_000 } });
+  const { seen } = await worker();
+  await test.broker.queues.delete('q');
+  await pass(15_000);
+  await test.broker.queues.add('q', { filter: 'q/#' });
+  await add('a');
+  await pass(5000);
+  expect(seen()).toBe('a');
+});
+
 describe('a drain', () => {
   beforeEach(() => start());
 

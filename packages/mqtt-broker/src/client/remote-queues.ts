@@ -61,7 +61,8 @@ export class RemoteQueues implements QueueHost {
     onCreated(membership);
     const clientId = this.#clientIds.get(queue) ?? `worker-${randomBytes(8).toString('hex')}`;
     this.#clientIds.set(queue, clientId);
-    return membership.join(this.#connector, clientId);
+    // A refused subscription leaves nothing to take over, and retries under one id would be banned for flapping.
+    return membership.join(this.#connector, clientId, () => this.#clientIds.delete(queue));
   }
 }
 
@@ -85,7 +86,7 @@ class RemoteMembership implements Membership {
     this.#log = log;
   }
 
-  async join(connector: ServerConnector, clientId: string): Promise<void> {
+  async join(connector: ServerConnector, clientId: string, onRefused: () => void): Promise<void> {
     const { concurrency } = this.#runner;
     const { connection } = await connector.open({
       clientId,
@@ -107,6 +108,7 @@ class RemoteMembership implements Membership {
     const suback = await connection.subscribe([
       { topicFilter, qos: 1, noLocal: false, retainAsPublished: false, retainHandling: 0 },
     ]);
+    if (suback.reasonCodes.some(isFailure)) onRefused();
     this.#checkSuback(suback);
     if (this.#state === 'joining') this.#state = 'member';
     const limit = Number(userProperty(suback.properties, MAX_INFLIGHT));
