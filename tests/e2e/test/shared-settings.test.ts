@@ -133,7 +133,7 @@ it('one command changes all brokers, and stores no secret', async () => {
   await added.ready();
   expect(await Promise.all([mayPublish(1, 'blue/1'), mayPublish(2, 'green/1')])).toEqual([true, false]);
   await until(() => requests.length > 0);
-  expect(requests).toEqual(['hunter2']);
+  expect(new Set(requests)).toEqual(new Set(['hunter2'])); // a webhook gets a message at least once
   expect(await run('config', 'export')).toEqual({ code: 0, text: first });
   expect((await run('config', 'print')).text).toMatch(/^rules = .*blue.*# revision 1:2$/m);
   expect((await run('status')).text).toMatch(/overrides this node's own mqtt.acl.rules/);
