@@ -111,7 +111,7 @@ describe.each([
   it('only the poison message becomes a dead letter, after it has failed alone', async () => {
     const deadLetters = await limited('max_deliveries=2 strategy=hash_topic');
     await (await devices('a')).publish(3);
-    for (const expected of [['a0', 'a1', 'a2'], ['a0'], ['a0']]) {
+    for (const expected of [['a0', 'a1', 'a2'], ['a0', 'a1', 'a2'], ['a0'], ['a0']]) {
       const crashing = await worker('w');
       expect([crashing.payloads, deadLetters()]).toEqual([expected, []]);
       await cluster.during(crashing.drop());
@@ -147,8 +147,10 @@ describe.each([
     ['$share/untimed/other', ['x']],
   ])('a member that hangs on %s neither keeps a suspect nor counts against it', async (filter, received) => {
     const deadLetters = await limited('max_deliveries=1 ack_timeout=1s', 'untimed max_deliveries=1');
-    const crashing = await worker('w');
+    const first = await worker('w');
     await (await devices('a')).publish(2);
+    await cluster.during(first.drop());
+    const crashing = await worker('w');
     const hung = await busy(filter);
     await cluster.during(crashing.drop());
     await cluster.pass(7_000);
@@ -202,7 +204,7 @@ describe.each([
   });
 
   it.each([
-    ['drop', 'a37', 5],
+    ['drop', 'a37', 6],
     ['disconnect', 'a0', 22],
     ['disconnect', 'a37', 44],
   ] as const)('a batching member that does %s() on %s loses only that, in %i rounds', async (end, poison, expected) => {

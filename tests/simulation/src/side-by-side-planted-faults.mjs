@@ -145,7 +145,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     from: 100_004,
     timing: 1,
     file: `${BROKER}/shared-subscriptions/delivery-failures.ts`,
-    changes: [['...(suspects === 1 ? attempted : failed), batchMax', '...attempted']],
+    changes: [['...(suspects === 1 ? attempted : failed)', '...attempted']],
   },
   {
     name: 'report-omits-inflight',
