@@ -31,8 +31,8 @@ async function start(options?: TestBrokerOptions) {
   return Object.assign(test, { publish, read });
 }
 
-function sendSubscribe(client: TestClient, topicFilter: string): void {
-  const request = { topicFilter, qos: 1, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
+function sendSubscribe(client: TestClient, topicFilter: string, qos: QoS = 1): void {
+  const request = { topicFilter, qos, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
   client.send(encodeSubscribe({ packetId: client.nextPacketId(), subscriptions: [request], properties: undefined }, 5));
 }
 
@@ -68,7 +68,7 @@ describe.each(['clean', 'persistent'] as const)('The retained messages of a %s s
   it.each([0, 60_000])('follow the queue, if it takes %d ms', async (ms) => {
     await using test = await start();
     const client = await test.connect(LOGINS[kind]);
-    await client.subscribe('b', { qos: 1 });
+    for (const filter of ['b', 'c']) await client.subscribe(filter, { qos: 1 });
     for (const [payload, qos] of [
       ['1', 1],
       ['2', 1],
@@ -77,9 +77,53 @@ describe.each(['clean', 'persistent'] as const)('The retained messages of a %s s
       await test.publish('b', payload, qos);
     sendSubscribe(client, 'b');
     await test.idle();
-    if (ms > 0) await test.publish('b', 'live', 0, false);
+    if (ms > 0) await test.publish('c', 'live', 0, false);
     await test.advance(ms);
     expect((await test.read(client)).slice(-2)).toEqual(['b 2', 'b 3 retained']);
+  });
+
+  it.each([
+    [0, 0, 0],
+    [0, 0, 70],
+    [1, 0, 0],
+    [1, 1, 0],
+  ] as const)(
+    'at QoS %d precede QoS %d of their topic behind a backlog, beside %d clients',
+    async (qos, live, others) => {
+      await using test = await start();
+      for (let n = 0; n < others; n++) await (await test.connect()).subscribe('a/#');
+      const client = await test.connect(LOGINS[kind]);
+      await client.subscribe('jobs', { qos: 1 });
+      for (const job of ['1', '2']) await test.publish('jobs', job, 1, false);
+      sendSubscribe(client, 'a/#', qos);
+      await test.idle();
+      await test.publish('a/0', 'new', live, false);
+      await test.advance(4000);
+      for (const payload of ['new', 'newer']) await test.publish('a/1', payload, live, false);
+      const received = await test.read(client);
+      expect(['a/0', 'a/1', 'a/2'].map((topic) => received.filter((text) => text.startsWith(topic)))).toEqual([
+        [STATE[0], 'a/0 new'],
+        [STATE[1], 'a/1 new', 'a/1 newer'],
+        [STATE[2]],
+      ]);
+    },
+  );
+
+  it.each([0, 1] as const)('precede QoS %d of their topic that passes a stalled read', async (qos) => {
+    await using test = await start();
+    const client = await stalled(test);
+    await test.publish('a/2', 'new', qos, false);
+    await test.advance(2000);
+    expect(await test.read(client)).toEqual([STATE[0], STATE[2], 'a/2 new', STATE[1]]);
+  });
+
+  it('end with a deletion that has overtaken a value that waited', async () => {
+    await using test = await start();
+    const client = await stalled(test);
+    await test.publish('a/0', 'offline', 1);
+    await test.publish('a/0', '', 0);
+    await test.advance(3000);
+    expect((await test.read(client)).findLast((text) => text.startsWith('a/0'))).toBe('a/0  retained');
   });
 
   it('never go back to an older value, whatever its QoS', async () => {

@@ -10,6 +10,7 @@
 //     It is sent if the replacement fails.
 //   - While live messages wait for the read (session-order.ts), the subscriber has no replacement yet. It gets the
 //     topic's oldest known value since the SUBSCRIBE, so that no topic is missing and no value goes back.
+//   - If a live message without the RETAIN flag stops waiting, its topic is sent ahead of it, and the read skips it.
 //   - A session has at most one read in progress per filter, so the number of reads is bounded by its subscriptions.
 //   - All reads share one budget per event-loop iteration, which limits messages, bytes, visited nodes and time.
 //     Sessions are served round-robin.
@@ -20,7 +21,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { SubscriptionGrant } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
-import { sendQoS0 } from '../delivery/send-publish.js';
+import { sendPublish, sendQoS0 } from '../delivery/send-publish.js';
 import { StoredMessage } from '../log/stored-message.js';
 import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
@@ -43,6 +44,24 @@ const ITERATION_MS = 2;
 
 /** Messages sent to one session before the next session is served. */
 const PAGE_MESSAGES = 64;
+
+/** The memory in which a read records the topics that were sent ahead. Further topics are sent in their turn. */
+const AHEAD = { bytesMax: 1024 * 1024, entryBytes: 64 } as const;
+
+interface SentAhead {
+  /** Identifies the connection, with which the messages may have been lost. */
+  readonly epoch: number;
+  /** For each topic, the time up to which its retained values are outdated. */
+  readonly topics: Map<string, number>;
+  bytes: number;
+}
+
+/** Messages sent because of a new subscription have RETAIN set. [MQTT-3.3.1-8] */
+const termsOf = ({ record: { qos, identifier } }: ActiveSubscription): SubscriptionGrant => ({
+  qos,
+  retainAsPublished: true,
+  subscriptionIdentifiers: identifier === undefined ? undefined : [identifier],
+});
 
 /** The remaining budget of this event-loop iteration. */
 interface Budget {
@@ -91,6 +110,10 @@ class Readings {
     return this.#ready.get(this.#firstFilter);
   }
 
+  ready(topicFilter: string): Reading | undefined {
+    return this.#ready.get(topicFilter);
+  }
+
   isDeferred(reading: Reading): boolean {
     return this.#deferred.get(reading.topicFilter) === reading;
   }
@@ -123,6 +146,7 @@ export class PagedRetainedDelivery {
   readonly #readings = new Map<Session, Readings>();
   /** Sessions that are ready for their next page, in FIFO order. */
   readonly #due = new Set<Session>();
+  readonly #ahead = new WeakMap<ActiveSubscription, SentAhead>();
   #turns: 'none' | 'coming' = 'none';
 
   constructor(deps: PagedRetainedDeliveryDeps) {
@@ -132,18 +156,12 @@ export class PagedRetainedDelivery {
 
   /** Starts sending the retained messages that match the subscription. SUBACK must already be in the write buffer. */
   begin(session: Session, subscription: ActiveSubscription): void {
-    const { identifier, qos } = subscription.record;
     const { filter: topicFilter } = subscription.target;
     const reading: Reading = {
       topicFilter,
       subscription,
       match: this.#deps.retained.match(topicFilter),
-      // Messages sent because of a new subscription have RETAIN set. [MQTT-3.3.1-8]
-      terms: {
-        qos,
-        retainAsPublished: true,
-        subscriptionIdentifiers: identifier === undefined ? undefined : [identifier],
-      },
+      terms: termsOf(subscription),
       page: [],
       at: 0,
       rest: 'more',
@@ -155,6 +173,46 @@ export class PagedRetainedDelivery {
     this.#readings.set(session, readings);
     readings.set(reading); // subscribing again during a read restarts that read
     this.resume(session);
+  }
+
+  /** Sends the retained message of a live message's topic now, if an unfinished read could send it afterwards. */
+  sendAhead(session: Session, live: OutgoingMessage, unread: ReadonlyMap<string, ActiveSubscription>): void {
+    const readings = this.#readings.get(session);
+    if (unread.size === 0 && readings === undefined) return;
+    for (const { target } of [...session.matching(live.topicName)]) {
+      const subscription = unread.get(target.filter) ?? readings?.ready(target.filter)?.subscription;
+      if (subscription === undefined) continue;
+      if (live.retain) this.#ahead.get(subscription)?.topics.delete(live.topicName);
+      else this.#sendAheadFor(session, subscription, live);
+    }
+  }
+
+  #sendAheadFor(
+    session: Session,
+    subscription: ActiveSubscription,
+    { topicName, publishedAtMs }: OutgoingMessage,
+  ): void {
+    const { retained, clock, stats } = this.#deps;
+    const { openPort: port, epoch, clientId } = session;
+    const [stored, isReplaced] = [retained.get(topicName), retained.isBeingReplaced(topicName)];
+    if (port?.isLeaving !== false || (stored === undefined && !isReplaced)) return;
+    const ahead = this.#sentAhead(session, subscription) ?? { epoch, topics: new Map<string, number>(), bytes: 0 };
+    if (ahead.topics.has(topicName) || ahead.bytes >= AHEAD.bytesMax) return;
+    if (port.congested && !port.writeBuffer.admitsBurst(stored?.bytes.length ?? 0)) return;
+    this.#ahead.set(subscription, ahead);
+    ahead.topics.set(topicName, Math.max(publishedAtMs, stored?.publishedAtMs ?? 0));
+    ahead.bytes += topicName.length + AHEAD.entryBytes;
+    if (stored === undefined || isReplaced || retained.expiryOf(stored) <= clock.wallTime()) return;
+    if (subscription.record.noLocal && stored.publisherId === clientId) return;
+    const [message, terms] = [new OutgoingMessage(stored, expiryNow(clock, stored), 'own'), termsOf(subscription)];
+    // Only QoS 0 can pass a full send window.
+    if (this.#send(session, terms, message) === 'blocked')
+      sendPublish(port, { message, terms: { ...terms, qos: 0 } }, stats);
+  }
+
+  #sentAhead({ epoch }: Session, subscription: ActiveSubscription): SentAhead | undefined {
+    const ahead = this.#ahead.get(subscription);
+    return ahead?.epoch === epoch ? ahead : undefined;
   }
 
   /** Whether the session has a read that does not wait for a replacement. */
@@ -252,6 +310,7 @@ export class PagedRetainedDelivery {
       else {
         readings.delete(reading.topicFilter);
         if (readings.isEmpty) this.#readings.delete(session);
+        this.#ahead.delete(reading.subscription);
         this.#deps.onComplete(session, reading.subscription);
       }
     }
@@ -307,6 +366,8 @@ export class PagedRetainedDelivery {
   ): 'done' | 'blocked' {
     const { retained, orders } = this.#deps;
     const { topicName, publisherId } = stored;
+    const outdatedMs = this.#sentAhead(session, subscription)?.topics.get(topicName);
+    if (outdatedMs !== undefined && stored.publishedAtMs <= outdatedMs) return 'done';
     const order = orders.of(session);
     const change = order?.firstChangeOf(topicName);
     if (change !== undefined && change.publishedAtMs <= stored.publishedAtMs) {

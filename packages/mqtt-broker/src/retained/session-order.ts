@@ -3,9 +3,10 @@
 //
 //   - Waiting messages keep their order across QoS levels. A stored one is also unread in its session, so that a
 //     disconnect or a crash loses nothing.
-//   - At PASS_AT of a limit, the positions are given up, and their retained messages follow the waiting ones.
+//   - At PASS_AT of a limit, the positions are given up, and their retained messages follow the waiting ones. Only
+//     the retained message of a passing message's own topic is sent ahead, because it is the older value.
 //   - At the limit itself, the client is simply behind: all messages take their usual path, on which QoS 0 can overtake.
-//     If that may leave it with an older retained value, the subscription's retained messages are sent again.
+//     If that may leave it with an older retained value, the deletion or the retained messages are sent again.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -55,6 +56,8 @@ interface Waiting extends LiveMessage {
 
 export interface RetainedReads {
   begin(session: Session, subscription: ActiveSubscription): void;
+  /** `unread` has subscriptions whose reads have not begun, by filter. */
+  sendAhead(session: Session, live: OutgoingMessage, unread: ReadonlyMap<string, ActiveSubscription>): void;
   resume(session: Session): void;
   isReading(session: Session): boolean;
 }
@@ -84,6 +87,8 @@ export class SessionOrder {
   readonly #lateReads = new Map<string, ActiveSubscription>();
   /** The retained topics on which QoS 0 may overtake a message that has waited. */
   readonly #overtaken = new Set<string>();
+  /** The QoS 0 deletions that are the last messages of such topics. */
+  readonly #deletions = new Map<string, LiveMessage>();
   /** The waiting messages that have the RETAIN flag, by topic. */
   readonly #changes = new Map<string, OutgoingMessage[]>();
   #bytes = 0;
@@ -153,6 +158,24 @@ export class SessionOrder {
 
   /** Returns false if the caller must deliver the message. */
   hold(live: LiveMessage): boolean {
+    if (this.#add(live)) return true;
+    this.#beforeSending(live);
+    return false;
+  }
+
+  /** Keeps an older retained value from being the last one of the message's topic. May be repeated. */
+  #beforeSending(live: LiveMessage): void {
+    const { message } = live;
+    const { topicName, retain, payload } = message;
+    if (retain && payload.length === 0 && isQoS0(live) && this.#overtaken.has(topicName)) {
+      message.own();
+      this.#deletions.set(topicName, live);
+    } else this.#deletions.delete(topicName);
+    // If a change still waits, the retained value is the newer one.
+    if (retain || !this.#changes.has(topicName)) this.#deps.reader().sendAhead(this.#session, message, this.#lateReads);
+  }
+
+  #add(live: LiveMessage): boolean {
     if (!this.isHolding) return false;
     const { message, terms, at } = live;
     const entry = { ...live, sinceMs: this.#deps.clock.now(), bytes: message.heldBytes + ENTRY_BYTES };
@@ -218,6 +241,7 @@ export class SessionOrder {
         if (!isWaiting(entry)) continue;
         const { retain, topicName } = entry.message;
         if (retain && !isQoS0(entry)) this.#overtaken.add(topicName);
+        this.#beforeSending(entry);
         this.#send(entry);
       }
     });
@@ -280,6 +304,8 @@ export class SessionOrder {
     const session = this.#session;
     const [entry] = this.#entries;
     if (entry === undefined) return false;
+    if (isWaiting(entry)) this.#beforeSending(entry);
+    if (entry !== this.#entries[0]) return true; // a delivery hook has ended the wait
     if (!isWaiting(entry)) {
       this.#beginReads(entry);
       if (entry.pending > 0 || this.#deps.reader().isReading(session)) return false;
@@ -306,6 +332,12 @@ export class SessionOrder {
   #beginReads(position?: Position): void {
     const session = this.#session;
     const { retained, reader } = this.#deps;
+    for (const [topicName, { message, terms }] of this.#deletions) {
+      this.#deletions.delete(topicName);
+      const isCurrent = retained.get(topicName) === undefined || retained.isBeingReplaced(topicName);
+      if (isCurrent && [...session.matching(topicName)].some(getsRetained))
+        this.#send({ message, terms: { ...terms, retainAsPublished: true } });
+    }
     for (const topicName of this.#overtaken) {
       if (retained.get(topicName)?.qos !== 0 && !retained.isBeingReplaced(topicName)) continue;
       const one = [...session.matching(topicName)].find(getsRetained);
@@ -317,7 +349,7 @@ export class SessionOrder {
   }
 
   /** A QoS 0 message is written even to a congested socket, because it was admitted when it arrived. */
-  #send(entry: Waiting): void {
+  #send(entry: LiveMessage): void {
     const { clock, stats } = this.#deps;
     const { openPort: port, delivery, clientId } = this.#session;
     const { message, terms } = entry;

@@ -22,12 +22,17 @@ export class SessionOrders {
     return this.#orders.size === 0 ? undefined : this.#orders.get(session);
   }
 
-  /** Whether a receiver may have to wait. Costs no more than asking each receiver. */
-  mayHold({ receivers, subscribers }: SessionMatch): boolean {
+  /** Whether a receiver may have to wait, or get the retained message first. Costs no more than asking each receiver. */
+  mayHold({ topicName, receivers, subscribers }: SessionMatch): boolean {
     if (this.#orders.size === 0) return false;
     if (this.#orders.size > receivers.length) return true;
+    const isRetained = this.#deps.retained.get(topicName) !== undefined;
     for (const [session, order] of this.#orders)
-      if (order.isHolding && subscribers.some((ofFilter) => ofFilter.of(session) !== undefined)) return true;
+      if (
+        (order.isHolding || (isRetained && session.openPort !== undefined)) &&
+        subscribers.some((ofFilter) => ofFilter.of(session) !== undefined)
+      )
+        return true;
     return false;
   }
 
