@@ -98,6 +98,10 @@ export class MqttSession {
     this.#end(new BridgeError('UNREACHED', why));
   }
 
+  get #twoWay(): readonly string[] {
+    return this.#options.out.returningThrough(this.#options.in);
+  }
+
   async #open(): Promise<void> {
     const { queue, preset, username, isCleanSession, in: wanted } = this.#options;
     const violation = presetViolation(preset, { username, filters: wanted.filters });
@@ -127,6 +131,7 @@ export class MqttSession {
     const subscriptions = new RemoteSubscriptions(wanted, filters, {
       local,
       remote: connection,
+      twoWay: this.#twoWay,
       discardsBacklog: !isCleanSession && clusterNamedIn(connack.properties) !== undefined,
       clock,
       signal: this.#stop.signal,
@@ -152,7 +157,7 @@ export class MqttSession {
     subscriptions: RemoteSubscriptions,
     { connection: remote, connack }: RemoteConnection,
   ): Promise<void> {
-    const { name, queue } = this.#options;
+    const { name, queue, isCleanSession } = this.#options;
     const { clock, broker, records, history } = this.#deps;
     const { signal } = this.#stop;
     if (queue.name !== name)
@@ -171,8 +176,10 @@ export class MqttSession {
         queue.active.map(({ filter }) => filter),
         deps,
       );
-      await this.#sync.catchUp(relay, connack);
+      const fetchRemote = isCleanSession && this.#twoWay.length > 0 ? () => subscriptions.refresh() : undefined;
+      await this.#sync.catchUp(relay, connack, fetchRemote);
       void this.#sync.follow();
+      if (fetchRemote !== undefined) return await subscriptions.endRemoved();
     }
     await subscriptions.refresh();
     await subscriptions.endRemoved();

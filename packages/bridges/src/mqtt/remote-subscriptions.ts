@@ -27,6 +27,8 @@ interface RemoteSubscriptionsDeps {
   readonly remote: ClientConnection;
   /** Whether UNSUBSCRIBE discards the backlog of a filter, as it does in RobustMQ. */
   readonly discardsBacklog: boolean;
+  /** The filters whose topics are also routed outbound. */
+  readonly twoWay: readonly string[];
   readonly clock: Clock;
   readonly signal: AbortSignal;
   readonly onWarning: (warning: string) => void;
@@ -74,10 +76,12 @@ export class RemoteSubscriptions {
     this.#resumed = session === 'new' ? [] : this.#wanted.filter((filter) => this.#marked.has(filter));
     // The unchanged filters of a resumed session are left to refresh(). Their SUBACK follows the remote backlog, which
     // is not acknowledged yet, so it could time out on every connection. MQTT 3.1.1 would also send retained messages,
-    // which could replace newer local ones.
+    // which could replace newer local ones, so there the two-way filters of a clean session wait too.
+    const deferred = this.#deps.remote.version === 5 ? [] : this.#deps.twoWay;
     for (const filter of this.#wanted) {
       if (!this.#resumed.includes(filter)) await this.#subscribe(filter, 'all');
-      else if (session === 'clean' || overlapsAny(filter, unwanted)) await this.#subscribe(filter, 'none');
+      else if (session === 'clean' ? !overlapsAny(filter, deferred) : overlapsAny(filter, unwanted))
+        await this.#subscribe(filter, 'none');
     }
     await this.#reconcile();
   }

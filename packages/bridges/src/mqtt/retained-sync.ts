@@ -3,6 +3,8 @@
 //
 //   - The sync sends the changes since the last confirmed sync. If the remote session was lost or a filter is new, it
 //     sends everything.
+//   - A clean session does not show whether the remote broker has lost its state. If topics are routed both ways, the
+//     sync sends the changes, fetches the remote values, and then sends the local ones that these have not replaced.
 //   - The sync runs after the backlog, because the backlog may contain older retained values. It skips values that the
 //     backlog has already delivered.
 //   - A PINGRESP confirms that the remote broker has read everything sent before the PINGREQ.
@@ -44,6 +46,8 @@ const POLL_MS = 1000;
 const BACKPRESSURE_POLL_MS = 20;
 /** A message is assumed to reach the bridge within this time after it is published. */
 const ARRIVED_MS = 250;
+/** MQTT does not mark the end of the retained messages. It is assumed after a pause, or after this time. */
+const FETCH_MS_MAX = 60_000;
 const STORE_MS = 60_000;
 /** The maximum number of backlog topics that are tracked. For further topics, a retained message may be sent twice. */
 const SENT_MAX = 100_000;
@@ -63,6 +67,7 @@ export class RetainedSync {
   /** For each topic, a digest of the last retained payload in the backlog. Undefined once the sync is complete. */
   #sent: Map<string, string> | undefined = new Map();
   #hasRelayed = false;
+  #received = 0;
 
   constructor(name: string, filters: readonly string[], deps: RetainedSyncDeps) {
     this.#name = name;
@@ -73,14 +78,22 @@ export class RetainedSync {
   /** Records a retained message that is relayed in either direction. */
   record(packet: PublishPacket, direction: 'out' | 'in'): void {
     this.#hasRelayed = true;
-    if (direction === 'out' && this.#sent !== undefined && this.#sent.size < SENT_MAX)
-      this.#sent.set(packet.topicName, digestOf(packet));
+    if (direction === 'in') this.#received++;
+    else this.#onSent(packet);
+  }
+
+  #onSent(packet: Pick<PublishPacket, 'topicName' | 'payload'>): void {
+    if (this.#sent !== undefined && this.#sent.size < SENT_MAX) this.#sent.set(packet.topicName, digestOf(packet));
   }
 
   /** Resolves when the remote broker is up to date or the connection has closed. Errors: MetaError, StorageError. */
-  async catchUp(sink: RetainedSink, { sessionPresent }: { readonly sessionPresent: boolean }): Promise<void> {
+  async catchUp(
+    sink: RetainedSink,
+    { sessionPresent }: { readonly sessionPresent: boolean },
+    fetchRemote?: () => Promise<void>,
+  ): Promise<void> {
     const { clock, sessions, records, history, signal } = this.#deps;
-    if (!sessionPresent) history.record = NOTHING_SYNCED;
+    if (!sessionPresent && fetchRemote === undefined) history.record = NOTHING_SYNCED;
     const connectedMs = clock.wallTime();
     const isBacklog = (queuedMs = connectedMs) => rebased(clock, queuedMs) < rebased(clock, connectedMs);
     do await pause(clock, POLL_MS, signal);
@@ -90,13 +103,17 @@ export class RetainedSync {
     // Another node may have owned the bridge in the meantime.
     const known = history.record === undefined || isNewer(stored, history.record) ? stored : history.record;
     const startMs = clock.wallTime();
-    if (history.failures < FAILURES_MAX && (await this.#sendAll(sink, known)) > 0) {
-      history.failures++;
-      await this.#confirmed();
+    const synced = { syncedMs: startMs - ARRIVED_MS, filters: this.#filters };
+    await this.#sendConfirmed(sink, known);
+    if (fetchRemote !== undefined && !signal.aborted) {
+      history.record = synced;
+      await fetchRemote();
+      await this.#fetched();
+      if (!signal.aborted) await this.#sendConfirmed(sink, undefined);
     }
     if (signal.aborted) return;
     history.failures = 0;
-    history.record = { syncedMs: startMs - ARRIVED_MS, filters: this.#filters };
+    history.record = synced;
     this.#sent = undefined;
     await this.#store();
   }
@@ -120,6 +137,24 @@ export class RetainedSync {
     }
   }
 
+  async #sendConfirmed(sink: RetainedSink, known: RetainedRecord | undefined): Promise<void> {
+    const { history, signal } = this.#deps;
+    if (history.failures >= FAILURES_MAX || (await this.#sendAll(sink, known)) === 0) return;
+    history.failures++;
+    await this.#confirmed();
+    if (!signal.aborted) history.failures--;
+  }
+
+  async #fetched(): Promise<void> {
+    const { clock, signal } = this.#deps;
+    const endMs = clock.now() + FETCH_MS_MAX;
+    for (let before = -1; before !== this.#received && clock.now() < endMs; ) {
+      before = this.#received;
+      await pause(clock, POLL_MS, signal);
+      await this.#confirmed();
+    }
+  }
+
   /** Returns the number of messages sent. */
   async #sendAll(sink: RetainedSink, known: RetainedRecord | undefined): Promise<number> {
     const { clock, sessions, signal } = this.#deps;
@@ -130,6 +165,7 @@ export class RetainedSync {
         if (state === undefined) await nextTurn(clock);
         else if (this.#isMissed(state, sinceMs)) {
           sink.sendRetained(state);
+          this.#onSent(state);
           count++;
         }
         while (!signal.aborted && !sink.hasCapacity) await pause(clock, BACKPRESSURE_POLL_MS, signal);
