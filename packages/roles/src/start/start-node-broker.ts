@@ -108,7 +108,7 @@ function healthOf(
 function checkWills(unstored = 0): CheckResult {
   if (unstored === 0) return { ok: true };
   const wills = unstored === 1 ? '1 will is' : `${unstored} wills are`;
-  const detail = `${wills} only in memory, and would be lost in a crash, because the metadata disk is full: free some space`;
+  const detail = `${wills} only in memory, and can be lost in a crash or a restart, because the metadata disk is full: free some space`;
   return { ok: true, degraded: true, detail };
 }
 
