@@ -335,7 +335,7 @@ export class WillPublisher {
   async #publishAndCharge({ session: { clientId }, record, producer }: DueWill, message: Message): Promise<void> {
     const { publishPath, quotas } = this.#deps;
     const { username, loginPermissions } = record;
-    const records = isBridge(clientId) ? undefined : publishPath.chargedRecords(message);
+    const records = quotas === undefined || isBridge(clientId) ? undefined : publishPath.chargedRecords(message);
     await publishPath.publishWill(message, producer);
     if (records) quotas?.chargeWill({ clientId, username, loginPermissions }, storedBytes(clientId, message, records));
   }
