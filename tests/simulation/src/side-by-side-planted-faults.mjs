@@ -142,10 +142,9 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'suspects-counted',
     what: 'messages in flight beside a poison message become dead letters',
-    from: 100_004,
-    timing: 1,
+    from: 100_005,
     file: `${BROKER}/shared-subscriptions/delivery-failures.ts`,
-    changes: [['...(suspects === 1 ? attempted : failed)', '...attempted']],
+    changes: [['...(suspects === 1 ? attempted : failed), ...(isFirst ? { isolationMs: 0 } : { batchMax, isolationMs })', '...attempted']],
   },
   {
     name: 'report-omits-inflight',
@@ -376,9 +375,13 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'rewind-reuses-packet-id',
     what: 'a rewind drops an open QoS 2 handshake, so the client treats the next message with its id as a duplicate',
-    from: 10_026,
+    from: 10_020,
     seconds: 5,
     file: `${BROKER}/delivery/durable-inflight.ts`,
-    changes: [['if (qos === 1) continue;', 'if (qos > 0) continue;']],
+    changes: [
+      ['if (qos === 1) continue;', 'if (qos > 0) continue;'],
+      // The cycle of ids would reach the dropped one only after the run.
+      ['return this.#ids.allocate();', 'for (let id = 1; ; id++) if (!this.#entries.has(id)) return id;'],
+    ],
   },
 ];
