@@ -112,6 +112,7 @@ export const JOURNAL_PLANTED_FAULTS = [
     name: 'forgets-copies',
     what: 'a checkpoint omits the durable offsets of replicas for other nodes',
     from: 2,
+    timing: 2,
     file: `${JOURNAL}/disk/segment-flusher.ts`,
     changes: [['for (const { segment } of this.#deps.replicas.unfinished()) add(segment);', 'void add;']],
   },

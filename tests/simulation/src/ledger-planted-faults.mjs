@@ -13,7 +13,7 @@ export const LEDGER_PLANTED_FAULTS = [
   {
     name: 'restart-leaves-no-record',
     from: 60,
-    timing: 2,
+    timing: 3,
     what: 'the restart of a replay skips its backlog without a record',
     file: `${BROKER}/backlog/deletion-recorder.ts`,
     changes: [['this.#add(RESTARTED, session.clientId, skipped, { isUpperBound });', '']],
@@ -78,7 +78,7 @@ export const LEDGER_PLANTED_FAULTS = [
     name: 'stream-feed-filtered',
     what: 'the feed of a stream is filtered although the broker has a replay of it',
     from: 9_000_000,
-    timing: 3,
+    timing: 2,
     seconds: 8,
     file: `${BROKER}/streams/replay-subscriptions.ts`,
     changes: [['return this.#byShard.has(shard);', 'return false;']],

@@ -33,7 +33,7 @@ export const ONE_BROKER_PLANTED_FAULTS = [
     name: 'checkpoint-omits-filters',
     what: 'an index checkpoint lists an offline session without the ranges of its filters',
     from: 500,
-    timing: 2,
+    timing: 8,
     file: `${BROKER}/session-lifecycle/index-checkpoints.ts`,
     changes: [["writer.add('filter', filter, ranges);", '']],
   },
