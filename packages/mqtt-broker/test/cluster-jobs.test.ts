@@ -200,7 +200,7 @@ it('neither stores nor hands over jobs while an earlier release is listed', asyn
   at(runs, 0).end(new Error('failed'));
   await passSeconds(2);
   await cluster.stop(one);
-  await passSeconds(12); // the worker waits for its aborted handler
+  await passSeconds(2);
   expect([started(), runs.some(({ overlaps }) => overlaps)]).toEqual(['a1 a1 a2', false]);
   expect((await cluster.listShards('mqtt/')).filter((shard) => shard.endsWith('/jobs'))).toEqual([]);
 });

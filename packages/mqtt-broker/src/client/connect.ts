@@ -17,6 +17,7 @@ import { RemoteQueues } from './remote-queues.js';
 import { type Network, ServerConnector } from './server-connector.js';
 
 const RECONNECT_MS = { firstMs: 200, longestMs: 3000 };
+const ABORTED_MS_MAX = 10_000;
 const NO_QOS =
   'publish() without qos uses QoS 0, which no queue stores: pass qos: 1 for a job, or qos: 0 if the message may be lost';
 
@@ -39,7 +40,10 @@ export async function connectOver(network: Network, options: ConnectOptions): Pr
   const prng = createPrng(randomInt(2 ** 32));
   const delays = (): Backoff => new Backoff(RECONNECT_MS, prng);
   const queues = new RemoteQueues({ clock, logger, connector });
-  const workers = new WorkerSet({ clock, logger, delays, withHost: (act) => act(queues) }, 'client');
+  const workers = new WorkerSet(
+    { clock, logger, delays, abortedMsMax: ABORTED_MS_MAX, withHost: (act) => act(queues) },
+    'client',
+  );
   const publisher = new Publisher({ clock, connector, delays });
   const failures = new RateLimitedLog(clock, logger, { level: 'warn' });
   await publisher.connect();

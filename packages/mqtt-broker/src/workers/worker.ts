@@ -14,8 +14,6 @@ import type { WorkHandler } from './worker-types.js';
 const RETRY_MS = 500;
 /** Outlasts an election or the start of a peer. */
 const START_TIMEOUT_MS = 30_000;
-/** How long aborted handlers delay the next membership, which could get their jobs again. */
-const ABORTED_MS_MAX = 10_000;
 
 export interface QueueName {
   readonly group: string;
@@ -45,6 +43,8 @@ export interface WorkerDeps {
   readonly withHost: (act: (host: QueueHost) => Promise<void>) => Promise<void>;
   /** Creates the delays between the attempts to join. Default: a constant. */
   readonly delays?: () => RetryOptions['delays'];
+  /** How long aborted handlers delay the next membership, which could get their jobs again. Default: not at all. */
+  readonly abortedMsMax?: number;
 }
 
 interface WorkerSpec extends WorkerQueue {
@@ -103,14 +103,14 @@ export class Worker {
   }
 
   async #join(): Promise<void> {
-    const { clock, withHost } = this.#deps;
+    const { clock, withHost, abortedMsMax } = this.#deps;
     const { queue, handler, concurrency } = this.#spec;
     const onFailure = ({ message, id: jobId, attempt }: Job, err: unknown) =>
       this.#log.log(
         { queue: queue.group, topic: message.topicName, jobId, attempt, err },
         message.qos === 0 ? 'a handler failed, and its QoS 0 message is not retried' : 'a handler failed',
       );
-    await this.#membership?.runner.awaitAborted(ABORTED_MS_MAX, this.#closing.signal);
+    if (abortedMsMax !== undefined) await this.#membership?.runner.awaitAborted(abortedMsMax, this.#closing.signal);
     const runner = new JobRunner(concurrency, { clock, handler, onFailure });
     const onCreated = (consumer: Membership): void => {
       this.#membership = { consumer, runner };
