@@ -144,7 +144,12 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'messages in flight beside a poison message become dead letters',
     from: 100_005,
     file: `${BROKER}/shared-subscriptions/delivery-failures.ts`,
-    changes: [['...(suspects === 1 ? attempted : failed), ...(isFirst ? { isolationMs: 0 } : { batchMax, isolationMs })', '...attempted']],
+    changes: [
+      [
+        '...(suspects === 1 ? attempted : failed), ...(isFirst ? { isolationMs: 0 } : { batchMax, isolationMs })',
+        '...attempted',
+      ],
+    ],
   },
   {
     name: 'report-omits-inflight',
