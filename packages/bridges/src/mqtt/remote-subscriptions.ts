@@ -142,7 +142,7 @@ export class RemoteSubscriptions {
     });
   }
 
-  /** While a filter is refused, the filters that it covers or replaces take its place. */
+  /** While a filter is refused, the filters that it covers or replaces are subscribed instead. */
   async #reconcile(): Promise<void> {
     const { remote, discardsBacklog, onWarning } = this.#deps;
     for (let isChanged = true; isChanged; ) {

@@ -12,7 +12,7 @@ import { decommission, expectAdvice, insist, restart, untilReady } from './opera
 
 const SHARED_NAME = 'service';
 
-/** Removes the running node, and starts another machine in its place. */
+/** Removes the running node, and starts a replacement. */
 export function replaceRunningNode({ cluster, node }: Site): End {
   const replacing = decommission(cluster, node)
     .then(() => untilReady(cluster, cluster.addSuccessor(node, node.roles)))

@@ -1,4 +1,4 @@
-// While a hub is away, its devices retain "offline" at QoS 1, which is queued, and then "online" at QoS 0, which is not.
+// While a hub is offline, its devices retain "offline" at QoS 1, which is queued, then "online" at QoS 0, which is not.
 // The hub returns to any broker, subscribes again and sends itself a marker. It may move again before it has everything.
 //
 // Invariants, unless a broker was lost or impaired:
