@@ -1,7 +1,7 @@
 // In-memory file systems that can be filled. Requires root.
 
 import { spawnSync } from 'node:child_process';
-import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, rmSync, statfsSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -20,6 +20,18 @@ export function mountSmall(path: string, mebibytes: number): void {
 
 export function unmount(path: string): void {
   run('umount', '-l', path);
+}
+
+/** Resizes another program's file on the disk. It grows in steps, because a server may write at the same time. */
+export function leaveFree(file: string, freeBytes: number): void {
+  const excessBytes = (): number => {
+    const { bavail, bsize } = statfsSync(file);
+    return bavail * bsize - freeBytes;
+  };
+  appendFileSync(file, '');
+  for (let bytes = excessBytes(); bytes > 0; bytes = excessBytes())
+    appendFileSync(file, Buffer.alloc(Math.min(bytes, 1 << 20)));
+  truncateSync(file, Math.max(0, statSync(file).size + Math.min(0, excessBytes())));
 }
 
 /** Writes until the disk is full. */

@@ -1,6 +1,5 @@
 // Compaction beside a node of 0.5.0, which must also serve the compacted log after a downgrade, and on a small disk.
 
-import { appendFileSync, statfsSync, statSync, truncateSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,21 +11,12 @@ import { until } from '../src/eventually.js';
 import { expectCommands, IMAGE, leaveSession, publishTraffic, segmentBytes } from '../src/queued-traffic.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
-import { canMount, mountSmall, unmount } from '../src/small-disk.js';
+import { canMount, leaveFree, mountSmall, unmount } from '../src/small-disk.js';
 
 const NODES = [1, 2, 3];
 const launcher = launcherOf('fd261c07');
 
 afterEach(cleanUp);
-
-/** Resizes another program's file on the disk. */
-function leaveFree(disk: string, freeBytes: number): void {
-  const file = join(disk, 'other');
-  const { bavail, bsize } = statfsSync(disk);
-  const growthBytes = bavail * bsize - freeBytes;
-  appendFileSync(file, Buffer.alloc(Math.max(0, growthBytes)));
-  if (growthBytes < 0) truncateSync(file, Math.max(0, statSync(file).size + growthBytes));
-}
 
 (launcher ? it : it.skip)(
   'starts when the last node is upgraded, and 0.5.0 delivers from the compacted log',
@@ -79,10 +69,10 @@ function leaveFree(disk: string, freeBytes: number): void {
     // A round first frees the remaining delivered messages.
     await until(async () => {
       const isCompacted = segmentBytes(disk) > 20 * MiB && segmentBytes(disk) < 24 * MiB;
-      leaveFree(disk, 56 * MiB);
+      leaveFree(join(disk, 'other'), 56 * MiB);
       return isCompacted && (await health()).includes("clients delete 'old archive'");
     });
-    leaveFree(disk, 72 * MiB); // above the reserve, but appends resume only at 80 MiB
+    leaveFree(join(disk, 'other'), 72 * MiB); // above the reserve, but appends resume only at 80 MiB
     await until(async () => JSON.parse((await run('status')).stdout).backlogs.items[0]?.name === 'old archive');
 
     expect(await run('clients', 'delete', 'old archive')).toMatchObject({ code: 0 });

@@ -1,6 +1,6 @@
 // Starts a server whose journal disk is completely full. Requires root and mount.
 
-import { rmSync, statfsSync, statSync, writeFileSync } from 'node:fs';
+import { rmSync, statSync } from 'node:fs';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import mqtt from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD } from '../src/clients.js';
 import { until } from '../src/eventually.js';
 import { ServerProcess } from '../src/server-process.js';
-import { canMount, fill, mountSmall, unmount } from '../src/small-disk.js';
+import { canMount, fill, leaveFree, mountSmall, unmount } from '../src/small-disk.js';
 
 afterEach(cleanUp);
 
@@ -126,8 +126,8 @@ function hasBallast(directory: string): boolean {
   async () => {
     const place = await mountDisk('everything');
     const { mqtt: address, http } = await start(place, { 'meta.disk_reserve_bytes': '10000000' }).ready();
-    const { bavail, bsize } = statfsSync(place.dataPath);
-    writeFileSync(place.filler, Buffer.alloc(bavail * bsize - 8_000_000));
+    await until(() => [place.journal, join(place.dataPath, 'meta')].every(hasBallast));
+    leaveFree(place.filler, 8_000_000);
     const isReported = async () =>
       (await (await fetch(`http://${http}/health/ready`)).text()).includes('1 will is only in memory');
     const will = { topic: 'state', payload: 'offline', qos: 0 } as const;
