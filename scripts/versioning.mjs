@@ -18,17 +18,34 @@ export const VERSION_MENTIONS = {
 export const pendingChangesets = (root) =>
   readdirSync(join(root, '.changeset')).filter((file) => file.endsWith('.md') && file !== 'README.md');
 
+const HEADINGS = ['Added', 'Changed', 'Fixed'];
+
+/** Returns the lines of the pending changesets, grouped under their headings. Throws if a changeset has other text. */
+export function releaseNotes(root) {
+  const groups = new Map(HEADINGS.map((heading) => [heading, []]));
+  const invalid = [];
+  for (const file of pendingChangesets(root).sort()) {
+    const body = readFileSync(join(root, '.changeset', file), 'utf8').replace(/^\s*---[\s\S]*?\n---/, '');
+    for (const line of body.split('\n').map((text) => text.trimEnd())) {
+      const [, heading, change] = /^- (\w+): +(.+)$/.exec(line) ?? [];
+      if (groups.has(heading)) groups.get(heading).push(`- ${change}\n`);
+      else if (line !== '') invalid.push(`  .changeset/${file}: ${line}`);
+    }
+  }
+  if (invalid.length > 0)
+    throw new Error(
+      `Each change must be one line that begins with "- Added: ", "- Changed: " or "- Fixed: ". Rewrite these lines:\n${invalid.join('\n')}`,
+    );
+  return [...groups]
+    .filter(([, lines]) => lines.length > 0)
+    .map(([heading, lines]) => `### ${heading}\n\n${lines.join('')}\n`)
+    .join('');
+}
+
 /** Consumes the changesets, and returns the new version. */
 export function applyChangesets(root) {
   const read = (path) => readFileSync(join(root, path), 'utf8');
-  const entries = pendingChangesets(root)
-    .map((file) =>
-      read(`.changeset/${file}`)
-        .replace(/^\s*---[\s\S]*?^---/m, '')
-        .trim(),
-    )
-    .filter((text) => text !== '')
-    .map((text) => `- ${text.replace(/\r?\n(?=.)/g, '\n  ')}\n`);
+  const notes = releaseNotes(root);
   const { version: previous } = JSON.parse(read('package.json'));
   const changeset = createRequire(import.meta.url).resolve('@changesets/cli/bin.js');
   execFileSync(process.execPath, [changeset, 'version'], { cwd: root, stdio: ['ignore', 'inherit', 'inherit'] });
@@ -38,7 +55,7 @@ export function applyChangesets(root) {
     const mention = new RegExp(`(?<=${before.source})${previous.replaceAll('.', '\\.')}`, 'g');
     writeFileSync(join(root, path), read(path).replace(mention, version));
   }
-  const section = `## ${version}\n\n${entries.join('')}\n`;
+  const section = `## ${version}\n\n${notes}`;
   writeFileSync(
     join(root, 'CHANGELOG.md'),
     read('CHANGELOG.md').replace(/^(?=## )/m, () => section),

@@ -15,6 +15,30 @@ afterAll(() => rmSync(copy, { recursive: true, force: true }));
 const inRepository = (command: string, ...args: string[]) =>
   execFileSync(command, args, { cwd: repositoryRoot, encoding: 'utf8' });
 
+function runVersioning(name: 'applyChangesets' | 'releaseNotes', root: string) {
+  const program = `import { ${name} } from './scripts/versioning.mjs'; process.stdout.write(${name}(${JSON.stringify(root)}));`;
+  return spawnSync(process.execPath, ['--input-type=module', '--eval', program], {
+    cwd: repositoryRoot,
+    encoding: 'utf8',
+  });
+}
+
+function writeChangeset(root: string, name: string, body: string): void {
+  mkdirSync(join(root, '.changeset'), { recursive: true });
+  writeFileSync(join(root, `.changeset/${name}.md`), `---\n"@robustmq/wal": patch\n---\n\n${body}\n`);
+}
+
+it('the pending changesets are valid', () => {
+  expect(runVersioning('releaseNotes', repositoryRoot)).toMatchObject({ status: 0, stderr: '' });
+});
+
+it('the notes omit a heading that no changeset uses', () => {
+  const root = join(copy, 'only-fixes');
+  writeChangeset(root, 'fix', '- Fixed: A leak.');
+  writeChangeset(root, 'empty', '');
+  expect(runVersioning('releaseNotes', root).stdout).toBe('### Fixed\n\n- A leak.\n\n');
+});
+
 it('changesets become the next version in every file that names it, and a section of the changelog', () => {
   const named = ['*package.json', 'README.md', 'docs/*.md', 'packaging/helm', '*/broker-version.ts', '*/api-report.md'];
   const files = inRepository('git', 'ls-files', '--', ...named)
@@ -26,10 +50,22 @@ it('changesets become the next version in every file that names it, and a sectio
   const { version } = JSON.parse(read('package.json'));
   const next = version.replace(/\d+$/, (patch: string) => Number(patch) + 1);
   const changelog = read('CHANGELOG.md');
-  writeFileSync(join(copy, '.changeset/fix.md'), '---\n"@robustmq/wal": patch\n---\n\nCosts $& less.\nSecond line.\n');
+  writeChangeset(copy, 'first', '- Fixed: Cost $& more.\r\n\r\n- Changed: A default.');
 
-  const apply = `import { applyChangesets } from './scripts/versioning.mjs'; applyChangesets('${copy}');`;
-  inRepository(process.execPath, '--input-type=module', '--eval', apply);
+  const invalid = ['  a wrapped line', 'Prose.', '- No heading.', '- Removed: A flag.', '- Fixed:'];
+  writeChangeset(copy, 'second', ['- Added: A flag.', ...invalid].join('\n'));
+  const contents = () => [...files, 'CHANGELOG.md', '.changeset/first.md', '.changeset/second.md'].map(read);
+  const before = contents();
+  expect(runVersioning('applyChangesets', copy)).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining(
+      `these lines:\n${invalid.map((line) => `  .changeset/second.md: ${line}\n`).join('')}`,
+    ),
+  });
+  expect(contents()).toEqual(before);
+
+  writeChangeset(copy, 'second', '- Added: A flag.\n- Fixed: A leak.');
+  expect(runVersioning('applyChangesets', copy)).toMatchObject({ status: 0 });
 
   const mention = (of: string) =>
     new RegExp(`(version"?: "?|VERSION = ['"]|robust[\\w-]*[-_ ])${of.replaceAll('.', '\\.')}`, 'i');
@@ -37,7 +73,7 @@ it('changesets become the next version in every file that names it, and a sectio
   expect(files.filter((file) => mention(next).test(read(file)))).toEqual(
     expect.arrayContaining(['package.json', 'apps/robust-server/package.json', 'docs/install.md']),
   );
-  const section = `## ${next}\n\n- Costs $& less.\n  Second line.\n\n`;
+  const section = `## ${next}\n\n### Added\n\n- A flag.\n\n### Changed\n\n- A default.\n\n### Fixed\n\n- Cost $& more.\n- A leak.\n\n`;
   expect(read('CHANGELOG.md')).toBe(`# Changelog\n\n${section}${changelog.slice(changelog.indexOf('## '))}`);
   expect(readdirSync(join(copy, '.changeset'))).toEqual(['config.json']);
 });
