@@ -34,23 +34,8 @@ const PREFIX = './dist/package/';
  */
 export async function writeArtefact(folder, { platform, withNode = false } = {}) {
   const includesWindows = platform?.startsWith('win32') ?? true;
-  for (const { folder: app, name } of PROGRAMS)
-    if (!existsSync(join(app, 'dist', `${name}.mjs`))) run(process.execPath, [join(root, 'scripts/bundle.mjs')], app);
   rmSync(folder, { recursive: true, force: true });
-  for (const part of ['bin', 'lib/native']) mkdirSync(join(folder, part), { recursive: true });
-  for (const { folder: app, name } of PROGRAMS) {
-    copyFileSync(join(app, 'dist/bin', name), join(folder, 'bin', name));
-    chmodSync(join(folder, 'bin', name), 0o755);
-    if (includesWindows)
-      writeFileSync(join(folder, 'bin', `${name}.cmd`), `@node "%~dp0..\\lib\\${name}.launcher.mjs" %*\r\n`);
-    for (const file of readdirSync(join(app, 'dist')))
-      if (file.startsWith(`${name}.`) && file.endsWith('.mjs') && (includesWindows || !file.includes('.launcher.')))
-        copyFileSync(join(app, 'dist', file), join(folder, 'lib', file)); // the program and its chunks
-  }
-  for (const file of ['bridges.mjs', 'kafka-server.mjs', 'listener-process.mjs'])
-    copyFileSync(join(SERVER, 'dist', file), join(folder, 'lib', file));
-  for (const file of nativesOf(platform))
-    copyFileSync(join(SERVER, 'dist/native', file), join(folder, 'lib/native', file));
+  const inPrograms = writePrograms(folder, { platform, includesWindows });
   const libraryInputs = await writeLibraries(root, join(folder, 'lib'));
   for (const part of [
     'config',
@@ -72,15 +57,34 @@ export async function writeArtefact(folder, { platform, withNode = false } = {})
   addExamples(root, folder);
   adaptPages(folder, { platform, withNode });
   completeManual(folder, { root, includes: (path) => path.endsWith('.md') });
-  const inPrograms = PROGRAMS.flatMap(({ folder: app }) =>
-    JSON.parse(readFileSync(join(app, 'dist/third-party.json'), 'utf8')),
-  );
   const inRuntime = withNode ? await addRuntime(folder, platform) : [];
   writeThirdParty(folder, manifest, [...inPrograms, ...packagesIn(libraryInputs), ...inRuntime]);
   writeFileSync(
     join(folder, 'package.json'),
     `${JSON.stringify(publishedManifest({ includesWindows }), undefined, 2)}\n`,
   );
+}
+
+/** Writes bin/ and lib/ of the named commands, by default of all. Returns the npm packages in their bundles. */
+export function writePrograms(folder, { platform, includesWindows = false, names }) {
+  const programs = PROGRAMS.filter(({ name }) => names?.includes(name) ?? true);
+  for (const { folder: app, name } of programs)
+    if (!existsSync(join(app, 'dist', `${name}.mjs`))) run(process.execPath, [join(root, 'scripts/bundle.mjs')], app);
+  for (const part of ['bin', 'lib/native']) mkdirSync(join(folder, part), { recursive: true });
+  for (const { folder: app, name } of programs) {
+    copyFileSync(join(app, 'dist/bin', name), join(folder, 'bin', name));
+    chmodSync(join(folder, 'bin', name), 0o755);
+    if (includesWindows)
+      writeFileSync(join(folder, 'bin', `${name}.cmd`), `@node "%~dp0..\\lib\\${name}.launcher.mjs" %*\r\n`);
+    for (const file of readdirSync(join(app, 'dist')))
+      if (file.startsWith(`${name}.`) && file.endsWith('.mjs') && (includesWindows || !file.includes('.launcher.')))
+        copyFileSync(join(app, 'dist', file), join(folder, 'lib', file)); // the program and its chunks
+  }
+  for (const file of ['bridges.mjs', 'kafka-server.mjs', 'listener-process.mjs'])
+    copyFileSync(join(SERVER, 'dist', file), join(folder, 'lib', file));
+  for (const file of nativesOf(platform))
+    copyFileSync(join(SERVER, 'dist/native', file), join(folder, 'lib/native', file));
+  return programs.flatMap(({ folder: app }) => JSON.parse(readFileSync(join(app, 'dist/third-party.json'), 'utf8')));
 }
 
 /** Empty when there is none for the platform. */

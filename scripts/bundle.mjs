@@ -64,7 +64,7 @@ const { metafile } = await build({
   sourcemap: 'external',
   metafile: true,
   plugins: [
-    nativeIn('native'),
+    nativeIn('native', { isServer }),
     packagesBeside,
     lazyBuiltins,
     lettersOfOneColumn,

@@ -1,4 +1,5 @@
-// What the Debian package and the self-contained archive include, so that they need neither Node nor npm.
+// What the executable, the Debian package and the self-contained archive include, so that they need
+// neither Node nor npm.
 import { createHash } from 'node:crypto';
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -63,7 +64,7 @@ function copyNode(home, platform) {
 }
 
 /** Returns the directory of the pinned Node: the running one if it matches, otherwise the one from npm. */
-function findNode(platform) {
+export function findNode(platform) {
   const isPinned = (folder) =>
     ['LICENSE', 'bin/node'].every((file) => existsSync(join(folder, file))) &&
     createHash('sha256')

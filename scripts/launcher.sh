@@ -1,7 +1,7 @@
 #!/bin/sh
 # Locates the bundle (in the parent directory or ../lib) and execs node, so that the server receives signals and
 # keeps the process id. ROBUSTMQ_NODE overrides the node binary, and ROBUSTMQ_NODE_OPTIONS its options.
-# scripts/launchers.mjs fills in the values that all launchers share.
+# scripts/launcher-values.mjs has the values that all launchers share, and their reasons.
 set -e
 self=$0
 while [ -h "$self" ]; do
@@ -23,14 +23,9 @@ if ! command -v "$node" >/dev/null 2>&1; then
   exit 69
 fi
 export UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-__THREADS__}"
-# glibc returns buffers of this size to the system as soon as they are freed. By default it raises the threshold to the
-# largest freed buffer, and then never releases the memory that slow consumers used.
-export MALLOC_MMAP_THRESHOLD_="${MALLOC_MMAP_THRESHOLD_:-131072}"
-# Node 22.1 and newer cache compiled code in this directory, which speeds up startup. It is used only if the current user
-# owns it, because root may have the HOME of another user, who could inject code. It is cleared at 64 MiB, because
-# each installation adds its own files.
-compiled=${HOME:-}/.cache/robustmq/compiled
-is_small() { [ "${1:-0}" -lt 65536 ]; }
+export MALLOC_MMAP_THRESHOLD_="${MALLOC_MMAP_THRESHOLD_:-__MMAP_THRESHOLD__}"
+compiled=${HOME:-}/__COMPILE_CACHE__
+is_small() { [ "${1:-0}" -lt __COMPILE_CACHE_KIB__ ]; }
 if [ -z "${NODE_COMPILE_CACHE:-}" ] && [ -n "${HOME:-}" ] && [ -O "$HOME" ] && [ -w "$HOME" ]; then
   is_small $(du -sk "$compiled" 2>/dev/null) || rm -rf "$compiled" 2>/dev/null || true # another process may be writing to it
   export NODE_COMPILE_CACHE="$compiled"
@@ -81,6 +76,5 @@ if [ "$memory" -gt 0 ]; then
 fi
 case "${NODE_OPTIONS:-} ${ROBUSTMQ_NODE_OPTIONS:-}" in *max[-_]old[-_]space[-_]size* | *max[-_]heap[-_]size*) heap= ;; esac
 options='__NODE_OPTIONS__'
-# A small container cannot spare 64 MiB for the young generation.
-if [ -n "$heap" ] && [ "$memory" -le 512 ]; then options="$options --min-semi-space-size=8 --max-semi-space-size=8"; fi
+if [ -n "$heap" ] && [ "$memory" -le __SMALL_MEMORY_MIB__ ]; then options="$options __SMALL_MEMORY_OPTIONS__"; fi
 exec "$node" ${heap:+--max-old-space-size=$heap} ${ROBUSTMQ_NODE_OPTIONS-$options} "$bundle" "$@"

@@ -1,5 +1,5 @@
 // The LevelDB addon, which is the only native code in the packages.
-import { copyFileSync, mkdirSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 
@@ -38,14 +38,27 @@ export function copyAddons(folder) {
  * An esbuild plugin that loads the addon from a directory next to the bundle. If that fails, the first use throws
  * instead of the import, so that a program without storage runs anywhere.
  */
-export const nativeIn = (folder) => ({
+export const nativeIn = (folder, { isServer = false } = {}) => ({
   name: 'native-beside',
   setup(bundler) {
-    bundler.onLoad({ filter: ADDON_LOADER }, () => ({ loader: 'js', contents: loaderFor(folder) }));
+    bundler.onLoad({ filter: ADDON_LOADER }, () => ({ loader: 'js', contents: loaderFor(folder, isServer) }));
+    if (isServer) bundler.onLoad({ filter: /classic-level[\\/]index\.js$/ }, passLocationToAddon);
   },
 });
 
-const loaderFor = (folder) => `
+function passLocationToAddon({ path }) {
+  const source = readFileSync(path, 'utf8');
+  const contents = source.replace('binding.db_init()', 'binding.db_init(location)');
+  if (contents === source) throw new Error(`${path} does not call db_init(): adapt scripts/native-addons.mjs`);
+  return { contents };
+}
+
+const SERVER_ADVICE = 'Unpack the whole archive, including lib/native, or use the single executable';
+const LIBRARY_ADVICE =
+  'Deploy the package with its lib/native directory. If you bundle your application, make robustmq external ' +
+  '(serverExternalPackages in Next.js), and put it in node_modules beside the bundle';
+
+const loaderFor = (folder, isServer) => `
   const fs = require('node:fs');
   const path = require('node:path');
   const supported = ${JSON.stringify(Object.keys(PREBUILDS))};
@@ -62,14 +75,26 @@ const loaderFor = (folder) => `
   }
   const platform = process.platform + '-' + process.arch + (process.platform === 'linux' && usesMusl() ? '-musl' : '');
   const file = path.join(__dirname, '${folder}', 'classic-level-' + platform + '.node');
-  try {
+  const failure = (advice, cause) =>
+    Object.assign(new Error('the LevelDB native module cannot be loaded on ' + platform + ': ' + advice), { code: 'NATIVE_BINDING', cause });
+  // The executable may have to unpack the addon into the data directory, which the first database reveals.
+  const loadEmbedded = ${isServer} && globalThis[Symbol.for('robustmq.loadAddon')];
+  if (loadEmbedded) module.exports.db_init = (location) => {
+    try {
+      loadEmbedded(module, location);
+    } catch (cause) {
+      throw failure(cause.message);
+    }
+    return module.exports.db_init();
+  };
+  else try {
     process.dlopen(module, file);
   } catch (cause) {
     const advice = supported.includes(platform)
-      ? cause.message.split('\\n')[0].trim() + ". Deploy the package with its lib/native directory. If you bundle your application, make robustmq external (serverExternalPackages in Next.js), and put it in node_modules beside the bundle"
+      ? cause.message.split('\\n')[0].trim() + '. ${isServer ? SERVER_ADVICE : LIBRARY_ADVICE}'
       : 'this platform is not supported. The supported platforms are ' + supported.join(', ');
     const refuse = () => {
-      throw Object.assign(new Error('the LevelDB native module cannot be loaded on ' + platform + ': ' + advice), { code: 'NATIVE_BINDING', cause });
+      throw failure(advice, cause);
     };
     module.exports = new Proxy({}, { get: () => refuse });
   }`;

@@ -21,8 +21,14 @@ const tag = `v${version}`;
 
 rmSync(dist, { recursive: true, force: true });
 const deb = canBuildDeb() ? ['--deb', '--compression', options.compression] : [];
-const selfContained = RUNTIME_PLATFORMS.includes(THIS_PLATFORM) ? ['--self-contained'] : [];
+const isLinux = RUNTIME_PLATFORMS.includes(THIS_PLATFORM);
+const selfContained = isLinux ? ['--self-contained'] : [];
 run(process.execPath, [join(root, 'scripts/package.mjs'), ...deb, ...selfContained]);
+// Each in a process of its own, which reads the new version.
+for (const platform of isLinux ? RUNTIME_PLATFORMS : []) {
+  const call = `writeExecutable('dist', '${platform}')`;
+  run(process.execPath, ['--eval', `import('./scripts/executable.mjs').then((script) => script.${call})`]);
+}
 const files = readdirSync(dist, { recursive: true })
   .filter((file) => file !== 'libraries')
   .sort();
@@ -51,6 +57,7 @@ const isNew = version !== manifest.version;
 const isTagged = isNew && commitAndTag();
 
 console.log(`\nRobustMQ ${version}, in dist/:\n${[...files, 'SHA256SUMS'].map((file) => `  ${file}`).join('\n')}`);
+if (!isLinux) console.log('No executables were built: that requires Linux.');
 if (deb.length === 0) console.log('No .deb was built: that requires Linux and dpkg-deb.');
 for (const { tool, wasRun } of checks) console.log(`${tool}: ${wasRun ? 'passed' : 'skipped, not installed'}`);
 console.log('Nothing was published.');

@@ -62,8 +62,8 @@ jobs:
       - name: Merge the files of both architectures
         run: |
           mkdir dist
-          for build in builds/*; do cp "$build"/robustmq* "$build"/libraries/* dist/; done
-          cd dist && sha256sum robustmq* > SHA256SUMS
+          for build in builds/*; do cp "$build"/robust* "$build"/libraries/* dist/; done
+          cd dist && sha256sum robust* > SHA256SUMS
           echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}" >> "$GITHUB_ENV"
           echo "VERSION=${GITHUB_REF_NAME#v}" >> "$GITHUB_ENV"
       - uses: actions/attest-build-provenance@v3

@@ -11,6 +11,7 @@ import mqtt from 'mqtt';
 import { testEarlierExamples, testEarlierReadmes } from '../src/earlier-programs.js';
 import { testEcosystem } from '../src/ecosystem.js';
 import { ExampleProject } from '../src/example-project.js';
+import { itWith } from '../src/it-with.js';
 import { testLoadedModules } from '../src/loaded-modules.js';
 import { installLibraries } from '../src/packed-libraries.js';
 import { testQuickStarts } from '../src/quick-starts.js';
@@ -27,7 +28,9 @@ describe('the archive', () => {
 
   beforeAll(async () => {
     scratch = await mkdtemp(join(tmpdir(), 'robustmq-archive-'));
-    await run(process.execPath, [join(repositoryRoot, 'scripts/package.mjs'), '--built', '--out', scratch]);
+    await run(process.execPath, [join(repositoryRoot, 'scripts/package.mjs'), '--built', '--out', scratch], {
+      env: { ...process.env, XZ_OPT: '-0' },
+    });
     const name = (await readdir(scratch)).find((file) => file.endsWith('.tar.gz')) ?? '';
     archive = join(scratch, name);
     npmPackage = (await readdir(scratch)).find((file) => /^robustmq-\d.*\.tgz$/.test(file)) ?? '';
@@ -45,6 +48,15 @@ describe('the archive', () => {
     expect(archive).toMatch(new RegExp(`/robustmq-\\d+\\.\\d+\\.\\d+-${process.platform}-${process.arch}\\.tar\\.gz$`));
     expect((await stat(archive)).size).toBeLessThan(10_000_000);
   });
+
+  itWith('xz', 'the xz archive')(
+    'is also offered as xz',
+    async () => {
+      const list = async (file: string) => (await run('tar', ['-tf', file])).stdout.split('\n').sort();
+      expect(await list(archive.replace(/gz$/, 'xz'))).toEqual(await list(archive));
+    },
+    60_000,
+  );
 
   it('contains the command, its configuration and the licences', async () => {
     expect(await readdir(home)).toEqual(

@@ -26,6 +26,8 @@ const TYPED_ELSEWHERE = {
   'docs/backends.md: mosquitto_': ['etcd-postgres'],
   'docs/recovery.md: robust-server': ['cluster-recovery'],
   'docs/reference/recovery.md: robust-server': ['cluster-recovery'],
+  'docs/install.md: install robust-server': ['executable'],
+  'docs/install.md: ln -s': ['executable'],
   'docs/install.md: tar': ['platforms'],
   'docs/install.md: cd robustmq-': ['platforms'],
   'docs/install.md: apt install': ['debian'],

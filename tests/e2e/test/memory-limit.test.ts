@@ -1,4 +1,4 @@
-// The heap limit that the launcher chooses, and servers that reach it.
+// The heap limit that the launcher and the executable choose, and servers that reach it.
 
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -24,6 +24,7 @@ const V1_LIMIT = 'memory/memory.limit_in_bytes';
 it.each<[string, string, Record<string, string | number>, Record<string, string>, string[]]>([
   ['the machine', '0::/', { 'memory.max': 'max' }, {}, ['12032']],
   ['a container', '0::/', { 'memory.max': 2 * GiB }, {}, ['1280']],
+  ['a small container', '0::/', { 'memory.max': GiB / 2 }, {}, ['256']],
   ['a systemd slice', '0::/a.slice/b', { 'a.slice/b/memory.max': 8 * GiB, 'a.slice/memory.high': GiB }, {}, ['512']],
   ['a cgroup v1 container', '4:memory:/docker/1f', { [V1_LIMIT]: 4 * GiB }, {}, ['2816']],
   ['an unlimited cgroup v1', '4:memory:/', { [V1_LIMIT]: '18446744073709551615' }, {}, ['12032']],
@@ -46,6 +47,12 @@ it.each<[string, string, Record<string, string | number>, Record<string, string>
   const options = { cwd: directory, env: { PATH: process.env['PATH'], ROBUSTMQ_NODE: 'echo', ...env } };
   const command = execFileSync('sh', ['bin/launcher', 'start'], options).toString();
   expect(command.match(/(?<=--max-old-space-size=)\d+/g) ?? []).toEqual(expected);
+  const ofExecutable = `import('${repositoryRoot}scripts/executable/launch-settings.mjs')
+    .then(({ launchSettings }) => console.log(...launchSettings(process.env, '.').options))`;
+  const flagsIn = (text: string) => text.match(/(?<=^| )--\S+/g);
+  expect(flagsIn(execFileSync(process.execPath, ['--eval', ofExecutable], options).toString())).toEqual(
+    flagsIn(command),
+  );
 });
 
 function start(options: ServerOptions): ServerProcess {

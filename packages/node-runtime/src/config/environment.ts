@@ -73,6 +73,14 @@ export function readEnvironment(variables: NodeJS.ProcessEnv = process.env): Env
   };
 }
 
+/** The environment of a child process with more Node options. The single executable takes none as arguments. */
+export function withNodeOptions(
+  options: readonly string[],
+  variables: NodeJS.ProcessEnv = process.env,
+): NodeJS.ProcessEnv {
+  return { ...variables, NODE_OPTIONS: [variables['NODE_OPTIONS'] ?? '', ...options].join(' ') };
+}
+
 /** Replaces TZ with a name that Node.js reads correctly, so that all code parses and prints local times alike. */
 export function applyTimeZone(
   nowMs: number,

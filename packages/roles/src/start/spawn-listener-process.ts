@@ -4,6 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { Duplex, PassThrough } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import type { StartedProcess } from '@robustmq/mqtt-broker/processes';
+import { withNodeOptions } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 
 /** A listener process stores no messages, so a larger young generation would only waste memory. */
@@ -25,7 +26,10 @@ export function startProcess(): StartedProcess {
 
 function spawned(): StartedProcess {
   const program = fileURLToPath(new URL('./listener-process.mjs', import.meta.url));
-  const child = spawn(process.execPath, [...NODE_OPTIONS, program], { stdio: ['ignore', 'ignore', 'pipe', 'pipe'] });
+  const child = spawn(process.execPath, [program], {
+    env: withNodeOptions(NODE_OPTIONS),
+    stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
+  });
   const stream = pipeTo(child);
   let logged = '';
   child.stderr?.on('data', (chunk: Buffer) => {

@@ -51,6 +51,7 @@ export function commandOf(program: string, line: string): string {
  */
 function programAt(name: string, bundle: string): string {
   const directory = dirname(bundle);
+  if (directory === process.execPath) return shellQuoted(process.argv0); // the single executable, or a link to it
   const ofClone = directory.endsWith(join('apps', name, 'dist')) ? [join(directory, '../../../bin', name)] : [];
   const places = [...ofClone, join(directory, 'bin', name), join(directory, '..', 'bin', name)];
   const launcher = places.find((path) => existsSync(path));

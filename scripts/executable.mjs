@@ -1,0 +1,65 @@
+// Builds the executable: the pinned Node as a single executable application, with the built programs as its assets.
+import { spawnSync } from 'node:child_process';
+import {
+  chmodSync,
+  copyFileSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { join, resolve } from 'node:path';
+import { build } from 'esbuild';
+import { inject } from 'postject';
+import { writePrograms } from './artefact.mjs';
+import { addRuntime, findNode, THIS_PLATFORM } from './bundled-runtime.mjs';
+import { BUILT_IN_OPTION, VALUES } from './launcher-values.mjs';
+import { manifest, root, run } from './run.mjs';
+import { writeThirdParty } from './third-party.mjs';
+
+const SERVERS = ['robust-server', 'meta-only', 'broker-only'];
+
+/** Writes the executable and its SBOM to `out`, and returns the executable's path. */
+export async function writeExecutable(out, platform) {
+  const file = resolve(out, `robust-server-${manifest.version}-${platform}`);
+  const stage = mkdtempSync(resolve(out, '.stage-'));
+  try {
+    const inPrograms = writePrograms(stage, { platform, names: SERVERS });
+    writeThirdParty(stage, manifest, [...inPrograms, ...(await addRuntime(stage, platform))]);
+    const node = join(stage, 'lib/node');
+    // Saves 18 MB, if either tool knows the architecture. Stripping after the injection would corrupt the file.
+    ['strip', 'llvm-strip'].some((tool) => spawnSync(tool, [node]).status === 0);
+    await inject(node, 'NODE_SEA_BLOB', await buildBlob(stage, platform), {
+      sentinelFuse: 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2',
+    });
+    chmodSync(node, 0o755);
+    renameSync(node, file); // an executable that is running cannot be overwritten
+    copyFileSync(join(stage, 'sbom.cdx.json'), `${file}.cdx.json`);
+  } finally {
+    rmSync(stage, { recursive: true, force: true });
+  }
+  return file;
+}
+
+async function buildBlob(stage, platform) {
+  const entryPoints = [join(root, 'scripts/executable/main.mjs')];
+  await build({ entryPoints, bundle: true, platform: 'node', absWorkingDir: root, outfile: join(stage, 'main.cjs') });
+  const licenses = [join(root, 'LICENSE'), join(stage, 'THIRD-PARTY-NOTICES.txt')];
+  writeFileSync(join(stage, 'licenses.txt'), licenses.map((path) => readFileSync(path, 'utf8')).join('\n'));
+  const assets = { 'licenses.txt': 'licenses.txt', 'level.node': `lib/native/classic-level-${platform}.node` };
+  for (const path of readdirSync(stage, { recursive: true }))
+    if (path.endsWith('.mjs')) assets[path.replace(/^lib\//, '')] = path;
+  const config = {
+    main: 'main.cjs',
+    output: 'blob',
+    assets,
+    execArgv: VALUES.NODE_OPTIONS.match(BUILT_IN_OPTION),
+    disableExperimentalSEAWarning: true,
+  };
+  writeFileSync(join(stage, 'sea.json'), JSON.stringify(config));
+  // The blob's format depends on Node's version, but not on the architecture.
+  run(join(findNode(THIS_PLATFORM), 'bin/node'), ['--experimental-sea-config', 'sea.json'], stage);
+  return readFileSync(join(stage, 'blob'));
+}
