@@ -2,6 +2,7 @@
 
 export { assessChanges } from './assess-changes.js';
 export { type ClassifiedChange, classifyChanges, overriddenEdits } from './changed-settings.js';
+export { withNodeOptions } from './config/environment.js';
 export { exportSettings } from './config/export-settings.js';
 export { printToml } from './config/print-config.js';
 export { settingAt } from './config/schema-key-tree.js';

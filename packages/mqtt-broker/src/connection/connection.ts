@@ -299,6 +299,10 @@ export class Connection
     if (this.#answers !== 'complete') this.#answers?.cancel();
   }
 
+  awaitThrottledInput(timeoutMs: number, done: (outcome: 'read' | 'timeout') => void): boolean {
+    return this.#packets.awaitThrottledInput(timeoutMs, done);
+  }
+
   discardThrottledInput(): boolean {
     return this.#packets.discardIfThrottled();
   }

@@ -69,6 +69,7 @@ export const Hold = {
 } as const;
 export type Hold = (typeof Hold)[keyof typeof Hold];
 assert(Object.values(Hold).reduce((sum, bit) => sum + bit, 0) === 511, 'pause reasons must not share bits');
+const THROTTLED = Hold.quota | Hold.rate;
 
 /** The longest delay by a quota. Half the keep alive may be shorter: the client's pings wait behind the message. */
 const QUOTA_DELAY_MS_MAX = 60_000;
@@ -111,6 +112,8 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   /** Whether the large packet that is being read has had its delay. */
   #hasWaited = false;
   #holds = 0;
+  /** The holds since the last check for throttled input, including the released ones. */
+  #recentHolds = 0;
   /** The last event-loop iteration in which this connection was read. */
   #iteration = -1;
   freePackets = FREE_PACKETS;
@@ -272,9 +275,25 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.releaseHold(Hold.quota);
   }
 
+  /** See SessionPort.awaitThrottledInput(). The input has been read once nothing has delayed it for DISCARD_MS. */
+  awaitThrottledInput(timeoutMs: number, done: (outcome: 'read' | 'timeout') => void): boolean {
+    if (this.link === undefined || !this.isHeldBy(THROTTLED)) return false;
+    const checkLater = (leftMs: number): void => {
+      this.#recentHolds = this.#holds;
+      this.#deps.clock.setTimer(DISCARD_MS, () => {
+        if (this.link === undefined) return;
+        if ((this.#recentHolds & THROTTLED) === 0) done('read');
+        else if (leftMs <= DISCARD_MS) done('timeout');
+        else checkLater(leftMs - DISCARD_MS);
+      });
+    };
+    checkLater(timeoutMs);
+    return true;
+  }
+
   /** See SessionPort.discardThrottledInput(). */
   discardIfThrottled(): boolean {
-    if (this.link === undefined || this.#isDiscarding || !this.isHeldBy(Hold.quota | Hold.rate)) return false;
+    if (this.link === undefined || this.#isDiscarding || !this.isHeldBy(THROTTLED)) return false;
     this.#discard();
     return true;
   }
@@ -477,6 +496,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
       this.#transport.pause();
     }
     this.#holds |= hold;
+    this.#recentHolds |= hold;
   }
 
   releaseHold(hold: Hold): void {

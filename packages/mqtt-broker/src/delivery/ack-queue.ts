@@ -15,6 +15,7 @@ import type { CloseCause } from './session-connection-interface.js';
 
 const PUBACK_FIRST_BYTE = ackFirstByte(PacketType.puback);
 const PUBREC_FIRST_BYTE = ackFirstByte(PacketType.pubrec);
+const WITHHELD_MS_MAX = 30_000;
 
 /** The ordered acknowledgements of one connection. */
 export class AckQueue implements OrderedAcks {
@@ -34,6 +35,8 @@ export class AckQueue implements OrderedAcks {
    * must not be stored before the resend.
    */
   refusal: unknown;
+  /** A failed ack that waits for the client's throttled input. */
+  declare private withheld?: PendingAck | undefined;
   /** Called when the last queued ack has been written. */
   declare onEmpty?: () => void;
 
@@ -104,8 +107,22 @@ export class AckQueue implements OrderedAcks {
     assert(ack.acks === this, 'a failed ack must belong to this queue');
     ack.answer = reason;
     ack.refusal = text;
-    if (this.version === 5) this.release();
-    else this.disconnect(reason, text);
+    if (this.version !== 5) {
+      this.disconnect(reason, text);
+      return;
+    }
+    if (this.refusal !== undefined && this.withheld === undefined) this.#withholdIfThrottled(ack, reason);
+    this.release();
+  }
+
+  /** Throttled packets were sent before the client could see the refusal, so it must last until they are read. */
+  #withholdIfThrottled(ack: PendingAck, reason: ReasonCode): void {
+    const isThrottled = this.#link.port.awaitThrottledInput?.(WITHHELD_MS_MAX, (outcome) => {
+      if (outcome === 'timeout') return this.disconnect(reason, ack.refusal);
+      this.withheld = undefined;
+      this.release();
+    });
+    if (isThrottled === true) this.withheld = ack;
   }
 
   push(ack: PendingAck): void {
@@ -134,7 +151,7 @@ export class AckQueue implements OrderedAcks {
     if (waiting === undefined) return;
     while (this.#head < waiting.length) {
       const next = at(waiting, this.#head);
-      if (next.answer === undefined) break;
+      if (next.answer === undefined || next === this.withheld) break;
       const text = next.answer === ReasonCode.success ? undefined : next.refusal;
       if (text !== undefined && this.version !== 5) {
         this.disconnect(next.answer, text);

@@ -88,6 +88,11 @@ export interface SessionPort extends ClientIdentity {
    * caller must then end the connection.
    */
   discardThrottledInput?(): boolean;
+  /**
+   * If a rate limit or quota delays the input, returns true, and calls `done` once that input has been read or after
+   * about `timeoutMs`, unless the connection ends first.
+   */
+  awaitThrottledInput?(timeoutMs: number, done: (outcome: 'read' | 'timeout') => void): boolean;
   /** Set before the session is detached. A session that is detached without it counts as `client`. */
   readonly closeCause?: CloseCause | undefined;
   /** The Reason String of the client's DISCONNECT. */

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { Duplex, PassThrough } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import type { StartedProcess } from '@robustmq/mqtt-broker/processes';
-import { withNodeOptions } from '@robustmq/node-runtime';
+import { withNodeOptions } from '@robustmq/node-runtime/internal';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 
 /** A listener process stores no messages, so a larger young generation would only waste memory. */

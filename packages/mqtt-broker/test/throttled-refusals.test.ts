@@ -1,0 +1,46 @@
+// A storage failure while later messages of the same MQTT 5 publisher wait for a quota or a rate limit.
+
+import { describe, expect, it } from '@jest/globals';
+import { TestBroker, type TestBrokerOptions, type TestClient } from '../src/testing/index.js';
+
+const codes = (client: TestClient) => client.take().map((packet) => ('reasonCode' in packet ? packet.reasonCode : -1));
+
+describe.each<[string, TestBrokerOptions]>([
+  ['a quota', { quotas: { q: { messagesPerSecond: 2 } } }],
+  ['a rate limit', { limits: { messagesPerSecond: 2 } }],
+])('A message that waits for %s', (_, options) => {
+  async function refuseFirstOf(test: TestBroker, count: number) {
+    const reader = await test.connect({
+      clientId: 'r',
+      cleanStart: false,
+      properties: { sessionExpiryInterval: 3600 },
+    });
+    await reader.subscribe('t', { qos: 1 });
+    const writer = await test.connect();
+    test.failAppends('DISK_FULL');
+    for (let i = 0; i < count; i++) writer.publish({ topicName: 't', payload: String(i), qos: 1 });
+    await test.advance('100ms');
+    test.failAppends(undefined);
+    return { reader, writer };
+  }
+
+  it('does not overtake one that storage has refused, and the retry is accepted', async () => {
+    await using test = await TestBroker.start(options);
+    const { reader, writer } = await refuseFirstOf(test, 8);
+    await test.advance('10s');
+    expect(codes(writer)).toEqual(Array(8).fill(0x97));
+    writer.publish({ topicName: 't', payload: 'again', qos: 1 });
+    await test.advance('2s');
+    expect(codes(writer)).toEqual([0]);
+    expect(String((await reader.receive('publish')).payload)).toBe('again');
+  });
+
+  it('is discarded with the connection if the refusal would wait for more than 30 seconds', async () => {
+    await using test = await TestBroker.start(options);
+    const { reader, writer } = await refuseFirstOf(test, 100);
+    await test.advance('29s');
+    expect(writer.isOpen).toBe(true);
+    await test.advance('60s');
+    expect([writer.isOpen, reader.pending]).toEqual([false, []]);
+  });
+});
