@@ -9,7 +9,7 @@ import { parseArgs } from 'node:util';
 import { RUNTIME_PLATFORMS, THIS_PLATFORM } from './bundled-runtime.mjs';
 import { canBuildDeb } from './debian.mjs';
 import { manifest, root, run } from './run.mjs';
-import { applyChangesets, pendingChangesets } from './versioning.mjs';
+import { applyChangesets, pendingChangesets, releaseNotes } from './versioning.mjs';
 
 const { values: options } = parseArgs({ options: { compression: { type: 'string', default: 'xz' } } });
 const dist = join(root, 'dist');
@@ -72,6 +72,7 @@ function setNextVersion() {
     console.error(`The release commit would include these changes. Commit or discard them first:\n${changes}`);
     process.exit(1);
   }
+  releaseNotes(root); // refuses an invalid changeset before the recordings change any file
   recordRelease();
   return applyChangesets(root);
 }
