@@ -230,6 +230,7 @@ module.exports = {
       'terminal',
       'node-state',
       'node-table',
+      'broker-links',
       'broker-election',
       'fault-tolerance',
       'data-directory',

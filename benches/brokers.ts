@@ -4,6 +4,7 @@ import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
+import { expectGrpcLinks } from './broker-links.js';
 import { findPeer, jetStreamConfig, type NatsPeer } from './peers.js';
 import { freePort, launch, pinned, poll, SERVER_CORE, stop, waitForPort } from './processes.js';
 import { connectPacket, runClient } from './raw-clients.js';
@@ -18,6 +19,8 @@ export interface BrokerKind {
   readonly isNative?: boolean;
   readonly usesAllCores?: boolean;
   command(port: number, directory: string): Promise<readonly string[]>;
+  /** Rejects if the started broker is not what should be measured. */
+  readonly check?: () => Promise<void>;
 }
 
 /** A broker on the server core. It keeps its port and data directory across restarts. */
@@ -35,6 +38,7 @@ export class Broker {
   static async start(kind: BrokerKind): Promise<Broker> {
     const broker = new Broker(kind, await freePort());
     await broker.restart();
+    await kind.check?.();
     return broker;
   }
 
@@ -82,14 +86,15 @@ export async function robustmqNode(
   settings: readonly string[],
   launcher?: string,
 ): Promise<BrokerKind> {
+  const httpPort = await freePort();
   const cluster = [
+    `http.bind=127.0.0.1:${httpPort}`,
     `node_id=${index + 1}`,
     `grpc.bind=127.0.0.1:${ports[index]}`,
-    `mqtt.cluster.bind=127.0.0.1:${await freePort()}`,
     'mqtt.cluster.brokers=many',
     ...ports.map((port, i) => `meta.peers.${i + 1}=127.0.0.1:${port}`),
   ];
-  return robustmq([...cluster, ...settings], launcher);
+  return { ...robustmq([...cluster, ...settings], launcher), check: () => expectGrpcLinks(httpPort) };
 }
 
 /** Returns this build, and the earlier one if there is one. */

@@ -3,6 +3,7 @@
 
 import { connectMeta } from '@robustmq/meta-raft/client';
 import { at } from '@robustmq/stdx/at';
+import { expectGrpcLinks } from './broker-links.js';
 import { ClusterNode } from './cluster-node.js';
 import { freePort, stop } from './processes.js';
 import { concurrently, connectPacket, runClient, subscribePacket } from './raw-clients.js';
@@ -30,6 +31,7 @@ export async function startFleet(
   const create = (i: number) => ClusterNode.create(i + 1, voters, settingsOf(i), launcher);
   const nodes: Fleet = await Promise.all([create(0), ...voters.slice(1).map((_, i) => create(i + 1))]);
   await startAll(nodes);
+  if (size > 1) await Promise.all(nodes.map(({ ports }) => expectGrpcLinks(ports.http)));
   return nodes;
 }
 

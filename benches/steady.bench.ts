@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { at } from '@robustmq/stdx/at';
 import { createPrng } from '@robustmq/stdx/prng';
 import { atRandomTimes } from './arrivals.js';
+import { expectGrpcLinks } from './broker-links.js';
 import { Broker, type BrokerKind, natsNode, robustmq } from './brokers.js';
 import { findNats } from './peers.js';
 import { compile, cpuMicroseconds, elapsedMs, freePort } from './processes.js';
@@ -34,6 +35,7 @@ interface NodeAddress {
   readonly host: string;
   readonly ports: readonly number[];
   readonly brokerPort: number;
+  readonly httpPort: number;
 }
 
 interface Contender {
@@ -91,14 +93,22 @@ async function measure(
 }
 
 function build(name: string, launcher?: string): Contender {
-  const settingsOf = ({ index, host, ports, brokerPort }: NodeAddress) => [
+  const settingsOf = ({ index, host, ports, brokerPort, httpPort }: NodeAddress) => [
     `node_id=${index + 1}`,
     `advertise_host=${host}`,
     `grpc.bind=127.0.0.1:${ports[index]}`,
-    `mqtt.cluster.bind=127.0.0.1:${brokerPort}`,
+    `http.bind=127.0.0.1:${httpPort}`,
+    // An earlier release may lack the gRPC link, and only known ports can be delayed.
+    ...(launcher ? [`mqtt.cluster.bind=127.0.0.1:${brokerPort}`] : []),
     ...ports.map((port, i) => `meta.peers.${i + 1}=${host}:${port}`),
   ];
-  return { name, node: (address) => robustmq(settingsOf(address), launcher) };
+  return {
+    name,
+    node: (address) => ({
+      ...robustmq(settingsOf(address), launcher),
+      ...(!launcher && { check: () => expectGrpcLinks(address.httpPort) }),
+    }),
+  };
 }
 
 const nats = (): Contender[] =>
@@ -111,7 +121,13 @@ async function startNodes({ node }: Contender, slowIo: string | undefined): Prom
   const ports = await Promise.all(NODES.map(freePort));
   const start = async (index: number) => {
     const brokerPort = await freePort();
-    const kind = node({ index, host: slowIo ? DELAYED_HOST : '127.0.0.1', ports, brokerPort });
+    const kind = node({
+      index,
+      host: slowIo ? DELAYED_HOST : '127.0.0.1',
+      ports,
+      brokerPort,
+      httpPort: await freePort(),
+    });
     const syncs = kind.isNative ? 'fsync' : 'dsync';
     const prefix = slowIo ? [slowIo, syncs, DELAYS_US.sync, DELAYS_US.oneWay, `${ports[index]},${brokerPort}`] : [];
     const command: BrokerKind['command'] = async (...args) => [...prefix.map(String), ...(await kind.command(...args))];

@@ -31,6 +31,7 @@ const methods = {
   declare: async () => (await work()).close(),
   addUser: ({ username, password }) => new AccessStore(broker.meta).setUser(username, password),
   closeWhenSafe: (options) => broker.closeWhenSafe(options),
+  metrics: () => broker.metrics(),
   publish: (message) => broker.publish(message),
   reconfigure: (changes) => broker.reconfigure(changes),
   state: async () => ({

@@ -196,7 +196,7 @@ it('tells the application about a discard', async () => {
 it('founds a cluster from a join list, and keeps it at the next start', async () => {
   await once(silent.close(), 'close'); // frees a port
   const address = `127.0.0.1:${silentPort}`;
-  const joining = { nodeId: undefined, peers: undefined, join: [address], bind: address, brokerBind: '127.0.0.1:0' };
+  const joining = { nodeId: undefined, peers: undefined, join: [address], bind: address };
   try {
     await expect(start({ ...joining, startTimeoutMs: 1000 })).rejects.toMatchObject(refusal('UNAVAILABLE', 'waiting'));
     {

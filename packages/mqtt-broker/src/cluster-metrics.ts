@@ -24,6 +24,10 @@ export function registerClusterMetrics(metrics: MetricsRegistry, numbers: () => 
     byPeer(({ isHeard }) => (isHeard ? 1 : 0)),
   );
   metrics.gauge(
+    { name: 'mqtt_cluster_grpc_link', help: 'Whether the link to the peer is a gRPC stream, by peer.' },
+    byPeer(({ link }) => (link?.kind === 'grpc' ? 1 : 0)),
+  );
+  metrics.gauge(
     { name: 'mqtt_cluster_unconfirmed_bytes', help: 'Bytes sent and not yet confirmed, by peer.' },
     byPeer(({ unconfirmedBytes }) => unconfirmedBytes),
   );

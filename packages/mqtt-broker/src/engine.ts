@@ -82,14 +82,18 @@ export class Engine implements SessionEngine {
     const skewed = peers.flatMap(({ node, isHeard, clockSkewMs: aheadMs }) =>
       isHeard && aheadMs ? [{ node, aheadMs }] : [],
     );
-    const nodesOf = (brokers: readonly ListedBroker[]) =>
+    const nodesOf = (brokers: readonly Pick<ListedBroker, 'node'>[]) =>
       brokers.map(({ node }) => node).sort((one, other) => one - other);
+    const fallback = nodesOf(peers.filter(({ isHeard, link }) => isHeard && link?.isFallback));
+    const blocked = nodesOf(peers.filter(({ isHeard, link }) => isHeard && link?.isBlocked));
     return {
       here,
       nodes: nodesOf(listed),
       silent,
       drained: nodesOf(listed.filter(({ state }) => state === 'drained')),
       ...(skewed.length === 0 ? {} : { skewed }),
+      ...(fallback.length === 0 ? {} : { fallback }),
+      ...(blocked.length === 0 ? {} : { blocked }),
     };
   }
 

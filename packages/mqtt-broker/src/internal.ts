@@ -7,6 +7,8 @@ export { installPlugins } from './aedes/plugin-chaining.js';
 export { currentPlugin, passedErrors, runAsPlugin } from './aedes/plugin-context.js';
 export { BROKER_VERSION } from './broker-version.js';
 export { findOptionProblems, type OptionProblem } from './check-broker-options.js';
+export type { GrpcEndpoint } from './cluster/broker-list.js';
+export { type BrokerAddresses, hangUp, type LinkKind, type LinkStatus, type PeerRoute } from './cluster/peer-route.js';
 export type { GivenStores } from './default-stores.js';
 export { resolveEngineOptions } from './engine-api/engine-options.js';
 export { resolveQuotas } from './limits/quota-options.js';

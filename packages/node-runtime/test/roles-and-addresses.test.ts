@@ -48,12 +48,8 @@ describe('advertised addresses', () => {
     expect(addressesOf(...unlisted, 'roles=journal')).toEqual(['other:7004', 'other:1229']);
   });
 
-  it('cause a warning if only the gRPC port is mapped', () => {
-    expect(addressesOf(...PEERS)).toEqual([
-      'host:7001',
-      'host:1229',
-      expect.stringContaining('mqtt.cluster.advertise'),
-    ]);
+  it('need only the gRPC port to be mapped', () => {
+    expect(addressesOf(...PEERS)).toEqual(['host:7001', 'host:1229']);
   });
 
   it('keep the bound port on another host than that of the entry, and on a single voter', () => {

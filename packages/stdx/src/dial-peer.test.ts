@@ -1,8 +1,10 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import { expect, it } from '@jest/globals';
+import { createServer as createTlsServer, TLSSocket } from 'node:tls';
+import { expect, it, jest } from '@jest/globals';
 import { AddressCache } from './address-cache.js';
 import { ManualClock } from './clock.js';
+import { deriveCertificates } from './derived-certificates.js';
 import { dialPeer } from './dial-peer.js';
 
 async function listen() {
@@ -23,6 +25,19 @@ it('a slow lookup does not count toward the timeout', async () => {
   const socket = await dialing;
   expect(socket.remotePort).toBe(peer.port);
   socket.destroy();
+});
+
+it("turns off Nagle's algorithm with TLS, where Node 20 ignores the option", async () => {
+  const pem = await deriveCertificates('cluster', ['a secret']);
+  const server = createTlsServer(pem, (socket) => socket.on('error', () => {}).resume());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  using setNoDelay = jest.spyOn(TLSSocket.prototype, 'setNoDelay');
+  const { port } = server.address() as AddressInfo;
+  const tls = { ...pem, checkServerIdentity: () => undefined };
+  const socket = await dialPeer({ host: '127.0.0.1', port, timeoutMs: 2000, tls }, new ManualClock());
+  socket.destroy();
+  server.close();
+  expect(setNoDelay.mock.calls[setNoDelay.mock.contexts.indexOf(socket)]).toEqual([true]);
 });
 
 it('the timeout includes the TLS handshake', async () => {

@@ -39,7 +39,7 @@ export function dialPeer(
     socket.once(tls === undefined ? 'connect' : 'secureConnect', () => {
       timer?.cancel();
       socket.off('error', fail);
-      resolve(socket);
+      resolve(socket.setNoDelay(true)); // tls.connect() of Node 20 ignores the option
     });
   });
 }

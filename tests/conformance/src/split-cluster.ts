@@ -107,7 +107,6 @@ export class SplitCluster implements AsyncDisposable {
       'http.bind': this.addressOf(node, 'http'),
       'journal.replication_factor': '3',
       'mqtt.listeners.tcp.bind': this.addressOf(node, 'mqtt'),
-      'mqtt.cluster.bind': '127.0.0.1:0',
       'mqtt.cluster.message_shards': '2',
     };
   }

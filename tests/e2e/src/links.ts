@@ -1,16 +1,12 @@
-// One proxy for each port, pair and direction of local nodes. The nodes advertise addresses on which nothing listens,
+// One proxy for the gRPC port of each pair and direction of nodes. The nodes advertise addresses on which nothing listens,
 // and each node is started so that it connects to its own proxies instead.
 
 import { TcpProxy, type WireState } from './tcp-proxy.js';
 
-/** `metadata`: grpc.bind, which also carries message replication. `brokers`: mqtt.cluster.bind. */
-export type Ports = Readonly<Record<'metadata' | 'brokers', number>>;
-
-/** The connections from one node to a port of another node. */
+/** The connections from one node to another. */
 export interface Link {
   readonly from: number;
   readonly to: number;
-  readonly port: keyof Ports;
 }
 
 interface Wire extends Link {
@@ -24,15 +20,10 @@ export class Links implements AsyncDisposable {
     this.#wires = wires;
   }
 
-  /** `nodes` has the ports on which each node listens on 127.0.0.1. */
-  static async open(nodes: ReadonlyMap<number, Ports>): Promise<Links> {
+  /** `nodes` has the port on which each node listens on 127.0.0.1. */
+  static async open(nodes: ReadonlyMap<number, number>): Promise<Links> {
     const links = [...nodes.keys()].flatMap((from) =>
-      [...nodes]
-        .filter(([to]) => to !== from)
-        .flatMap(([to, ports]) => [
-          { from, to, port: 'metadata' as const, number: ports.metadata },
-          { from, to, port: 'brokers' as const, number: ports.brokers },
-        ]),
+      [...nodes].filter(([to]) => to !== from).map(([to, number]) => ({ from, to, number })),
     );
     const wires = links.map(async ({ number, ...link }) => {
       const proxy = await TcpProxy.open(number, { host: wireHostOf(link), port: number });
@@ -54,7 +45,7 @@ export class Links implements AsyncDisposable {
 /** Returns the advertised address of a node. Supports node ids below 10. */
 export const outsideHostOf = (node: number): string => `127.0.0.1${node}`;
 
-const wireHostOf = ({ from, to }: Pick<Link, 'from' | 'to'>): string => `127.0.${from}.${to}`;
+const wireHostOf = ({ from, to }: Link): string => `127.0.${from}.${to}`;
 
 /** Returns the environment for a node. Its connections to itself bypass the proxies. */
 export function environmentOf(node: number): Readonly<Record<string, string>> {

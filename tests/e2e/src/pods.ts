@@ -151,7 +151,6 @@ export class Pods {
     // A real pod binds to all addresses, but here each pod has its own address.
     const binds = {
       'grpc.bind': 1228,
-      'mqtt.cluster.bind': 1229,
       'http.bind': 8080,
       'mqtt.listeners.tcp.bind': 1883,
       'mqtt.listeners.ws.bind': 8083,

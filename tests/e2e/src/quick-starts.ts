@@ -59,7 +59,7 @@ async function kill(node: ChildProcess | undefined): Promise<void> {
 async function clusterProgram(ports: readonly number[]): Promise<string> {
   const program = (await programOf('cluster')).replace(/app-(\d):7000/g, '127.0.0.1:700$1');
   return onPorts(program, ports)
-    .replace('port: 1883', "port: 0, brokerBind: '127.0.0.1:0'")
+    .replace('port: 1883', 'port: 0')
     .replace("'./data'", "'./data-' + process.env.NODE_ID");
 }
 
@@ -251,7 +251,7 @@ export function testQuickStarts(project: () => string): void {
     const [port, ...ports] = [await freePort(), await freePort(), await freePort(), await freePort()];
     const program = (await programOfGuide('createClusterBroker', 'docs/embed-cluster.md')).replace(
       '1882 + nodeId',
-      `nodeId === 1 ? ${port} : 0, brokerBind: '127.0.0.1:0'`,
+      `nodeId === 1 ? ${port} : 0`,
     );
     const nodes = await startNodes(onPorts(program, ports));
     try {

@@ -1,9 +1,11 @@
 // A cluster of built servers on this machine, with ports and directories that survive restarts. By default, each node
 // runs all roles. The clusters of the acceptance and conformance tests are built on it.
 
+import { deepStrictEqual } from 'node:assert';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { eventually } from './eventually.js';
 import { freePort, type ServerOptions, ServerProcess } from './server-process.js';
 
 type Settings = Readonly<Record<string, string>>;
@@ -33,13 +35,16 @@ export class ServingTogether implements AsyncDisposable {
     process.once('exit', this.#onExit);
   }
 
-  /** Resolves when all nodes are serving. */
+  /** Resolves when all nodes are serving, over gRPC links. */
   static async start(
     nodes: readonly number[],
     set: Settings | ((node: number) => Settings) = {},
   ): Promise<ServingTogether> {
     const cluster = await ServingTogether.prepare(nodes);
-    await Promise.all(nodes.map((node) => cluster.run(node, typeof set === 'function' ? set(node) : set)));
+    const settings = new Map(nodes.map((node) => [node, typeof set === 'function' ? set(node) : set]));
+    await Promise.all(nodes.map((node) => cluster.run(node, settings.get(node))));
+    const brokers = nodes.filter((node) => settings.get(node)?.['roles']?.includes('broker') !== false);
+    if (brokers.length > 1) await cluster.expectLinks('grpc', brokers);
     return cluster;
   }
 
@@ -58,6 +63,17 @@ export class ServingTogether implements AsyncDisposable {
     this.http.set(node, http);
   }
 
+  /** Resolves when each of the brokers has this link to all the others. */
+  async expectLinks(link: 'grpc' | 'direct', brokers: readonly number[] = [...this.#running.keys()]): Promise<void> {
+    const check = async (node: number) => {
+      const metrics = await (await fetch(`http://${this.http.get(node)}/metrics`)).text();
+      const values = metrics.matchAll(/^mqtt_cluster_grpc_link\{.* (\d)$/gm);
+      const links = Array.from(values, ([, value]) => (value === '1' ? 'grpc' : 'direct'));
+      deepStrictEqual({ node, links }, { node, links: Array(brokers.length - 1).fill(link) });
+    };
+    await Promise.all(brokers.map((node) => eventually(() => check(node), { intervalMs: 500 })));
+  }
+
   launch(node: number, set: Settings = {}, { peers, ...program }: Program = {}): ServerProcess {
     const server = new ServerProcess({
       dataPath: this.pathOf(node),
@@ -73,7 +89,6 @@ export class ServingTogether implements AsyncDisposable {
     return {
       'grpc.bind': this.grpcOf(node),
       'mqtt.listeners.tcp.bind': this.mqtt.get(node) ?? '',
-      ...(peers?.length !== 0 && { 'mqtt.cluster.bind': '127.0.0.1:0' }),
       ...(peers === 'join'
         ? { join: [...this.#grpc.values()].join() }
         : { node_id: String(node), ...this.#peerSettings(peers) }),

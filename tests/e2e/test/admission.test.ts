@@ -26,7 +26,7 @@ const pathOf = (name: string) => join(directory, name);
 const says = (server: ServerProcess, text: RegExp) => server.waitFor(({ msg }) => text.test(msg));
 
 function start(name: string, settings: Settings): ServerProcess {
-  const set = { 'mqtt.cluster.bind': '127.0.0.1:0', 'mqtt.cluster.drain_delay': '0s', ...settings };
+  const set = { 'mqtt.cluster.drain_delay': '0s', ...settings };
   const server = new ServerProcess({ dataPath: pathOf(name), env, set });
   cleanups.push(() => server.end('SIGKILL'));
   return server;

@@ -82,7 +82,6 @@ class Machine {
       'grpc.secret = "a secret that all the nodes share"',
       `mqtt.listeners.tcp.bind = "127.0.0.1:${ports[node]?.mqtt}"`,
       'mqtt.listeners.ws.bind = "off"',
-      'mqtt.cluster.bind = "127.0.0.1:0"',
       'mqtt.cluster.drain_delay_seconds = 0',
       'http.bind = "127.0.0.1:0"',
       ...peers.map((peer) => `meta.peers.${peer} = "127.0.0.1:${ports[peer]?.grpc}"`),

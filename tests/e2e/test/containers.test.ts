@@ -147,7 +147,7 @@ it('the split-role nodes serve clients on local addresses, with a scaled broker'
     expect(host).toBe(name);
     const env = { ...rest, ROBUSTMQ_JOIN: list.replace(/\w+/g, (listed) => `${grpc.get(listed)}`) };
     const dataPath = join(directory, name);
-    const set = { 'grpc.bind': grpc.get(name) ?? '0.0.0.0:0', 'mqtt.cluster.bind': '127.0.0.1:0' };
+    const set = { 'grpc.bind': grpc.get(name) ?? '0.0.0.0:0' };
     const server = new ServerProcess({ app: appOf(service), dataPath, env, set });
     cleanups.push(() => server.end('SIGKILL'));
     const { mqtt } = await server.ready();

@@ -36,7 +36,6 @@ async function start(nodeId: number, changes: object = {}) {
     peers,
     secret: 'a secret of the test',
     directory: join(root, `${nodeId}`),
-    brokerBind: '127.0.0.1:0',
     ...changes,
   };
   const child = fork(join(repositoryRoot, 'tests/e2e/embedded-instance.mjs'), [JSON.stringify(options)], {
@@ -94,6 +93,9 @@ afterAll(async () => {
   for (const child of children) child.kill('SIGKILL');
   await rm(root, { recursive: true, force: true, maxRetries: 5 });
 });
+
+it('links its brokers over gRPC', () =>
+  eventually(async () => expect((await one.call('metrics')).match(/^mqtt_cluster_grpc_link.* 1$/gm)).toHaveLength(2)));
 
 it('loses no acknowledged message when an instance is killed, and the instance rejoins', async () => {
   const device = await mqtt.connectAsync(one.tcp, { reconnectPeriod: 0 });

@@ -79,7 +79,6 @@ beforeAll(async () => {
   for (const [fixed] of source.matchAll(PORT)) ports.set(fixed, await freePort());
   const program = source
     .replace(PORT, (fixed) => String(ports.get(fixed)))
-    .replace('  nodeId,', "  nodeId, brokerBind: '127.0.0.1:0',")
     .replace("'robustmq/cluster'", "'@robustmq/cluster'")
     .replace("'robustmq'", JSON.stringify(join(repositoryRoot, 'packages/mqtt-broker/dist/index.js')));
   await writeFile(join(folder, 'instance.mjs'), program);

@@ -96,7 +96,7 @@ describe('in node:cluster', () => {
       `${LOGGER}
       import { createClusterBroker } from ${built('cluster')};
       const broker = await createClusterBroker({ nodeId: id, peers: ${JSON.stringify(peers)}, secret: 'a secret of the test',
-        directory: 'data' + id, port: ${await freePort()}, brokerBind: '127.0.0.1:0', logger });
+        directory: 'data' + id, port: ${await freePort()}, logger });
       setInterval(() => broker.publish({ topicName: 'from/' + id, payload: '', qos: 1 }), 100);
       console.log(id, (await new Promise((resolve) => broker.subscribe('from/' + (3 - id), resolve))).topicName);`,
     );

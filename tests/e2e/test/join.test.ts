@@ -27,7 +27,7 @@ const says = (server: ServerProcess, text: RegExp) => server.waitFor(({ msg }) =
 
 /** Starts a machine. Its directory is named after its address, unless `dataPath` is given. */
 function start(address: string, args: readonly string[], options: ServerOptions = {}): ServerProcess {
-  const set = { 'grpc.bind': address, 'mqtt.cluster.bind': '127.0.0.1:0', 'mqtt.cluster.drain_delay': '0s' };
+  const set = { 'grpc.bind': address, 'mqtt.cluster.drain_delay': '0s' };
   const server = new ServerProcess({
     dataPath: pathOf(address),
     args,

@@ -77,7 +77,7 @@ it.each(['robust-server', 'meta-only'] as const)(
   'when %s is low on memory, new state is refused, and it restarts with all that was accepted',
   async (app) => {
     const grpc = `127.0.0.1:${await freePort()}`;
-    const peers = app === 'meta-only' ? { 'meta.peers.1': grpc, 'mqtt.cluster.bind': '127.0.0.1:0' } : {};
+    const peers = app === 'meta-only' ? { 'meta.peers.1': grpc } : {};
     const env = { ROBUSTMQ_NODE_OPTIONS: '--max-old-space-size=160 --max-semi-space-size=8' };
     const options = { app, env, dataPath: join(directory, 'small'), set: { ...peers, 'grpc.bind': grpc } };
     const brokerOnly = {

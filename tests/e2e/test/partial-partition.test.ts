@@ -6,8 +6,8 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { CheckedLoad } from '../src/checked-load.js';
 import { cleanUp } from '../src/clients.js';
 import { eventually as poll } from '../src/eventually.js';
-import { environmentOf, Links, outsideHostOf, type Ports } from '../src/links.js';
-import { freePort, runCommand } from '../src/server-process.js';
+import { environmentOf, Links, outsideHostOf } from '../src/links.js';
+import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const NODES = [1, 2, 3];
@@ -21,19 +21,15 @@ it(
   'reports a partial partition, keeps the node that bridges it, and loses nothing',
   async () => {
     await using cluster = await ServingTogether.prepare(NODES);
-    const ports = new Map<number, Ports>();
-    for (const node of NODES)
-      ports.set(node, { metadata: Number(cluster.grpcOf(node).split(':')[1]), brokers: await freePort() });
+    const ports = new Map(NODES.map((node) => [node, Number(cluster.grpcOf(node).split(':')[1])]));
     await using links = await Links.open(ports);
     const settingsOf = (node: number) => ({
-      ...Object.fromEntries(
-        NODES.map((peer) => [`meta.peers.${peer}`, `${outsideHostOf(peer)}:${ports.get(peer)?.metadata}`]),
-      ),
+      ...Object.fromEntries(NODES.map((peer) => [`meta.peers.${peer}`, `${outsideHostOf(peer)}:${ports.get(peer)}`])),
       advertise_host: outsideHostOf(node),
-      'mqtt.cluster.bind': `127.0.0.1:${ports.get(node)?.brokers}`,
       'mqtt.cluster.message_shards': '8',
     });
     await Promise.all(NODES.map((node) => cluster.run(node, settingsOf(node), { env: environmentOf(node) })));
+    await cluster.expectLinks('grpc');
     const token = await runCommand(['tokens', 'create', 'test', '--role', 'admin', '--data-path', cluster.pathOf(1)]);
     const headers = { authorization: `Bearer ${token.stdout.trim()}`, 'content-type': 'application/json' };
     const call = async (node: number, path: string, body?: object) => {

@@ -27,7 +27,6 @@ it('status names the rules that differ, until reload --all has applied them ever
       data_path: join(directory, String(node)),
       advertise_host: '127.0.0.1',
       'meta.peers.1': meta,
-      'mqtt.cluster.bind': '127.0.0.1:0',
       'mqtt.cluster.brokers': 'many',
       ...set,
       ...(node === 2 && { roles: ['broker'] }),

@@ -95,7 +95,7 @@ describe('a broker with remote metadata', () => {
   it('reads the shards of a standalone journal after a second journal node has joined', async () => {
     const { grpc = '' } = await (await start({ set: { roles: 'meta,journal' } })).ready();
     const join = async (node: string, roles: string) => {
-      const set = { node_id: node, roles, 'meta.peers.1': grpc, 'mqtt.cluster.bind': '127.0.0.1:0' };
+      const set = { node_id: node, roles, 'meta.peers.1': grpc };
       const { mqtt: address } = await (await start({ set })).ready();
       return await mqtt.connectAsync(`mqtt://${address}`, { reconnectPeriod: 0 });
     };
@@ -114,7 +114,7 @@ describe('a broker with remote metadata', () => {
   it('and its peer stay ready while the metadata is stalled, and exchange QoS 1 messages', async () => {
     const meta = await start({ app: 'meta-only' });
     const { grpc = '' } = await meta.ready();
-    const set = { roles: 'broker,journal', 'meta.peers.1': grpc, 'mqtt.cluster.bind': '127.0.0.1:0' };
+    const set = { roles: 'broker,journal', 'meta.peers.1': grpc };
     const first = await start({ set: { ...set, node_id: '2' } });
     await first.ready(); // as the only journal node so far
     const brokers = [first, await start({ set: { ...set, node_id: '3' } })];

@@ -89,6 +89,7 @@ afterEach(cleanUp);
       await untilUpdated(cluster.http.get(node) ?? '', cluster.http.values());
       await publishAtEachNode();
     }
+    await cluster.expectLinks('grpc');
     if (raises) {
       await untilShards(cluster, 3, NODES);
       await publishAtEachNode();

@@ -103,7 +103,9 @@ export function brokenLinkAlarms(links: readonly BrokenLink[]): Alarm[] {
       message: sentence(text).slice(0, -1),
       details: 'Both nodes are running. Until the link is repaired, the cluster may tolerate fewer failures.',
       recommendations: [
-        { message: `${LINK_ADVICE}. Each node must reach the others at grpc.bind and mqtt.cluster.bind.` },
+        {
+          message: `${LINK_ADVICE}. Each node must reach the others at grpc.bind, and at mqtt.cluster.bind if brokers use the direct link.`,
+        },
         { message: 'Check the fault tolerance before you stop a node.', command: 'robust-server status' },
       ],
     }));

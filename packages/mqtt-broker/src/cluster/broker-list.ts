@@ -3,7 +3,8 @@
 //   mqtt/brokers/<node>    {"epoch":17,"address":"host:1229","state":"joining|serving|drained","unheard":{"12":"refused"}}
 //                          attached to the broker's lease, and deleted when the lease ends. Also has `streams`
 //                          (StreamReport), unless the broker's version cannot change streams at runtime, and
-//                          `featureLevel`, unless that is 0
+//                          `featureLevel`, unless that is 0, and `grpc` (GrpcEndpoint), unless it uses only the
+//                          direct link
 //   mqtt/epochs/<epoch>    {"node":3,"lostAt":1766…,"fenced":true}
 //                          one broker instance; `lostAt` and `fenced` are added when it stops. The key
 //                          remains until the sessions of that instance are no longer needed. May have a `slot`
@@ -51,8 +52,8 @@ export const supportsFeature = ({ featureLevel = 0 }: ListedBroker, feature: Fea
   featureLevel >= REQUIRED_LEVELS[feature];
 
 /**
- * `refused`: the peer's port accepted a connection earlier and is now closed. `silent`: no response for SILENCE_MS.
- * `gone`: both.
+ * `refused`: the peer's port accepted a connection earlier and is now closed, or its node says that it has ended.
+ * `silent`: no response for SILENCE_MS. `gone`: both.
  */
 export type Unreachability = 'refused' | 'silent' | 'gone';
 
@@ -69,11 +70,20 @@ export interface StreamReport {
   readonly shards?: number | undefined;
 }
 
+export interface GrpcEndpoint {
+  /** The host:port of the node's gRPC server. */
+  readonly address: string;
+  /** The name of the broker instance at that server. */
+  readonly instance: string;
+}
+
 export interface ListedBroker {
   readonly node: number;
   readonly epoch: number;
-  /** The address at which peers connect to this broker. */
+  /** The address of this broker's direct link. */
   readonly address: string;
+  /** @internal */
+  readonly grpc?: GrpcEndpoint | undefined;
   readonly state: BrokerState;
   /** The peers that this broker cannot reach, by epoch. */
   readonly unheard: ReadonlyMap<number, Unreachability>;
@@ -142,9 +152,9 @@ function isUnreachable({ unheard }: ListedBroker, { epoch }: ListedBroker): bool
   return found === 'silent' || found === 'gone';
 }
 
-export function encodeBroker({ epoch, address, state, unheard, streams, featureLevel }: ListedBroker): Buffer {
+export function encodeBroker({ epoch, address, state, unheard, streams, featureLevel, grpc }: ListedBroker): Buffer {
   return Buffer.from(
-    JSON.stringify({ epoch, address, state, unheard: Object.fromEntries(unheard), streams, featureLevel }),
+    JSON.stringify({ epoch, address, state, unheard: Object.fromEntries(unheard), streams, featureLevel, grpc }),
   );
 }
 
@@ -156,10 +166,14 @@ export function decodeBroker(node: number, bytes: Buffer): ListedBroker | undefi
       ([epoch, how]) => [wholeNumber(Number(epoch), 'an epoch'), unreachableOf(how)] as const,
     );
     const streams = fields['streams'] === undefined ? undefined : object(fields['streams'], 'streams');
+    const grpc = fields['grpc'] === undefined ? undefined : object(fields['grpc'], 'grpc');
     return {
       node,
       epoch: wholeNumber(fields['epoch'], 'epoch'),
       address: text(fields['address'], 'address'),
+      ...(grpc && {
+        grpc: { address: text(grpc['address'], 'address'), instance: text(grpc['instance'], 'instance') },
+      }),
       state: STATES.find((state) => state === fields['state']) ?? 'joining',
       unheard: new Map(unheard),
       featureLevel:

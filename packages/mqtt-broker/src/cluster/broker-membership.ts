@@ -35,6 +35,7 @@ import {
   encodeBroker,
   encodeInstance,
   FEATURE_LEVEL,
+  type GrpcEndpoint,
   isRefused,
   type ListedBroker,
   type StreamReport,
@@ -80,6 +81,7 @@ export interface MembershipDeps {
 export interface OwnAddress {
   readonly node: number;
   readonly address: string;
+  readonly grpc?: GrpcEndpoint | undefined;
   readonly streams?: StreamReport | undefined;
   readonly isEphemeral?: boolean | undefined;
 }
@@ -424,10 +426,11 @@ export class BrokerMembership {
   }
 
   #text(): string {
-    const { node, address, streams } = this.#address;
+    const { node, address, grpc, streams } = this.#address;
     return encodeBroker({
       node,
       address,
+      grpc,
       epoch: this.epoch,
       state: this.#state,
       unheard: this.#unreachable,
@@ -483,7 +486,7 @@ interface AllocatedEpoch {
 }
 
 async function allocateEpoch(
-  { node, address, streams, isEphemeral }: OwnAddress,
+  { node, address, grpc, streams, isEphemeral }: OwnAddress,
   { meta, clock }: MembershipDeps,
   expected: readonly Compare[],
 ): Promise<AllocatedEpoch | undefined> {
@@ -501,6 +504,7 @@ async function allocateEpoch(
       node,
       epoch,
       address,
+      grpc,
       state: 'joining',
       unheard: new Map(),
       streams,

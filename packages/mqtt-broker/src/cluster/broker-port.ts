@@ -12,6 +12,7 @@ import { StreamTransport } from '../transport/stream-transport.js';
 import type { ClientTransport } from '../transport/transport.js';
 import type { BrokerNetwork } from './cluster-facade.js';
 import { SILENCE_MS } from './peer-connection-pool.js';
+import { hangUp } from './peer-route.js';
 
 export interface BrokerPortOptions {
   /** The address to listen on. */
@@ -42,10 +43,7 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
   readonly #clock: Clock;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
-  #accept: (transport: ClientTransport) => void = (transport) => {
-    transport.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
-    transport.destroy(); // not ready yet; the peer retries
-  };
+  #accept: (transport: ClientTransport) => void = hangUp; // not ready yet; the peer retries
 
   private constructor({ tls, checksHostName = true, clock = systemClock }: BrokerPortOptions) {
     this.#checksHostName = checksHostName;

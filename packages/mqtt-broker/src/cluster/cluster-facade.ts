@@ -16,6 +16,7 @@ import type { ClientTransport } from '../transport/transport.js';
 import {
   type BrokerInstance,
   type Feature,
+  type GrpcEndpoint,
   type ListedBroker,
   type StreamReport,
   supportsFeature,
@@ -26,6 +27,7 @@ import { type BrokerFrame, FrameType, isNumbered } from './inter-broker-wire-for
 import { decodeMessageFrame, isMessageFrame, type PeerMessage } from './message-frames.js';
 import { type BrokerDialer, type PeerConnection, REACHABLE_MS } from './peer-connection.js';
 import { PeerConnectionPool } from './peer-connection-pool.js';
+import { hangUp } from './peer-route.js';
 import { type FilterKind, PeerRoutingTable, type SubscribedPeers } from './peer-routing-table.js';
 import { PeerSysStats } from './peer-sys-stats.js';
 import { type BarrierResult, RetainedWriteBarrier, type RetainedWrites } from './retained-write-barrier.js';
@@ -41,6 +43,8 @@ export interface BrokerClusterOptions {
   readonly node?: number;
   /** The address at which peers connect to this broker. */
   readonly address: string;
+  /** @internal Where peers reach this broker over gRPC. */
+  readonly grpc?: GrpcEndpoint | undefined;
   /** The shared secret that authenticates brokers. If empty, any broker that can reach the port is accepted. */
   readonly secret: string;
   /** Also accepted from peers, during a rotation of `secret`. */
@@ -332,7 +336,10 @@ export class ClusterFacade {
   }
 
   /** The peers on the list. */
-  get peers(): readonly Pick<PeerConnection, 'node' | 'isHeard' | 'isImpaired' | 'clockSkewMs' | 'unconfirmedBytes'>[] {
+  get peers(): readonly Pick<
+    PeerConnection,
+    'node' | 'isHeard' | 'isImpaired' | 'clockSkewMs' | 'unconfirmedBytes' | 'link'
+  >[] {
     return [...(this.#peers?.values() ?? [])];
   }
 
@@ -504,12 +511,8 @@ export class ClusterFacade {
   }
 
   #accept(transport: ClientTransport): void {
-    if (this.#peers !== undefined) {
-      this.#peers.accept(transport);
-      return;
-    }
-    transport.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
-    transport.destroy(); // the peer retries
+    if (this.#peers !== undefined) this.#peers.accept(transport);
+    else hangUp(transport); // the peer retries
   }
 
   #onChange(): void {

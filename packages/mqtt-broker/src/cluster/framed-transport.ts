@@ -21,7 +21,7 @@ export interface FrameReceiver {
 
 export class FramedTransport {
   readonly reader = new BrokerFrameReader();
-  readonly #transport: ClientTransport;
+  readonly transport: ClientTransport;
   readonly #clock: Clock;
   #receiver: FrameReceiver;
   #outgoing: Buffer[] = [];
@@ -37,7 +37,7 @@ export class FramedTransport {
   #cause: string | undefined;
 
   constructor(transport: ClientTransport, clock: Clock, receiver: FrameReceiver) {
-    this.#transport = transport;
+    this.transport = transport;
     this.#clock = clock;
     this.#receiver = receiver;
     transport.open({
@@ -64,7 +64,7 @@ export class FramedTransport {
 
   /** Bytes queued but not yet transmitted. */
   get unsentBytes(): number {
-    return this.#outgoing.length === 0 ? this.#transport.unsentBytes : this.#earlierBytes + this.#outgoingBytes;
+    return this.#outgoing.length === 0 ? this.transport.unsentBytes : this.#earlierBytes + this.#outgoingBytes;
   }
 
   send(type: number, content: Uint8Array): void {
@@ -74,7 +74,7 @@ export class FramedTransport {
   sendEncoded(frame: Buffer): void {
     if (this.#cause !== undefined) return;
     if (this.#outgoing.length === 0) {
-      this.#earlierBytes = this.#transport.unsentBytes;
+      this.#earlierBytes = this.transport.unsentBytes;
       this.#clock.setImmediate(() => this.#flush());
     }
     this.#outgoing.push(frame);
@@ -85,7 +85,7 @@ export class FramedTransport {
     if (this.#cause !== undefined) return;
     this.#flush(); // the last frame may carry the reason
     this.#cause = cause;
-    this.#transport.end();
+    this.transport.end();
     this.#receiver.onClose(cause);
   }
 
@@ -94,7 +94,7 @@ export class FramedTransport {
     this.#outgoing = [];
     this.#outgoingBytes = 0;
     this.close(cause);
-    this.#transport.destroy();
+    this.transport.destroy();
   }
 
   #flush(): void {
@@ -105,7 +105,7 @@ export class FramedTransport {
     this.#outgoingBytes = 0;
     if (outgoing.length === 0 || this.#cause !== undefined) return;
     const areSmall = outgoing.length > 1 && bytes <= COPIED_BYTES_MAX * outgoing.length;
-    this.#transport.writeAll(areSmall ? [Buffer.concat(outgoing, bytes)] : outgoing);
+    this.transport.writeAll(areSmall ? [Buffer.concat(outgoing, bytes)] : outgoing);
   }
 
   #onBytes(chunk: Buffer): void {

@@ -10,6 +10,7 @@ import type { ClientTransport } from '../transport/transport.js';
 import { acceptHandshake, HANDSHAKE_MS_MAX, type HandshakePeer } from './broker-handshake.js';
 import type { ListedBroker, Unreachability } from './broker-list.js';
 import { IDLE_MS_MAX, PeerConnection, type PeerConnectionDeps } from './peer-connection.js';
+import { hangUp } from './peer-route.js';
 
 /** If two brokers cannot reach each other for this long, one of them is evicted. */
 export const SILENCE_MS = 15_000;
@@ -112,11 +113,10 @@ export class PeerConnectionPool {
     assert(this.#peers.size === listed.size, 'each listed peer must have one connection');
   }
 
-  /** Accepts an incoming connection on the inter-broker port. */
+  /** Accepts an incoming connection on either link. */
   accept(transport: ClientTransport): void {
     if (this.#state === 'closed' || this.#handshakes >= HANDSHAKES_MAX) {
-      transport.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
-      transport.destroy();
+      hangUp(transport);
       return;
     }
     this.#handshakes++;

@@ -32,6 +32,7 @@ import { type Awaited, type FrameOutcome, FrameResendBuffer } from './frame-rese
 import type { FramedTransport, FrameReceiver } from './framed-transport.js';
 import { type BrokerFrame, encodeFrame, FrameType, isNumbered } from './inter-broker-wire-format.js';
 import { ArrivingPayloads, type PayloadTransfer, PayloadTransfers } from './payload-transfers.js';
+import { type BrokerAddresses, hangUp, type LinkStatus, type PeerRoute } from './peer-route.js';
 import { RemoteBackpressure } from './remote-backpressure.js';
 
 export const HEARTBEAT_MS = 500;
@@ -67,6 +68,8 @@ export interface BrokerDialer {
    * `refused` if the port at that address is now closed. Rejects on any other failure.
    */
   dial(address: string, takenAt?: string): Promise<ClientTransport | 'refused'>;
+  /** @internal Replaces dial() in a network that has several links. */
+  routeTo?(peer: BrokerAddresses, isHeard: () => boolean): PeerRoute;
 }
 
 /** Returns whether dial() failed to resolve the host name. Such a failure does not indicate the state of the peer. */
@@ -99,9 +102,7 @@ export interface PeerConnectionDeps {
   readonly onReachabilityChange: (peer: PeerConnection) => void;
 }
 
-export interface PeerLocation extends HandshakePeer {
-  readonly address: string;
-}
+export interface PeerLocation extends HandshakePeer, BrokerAddresses {}
 
 export class PeerConnection {
   readonly #location: PeerLocation;
@@ -154,8 +155,7 @@ export class PeerConnection {
   /** How far the peer's clock is ahead of the local clock; undefined while the skew is within CLOCK_SKEW_MS_MAX. */
   clockSkewMs: number | undefined;
   #port: 'open' | 'refuses' = 'open';
-  /** The IP address that accepted the last connection to the peer. */
-  #takenAt: string | undefined;
+  readonly #route: PeerRoute;
   /** True until the peer's host name has resolved, or a warning about the name has been logged. */
   #nameMayBeWrong = true;
   #isDialing = false;
@@ -172,6 +172,7 @@ export class PeerConnection {
       if (this.#pausesPublishers) this.#frames?.send(type, content);
     });
     this.#lastAnswered = later(momentOf(deps.clock), -REACHABLE_MS); // initially unreachable
+    this.#route = deps.network.routeTo?.(place, () => this.isHeard) ?? directRoute(deps.network, place.address);
     this.#armHeartbeat();
     void this.#dial();
   }
@@ -202,9 +203,13 @@ export class PeerConnection {
     return isTransient ? Math.max(this.#lastAnswered.nowMs, this.#read.atMs) : this.#lastAnswered.nowMs;
   }
 
-  /** Whether the peer's address accepted a connection earlier and now refuses connections. */
+  /** Whether the peer has stopped: its address now refuses connections, or its node says so. */
   get isRefused(): boolean {
     return this.#port === 'refuses';
+  }
+
+  get link(): LinkStatus | undefined {
+    return this.#route.status;
   }
 
   get inForce(): number {
@@ -301,6 +306,7 @@ export class PeerConnection {
     before?.destroy('replaced by a newer connection');
     this.#dialTimer?.cancel();
     this.#port = 'open';
+    this.#route.onConnected?.(frames.transport);
     this.#confirm(applied);
     this.#acknowledged = this.#applied; // confirmed in the handshake
     this.#frames = frames;
@@ -336,6 +342,7 @@ export class PeerConnection {
   close(): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
+    this.#route.close?.();
     this.#heartbeatTimer?.cancel();
     this.#dialTimer?.cancel();
     this.#frames?.close('the peer connection was closed');
@@ -552,24 +559,32 @@ export class PeerConnection {
 
   async #tryPort(): Promise<void> {
     assert(this.#state === 'open', 'a dismissed peer must not be dialed');
-    const transport = await this.#deps.network.dial(this.#location.address, this.#takenAt);
+    const transport = await this.#route.dial();
     this.#nameMayBeWrong = false;
+    if (transport === 'refused' && this.#frames !== undefined) return; // the peer has connected meanwhile
     const wasRefused = this.isRefused;
     this.#port = transport === 'refused' ? 'refuses' : 'open';
     if (transport === 'refused') {
       if (!wasRefused && this.#state === 'open') this.#deps.onReachabilityChange(this);
       return;
     }
-    this.#takenAt = transport.peer.address;
-    if (this.#isYounger)
+    if (!this.#isYounger) return hangUp(transport); // the younger peer connects
+    try {
       this.attach(await initiateHandshake(transport, { ...this.#location, inForce: this.#applied }, this.#deps));
-    else hangUp(transport); // the younger peer connects
+    } catch (error) {
+      this.#route.onHandshakeFailed?.();
+      throw error;
+    }
   }
 }
 
-/** Closes a connection. The no-op listeners are required, because an unhandled socket error terminates the process. */
-function hangUp(transport: ClientTransport): void {
-  const nothing = () => {};
-  transport.open({ onBytes: nothing, onDrain: nothing, onEnd: nothing, onClose: nothing });
-  transport.destroy();
+function directRoute(network: BrokerDialer, address: string): PeerRoute {
+  let takenAt: string | undefined;
+  return {
+    async dial() {
+      const transport = await network.dial(address, takenAt);
+      if (transport !== 'refused') takenAt = transport.peer.address;
+      return transport;
+    },
+  };
 }

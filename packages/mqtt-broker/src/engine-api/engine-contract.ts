@@ -207,6 +207,10 @@ export interface BrokerClusterStatus {
   readonly drained: readonly number[];
   /** Brokers with a clock skew of more than 10 seconds from this broker; absent if there are none. */
   readonly skewed?: readonly { readonly node: number; readonly aheadMs: number }[];
+  /** Brokers that are connected over the direct link because gRPC has failed; absent if there are none. */
+  readonly fallback?: readonly number[];
+  /** Connected brokers to which this broker could not connect again after a restart; absent if there are none. */
+  readonly blocked?: readonly number[];
 }
 
 /** A broker's cluster statistics. */
@@ -217,6 +221,8 @@ export interface ClusterNumbers {
     /** Whether the peer has reported a problem, so clients should prefer other brokers. */
     readonly isImpaired: boolean;
     readonly unconfirmedBytes: number;
+    /** The link of the latest connection. Undefined on a broker without a gRPC server. */
+    readonly link?: { readonly kind: 'grpc' | 'direct' | undefined } | undefined;
   }[];
   readonly messagesSent: number;
   readonly messagesReceived: number;

@@ -8,7 +8,6 @@ import { resolve } from 'node:path';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { RuntimeError } from '../errors.js';
 import { isLoopback, isWildcard } from './address.js';
-import { mappedPortWarnings } from './advertised-addresses.js';
 import { type Environment, readEnvironment, settingOfVariable } from './environment.js';
 import { recallJoin, withJoin } from './join-settings.js';
 import { withLocalSecret } from './local-secret.js';
@@ -209,7 +208,7 @@ function complete(
     file,
     oneBrokerBecause: oneBrokerBecause(config),
     assumedHost,
-    warnings: [...warnings, ...mappedPortWarnings(config)],
+    warnings,
   };
 }
 

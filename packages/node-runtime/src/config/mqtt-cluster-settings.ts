@@ -13,12 +13,13 @@ export const cluster = z
       defaultText: 'many for a multi-node cluster that stores all messages in the journal; otherwise one',
     }),
     bind: setting(address.optional(), {
-      description: 'The listen address for traffic between brokers. Peers authenticate with grpc.secret or grpc.tls.',
+      description:
+        'The listen address of the direct link between brokers. If it is set, this broker uses that link instead of gRPC. Peers authenticate with grpc.secret or grpc.tls.',
       defaultText: 'the host of grpc.bind and port 1229, or another port if that one is in use',
     }),
     advertise: setting(advertisedAddress('other brokers', 1229).optional(), {
       description:
-        'The address at which other brokers reach mqtt.cluster.bind. Set it behind NAT or a container port mapping.',
+        'The address at which other brokers reach mqtt.cluster.bind, behind NAT or a container port mapping. If it is set, this broker uses the direct link instead of gRPC.',
       defaultText: 'advertise_host and the port of mqtt.cluster.bind',
     }),
     drain_delay_seconds: setting(

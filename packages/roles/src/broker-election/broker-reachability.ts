@@ -13,6 +13,7 @@ import { type KeyValue, LeaseRenewer, type MetaClient } from '@robustmq/meta-raf
 import { readAndWatch } from '@robustmq/meta-raft/internal';
 import { type BrokerClusterOptions, BrokerPort } from '@robustmq/mqtt-broker';
 import { BROKER_KEYS, decodeBroker, isDnsError } from '@robustmq/mqtt-broker/cluster';
+import type { BrokerAddresses } from '@robustmq/mqtt-broker/internal';
 import {
   advertisedBrokerAddress,
   brokersBind,
@@ -23,12 +24,10 @@ import {
   listNodes,
 } from '@robustmq/node-runtime';
 import { type BrokerSummary, NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
-import type { ClusterTls } from '@robustmq/node-runtime/tls';
-import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { Logger } from '@robustmq/stdx/logger';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { pause } from '@robustmq/stdx/pause';
+import { BrokerLinks, type LinkedNode, type OwnPorts, selectsDirectLink } from '../broker-links/broker-links.js';
 import { nodeStateOf } from '../node-state/legacy-state.js';
 import type { StandbyReason } from './election-attempt.js';
 import { listenerBinds } from './listener-binds.js';
@@ -39,15 +38,18 @@ const POLL_MS = 1_000;
 /** Removing the key must not delay a start or a shutdown; its lease expires by itself. */
 const REMOVE_MS_MAX = 500;
 
-interface JoinRecord {
+const LINK_TEXTS = {
+  grpc: { port: 'gRPC', advice: 'grpc.bind, by default port 1228, or at grpc.advertise' },
+  direct: { port: 'broker', advice: 'mqtt.cluster.bind, by default port 1229, or at mqtt.cluster.advertise' },
+} as const;
+
+interface JoinRecord extends Omit<BrokerAddresses, 'node'> {
   /** `waiting`: the broker is blocked, and does not block others. */
   readonly state: 'arriving' | 'waiting';
-  /** The address at which other brokers reach this one. */
-  readonly address: string;
   readonly machine: string;
   /** The host:port of each MQTT listener. */
   readonly listeners: readonly string[];
-  /** The nodes whose peer port this broker cannot reach. */
+  /** The nodes whose broker this one cannot reach. */
   readonly misses: readonly number[];
 }
 
@@ -56,9 +58,7 @@ interface Blocker {
   readonly misses: readonly number[];
 }
 
-interface Peer {
-  readonly node: number;
-  readonly address: string;
+interface Peer extends BrokerAddresses {
   /**
    * `listed` means that the broker is on the broker list. The entry may belong to the previous instance of a node that
    * has restarted.
@@ -68,22 +68,14 @@ interface Peer {
 
 type JoinStatus = Pick<JoinRecord, 'state' | 'misses'>;
 
-interface JoiningNode {
-  readonly config: Config;
-  readonly tls: ClusterTls | undefined;
-  readonly clock: Clock;
-  readonly log: Logger;
-}
-
-interface ClusterJoinDeps {
+interface ClusterJoinDeps extends OwnPorts {
   readonly meta: MetaClient;
-  readonly port: Pick<BrokerPort, 'dial' | 'onTransport' | typeof Symbol.asyncDispose>;
-  readonly address: string;
 }
 
 export class ClusterJoin implements AsyncDisposable {
-  readonly #node: JoiningNode;
+  readonly #node: LinkedNode;
   readonly #deps: ClusterJoinDeps;
+  readonly #links: BrokerLinks;
   readonly #lease: LeaseRenewer;
   readonly #closing = new AbortController();
   #following: Promise<unknown> | undefined;
@@ -91,17 +83,18 @@ export class ClusterJoin implements AsyncDisposable {
   #status: JoinStatus | undefined;
   #isComplete = false;
 
-  constructor(node: JoiningNode, deps: ClusterJoinDeps) {
+  constructor(node: LinkedNode, deps: ClusterJoinDeps) {
     this.#node = node;
     this.#deps = deps;
+    this.#links = new BrokerLinks(node, deps);
     this.#lease = new LeaseRenewer({ ttlMs: LEASE_MS, renewEveryMs: POLL_MS }, { meta: deps.meta, clock: node.clock });
   }
 
-  /** Opens the port for other brokers. Errors: PORT_IN_USE. */
-  static async open(node: JoiningNode, meta: MetaClient): Promise<ClusterJoin> {
+  /** Opens the links for other brokers. Errors: PORT_IN_USE. */
+  static async open(node: LinkedNode, meta: MetaClient, grpc?: OwnPorts['grpc']): Promise<ClusterJoin> {
     const port = await openPort(node);
     const address = formatAddress(advertisedBrokerAddress(node.config, port.port));
-    const join = new ClusterJoin(node, { meta, port, address });
+    const join = new ClusterJoin(node, { meta, port, address, grpc });
     const { tls } = node;
     if (tls) {
       port.renewTls(tls.pem); // the files may have changed while the port was opening
@@ -116,15 +109,15 @@ export class ClusterJoin implements AsyncDisposable {
   /** How the broker connects to its peers. */
   get cluster(): Omit<BrokerClusterOptions, 'onLost'> {
     const { cluster_name: clusterName, node_id: nodeId, grpc, mqtt, join, roles } = this.#node.config;
-    const { address, port: network } = this.#deps;
     const unconfirmedBytesMax = mqtt.cluster.max_unconfirmed_bytes;
     return {
       clusterName,
       nodeId,
-      address,
+      address: this.#deps.address,
+      grpc: this.#links.grpc,
       secret: grpc.secret ?? '',
       additionalSecret: grpc.additional_secret,
-      network,
+      network: this.#links,
       unconfirmedBytesMax,
       ...(join && !roles.includes('meta') && { isEphemeral: true }),
     };
@@ -164,7 +157,7 @@ export class ClusterJoin implements AsyncDisposable {
     this.#closing.abort();
     await this.#following;
     await this.complete();
-    await this.#deps.port[Symbol.asyncDispose]();
+    await this.#links[Symbol.asyncDispose]();
   }
 
   /** Restores the key if its lease has expired. */
@@ -190,10 +183,11 @@ export class ClusterJoin implements AsyncDisposable {
           ? [...update.entries.values()]
           : update.events.flatMap((event) => (event.type === 'put' ? event.kv : []));
       try {
-        for (const { node, misses } of written.map(decodeJoinRecord)) {
+        for (const { node, misses, grpc } of written.map(decodeJoinRecord)) {
           if (warned.has(node) || !misses.includes(config.node_id)) continue;
           warned.add(node);
-          const text = `node ${node} is on standby, because it cannot reach the broker port of this node, ${address}: allow that port in the firewall (mqtt.cluster.bind)`;
+          const own = grpc && this.#links.grpc;
+          const text = `node ${node} is on standby, because it cannot reach the ${own ? 'gRPC' : 'broker'} port of this node, ${own?.address ?? address}: allow that port in the firewall (${own ? 'grpc.bind' : 'mqtt.cluster.bind'})`;
           log.warn({ part: 'broker' }, text);
         }
       } catch (error) {
@@ -206,7 +200,13 @@ export class ClusterJoin implements AsyncDisposable {
   async #write(status: JoinStatus, signal: AbortSignal): Promise<number> {
     const { meta, address } = this.#deps;
     const { config } = this.#node;
-    const written: JoinRecord = { ...status, address, machine: hostname(), listeners: portsOf(config) };
+    const written: JoinRecord = {
+      ...status,
+      address,
+      grpc: this.#links.grpc,
+      machine: hostname(),
+      listeners: portsOf(config),
+    };
     const value = Buffer.from(JSON.stringify(written));
     for (;;) {
       const lease = await this.#lease.acquire({ signal });
@@ -238,13 +238,13 @@ export class ClusterJoin implements AsyncDisposable {
       const other = decodeBroker(node, value);
       if (other === undefined)
         return { why: `the broker version of node ${node} is not supported by this node`, misses: [] };
-      peers.set(node, { node, address: other.address, state: 'listed' });
+      peers.set(node, { node, address: other.address, grpc: other.grpc, state: 'listed' });
     }
     peers.delete(config.node_id); // the previous instance on this node
     const own = portsOf(config);
     for (const { node, modRevision, ...other } of arriving.kvs.map(decodeJoinRecord)) {
       if (node === config.node_id || other.state === 'waiting' || modRevision > revision) continue;
-      peers.set(node, { node, address: other.address, state: 'arriving' });
+      peers.set(node, { node, address: other.address, grpc: other.grpc, state: 'arriving' });
       const taken = other.machine === hostname() && other.listeners.find((listener) => own.includes(listener));
       if (taken)
         return {
@@ -263,7 +263,8 @@ export class ClusterJoin implements AsyncDisposable {
    */
   async #findUnreachable(peers: readonly Peer[]): Promise<Blocker | undefined> {
     const { config, tls } = this.#node;
-    const dialed = await Promise.all(peers.map(async (other) => ({ ...other, error: await this.#dial(other) })));
+    const errorOf = (other: Peer) => this.#links.probe(other).catch((error: unknown) => error);
+    const dialed = await Promise.all(peers.map(async (other) => ({ ...other, error: await errorOf(other) })));
     const unreachable = dialed.filter(({ error }) => error !== undefined);
     if (unreachable.length === 0) return undefined;
     const nodes = await listNodes(this.#deps.meta);
@@ -277,26 +278,13 @@ export class ClusterJoin implements AsyncDisposable {
       if (isAlive) alive.push(one);
     }
     if (alive.length === 0) return undefined;
-    const each = alive.map(({ node, address, error }) => `node ${node} at ${address} (${errorMessage(error)})`);
+    const each = alive.map(({ node, error }) => `node ${node} at ${errorMessage(error)}`);
+    const { port, advice } = LINK_TEXTS[this.#links.grpc && alive.every(({ grpc }) => grpc) ? 'grpc' : 'direct'];
     const needs = alive.some(({ error }) => isDnsError(error))
       ? 'if it is running, set its advertise_host to a name or address that all nodes can reach'
-      : 'nodes must be able to reach each other at mqtt.cluster.bind, by default port 1229, or at mqtt.cluster.advertise if that port is mapped';
-    const why = `this node cannot reach the broker port of ${each.join(', ')}: ${needs}`;
+      : `nodes must be able to reach each other at ${advice} if that port is mapped`;
+    const why = `this node cannot reach the ${port} port of ${each.join(', ')}: ${needs}`;
     return { why, misses: alive.map(({ node }) => node) };
-  }
-
-  /** Connects to the peer port of a broker. Returns the error, or undefined on success. */
-  async #dial({ address }: Pick<Peer, 'address'>): Promise<unknown> {
-    try {
-      if (address === this.#deps.address) return new Error('which is also the address of this node');
-      const transport = await this.#deps.port.dial(address);
-      if (transport === 'refused') return new Error('connection refused');
-      transport.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
-      transport.destroy();
-      return undefined;
-    } catch (error) {
-      return error;
-    }
   }
 }
 
@@ -308,10 +296,10 @@ function decodeJoinRecord({ key, value, modRevision }: KeyValue): JoinRecord & {
 }
 
 /**
- * Opens the peer port. If the default port is in use, any free port will do, because peers look the port up in the
+ * Opens the direct port. If the default port is in use, any free port will do, because peers look the port up in the
  * metadata. Errors: PORT_IN_USE.
  */
-async function openPort({ config, tls, log, clock }: JoiningNode): Promise<BrokerPort> {
+async function openPort({ config, tls, log, clock }: LinkedNode): Promise<BrokerPort> {
   const bind = brokersBind(config);
   const open = (port: number) =>
     BrokerPort.open({ host: bind.host, port, tls: tls?.pem, checksHostName: tls?.checksHostName, clock });
@@ -319,13 +307,13 @@ async function openPort({ config, tls, log, clock }: JoiningNode): Promise<Broke
     return await open(bind.port);
   } catch (error) {
     const isTaken = error instanceof Error && 'code' in error && error.code === 'EADDRINUSE';
-    if (!isTaken || config.mqtt.cluster.bind !== undefined || config.mqtt.cluster.advertise !== undefined)
+    if (!isTaken || selectsDirectLink(config))
       throw listenError(error, { what: 'the broker port', address: bind, setting: 'mqtt.cluster.bind' });
   }
   const fallback = await open(0);
   log.info(
     { part: 'broker' },
-    `${formatAddress(bind)} is in use by another process, so peers reach this broker at port ${fallback.port} until it stops. For a fixed port, set mqtt.cluster.bind`,
+    `${formatAddress(bind)} is in use by another process, so peers that cannot use gRPC reach this broker at port ${fallback.port} until it stops`,
   );
   return fallback;
 }

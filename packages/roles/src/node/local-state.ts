@@ -14,7 +14,7 @@ export function localState(node: LocalNode, report?: HealthReport): NodeState {
   const broker = runningBroker(node);
   const memoryPressure = memory?.refusesConnections ? 'critical' : (memory?.pressure ?? 'normal');
   const isHealthy = report && report.status !== 'not ready';
-  const brokers = broker?.cluster?.silent ?? brokerInstance?.unreachableBrokers ?? [];
+  const { silent = brokerInstance?.unreachableBrokers ?? [], blocked = [] } = broker?.cluster ?? {};
   return {
     phase,
     acceptsClients: phase === 'running' && broker !== undefined && memoryPressure !== 'critical' && isHealthy !== false,
@@ -26,7 +26,7 @@ export function localState(node: LocalNode, report?: HealthReport): NodeState {
     ),
     unreachablePeers: [
       ...(peers?.unreachable ?? []).map((nodeId) => ({ nodeId, port: 'grpc' as const })),
-      ...brokers.map((nodeId) => ({ nodeId, port: 'broker' as const })),
+      ...[...silent, ...blocked].map((nodeId) => ({ nodeId, port: 'broker' as const })),
     ],
     isHealthy,
   };

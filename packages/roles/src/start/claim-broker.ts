@@ -40,7 +40,7 @@ export async function claimBroker(
   try {
     const open = () => allowsManyBrokers(node, meta.client);
     const isShared = await retryUntilReady(node, 'the metadata', { signal, open });
-    const join = isShared ? await ClusterJoin.open(node, meta.client) : undefined;
+    const join = isShared ? await ClusterJoin.open(node, meta.client, node.facts.brokerStreams) : undefined;
     const deps = {
       meta: meta.client,
       sessions: meta.clientOf('mqtt'),

@@ -12,6 +12,7 @@ import {
   registerNode,
   startRpcServer,
 } from '@robustmq/node-runtime';
+import { BROKER_LINK_SERVICE, BrokerStreamServer } from '@robustmq/node-runtime/internal/broker-stream';
 import { pause } from '@robustmq/stdx/pause';
 import { writeServerFile } from '../data-directory/server-address-file.js';
 import { readStanding } from '../join/standing.js';
@@ -56,7 +57,7 @@ export async function startGrpc(node: Node, ask: NonNullable<Node['facts']['ask'
       secret: config.grpc.secret,
       additionalSecret: config.grpc.additional_secret,
       tls: node.tls?.server,
-      services: servicesOf((role) => runsRole(node, role)),
+      services: [...servicesOf((role) => runsRole(node, role)), BROKER_LINK_SERVICE],
       openMethods: META_OPEN_METHODS,
       processId: node.processId,
       directoryId: node.directory.id,
@@ -67,6 +68,9 @@ export async function startGrpc(node: Node, ask: NonNullable<Node['facts']['ask'
     throw await withAllTakenPorts(error, config, node.addresses.values());
   });
   node.addresses.set('grpc', formatAddress(rpc.address));
+  const streams = new BrokerStreamServer(config.grpc.secret);
+  rpc.mount(BROKER_LINK_SERVICE, streams.service);
+  node.facts.brokerStreams = { streams, address: formatAddress(advertisedGrpcAddress(config, rpc.address.port)) };
   const unreached = explainUnreachable(config);
   if (unreached !== undefined) log.warn(unreached);
   if (config.join === undefined && !isLoopback(config.grpc.bind.host))

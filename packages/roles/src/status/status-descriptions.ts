@@ -70,14 +70,18 @@ export interface ServingBrokers {
   readonly silent: readonly number[];
   /** Drained brokers. Absent in responses from earlier versions. */
   readonly drained?: readonly number[];
+  readonly fallback?: readonly number[] | undefined;
+  readonly blocked?: readonly number[] | undefined;
 }
 
-export function describeBrokers({ nodes, silent, drained = [] }: ServingBrokers): string {
+export function describeBrokers({ nodes, silent, drained = [], fallback = [], blocked = [] }: ServingBrokers): string {
   const serving = nodes.filter((node) => !drained.includes(node));
   return [
     serving.length === 1 ? `${listOf(serving)} is active` : `${listOf(serving)} are active`,
     ...(drained.length === 0 ? [] : [`${listOf(drained)} ${drained.length === 1 ? 'is' : 'are'} drained`]),
     ...(silent.length === 0 ? [] : [`${listOf(silent)} unreachable from this node`]),
+    ...(fallback.length === 0 ? [] : [`fallback from gRPC to the direct link with ${listOf(fallback)}`]),
+    ...(blocked.length === 0 ? [] : [`this node could not reconnect to ${listOf(blocked)} after a restart`]),
   ].join('; ');
 }
 

@@ -19,6 +19,8 @@ export interface Route {
   readonly from?: SimHost;
   readonly to: number;
   readonly port: number;
+  /** The first bytes that `from` has sent, which tell what the connection is for. */
+  opening?: string;
 }
 
 /** Whether packets from one machine to another are lost. `route` is that of their connection, if they have one. */

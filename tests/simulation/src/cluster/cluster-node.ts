@@ -181,8 +181,12 @@ export class ClusterNode {
     return Array.isArray(listed) ? listed : listed.items;
   }
 
-  /** Requests a path on the machine itself. Undefined if there is no response in time. */
   async get<Body>(path: string): Promise<Body | undefined> {
+    return parseJson<Body>(await this.getText(path));
+  }
+
+  /** Requests a path on the machine itself. Undefined if there is no response in time. */
+  async getText(path: string): Promise<string | undefined> {
     const { machine } = this;
     if (!this.isRunning) return undefined;
     if (!this.#shell?.isRunning) this.#shell = machine.newProcess();
@@ -201,7 +205,7 @@ export class ClusterNode {
         }),
       );
       socket.destroy();
-      return parseJson<Body>(Buffer.concat(chunks).toString().split('\r\n\r\n')[1]);
+      return Buffer.concat(chunks).toString().split('\r\n\r\n')[1];
     };
     return await this.#deps.run.within(RESPONSE_MS_MAX, request());
   }

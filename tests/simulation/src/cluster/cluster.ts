@@ -1,6 +1,7 @@
 // The nodes of a run, and their settings.
 
 import { at } from '@robustmq/stdx/at';
+import type { Route } from '../brokers/sim-network.js';
 import type { Release } from '../simulator.mjs';
 import { ClusterNode, type FaultTolerance, type Role, type Settings } from './cluster-node.js';
 import type { Run } from './run.js';
@@ -13,6 +14,8 @@ export interface Layout {
   /** Each start of a node picks one of these. */
   readonly releases: readonly Release[];
   readonly settings?: Settings;
+  /** Which nodes select the direct link between brokers. Default: none. */
+  readonly directLink?: 'none' | 'every second' | 'all';
 }
 
 interface Shard {
@@ -29,6 +32,10 @@ export const DENIED_FILTER = 'secret/#';
 const ACCESS_RULES = [`deny subscribe ${DENIED_FILTER}`, 'allow all #'];
 export const GRPC_PORT = 1228;
 export const BROKER_PORT = 1229;
+
+/** Whether the connection is a link between two brokers, of either kind. */
+export const isBrokerLink = (route?: Route): boolean =>
+  route?.port === BROKER_PORT || route?.opening?.includes('BrokerLinkService') === true;
 
 export const isBefore = (version: string, other: string): boolean =>
   version.localeCompare(other, 'en', { numeric: true }) < 0;
@@ -100,6 +107,11 @@ export class Cluster {
     return this.layout.releases.slice(1).some((release) => !isBefore(version, release.version));
   }
 
+  selectsDirectLink(node: ClusterNode): boolean {
+    const { directLink } = this.layout;
+    return directLink === 'all' || (directLink === 'every second' && Number(this.#explicitIds.get(node)) % 2 === 0);
+  }
+
   /** Switches a machine off for good. */
   remove(node: ClusterNode): void {
     node.hold('power cut');
@@ -144,6 +156,7 @@ export class Cluster {
       ...identity,
       ...this.secrets,
       ...(node.app !== 'broker-only' && { roles: node.roles }), // it decides whether it stores messages
+      ...(this.selectsDirectLink(node) && { 'mqtt.cluster.bind': `0.0.0.0:${BROKER_PORT}` }),
       data_path: '/data',
       'mqtt.listeners.ws.bind': 'off',
     };

@@ -1,9 +1,9 @@
 // The faults of machines, disks, networks, names and clocks, and the actions and mistakes of an operator.
 
 import { at } from '@robustmq/stdx/at';
-import { type Cut, SLOWNESS_MS } from '../brokers/sim-network.js';
+import { type Cut, type Route, SLOWNESS_MS } from '../brokers/sim-network.js';
 import { CLIENTS } from '../brokers/sim-socket.js';
-import { BROKER_PORT, type Cluster, GRPC_PORT } from './cluster.js';
+import { type Cluster, GRPC_PORT, isBrokerLink } from './cluster.js';
 import { type ClusterNode, DATA_PATH } from './cluster-node.js';
 import { applyConfiguration, startWithOutdatedFile } from './configuration.js';
 import type { End, Fault, Site } from './fault.js';
@@ -36,12 +36,9 @@ export function cut({ run }: Cluster, isCut: Cut): () => void {
 }
 
 const isolating =
-  (port?: number): Fault['begin'] =>
+  (isMeant: (route?: Route) => boolean = always): Fault['begin'] =>
   ({ cluster, node: { machine } }) =>
-    cut(
-      cluster,
-      (from, to, route) => [from, to].includes(machine.address) && (port === undefined || port === route?.port),
-    );
+    cut(cluster, (from, to, route) => [from, to].includes(machine.address) && isMeant(route));
 
 const cuttingLink =
   (directions: 1 | 2): Fault['begin'] =>
@@ -152,8 +149,12 @@ export const FAULTS = {
 
   // Networks
   isolation: { kind: 'outage', isReported: storesData, begin: isolating() },
-  'blocked gRPC port': { kind: 'failure', isReported: storesData, begin: isolating(GRPC_PORT) },
-  'blocked broker port': { kind: 'failure', role: 'broker', isReported: always, begin: isolating(BROKER_PORT) },
+  'blocked gRPC port': {
+    kind: 'failure',
+    isReported: storesData,
+    begin: isolating((route) => route?.port === GRPC_PORT),
+  },
+  'blocked broker links': { kind: 'failure', role: 'broker', isReported: always, begin: isolating(isBrokerLink) },
   'rejecting firewall': {
     kind: 'failure',
     isReported: storesData,

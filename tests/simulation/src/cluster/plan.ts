@@ -28,7 +28,7 @@ export interface Episode {
   readonly overlapMs: number;
 }
 
-export interface Plan extends Pick<Layout, 'nodes' | 'ids'> {
+export interface Plan extends Required<Pick<Layout, 'nodes' | 'ids' | 'directLink'>> {
   readonly releases: 'one' | 'two';
   readonly messageShards: number;
   readonly episodes: readonly Episode[];
@@ -56,6 +56,7 @@ export function drawPlan(prng: Prng, seconds: number, faults: readonly FaultName
     // The clients' history ends with a restore, and no check is left after a loss of data. A moved vote leaves neither layout.
     episodes: episodes.slice(0, episodes.findIndex(({ main }) => isLast(main.fault)) + 1 || undefined),
     lastChoice: prng.between(0, CHOICES - 1),
+    directLink: prng.pick(['none', 'none', 'none', 'every second', 'all']),
   };
 }
 

@@ -3,6 +3,7 @@
 
 import { at } from '@robustmq/stdx/at';
 import type { ClusterJob } from '../simulator.mjs';
+import { expectConfiguredLinks } from './broker-links.js';
 import { Cluster, isBefore } from './cluster.js';
 import type { ClusterNode } from './cluster-node.js';
 import { configurationOf } from './configuration.js';
@@ -22,10 +23,10 @@ export async function playRandomFaults(run: Run, job: ClusterJob, seconds: numbe
     'mqtt.cluster.message_shards': plan.messageShards,
     ...(ids === 'explicit' && { 'journal.replication_factor': 3 }),
   };
-  const cluster = new Cluster(run, { nodes: plan.nodes, ids, releases, settings });
+  const cluster = new Cluster(run, { nodes: plan.nodes, ids, releases, settings, directLink: plan.directLink });
   run.tell(
     'cluster',
-    `${plan.nodes.length} nodes, ids: ${ids}, ${releases.map(({ isEarlier, version }) => (isEarlier ? version : 'the sources')).join(' and ')}`,
+    `${plan.nodes.length} nodes, ids: ${ids}, direct link: ${plan.directLink}, ${releases.map(({ isEarlier, version }) => (isEarlier ? version : 'the sources')).join(' and ')}`,
   );
   const episodes = plan.episodes.filter(({ main: { fault } }) => {
     const reason = whyLeftOut(FAULTS[fault], cluster);
@@ -42,6 +43,7 @@ export async function playRandomFaults(run: Run, job: ClusterJob, seconds: numbe
   }
 
   await form(cluster);
+  await expectConfiguredLinks(cluster);
   const traffic = new Traffic(cluster, { restores: episodes.some(({ main }) => main.fault.startsWith('restore')) });
   const nemesis = new Nemesis(cluster, traffic);
   // Up to 0.7.0, QoS 2 messages overtake QoS 1 messages when a session moves.

@@ -195,7 +195,7 @@ class Session extends EventEmitter {
   destroy(): void {
     if (this.destroyed) return;
     this.destroyed = true;
-    if (this.closed && this.streams.size === 0) this.socket.destroySoon();
+    if (this.closed && this.streams.size === 0) this.socket.end(() => this.socket.destroy());
     else this.socket.destroy();
     for (const stream of this.streams.values()) stream.onClosed(NGHTTP2_CANCEL);
     this.#resumeWriters();

@@ -112,6 +112,7 @@ async function dial(owner: SimProcess, socket: Socket, ip: string, port: number)
   const route = isLoopback(ip)
     ? { from, to: machine.address, port: loopbackPort(port) }
     : { from, to: ip.startsWith('10.0.0.') ? Number(ip.split('.')[3]) : -1, port };
+  socket.route = route;
   socket.isRejected = () => route.to !== from.id && machine.runtime.rejecting.has(route.to);
   for (const retryMs of SYN_RETRIES_MS) {
     if (socket.destroyed || !owner.isRunning) return;

@@ -3,12 +3,15 @@
 import type { AddressInfo } from 'node:net';
 import { Duplex } from 'node:stream';
 import { crc32 } from 'node:zlib';
+import type { Route } from '../../brokers/sim-network.js';
 import type { SimSocket } from '../../brokers/sim-socket.js';
 import type { SimProcess } from './machine.js';
 import { systemError } from './runtime.js';
 import { Timeout } from './timers-module.js';
 
 type Done = (error?: Error | null) => void;
+
+const OPENING_BYTES = 256;
 
 interface Endpoints {
   readonly localAddress: string;
@@ -25,6 +28,8 @@ export class Socket extends Duplex {
   #blocked: (() => void) | undefined;
   /** Whether a firewall rejects its packets. */
   isRejected = (): boolean => false;
+  /** Undefined on the side that has accepted the connection. */
+  route: Route | undefined;
   /** Set by node:http. */
   declare readonly parser?: { close(): void } | null;
   connecting = true;
@@ -75,6 +80,8 @@ export class Socket extends Duplex {
     else {
       for (const { chunk } of chunks) {
         this.#owner.machine.runtime.world.note(crc32(chunk));
+        if (this.route && this.bytesWritten < OPENING_BYTES)
+          this.route.opening = (this.route.opening ?? '') + chunk.toString('latin1', 0, OPENING_BYTES);
         this.bytesWritten += chunk.length;
         if (chunk.length > 0) wire.write(chunk);
       }

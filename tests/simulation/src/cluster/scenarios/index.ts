@@ -1,4 +1,5 @@
 import { BACKUP } from './backup.js';
+import { BROKER_LINKS } from './broker-links.js';
 import { CONFIGURATION } from './configuration.js';
 import { DATA_LOSS } from './data-loss.js';
 import { FAULT_TOLERANCE } from './fault-tolerance.js';
@@ -14,6 +15,7 @@ import type { Scenario } from './stage.js';
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...JOINING,
   ...PARTITIONS,
+  ...BROKER_LINKS,
   ...PAUSED_BROKER,
   ...NODE_FAULTS,
   ...DATA_LOSS,

@@ -2,13 +2,13 @@
 
 import { at } from '@robustmq/stdx/at';
 import { SLOWNESS_MS } from '../../brokers/sim-network.js';
-import { GRPC_PORT } from '../cluster.js';
+import { isBrokerLink } from '../cluster.js';
 import type { ClusterNode } from '../cluster-node.js';
 import { cut } from '../faults.js';
 import { heal } from '../healing.js';
 import { type Parts, type Scenario, type Stage, WAIT_MS_MAX } from './stage.js';
 
-const TAKEN_OVER = /a broker has stopped or is partitioned: its sessions are taken over/;
+export const TAKEN_OVER = /a broker has stopped or is partitioned: its sessions are taken over/;
 const GIVES_UP = /its peers have taken over from this broker/;
 const SERVES_AGAIN = /this node serves clients again/;
 const SESSION_SECONDS = 3_600;
@@ -82,7 +82,11 @@ export const PARTITIONS: Readonly<Record<string, Scenario>> = {
     await cutOff(stage, parts, third, () => cut(cluster, (from, to) => pair.includes(from) && pair.includes(to)));
     stage.run.tell(second.name, 'reaches the brokers, but not the metadata');
     await cutOff(stage, parts, second, () =>
-      cut(cluster, (from, to, route) => route?.port === GRPC_PORT && [from, to].includes(second.machine.address)),
+      cut(cluster, (from, to, route) => !isBrokerLink(route) && [from, to].includes(second.machine.address)),
+    );
+    stage.run.tell(third.name, 'reaches the metadata, but not the brokers');
+    await cutOff(stage, parts, third, () =>
+      cut(cluster, (from, to, route) => isBrokerLink(route) && [from, to].includes(third.machine.address)),
     );
     await parts.traffic.finish();
   },
@@ -113,7 +117,7 @@ export const PARTITIONS: Readonly<Record<string, Scenario>> = {
   },
 };
 
-async function makeYoungest(stage: Stage, { cluster }: Parts, node: ClusterNode): Promise<void> {
+export async function makeYoungest(stage: Stage, { cluster }: Parts, node: ClusterNode): Promise<void> {
   const { server } = node;
   node.restart('SIGTERM');
   await stage.run.expect(`${node.name} restarts`, () => node.server !== server, WAIT_MS_MAX);

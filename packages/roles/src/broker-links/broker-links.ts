@@ -1,0 +1,134 @@
+// The network of one broker instance: its direct port, and its streams on the node's gRPC port.
+
+import type { BrokerNetwork, BrokerPort, ClientTransport } from '@robustmq/mqtt-broker';
+import { type BrokerAddresses, type GrpcEndpoint, hangUp, type PeerRoute } from '@robustmq/mqtt-broker/internal';
+import { type Config, parseAddress } from '@robustmq/node-runtime';
+import {
+  type BrokerStream,
+  type BrokerStreamServer,
+  dialBrokerStream,
+} from '@robustmq/node-runtime/internal/broker-stream';
+import type { ClusterTls } from '@robustmq/node-runtime/tls';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import { findListener, stillListens } from '@robustmq/stdx/port-liveness-probe';
+import { GrpcTransport } from './grpc-transport.js';
+import { type Link, LinkSelector } from './link-selector.js';
+import { MonitoredRoute } from './monitored-route.js';
+
+/** How long the last frames may take when the broker closes. */
+const CLOSE_MS_MAX = 500;
+
+export interface LinkedNode {
+  readonly config: Config;
+  readonly tls: ClusterTls | undefined;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export interface OwnPorts {
+  readonly port: Pick<BrokerPort, 'dial' | 'onTransport' | typeof Symbol.asyncDispose>;
+  /** The advertised address of `port`. */
+  readonly address: string;
+  /** The node's gRPC server, and its advertised address. */
+  readonly grpc?: { readonly streams: BrokerStreamServer; readonly address: string } | undefined;
+}
+
+export const selectsDirectLink = ({ mqtt: { cluster } }: Config): boolean =>
+  cluster.bind !== undefined || cluster.advertise !== undefined;
+
+export class BrokerLinks implements BrokerNetwork, AsyncDisposable {
+  /** Undefined if this broker uses only the direct link. */
+  readonly grpc: GrpcEndpoint | undefined;
+  readonly #node: LinkedNode;
+  readonly #own: OwnPorts;
+  readonly #routes = new Set<PeerRoute>();
+  readonly #transports = new Set<GrpcTransport>();
+  /** Until the broker has started, its peers retry. */
+  #accept: (transport: ClientTransport) => void = hangUp;
+  #isClosed = false;
+
+  constructor(node: LinkedNode, own: OwnPorts) {
+    this.#node = node;
+    this.#own = own;
+    if (own.grpc === undefined || selectsDirectLink(node.config)) return;
+    const instance = own.grpc.streams.begin((stream) => this.#accept(this.#transportOver(stream)));
+    this.grpc = { address: own.grpc.address, instance };
+  }
+
+  onTransport(accept: (transport: ClientTransport) => void): void {
+    this.#accept = accept;
+    this.#own.port.onTransport(accept);
+  }
+
+  dial(address: string, takenAt?: string): Promise<ClientTransport | 'refused'> {
+    return this.#own.port.dial(address, takenAt);
+  }
+
+  routeTo(peer: BrokerAddresses, isHeard: () => boolean): PeerRoute {
+    return new MonitoredRoute(this.#selectorFor(peer), {
+      node: peer.node,
+      clock: this.#node.clock,
+      log: this.#node.log.child({ part: 'broker' }),
+      isHeard,
+      kindOf: (transport) => (transport instanceof GrpcTransport ? 'grpc' : 'direct'),
+      routes: this.#routes,
+    });
+  }
+
+  /** Resolves if a link to the broker works, or if it has ended. Errors: NoLinkError. */
+  async probe(peer: BrokerAddresses): Promise<void> {
+    const transport = await this.#selectorFor(peer).dial();
+    if (transport !== 'refused') hangUp(transport);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true;
+    if (this.grpc) this.#own.grpc?.streams.end(this.grpc.instance);
+    const closing = Promise.all(Array.from(this.#transports, ({ closed }) => closed));
+    await Promise.all([this.#own.port[Symbol.asyncDispose](), waitAtMost(this.#node.clock, CLOSE_MS_MAX, closing)]);
+    for (const transport of this.#transports) transport.destroy();
+  }
+
+  #selectorFor({ address, grpc }: BrokerAddresses): LinkSelector {
+    const { clock } = this.#node;
+    const links = [...(this.grpc && grpc ? [this.#grpcLink(grpc)] : []), this.#directLink(address)];
+    return new LinkSelector(links, { clock, refuses: async (at) => (await stillListens(at, clock)) === 'no' });
+  }
+
+  #grpcLink(endpoint: GrpcEndpoint): Link {
+    const { config, tls, clock } = this.#node;
+    const { secret, additional_secret: additionalSecret } = config.grpc;
+    const dial = async () => {
+      const stream = await dialBrokerStream(endpoint, { clock, tls, secret, additionalSecret });
+      return stream === 'ended' ? stream : this.#transportOver(stream);
+    };
+    return { kind: 'grpc', address: endpoint.address, dial, accepts: () => this.#accepts(endpoint.address) };
+  }
+
+  /** Containers on one host advertise the same direct address if only their gRPC ports are mapped. */
+  #directLink(address: string): Link {
+    const isOwn = address === this.#own.address;
+    const dial = async () => {
+      if (isOwn) throw new Error('which is also the address of this node');
+      const transport = await this.dial(address);
+      if (transport === 'refused') throw new Error('connection refused');
+      return transport;
+    };
+    return { kind: 'direct', address, dial, accepts: async () => !isOwn && (await this.#accepts(address)) };
+  }
+
+  async #accepts(address: string): Promise<boolean> {
+    const target = parseAddress(address);
+    return target !== undefined && (await findListener(target, this.#node.clock)) !== undefined;
+  }
+
+  #transportOver(stream: BrokerStream): GrpcTransport {
+    const transport = new GrpcTransport(stream, this.#node.tls ? 'tls' : 'tcp');
+    this.#transports.add(transport);
+    void transport.closed.then(() => this.#transports.delete(transport));
+    if (this.#isClosed) transport.destroy(); // it was being dialed
+    return transport;
+  }
+}

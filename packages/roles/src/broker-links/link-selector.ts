@@ -1,0 +1,138 @@
+// Chooses the link to one peer, gRPC or direct, and decides whether the peer has stopped.
+//
+// Invariants:
+//   - The link that last worked is tried first. The other is used only after that attempt has failed.
+//   - A peer has stopped only if its node says so, or if the endpoint last connected refuses connections while the
+//     other link accepts none. Any other failure is silence, because a proxy or a firewall can cause it.
+
+import type { ClientTransport } from '@robustmq/mqtt-broker';
+import { hangUp, type LinkKind } from '@robustmq/mqtt-broker/internal';
+import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import type { Taken } from '@robustmq/stdx/port-liveness-probe';
+
+/** The attempts overlap after this time, so that a port that drops packets does not delay the next round. */
+const HEAD_START_MS = 1_000;
+/** The wait for a port that was closed while the peer ran, beyond two round trips. */
+const CLOSED_PORT_MS = 25;
+
+export interface Link {
+  readonly kind: LinkKind;
+  readonly address: string;
+  dial(): Promise<ClientTransport | 'ended'>;
+  /** Whether the port accepts a TCP connection. Never rejects. */
+  accepts(): Promise<boolean>;
+}
+
+export interface LinkSelectorDeps {
+  readonly clock: Clock;
+  /** Whether the endpoint refuses a TCP connection. Never rejects. */
+  readonly refuses: (endpoint: Taken) => Promise<boolean>;
+}
+
+type Success = { readonly link: Link; readonly result: ClientTransport | 'ended' };
+type Failure = { readonly link: Link; readonly error: unknown };
+
+/** No link works. It has the `code` of the first failure. */
+export class NoLinkError extends Error {
+  readonly code: unknown;
+
+  constructor(failures: readonly Failure[]) {
+    super(failures.map(({ link, error }) => `${link.address} (${errorMessage(error)})`).join(' or '));
+    this.code = Object(at(failures, 0).error).code;
+  }
+}
+
+export class LinkSelector {
+  /** One or two, in the order of preference. */
+  readonly links: readonly Link[];
+  readonly #deps: LinkSelectorDeps;
+  #first: Link;
+  #lastConnected: { readonly link: Link; readonly endpoint: Taken } | undefined;
+  /** The unused link, if its port accepted nothing when it was last checked. */
+  #closed: Link | undefined;
+
+  constructor(links: readonly Link[], deps: LinkSelectorDeps) {
+    this.links = links;
+    this.#deps = deps;
+    this.#first = at(links, 0);
+  }
+
+  /** Resolves with `refused` if the peer has stopped. Errors: NoLinkError. */
+  async dial(): Promise<ClientTransport | 'refused'> {
+    const other = this.#otherThan(this.#first);
+    const dialing = attempt(this.#first);
+    const early = await this.#within(HEAD_START_MS, dialing);
+    if (early && 'result' in early) return this.#use(early);
+    const checking = this.#checkPorts();
+    const dialingOther = other && attempt(other);
+    const first = await dialing;
+    if ('result' in first || (await checking) === 'all closed') {
+      void dialingOther?.then(discard);
+      return 'result' in first ? this.#use(first) : 'refused';
+    }
+    const second = await dialingOther;
+    if (second && 'result' in second) return this.#use(second);
+    if ((await checking) === 'direct port closed') return 'refused'; // the gRPC port outlives a broker
+    throw new NoLinkError(second ? [first, second] : [first]);
+  }
+
+  /** Makes the next dial() begin with the preferred link. */
+  reset(): void {
+    this.#first = at(this.links, 0);
+  }
+
+  /** Whether the preferred link works now. */
+  async reachesPreferred(): Promise<boolean> {
+    const outcome = await attempt(at(this.links, 0));
+    discard(outcome);
+    return 'result' in outcome;
+  }
+
+  /** Learns whether a firewall closes the unused port, so that a failover need not wait for its timeout. */
+  async checkUnusedPort(): Promise<void> {
+    const unused = this.#otherThan(this.#first);
+    this.#closed = (await unused?.accepts()) ? undefined : unused;
+  }
+
+  async #within<T>(ms: number, work: Promise<T>): Promise<T | undefined> {
+    return (await waitAtMost(this.#deps.clock, ms, work)) === 'done' ? await work : undefined;
+  }
+
+  #otherThan(link: Link): Link | undefined {
+    return this.links.find((one) => one !== link);
+  }
+
+  #use({ link, result }: Success): ClientTransport | 'refused' {
+    if (result === 'ended') return 'refused';
+    this.#first = link;
+    this.#lastConnected = { link, endpoint: { ip: result.peer.address, port: result.peer.port } };
+    if (this.#closed === link) this.#closed = undefined;
+    return result;
+  }
+
+  async #checkPorts(): Promise<'all closed' | 'direct port closed' | 'unknown'> {
+    const { clock, refuses } = this.#deps;
+    const last = this.#lastConnected;
+    const startedMs = clock.now();
+    if (last === undefined || !(await refuses(last.endpoint))) return 'unknown';
+    const other = this.#otherThan(last.link);
+    if (other === undefined) return 'all closed';
+    const briefMs = CLOSED_PORT_MS + 2 * (clock.now() - startedMs);
+    const accepts = await (other === this.#closed ? this.#within(briefMs, other.accepts()) : other.accepts());
+    if (!accepts) return 'all closed';
+    return last.link.kind === 'direct' ? 'direct port closed' : 'unknown';
+  }
+}
+
+const attempt = (link: Link): Promise<Success | Failure> =>
+  link.dial().then(
+    (result) => ({ link, result }),
+    (error: unknown) => ({ link, error }),
+  );
+
+function discard(outcome: Success | Failure): void {
+  if ('result' in outcome && outcome.result !== 'ended') hangUp(outcome.result);
+}
