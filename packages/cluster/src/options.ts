@@ -20,8 +20,8 @@ export interface ClusterBrokerOptions
   /** The host:port to listen on for metadata and replication. Default: this node's address in `peers`. */
   readonly bind?: string | undefined;
   /**
-   * The host:port to listen on for traffic between the brokers. Default: the host of `bind` and port 1229, or a free
-   * port if that one is in use.
+   * The host:port of the direct link between the brokers. If it is set, this broker uses that link instead of gRPC.
+   * Default: the host of `bind` and port 1229, or a free port if that one is in use.
    */
   readonly brokerBind?: string | undefined;
   /** Makes a node with an empty directory join the running cluster of the other `peers`. Default false. */

@@ -71,7 +71,7 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
     if (clock !== undefined) check.object('clock', clock, ['setTimer']);
     const opened = new BrokerPort(options);
     await new Promise<void>((resolve, reject) => {
-      opened.#server.once('error', reject);
+      opened.#server.on('error', reject); // stays, because an unhandled accept error would end the process
       // The port identifies this broker, so the workers of node:cluster must not share it.
       opened.#server.listen({ host, port, exclusive: true }, resolve);
     });

@@ -172,7 +172,8 @@ export class PeerConnection {
       if (this.#pausesPublishers) this.#frames?.send(type, content);
     });
     this.#lastAnswered = later(momentOf(deps.clock), -REACHABLE_MS); // initially unreachable
-    this.#route = deps.network.routeTo?.(place, () => this.isHeard) ?? directRoute(deps.network, place.address);
+    const isHeard = () => this.#frames !== undefined && this.isHeard;
+    this.#route = deps.network.routeTo?.(place, isHeard) ?? directRoute(deps.network, place.address);
     this.#armHeartbeat();
     void this.#dial();
   }

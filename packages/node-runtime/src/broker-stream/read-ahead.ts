@@ -1,15 +1,21 @@
+// In older releases of Node, an HTTP/2 session stops reading while one of its writes is incomplete. If both ends write
+// more than the network takes, each waits for the other forever. One end that keeps reading prevents that.
+
 import { Duplex } from 'node:stream';
 import { MiB } from '@robustmq/stdx/byte-size';
 
 /** Far above the flow control window, so only a peer that ignores it reaches this. */
 const UNREAD_BYTES_MAX = 8 * MiB;
 
-/**
- * Returns a stream that keeps reading from the socket while it is paused.
- *
- * An HTTP/2 session of Node 20 stops reading while one of its writes is incomplete. If both ends write more than the
- * network takes, each waits for the other forever. One end that reads ahead prevents that.
- */
+/** The first minor version of each line with https://github.com/nodejs/node/pull/65440. */
+const FIXED_IN: Readonly<Record<number, number>> = { 22: 24, 24: 22, 26: 9 };
+
+export function hasWriteDeadlock(nodeVersion: string): boolean {
+  const [major = 0, minor = 0] = nodeVersion.split('.').map(Number);
+  return major <= 26 && minor < (FIXED_IN[major] ?? Number.POSITIVE_INFINITY);
+}
+
+/** Returns a stream that keeps reading from the socket while it is paused. HTTP/2 then copies each byte once more. */
 export function readingAhead(socket: Duplex): Duplex {
   const stream = new Duplex({
     readableHighWaterMark: UNREAD_BYTES_MAX,

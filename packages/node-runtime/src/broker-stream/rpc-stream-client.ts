@@ -10,7 +10,7 @@ import { dialPeer } from '@robustmq/stdx/dial-peer';
 import { parseAddress } from '../config/address.js';
 import { BrokerLinkServiceService } from '../gen/robustmq/node/v1/broker_link.js';
 import type { ClusterTls } from '../tls/rpc-cluster-tls.js';
-import { readingAhead } from './read-ahead.js';
+import { hasWriteDeadlock, readingAhead } from './read-ahead.js';
 import {
   type BrokerStream,
   decodeFrames,
@@ -75,7 +75,7 @@ async function openSocket(address: string, { tls, clock }: StreamClientDeps): Pr
 
 function startCall(socket: Socket, target: StreamTarget, { tls, secret }: StreamClientDeps): ClientHttp2Stream {
   const session = connect(`${tls ? 'https' : 'http'}://${target.address}`, {
-    createConnection: () => readingAhead(socket),
+    createConnection: () => (hasWriteDeadlock(process.version.slice(1)) ? readingAhead(socket) : socket),
     settings: { initialWindowSize: RECEIVE_WINDOW_BYTES, enablePush: false },
   });
   session.on('error', () => {}); // the call reports it
