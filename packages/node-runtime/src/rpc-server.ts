@@ -5,7 +5,6 @@
 // because probes have no secret, and methods that check the secret themselves. With TLS, a caller without a certificate
 // from the cluster's CA fails the handshake and cannot reach any service, including health.
 
-import type { Http2Server } from 'node:http2';
 import {
   logVerbosity,
   Server,
@@ -26,6 +25,7 @@ import { Health } from './health.js';
 import { listenError } from './listen-error.js';
 import { grpcHealth, type Newcomer } from './rpc-health.js';
 import { NODE_SERVICE, type NodeAnswers, nodeService } from './rpc-nodes.js';
+import { http2ServersOf, type RawMethod, serveRaw } from './rpc-raw-method.js';
 
 export interface RpcServerOptions {
   readonly bind: Address;
@@ -37,6 +37,8 @@ export interface RpcServerOptions {
   readonly tls?: ServerCredentials | undefined;
   /** All services that this node may offer. They return UNAVAILABLE until they are mounted. */
   readonly services: readonly ServiceDefinition[];
+  /** @internal A further method, which is served from the start. */
+  readonly rawMethod?: RawMethod;
   /** Paths of methods that check the secret themselves. */
   readonly openMethods?: readonly string[];
   /** The id with which peers check whether this process is alive. */
@@ -133,19 +135,17 @@ class MountableServer implements RpcServer {
     const refusals = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS });
     const onRefused = (caller: string, reason: string) =>
       refusals.log({ caller, reason }, 'rejected an unauthenticated gRPC call');
+    const secrets = secretsOf(options);
     this.#server = new Server({
       'grpc.max_receive_message_length': MESSAGE_BYTES_MAX,
       'grpc.max_send_message_length': MESSAGE_BYTES_MAX,
       'grpc.keepalive_time_ms': KEEPALIVE_EVERY_MS,
       'grpc.keepalive_timeout_ms': KEEPALIVE_TIMEOUT_MS,
       'grpc.keepalive_permit_without_calls': 1,
-      interceptors:
-        options.secret === undefined
-          ? []
-          : [requireSecret([options.secret].concat(options.additionalSecret ?? []), openPaths, onRefused)],
+      interceptors: secrets ? [requireSecret(secrets, openPaths, onRefused)] : [],
     });
     useExclusivePorts(this.#server);
-    this.#router = new ServiceRouter(this.#server, options.services, activity);
+    this.#router = new ServiceRouter(this.#server, options.services.concat(options.rawMethod?.service ?? []), activity);
     const { processId, directoryId } = options;
     const copies = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 1, windowMs: REFUSALS_MS });
     const onCopy = (caller: string) =>
@@ -166,7 +166,7 @@ class MountableServer implements RpcServer {
   }
 
   async listen(): Promise<void> {
-    const { bind, tls = ServerCredentials.createInsecure() } = this.#options;
+    const { bind, rawMethod, tls = ServerCredentials.createInsecure() } = this.#options;
     this.#port = await new Promise<number>((resolve, reject) => {
       this.#server.bindAsync(formatAddress(bind), tls, (error, port) => {
         if (error) reject(listenError(error, { what: 'the gRPC server', address: bind, setting: 'grpc.bind' }));
@@ -174,6 +174,7 @@ class MountableServer implements RpcServer {
       });
     });
     widenReceiveWindow(this.#server);
+    if (rawMethod) serveRaw(this.#server, rawMethod, secretsOf(this.#options));
     this.#destroySockets = trackAcceptedSockets(bind.host, this.#port);
     this.#log.debug({ address: formatAddress(this.address) }, 'gRPC server is listening');
   }
@@ -214,15 +215,17 @@ class MountableServer implements RpcServer {
 /** With the default of HTTP/2, every 64 KiB of a message wait for an event-loop iteration of both nodes. */
 const RECEIVE_WINDOW_BYTES = MiB;
 
-/** grpc-js has this option only for clients, and does not expose its HTTP/2 servers. */
+/** grpc-js has this option only for clients. */
 function widenReceiveWindow(server: Server): void {
-  const listeners: Map<Http2Server, unknown> | undefined = Reflect.get(server, 'http2Servers');
-  for (const listener of listeners?.keys() ?? []) {
+  for (const listener of http2ServersOf(server)) {
     listener.updateSettings({ initialWindowSize: RECEIVE_WINDOW_BYTES });
     listener.on('session', (session) => {
       if (!session.destroyed) session.setLocalWindowSize(RECEIVE_WINDOW_BYTES);
     });
   }
 }
+
+const secretsOf = ({ secret, additionalSecret }: RpcServerOptions): string[] | undefined =>
+  secret === undefined ? undefined : [secret].concat(additionalSecret ?? []);
 
 const healthPaths = Object.values(HealthService).map(({ path }) => path);

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { BrokerPort, type ClientTransport } from '@robustmq/mqtt-broker';
 import type { BrokerAddresses } from '@robustmq/mqtt-broker/internal';
 import { formatAddress, loadConfig, startRpcServer } from '@robustmq/node-runtime';
-import { BROKER_LINK_SERVICE, BrokerStreamServer } from '@robustmq/node-runtime/internal/broker-stream';
+import { BrokerStreamServer } from '@robustmq/node-runtime/internal/broker-stream';
 import { loadClusterTls } from '@robustmq/node-runtime/tls';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
@@ -24,10 +24,9 @@ afterEach(async () => {
 async function startBroker(set: readonly string[] = [], { proofSecret = SECRET } = {}) {
   const { config } = loadConfig({ set: [`grpc.secret=${SECRET}`, ...set] });
   const tls = await loadClusterTls(config);
-  const services = [BROKER_LINK_SERVICE];
-  const rpc = await startRpcServer({ bind: '127.0.0.1:0', secret: SECRET, tls: tls?.server, services });
   const streams = new BrokerStreamServer(proofSecret);
-  rpc.mount(BROKER_LINK_SERVICE, streams.service);
+  const options = { secret: SECRET, tls: tls?.server, services: [], rawMethod: streams };
+  const rpc = await startRpcServer({ ...options, bind: '127.0.0.1:0' });
   const port = await BrokerPort.open({ host: '127.0.0.1', port: 0, tls: tls?.pem, checksHostName: false });
   const [address, grpc] = [`127.0.0.1:${port.port}`, { streams, address: formatAddress(rpc.address) }];
   const links = new BrokerLinks({ config, tls, clock, log: nullLogger }, { port, address, grpc });

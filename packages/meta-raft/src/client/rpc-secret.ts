@@ -1,4 +1,3 @@
-import { createHash, timingSafeEqual } from 'node:crypto';
 import {
   ResponderBuilder,
   ServerInterceptingCall,
@@ -6,6 +5,7 @@ import {
   ServerListenerBuilder,
   status,
 } from '@grpc/grpc-js';
+import { bearerCheck } from './bearer-check.js';
 
 /**
  * Returns an interceptor that requires a shared secret, except for calls to open paths. A call sends it as
@@ -19,14 +19,14 @@ export function requireSecret(
   openPaths: ReadonlySet<string>,
   onRefused: (caller: string, reason: string) => void,
 ): ServerInterceptor {
-  const expected = [secrets].flat().map((secret) => digest(`Bearer ${secret}`));
+  const isAuthorized = bearerCheck([secrets].flat());
   return (method, call) => {
     if (openPaths.has(method.path)) return new ServerInterceptingCall(call);
     const listener = new ServerListenerBuilder()
       .withOnReceiveMetadata((metadata, next) => {
         const [token] = metadata.get('token');
         const given = metadata.get('authorization')[0] ?? (token === undefined ? undefined : `Bearer ${token}`);
-        if (given !== undefined && expected.some((one) => timingSafeEqual(digest(given), one))) return next(metadata);
+        if (isAuthorized(given)) return next(metadata);
         const details = given === undefined ? MISSING : WRONG;
         onRefused(call.getPeer(), details);
         call.sendStatus({ code: status.UNAUTHENTICATED, details });
@@ -40,8 +40,3 @@ export function requireSecret(
 const MISSING =
   "the shared secret is missing: set the same grpc.secret on the calling node, or run the command with the server's --config";
 const WRONG = 'the shared secret is wrong: grpc.secret must be the same on every node';
-
-/** Digests have a fixed length, which allows a constant-time comparison. */
-function digest(text: string | Buffer): Buffer {
-  return createHash('sha256').update(text).digest();
-}

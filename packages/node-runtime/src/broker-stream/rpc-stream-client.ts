@@ -11,14 +11,7 @@ import { parseAddress } from '../config/address.js';
 import { BrokerLinkServiceService } from '../gen/robustmq/node/v1/broker_link.js';
 import type { ClusterTls } from '../tls/rpc-cluster-tls.js';
 import { hasWriteDeadlock, readingAhead } from './read-ahead.js';
-import {
-  type BrokerStream,
-  decodeFrames,
-  encodePrefixedFrames,
-  endedProof,
-  INSTANCE_HEADER,
-  MessageSplitter,
-} from './stream-messages.js';
+import { type BrokerStream, encodeFrames, endedProof, INSTANCE_HEADER, MessageSplitter } from './stream-messages.js';
 
 /** The timeout for the connection, and then for the first response. */
 const STEP_MS_MAX = 3_000;
@@ -49,8 +42,7 @@ export async function dialBrokerStream(target: StreamTarget, deps: StreamClientD
     const call = startCall(socket, target, deps).once('close', abort);
     const splitter = new MessageSplitter();
     const { endedProof: proof } = exchange.responseDeserialize(await firstResponse(call, splitter, clock));
-    const decode = (data: Buffer) => splitter.split(data).map(decodeFrames);
-    if (proof.length === 0) return { peer, call, encode: encodePrefixedFrames, decode, abort };
+    if (proof.length === 0) return { peer, call, splitter, abort };
     if (![secret, additionalSecret || secret].some((one) => proof.equals(endedProof(target.instance, one))))
       throw new Error('the secrets differ: grpc.secret must be the same on every node');
     abort();
@@ -88,7 +80,7 @@ function startCall(socket: Socket, target: StreamTarget, { tls, secret }: Stream
     [INSTANCE_HEADER]: target.instance,
     ...(secret !== undefined && { authorization: `Bearer ${secret}` }),
   });
-  call.write(encodePrefixedFrames([])); // a proxy may hold the headers until the body begins
+  call.write(encodeFrames([])); // a proxy may hold the headers until the body begins
   return call;
 }
 

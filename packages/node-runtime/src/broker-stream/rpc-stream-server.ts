@@ -3,21 +3,17 @@
 // elsewhere.
 
 import { randomUUID } from 'node:crypto';
-import type { Duplex } from 'node:stream';
-import { type ServerDuplexStream, status } from '@grpc/grpc-js';
+import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
+import { status } from '@grpc/grpc-js';
 import { BrokerLinkServiceService } from '../gen/robustmq/node/v1/broker_link.js';
-import { type BrokerStream, decodeFrames, encodeFrames, endedProof, INSTANCE_HEADER } from './stream-messages.js';
+import type { RawMethod } from '../rpc-raw-method.js';
+import { type BrokerStream, endedProof, INSTANCE_HEADER, MessageSplitter, prefixed } from './stream-messages.js';
 
-type Call = ServerDuplexStream<Buffer, Buffer>;
+const RESPONSE = { ':status': 200, 'content-type': 'application/grpc' };
+const NOT_HERE = { 'grpc-status': status.UNAVAILABLE, 'grpc-message': 'another process responds at that address' };
 
-const { exchange } = BrokerLinkServiceService;
-const asIs = (message: Buffer): Buffer => message;
-
-export const BROKER_LINK_SERVICE = { exchange: { ...exchange, requestDeserialize: asIs, responseSerialize: asIs } };
-
-export class BrokerStreamServer {
-  /** The implementation of BROKER_LINK_SERVICE. */
-  readonly service = { exchange: (call: Call): void => this.#exchange(call) };
+export class BrokerStreamServer implements RawMethod {
+  readonly service = BrokerLinkServiceService;
   readonly #secret: string | undefined;
   readonly #prefix = `${randomUUID()}/`;
   readonly #running = new Map<string, (stream: BrokerStream) => void>();
@@ -38,28 +34,35 @@ export class BrokerStreamServer {
     this.#running.delete(instance);
   }
 
-  #exchange(call: Call): void {
-    const instance = String(call.metadata.get(INSTANCE_HEADER)[0]);
+  handle(call: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+    call.on('error', () => {}); // it also closes
+    if (!isOpen(call)) return;
+    const instance = String(headers[INSTANCE_HEADER]);
+    if (!instance.startsWith(this.#prefix)) {
+      call.resume().respond({ ...RESPONSE, ...NOT_HERE }, { endStream: true });
+      return;
+    }
+    call.respond(RESPONSE, { waitForTrailers: true });
+    call.once('wantTrailers', () => isOpen(call) && call.sendTrailers({ 'grpc-status': status.OK }));
     const accept = this.#running.get(instance);
-    if (accept) {
-      call.write(encodeFrames([]));
-      accept(streamOf(call));
-    } else if (instance.startsWith(this.#prefix)) {
-      const answer = { frames: Buffer.alloc(0), endedProof: endedProof(instance, this.#secret) };
-      call.write(exchange.responseSerialize(answer));
-      call.end();
-    } else call.emit('error', { code: status.UNAVAILABLE, details: 'another process responds at that address' });
+    const frames = Buffer.alloc(0);
+    const answer = { frames, endedProof: accept ? frames : endedProof(instance, this.#secret) };
+    call.write(prefixed([this.service.exchange.responseSerialize(answer)]), () => {
+      if (accept && isOpen(call)) accept(streamOf(call));
+      else call.resume().end();
+    });
   }
 }
 
-function streamOf(call: Call): BrokerStream {
-  const [, address = '', port = 0] = /^(.*):(\d+)$/.exec(call.getPeer()) ?? [];
-  return {
-    peer: { address, port: Number(port) },
-    call: call as unknown as Duplex, // it is one, but grpc-js declares its two sides separately
-    encode: encodeFrames,
-    decode: (message) => [decodeFrames(message)],
-    // A grpc-js server cannot reset a stream. Its keepalive closes the connection of a caller that reads nothing.
-    abort: () => void call.end(),
+const isOpen = ({ closed, destroyed }: ServerHttp2Stream): boolean => !closed && !destroyed;
+
+function streamOf(call: ServerHttp2Stream): BrokerStream {
+  const { remoteAddress: address = '', remotePort: port = 0 } = call.session?.socket ?? {};
+  const abort = (): void => {
+    call.resume(); // a stream with unread data is never released
+    // A reset could overtake the first response, and the caller would conclude that the link does not work.
+    if (call.writableLength === 0) call.end();
+    else call.close(constants.NGHTTP2_CANCEL);
   };
+  return { peer: { address, port }, call, splitter: new MessageSplitter(), abort };
 }

@@ -1,13 +1,7 @@
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { BrokerLinkServiceService } from '../gen/robustmq/node/v1/broker_link.js';
-import {
-  decodeFrames,
-  encodeFrames,
-  encodePrefixedFrames,
-  MessageSplitter,
-  STREAM_CHUNK_BYTES_MAX,
-} from './stream-messages.js';
+import { decodeFrames, encodeFrames, MessageSplitter, STREAM_CHUNK_BYTES_MAX } from './stream-messages.js';
 
 const { exchange } = BrokerLinkServiceService;
 
@@ -16,7 +10,7 @@ it.each([0, 1, 127, 128, 16_383, 16_384, STREAM_CHUNK_BYTES_MAX])(
   (n) => {
     const frames = Buffer.alloc(n, 'abcdefg');
     const encoded = encodeFrames([frames.subarray(0, 5), frames.subarray(5)]);
-    expect(exchange.requestDeserialize(encoded).frames.equals(frames)).toBe(true);
+    expect(exchange.requestDeserialize(encoded.subarray(5)).frames.equals(frames)).toBe(true);
     const generated = exchange.responseSerialize({ frames, endedProof: Buffer.from('another field') });
     expect(decodeFrames(generated).equals(frames)).toBe(true);
   },
@@ -25,7 +19,7 @@ it.each([0, 1, 127, 128, 16_383, 16_384, STREAM_CHUNK_BYTES_MAX])(
 it('finds the same messages however the body is split', () => {
   fc.assert(
     fc.property(fc.array(fc.string()), fc.integer({ min: 1, max: 40 }), (texts, size) => {
-      const body = Buffer.concat(texts.map((text) => encodePrefixedFrames([Buffer.from(text)])));
+      const body = Buffer.concat(texts.map((text) => encodeFrames([Buffer.from(text)])));
       const splitter = new MessageSplitter();
       const found: Buffer[] = [];
       for (let at = 0; at < body.length; at += size) found.push(...splitter.split(body.subarray(at, at + size)));
@@ -37,5 +31,5 @@ it('finds the same messages however the body is split', () => {
 it('refuses a message that is too long, compressed or truncated', () => {
   expect(() => new MessageSplitter().split(Buffer.of(0, 0, 16, 0, 0))).toThrow('exceeds the limit');
   expect(() => new MessageSplitter().split(Buffer.of(1, 0, 0, 0, 0))).toThrow('uncompressed');
-  expect(() => decodeFrames(encodeFrames([Buffer.alloc(9)]).subarray(0, 8))).toThrow('EOF');
+  expect(() => decodeFrames(encodeFrames([Buffer.alloc(9)]).subarray(5, 13))).toThrow('EOF');
 });

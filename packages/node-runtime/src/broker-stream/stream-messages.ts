@@ -19,26 +19,19 @@ const NOTHING: Buffer = Buffer.alloc(0);
 export interface BrokerStream {
   readonly peer: { readonly address: string; readonly port: number };
   readonly call: Duplex;
-  /** Returns what to write to `call` for these bytes, at most STREAM_CHUNK_BYTES_MAX in all. */
-  encode(parts: readonly Buffer[]): Buffer;
-  /** Returns the bytes in what was read from `call`. Throws if that is malformed. */
-  decode(data: Buffer): readonly Buffer[];
+  /** Splits what is read from `call`. */
+  readonly splitter: MessageSplitter;
   abort(): void;
 }
 
 export const endedProof = (instance: string, secret = ''): Buffer =>
   createHmac('sha256', secret).update(`ended/${instance}`).digest();
 
-/** Encodes an ExchangeRequest or an ExchangeResponse, after `offset` zero bytes. */
-export function encodeFrames(parts: readonly Buffer[], offset = 0): Buffer {
-  const bytes = parts.reduce((sum, { length }) => sum + length, 0);
-  const head = [FRAMES_TAG];
-  let rest = bytes;
-  for (; rest > 0x7f; rest >>>= 7) head.push((rest & 0x7f) | 0x80);
-  head.push(rest);
-  const message = Buffer.allocUnsafe(offset + head.length + bytes);
-  let at = 0;
-  while (at < offset) message[at++] = 0;
+/** Adds the prefix to a message, which is `head` followed by `parts`. */
+export function prefixed(parts: readonly Buffer[], head: readonly number[] = []): Buffer {
+  const message = Buffer.allocUnsafe(PREFIX_BYTES + head.length + lengthOf(parts));
+  message[0] = 0;
+  let at = message.writeUInt32BE(message.length - PREFIX_BYTES, 1);
   for (const byte of head) message[at++] = byte;
   for (const part of parts) {
     message.set(part, at);
@@ -47,16 +40,19 @@ export function encodeFrames(parts: readonly Buffer[], offset = 0): Buffer {
   return message;
 }
 
-/** Like encodeFrames(), with the prefix of gRPC. */
-export function encodePrefixedFrames(parts: readonly Buffer[]): Buffer {
-  const message = encodeFrames(parts, PREFIX_BYTES);
-  message.writeUInt32BE(message.length - PREFIX_BYTES, 1);
-  return message;
+/** Encodes an ExchangeRequest or an ExchangeResponse with its prefix. The parts must fit STREAM_CHUNK_BYTES_MAX. */
+export function encodeFrames(parts: readonly Buffer[]): Buffer {
+  const head = [FRAMES_TAG];
+  let rest = lengthOf(parts);
+  for (; rest > 0x7f; rest >>>= 7) head.push((rest & 0x7f) | 0x80);
+  head.push(rest);
+  return prefixed(parts, head);
 }
+
+const lengthOf = (parts: readonly Buffer[]): number => parts.reduce((sum, { length }) => sum + length, 0);
 
 /** Returns a view of the field `frames`. Throws if the message is malformed. */
 export function decodeFrames(message: Buffer): Buffer {
-  checkLength(message.length);
   const reader = new BinaryReader(message);
   let frames = NOTHING;
   while (reader.pos < reader.len) {
@@ -68,7 +64,7 @@ export function decodeFrames(message: Buffer): Buffer {
   return frames;
 }
 
-/** Splits the body of a gRPC response into messages. */
+/** Splits the body of a gRPC call into messages. */
 export class MessageSplitter {
   #chunks: Buffer[] = [];
   #length = 0;
@@ -82,7 +78,7 @@ export class MessageSplitter {
     while (this.#length >= this.#neededBytes) {
       const [first = NOTHING] = this.#chunks;
       const bytes = this.#chunks.length === 1 ? first : Buffer.concat(this.#chunks, this.#length);
-      if (bytes[0] !== 0) throw new Error('the response is not an uncompressed gRPC message');
+      if (bytes[0] !== 0) throw new Error('the peer sent something other than an uncompressed gRPC message');
       this.#neededBytes = PREFIX_BYTES + checkLength(bytes.readUInt32BE(1));
       if (this.#length < this.#neededBytes) break;
       messages.push(bytes.subarray(PREFIX_BYTES, this.#neededBytes));

@@ -2,7 +2,12 @@
 // meanwhile becomes the next. So a busy link sends few messages, and its backlog stays here, where it is counted.
 
 import type { ClientTransport, PeerAddress, TransportReceiver } from '@robustmq/mqtt-broker';
-import { type BrokerStream, STREAM_CHUNK_BYTES_MAX } from '@robustmq/node-runtime/internal/broker-stream';
+import {
+  type BrokerStream,
+  decodeFrames,
+  encodeFrames,
+  STREAM_CHUNK_BYTES_MAX,
+} from '@robustmq/node-runtime/internal/broker-stream';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 
 const CLOSED = 'the gRPC stream is closed';
@@ -81,7 +86,10 @@ export class GrpcTransport implements ClientTransport {
   #onData(data: Buffer, receiver: TransportReceiver): void {
     if (this.#state === 'closed') return;
     try {
-      for (const bytes of this.#stream.decode(data)) if (bytes.length > 0) receiver.onBytes(bytes);
+      for (const message of this.#stream.splitter.split(data)) {
+        const bytes = decodeFrames(message);
+        if (bytes.length > 0) receiver.onBytes(bytes);
+      }
     } catch (error) {
       this.#close(errorMessage(error));
     }
@@ -94,7 +102,7 @@ export class GrpcTransport implements ClientTransport {
       this.#writingBytes += length;
       count++;
     }
-    this.#stream.call.write(this.#stream.encode(this.#queue.splice(0, count)), this.#onWritten);
+    this.#stream.call.write(encodeFrames(this.#queue.splice(0, count)), this.#onWritten);
   }
 
   readonly #onWritten = (error?: Error | null): void => {

@@ -12,7 +12,7 @@ import {
   registerNode,
   startRpcServer,
 } from '@robustmq/node-runtime';
-import { BROKER_LINK_SERVICE, BrokerStreamServer } from '@robustmq/node-runtime/internal/broker-stream';
+import { BrokerStreamServer } from '@robustmq/node-runtime/internal/broker-stream';
 import { pause } from '@robustmq/stdx/pause';
 import { writeServerFile } from '../data-directory/server-address-file.js';
 import { readStanding } from '../join/standing.js';
@@ -51,13 +51,15 @@ export async function startGrpc(node: Node, ask: NonNullable<Node['facts']['ask'
   const { config, log, clock, health, steps } = node;
   node.facts.ask = ask;
   node.facts.standing = () => readStanding(config, node.processId);
+  const streams = new BrokerStreamServer(config.grpc.secret);
   const rpc = await startRpcServer(
     {
       bind: config.grpc.bind,
       secret: config.grpc.secret,
       additionalSecret: config.grpc.additional_secret,
       tls: node.tls?.server,
-      services: [...servicesOf((role) => runsRole(node, role)), BROKER_LINK_SERVICE],
+      services: servicesOf((role) => runsRole(node, role)),
+      rawMethod: streams,
       openMethods: META_OPEN_METHODS,
       processId: node.processId,
       directoryId: node.directory.id,
@@ -68,8 +70,6 @@ export async function startGrpc(node: Node, ask: NonNullable<Node['facts']['ask'
     throw await withAllTakenPorts(error, config, node.addresses.values());
   });
   node.addresses.set('grpc', formatAddress(rpc.address));
-  const streams = new BrokerStreamServer(config.grpc.secret);
-  rpc.mount(BROKER_LINK_SERVICE, streams.service);
   node.facts.brokerStreams = { streams, address: formatAddress(advertisedGrpcAddress(config, rpc.address.port)) };
   const unreached = explainUnreachable(config);
   if (unreached !== undefined) log.warn(unreached);

@@ -1,0 +1,54 @@
+// Each end of the broker stream works with what grpc-js generates from the .proto file.
+
+import { once } from 'node:events';
+import { credentials, Metadata, status } from '@grpc/grpc-js';
+import { expect, it } from '@jest/globals';
+import { systemClock } from '@robustmq/stdx/clock';
+import { formatAddress } from '../config/address.js';
+import {
+  BrokerLinkServiceClient,
+  type BrokerLinkServiceServer,
+  BrokerLinkServiceService,
+} from '../gen/robustmq/node/v1/broker_link.js';
+import { startRpcServer } from '../rpc-server.js';
+import { dialBrokerStream } from './rpc-stream-client.js';
+import { BrokerStreamServer } from './rpc-stream-server.js';
+import { decodeFrames, encodeFrames, INSTANCE_HEADER } from './stream-messages.js';
+
+const [bind, secret] = ['127.0.0.1:0', 'secret'];
+
+it.each([
+  [secret, status.OK, ['', 'hello']],
+  ['next', status.OK, ['', 'hello']],
+  ['wrong', status.UNAUTHENTICATED, []],
+  [undefined, status.UNAUTHENTICATED, []],
+])('a generated client with the secret %s ends with status %i', async (given, code, responses) => {
+  const rawMethod = new BrokerStreamServer(secret);
+  await using rpc = await startRpcServer({ bind, secret, additionalSecret: 'next', services: [], rawMethod });
+  const headers = new Metadata();
+  const echo = rawMethod.begin(({ call }) => call.pipe(call));
+  headers.set(INSTANCE_HEADER, echo);
+  if (given) headers.set('authorization', `Bearer ${given}`);
+  const options = { 'grpc.enable_http_proxy': 0 };
+  const client = new BrokerLinkServiceClient(formatAddress(rpc.address), credentials.createInsecure(), options);
+  const received: string[] = [];
+  const call = client.exchange(headers).on('error', () => {});
+  call.on('data', ({ frames }) => received.push(String(frames))).end({ frames: Buffer.from('hello') });
+  expect(await new Promise((resolve) => call.on('status', resolve))).toMatchObject({ code });
+  expect(received).toEqual(responses);
+  client.close();
+});
+
+it('a generated server exchanges frames with the client', async () => {
+  await using rpc = await startRpcServer({ bind, secret, services: [BrokerLinkServiceService] });
+  rpc.mount<BrokerLinkServiceServer>(BrokerLinkServiceService, {
+    exchange: (call) => call.on('data', ({ frames }) => call.write({ frames, endedProof: Buffer.alloc(0) })),
+  });
+  const target = { address: formatAddress(rpc.address), instance: 'any' };
+  const stream = await dialBrokerStream(target, { clock: systemClock, secret, tls: undefined });
+  if (stream === 'ended') throw new Error('the stream was not accepted');
+  stream.call.resume().write(encodeFrames([Buffer.from('hello')]));
+  const [data] = await once(stream.call, 'data');
+  expect(stream.splitter.split(data).map(decodeFrames).map(String)).toEqual(['hello']);
+  stream.abort();
+});

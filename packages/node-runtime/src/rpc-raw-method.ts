@@ -1,0 +1,35 @@
+// Serves a gRPC method on the HTTP/2 stream itself. For the link between brokers, that halves the overhead of gRPC, and
+// lets the handler reset a stream.
+
+import type { Http2Server, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import type { Server, ServiceDefinition } from '@grpc/grpc-js';
+import { bearerCheck } from '@robustmq/meta-raft/internal';
+import { assert } from '@robustmq/stdx/assert';
+
+/** @internal */
+export interface RawMethod {
+  /** Has only this method. */
+  readonly service: ServiceDefinition;
+  handle(call: ServerHttp2Stream, headers: IncomingHttpHeaders): void;
+}
+
+/** grpc-js does not expose them. */
+export function http2ServersOf(server: Server): Http2Server[] {
+  const listeners: Map<Http2Server, unknown> | undefined = Reflect.get(server, 'http2Servers');
+  return [...(listeners?.keys() ?? [])];
+}
+
+/** A call without one of the `secrets` goes on to grpc-js, which refuses it like any other. */
+export function serveRaw(server: Server, method: RawMethod, secrets: readonly string[] | undefined): void {
+  const path = Object.values(method.service)[0]?.path;
+  const isAuthorized = secrets ? bearerCheck(secrets) : () => true;
+  const listeners = http2ServersOf(server);
+  assert(listeners.length > 0, 'grpc-js must keep its listeners in http2Servers');
+  for (const listener of listeners) {
+    const handlers = listener.listeners('stream');
+    listener.removeAllListeners('stream').on('stream', (call, headers, flags) => {
+      if (headers[':path'] === path && isAuthorized(headers.authorization)) method.handle(call, headers);
+      else for (const handler of handlers) handler.call(listener, call, headers, flags);
+    });
+  }
+}
