@@ -35,6 +35,16 @@ describe.each<[string, TestBrokerOptions]>([
     expect(String((await reader.receive('publish')).payload)).toBe('again');
   });
 
+  it('marks its client as throttled', async () => {
+    await using test = await TestBroker.start(options);
+    await refuseFirstOf(test, 8);
+    const marks = async () =>
+      (await test.broker.admin.clients({ matching: '', limit: 2 })).clients.filter(({ isThrottled }) => isThrottled);
+    expect(await marks()).toHaveLength(1);
+    await test.advance('10s');
+    expect(await marks()).toEqual([]);
+  });
+
   it('is discarded with the connection if the refusal would wait for more than 30 seconds', async () => {
     await using test = await TestBroker.start(options);
     const { reader, writer } = await refuseFirstOf(test, 100);

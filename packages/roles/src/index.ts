@@ -17,8 +17,9 @@ export { type DepartureCheck, tryLockForStop, withDepartureLock } from './depart
 export { memberStateOf, metadataOf } from './departure/member-state.js';
 export { advanceRemoval, type Removal, removalOf, removeLostNodes } from './departure/node-removal.js';
 export { checkDecommission, checkNodeRemoval, type Obstacle } from './fault-tolerance/departure-check.js';
+export { offlineAdvice } from './fault-tolerance/observed-topology.js';
 export { type ClusterTopology, outagesWithout, quorumOf } from './fault-tolerance/outages.js';
-export { offlineVoters, REPLICATION_ADVICE } from './health/cluster-health.js';
+export { offlineVoters, REPLICATION_ADVICE, withoutUnreachable } from './health/cluster-health.js';
 export { healthProblems, NOT_STARTED, ownChecks } from './health/health-problems.js';
 export { askStanding } from './join/cluster-connection.js';
 export { resetJoinedNodes } from './join/joined-nodes.js';
@@ -65,6 +66,7 @@ export {
 export { forgetNode } from './node-table/expected-nodes.js';
 export { type NodeHosts, withHosts } from './node-table/node-hosts.js';
 export type { UnreachableNode } from './node-table/node-rows.js';
+export { runningIds } from './node-table/node-rows.js';
 export { NodeTable, readNodeRows } from './node-table/node-table.js';
 export { applyRecovery } from './recovery/apply-recovery.js';
 export { checkDataDirectoryEmpty, type EmptyDirectories, fillDataDirectory } from './recovery/fill-data-directory.js';
@@ -128,7 +130,7 @@ export {
   describeUnreachable,
   localTime,
 } from './status/status-descriptions.js';
-export { createTerminal, type Terminal, type TerminalFlags } from './terminal/command-terminal.js';
+export { createTerminal, escapeLineBreaks, type Terminal, type TerminalFlags } from './terminal/command-terminal.js';
 export { commandOf } from './terminal/format-shell-command.js';
 export { interrupted, NOTHING_CHANGED, prompt, unlessInterrupted } from './terminal/interruption.js';
 export { type Row, rows } from './terminal/text-table.js';

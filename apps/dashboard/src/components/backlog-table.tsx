@@ -1,5 +1,7 @@
 import type { JSX } from 'preact';
+import { useEffect } from 'preact/hooks';
 import type { Backlog, BacklogSummary } from '../data/api-types.js';
+import { listedBacklogs } from '../data/backlogs.js';
 import { link } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
 import { bytes, duration, formatInteger, truncateMiddle } from '../format.js';
@@ -56,6 +58,12 @@ const COLUMNS: readonly Column<Backlog>[] = [
 /** The queues that hold disk space. Hidden while there are none. */
 export function BacklogTable(): JSX.Element | null {
   const { data } = usePolling<BacklogSummary>('/backlogs', {}, 15_000);
+  useEffect(() => {
+    listedBacklogs.value = data?.backlogs ?? [];
+    return () => {
+      listedBacklogs.value = [];
+    };
+  }, [data]);
   if (!data?.backlogs.length) return null;
   return (
     <section>

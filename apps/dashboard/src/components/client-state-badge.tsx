@@ -6,9 +6,15 @@ import { describeClientState } from '../format.js';
 export function State({
   client,
 }: {
-  client: Pick<ClientSummary, 'deliveryState' | 'queuedMessages' | 'queuedMessagesIsExact'>;
+  client: Pick<ClientSummary, 'deliveryState' | 'queuedMessages' | 'queuedMessagesIsExact' | 'isThrottled'>;
 }): JSX.Element {
-  if (client.deliveryState === 'caughtUp') return <span class="dim">connected</span>;
+  if (client.deliveryState === 'caughtUp')
+    return client.isThrottled ? <span class="st wait wait-t">throttled</span> : <span class="dim">connected</span>;
   const color = client.deliveryState === 'droppingMessages' ? 'lost' : 'wait';
-  return <span class={`st ${color} ${color}-t`}>{describeClientState(client)}</span>;
+  return (
+    <span class={`st ${color} ${color}-t`}>
+      {describeClientState(client)}
+      {client.isThrottled && ', throttled'}
+    </span>
+  );
 }

@@ -1,8 +1,10 @@
 // Converts the server's flow data to the model of the flow diagram.
+
 import { signal } from '@preact/signals';
 import type { FlowBand, FlowItem, FlowOutcome, Flow as Picture } from '../charts/flow-layout.js';
 import { describeClientState, formatCompact, formatInteger, plural } from '../format.js';
 import type { ClientState, MessageFlow } from './api-types.js';
+import { listedBacklogs } from './backlogs.js';
 import { listen } from './live-stream.js';
 import { link } from './router.js';
 
@@ -99,6 +101,9 @@ function subscriberItem(subscriber: MessageFlow['subscribers'][number]): FlowIte
 
 function subscriberNote(subscriber: MessageFlow['subscribers'][number]): string {
   if (subscriber.droppedWhileOffline) return 'offline, QoS 0 is dropped';
+  const listed = listedBacklogs.value.find(({ kind, name }) => kind === 'session' && name === subscriber.clientId);
+  if (listed && subscriber.queuedMessages > 0 && outcomeOf(subscriber) === 'waits')
+    return `${subscriber.deliveryState}, about ${formatInteger(listed.messages)} queued`;
   if (subscriber.deliveryState !== 'caughtUp') return describeClientState(subscriber);
   return `${formatCompact(subscriber.messagesPerSecond)}/s`;
 }

@@ -8,7 +8,7 @@ export interface History extends Pick<MetricsHistory, 'recentlyStartedNodes'> {
   readonly intervalMs: number;
   /** The time of the last point. */
   readonly endMs: number;
-  readonly points: readonly Metrics[];
+  readonly points: readonly Omit<MetricsHistory['points'][number], 'time'>[];
 }
 
 export type OverviewState = Overview & { readonly history: History };

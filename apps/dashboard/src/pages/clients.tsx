@@ -237,7 +237,7 @@ function Row({ client, classes, index, isChosen }: RowProps): JSX.Element {
       </td>
       <td>
         {/* The number of queued messages has its own column. */}
-        <State client={{ deliveryState: client.deliveryState, queuedMessages: 0 }} />
+        <State client={{ ...client, queuedMessages: 0 }} />
       </td>
       <td class={classes[2]}>{username}</td>
       <td class={classes[3]} title={address}>

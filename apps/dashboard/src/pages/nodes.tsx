@@ -54,7 +54,9 @@ const COLUMNS: readonly Column<NodeSummary>[] = [
 
 function StateCell({ node }: { node: NodeSummary }): JSX.Element {
   const { unreachablePeers = [], memoryPressure = 'normal' } = node.state ?? {};
-  const peers = [...new Set(unreachablePeers.map(({ nodeId }) => nodeId))];
+  // A node that is down has a row of its own, and is no fault of the nodes that cannot reach it.
+  const isDown = (id: number) => overview.value?.nodes.some((one) => one.nodeId === id && one.status === 'unreachable');
+  const peers = [...new Set(unreachablePeers.map(({ nodeId }) => nodeId))].filter((id) => !isDown(id));
   return (
     <div>
       <NodeState node={node} />

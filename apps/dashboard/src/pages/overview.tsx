@@ -225,8 +225,8 @@ function DayFigures({ state }: { state: State }): JSX.Element {
 
 /** Describes how far back the history is complete. A node holds its history in memory, and loses it on restart. */
 function historyNote({ history, nodes }: State, lengthMs: number): string {
-  const down = nodes.filter(({ status }) => status === 'unreachable').map(({ nodeId }) => `node ${withHost(nodeId)}`);
-  if (down.length > 0) return `The charts may lack the share of ${down.join(', ')}`;
+  if (history.points.some(({ isIncomplete }) => isIncomplete) || (lengthMs > RANGE_MS['15m'] && nodes.length > 1))
+    return 'Shaded periods lack the share of a broker that has since stopped or started';
   const late = history.recentlyStartedNodes.filter(({ startedAt }) => Date.parse(startedAt) > nowMs.value - lengthMs);
   const last = late.toSorted((one, other) => Date.parse(other.startedAt) - Date.parse(one.startedAt))[0];
   if (!last) return '';
@@ -269,6 +269,9 @@ function Figure({ kind, state, lengthMs, read }: FigureProps): JSX.Element {
   const { points, intervalMs, endMs } = state.history;
   const unknown = Array.from({ length: Math.max(0, lengthMs / intervalMs / 5 - points.length) }, () => null);
   const values = [...unknown, ...points.map((point) => point[kind.name])];
+  // The two parts are drawn apart, because a line between them would look like a surge.
+  const incomplete = points.findLastIndex(({ isIncomplete }) => isIncomplete) + 1;
+  const firstComplete = unknown.length + incomplete;
   const now = state.metrics[kind.name];
   const outagesMs = state.nodes.flatMap(({ unreachableSince: since }) =>
     since === undefined ? [] : [Date.parse(since)],
@@ -277,12 +280,15 @@ function Figure({ kind, state, lengthMs, read }: FigureProps): JSX.Element {
   const then = values[index];
   const timeAt = (at: number): string => clockTime(endMs - (values.length - 1 - at) * intervalMs, endMs);
   const top = countTicksOf(values.filter((value) => value !== null)).ticks.at(-1) ?? 1;
+  const xOf = (at: number): number => (TREND.width * at) / values.length;
   const x = (read ?? 0) * TREND.width;
   return (
     <a class="figure" href={link(kind.page)}>
       <span class="label">
         <span>{kind.label}</span>
-        <span>{then != null && `${kind.show(then)} at ${timeAt(index)}`}</span>
+        <span>
+          {then != null && `${index < firstComplete ? 'at least ' : ''}${kind.show(then)} at ${timeAt(index)}`}
+        </span>
       </span>
       <strong>
         {now === null ? '–' : kind.show(now)}
@@ -292,7 +298,13 @@ function Figure({ kind, state, lengthMs, read }: FigureProps): JSX.Element {
         <svg viewBox="0 0 300 40" preserveAspectRatio="none" aria-hidden="true">
           <line class="base" x2="300" />
           <line class="base" x2="300" y1="40" y2="40" />
-          <path class="spark" d={linePath(values, { ...TREND, top })} />
+          {incomplete > 0 && (
+            <g class="incomplete">
+              <rect height="40" x={xOf(unknown.length)} width={xOf(incomplete)} />
+              <path class="spark" d={linePath([...values].fill(null, firstComplete), { ...TREND, top })} />
+            </g>
+          )}
+          <path class="spark" d={linePath([...values].fill(null, 0, firstComplete), { ...TREND, top })} />
           {outagesMs.map((atMs) => {
             const markX = TREND.width * (1 - (endMs - atMs) / intervalMs / (values.length - 1));
             return markX > 0 && <line class="mark" key={atMs} x1={markX} x2={markX} y2="40" />;

@@ -294,5 +294,6 @@ function toSummary(client: QueryResult<'clients'>['clients'][number], node: numb
     queuedMessagesIsExact: client.isWaitingExact ?? client.waiting === 0,
     publishedPerSecond: client.in,
     deliveredPerSecond: client.out,
+    isThrottled: client.isThrottled,
   };
 }

@@ -41,6 +41,7 @@ import {
   misconfigurationAlarms,
   unavailableMessageAlarms,
 } from './alarms.js';
+import { incompleteUntilMs } from './history-coverage.js';
 import { MassDisconnectDetector } from './mass-disconnect-detector.js';
 import { defineOperation, type Services } from './operation.js';
 import { pageOf } from './paging.js';
@@ -137,7 +138,7 @@ export const getMetricsHistory = defineOperation({
   method: 'GET',
   path: '/metrics/history',
   role: 'view',
-  needs: 'cluster',
+  needs: 'node',
   input: z.strictObject({ range: historyRange }),
   output: MetricsHistory,
   run: async ({ range }, services) => {
@@ -145,11 +146,13 @@ export const getMetricsHistory = defineOperation({
     const { everyMs, steps } = SPANS[span];
     const { answers, missing } = await queryHistory(span, services);
     const samples = sumSamples(answers);
+    const mayBeBroker = (id: number) => services.node.facts.nodeTable?.get(id)?.roles?.includes('broker') ?? true;
+    const untilMs = incompleteUntilMs({ answers, missing, mayBeBroker }, everyMs);
     const points: MetricsHistory['points'] = [];
     let nextMs = samples[0]?.atMs ?? 0;
     for (const { atMs, ...metrics } of samples) {
       for (; nextMs < atMs; nextMs += everyMs) points.push({ time: toTimestamp(nextMs), ...UNKNOWN }); // no node ran
-      points.push({ time: toTimestamp(atMs), ...metrics });
+      points.push({ time: toTimestamp(atMs), ...metrics, ...(atMs <= untilMs && { isIncomplete: true }) });
       nextMs = atMs + everyMs;
     }
     const startMs = services.clock.wallTime() - everyMs * steps;
@@ -339,7 +342,8 @@ async function queryHistory(span: Input<'history'>['span'], { cluster, clock }: 
   const shifted = answers.map((answer) => {
     const aheadMs = wholeSteps(clock.wallTime() - answer.nowMs, span);
     const points = answer.points.map((point) => ({ ...point, atMs: point.atMs + aheadMs }));
-    return { ...answer, sinceMs: answer.sinceMs + aheadMs, points };
+    const departures = answer.departures?.map((one) => ({ ...one, atMs: one.atMs + aheadMs }));
+    return { ...answer, sinceMs: answer.sinceMs + aheadMs, points, departures };
   });
   return { answers: shifted, missing };
 }

@@ -1,7 +1,7 @@
 // Records one day of this node's metrics, of its queues' backlogs, and of the topic values that users have viewed.
 
 import type { EngineStats } from '@robustmq/mqtt-broker';
-import { clientCount, type Node, runningBroker } from '@robustmq/roles';
+import { clientCount, type Node, runningBroker, runningIds } from '@robustmq/roles';
 import { NonDecreasingClock } from '@robustmq/stdx/non-decreasing-clock';
 import type { Input, QueryResult } from './peer-query-schemas.js';
 import { SPANS, TimeSeries, wholeSteps } from './time-series.js';
@@ -40,6 +40,8 @@ export class MetricsHistory {
   };
   /** By queue. The limit on declared queues bounds it. */
   readonly #backlogs = new Map<string, TimeSeries>();
+  /** The time of the last sample at which each broker was registered, for a day. */
+  readonly #brokersSeenMs = new Map<number, number>();
   /** The last two counter readings. */
   #readings: readonly (Reading | undefined)[] = [];
   /** The last two readings of the CPU time. */
@@ -70,7 +72,16 @@ export class MetricsHistory {
       out: outward.get(atMs) ?? 0,
       ackMs: ackMs.get(atMs) ?? null,
     }));
-    return { sinceMs: this.#sinceMs - lagMs, nowMs: nowMs - lagMs, points };
+    const brokers = this.#registeredBrokers();
+    const departures = [...this.#brokersSeenMs].flatMap(([node, atMs]) =>
+      brokers.includes(node) ? [] : { node, atMs: atMs - stepLagMs },
+    );
+    return {
+      sinceMs: this.#sinceMs - lagMs,
+      nowMs: nowMs - lagMs,
+      points,
+      ...(departures.length > 0 && { departures }),
+    };
   }
 
   /** Returns the backlog of a queue at the steps during which this node was its coordinator. */
@@ -119,6 +130,13 @@ export class MetricsHistory {
       if (value !== null) this.#series[name].add(value, atMs);
     }
     this.#recordBacklogs(atMs);
+    for (const node of this.#registeredBrokers()) this.#brokersSeenMs.set(node, atMs);
+    for (const [node, seenMs] of this.#brokersSeenMs)
+      if (atMs - seenMs > SPANS.day.everyMs * SPANS.day.steps) this.#brokersSeenMs.delete(node);
+  }
+
+  #registeredBrokers(): number[] {
+    return runningIds(this.#node.facts.nodeTable?.rows ?? [], 'broker');
   }
 
   #recordBacklogs(atMs: number): void {

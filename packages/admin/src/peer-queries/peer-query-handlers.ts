@@ -232,6 +232,7 @@ function clientRow(client: ClientReport): QueryResult<'clients'>['clients'][numb
     sinceMs,
     waiting,
     isWaitingExact: client.isWaitingExact,
+    isThrottled: client.isThrottled,
     mqtt: version && VERSIONS[version],
   };
 }

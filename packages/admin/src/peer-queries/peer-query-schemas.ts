@@ -57,7 +57,7 @@ const deliveryOutcome = z.enum([
 
 const clientRow = ClientRow.omit({ node: true, say: true })
   .required({ waiting: true })
-  .extend({ isWaitingExact: z.boolean().optional() });
+  .extend({ isWaitingExact: z.boolean().optional(), isThrottled: z.boolean().optional() });
 
 /** Earlier versions reject a response with an unknown kind, so the request must opt in to each new one. */
 const brokerEvent = ApiEvent.omit({ id: true, node: true, say: true }).extend({
@@ -146,6 +146,8 @@ export const QUERIES = {
       sinceMs: z.number(),
       /** The node's current time, which may differ from the caller's. */
       nowMs: z.number(),
+      /** The brokers that the node has seen leave during the last day. */
+      departures: z.array(z.object({ node: z.number(), atMs: z.number() })).optional(),
       points: z.array(rates.extend({ atMs: z.number(), clients: z.number() })),
     }),
   },

@@ -38,6 +38,8 @@ export interface ClientReport {
   readonly waiting: number;
   /** Unless this is true, `waiting` is an upper bound, which includes messages of other clients. */
   readonly isWaitingExact?: boolean;
+  /** True while a quota or rate limit delays the client's messages. */
+  readonly isThrottled?: boolean;
   /** Messages per second; undefined until the client has been sampled twice. */
   readonly publishes: number | undefined;
   readonly gets: number | undefined;
@@ -336,6 +338,7 @@ function reportOf(session: Session, about: About, length = estimateQueue(session
     clientId,
     username,
     ...length,
+    ...(link?.port.isThrottled && { isThrottled: true }),
     state: stateOf(session, about),
     address: link && addressOf(link.port.peer),
     version: link?.port.version,

@@ -303,6 +303,10 @@ export class Connection
     return this.#packets.awaitThrottledInput(timeoutMs, done);
   }
 
+  get isThrottled(): boolean {
+    return this.#packets.isThrottled;
+  }
+
   discardThrottledInput(): boolean {
     return this.#packets.discardIfThrottled();
   }

@@ -277,7 +277,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   /** See SessionPort.awaitThrottledInput(). The input has been read once nothing has delayed it for DISCARD_MS. */
   awaitThrottledInput(timeoutMs: number, done: (outcome: 'read' | 'timeout') => void): boolean {
-    if (this.link === undefined || !this.isHeldBy(THROTTLED)) return false;
+    if (this.link === undefined || !this.isThrottled) return false;
     const checkLater = (leftMs: number): void => {
       this.#recentHolds = this.#holds;
       this.#deps.clock.setTimer(DISCARD_MS, () => {
@@ -293,7 +293,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   /** See SessionPort.discardThrottledInput(). */
   discardIfThrottled(): boolean {
-    if (this.link === undefined || this.#isDiscarding || !this.isHeldBy(THROTTLED)) return false;
+    if (this.link === undefined || this.#isDiscarding || !this.isThrottled) return false;
     this.#discard();
     return true;
   }
@@ -356,6 +356,10 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   get isPaused(): boolean {
     const { engine, rate, quota, admission, permission, turn, memory } = Hold;
     return this.isHeldBy(engine | rate | quota | admission | permission | turn | memory);
+  }
+
+  get isThrottled(): boolean {
+    return this.isHeldBy(THROTTLED);
   }
 
   get isDelayedByServer(): boolean {

@@ -88,6 +88,8 @@ export interface SessionPort extends ClientIdentity {
    * caller must then end the connection.
    */
   discardThrottledInput?(): boolean;
+  /** Whether a rate limit or quota delays the input now. */
+  readonly isThrottled?: boolean;
   /**
    * If a rate limit or quota delays the input, returns true, and calls `done` once that input has been read or after
    * about `timeoutMs`, unless the connection ends first.

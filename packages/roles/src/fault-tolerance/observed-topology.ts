@@ -63,8 +63,7 @@ export function repairAdvice({
       state?.disks.some(({ status }) => status !== 'writable'),
   );
   return [
-    offline.length > 0 &&
-      `Start ${nodeList(offline)}, or decommission ${offline.length === 1 ? 'it' : 'them'} with \`nodes delete\` if permanently lost.`,
+    offline.length > 0 && offlineAdvice(offline),
     mismatched.length > 0 && `${CREDENTIAL_ADVICE}: check ${nodeList(mismatched)}.`,
     brokenLinks.length > 0 && `${LINK_ADVICE}: ${describeLinks(brokenLinks)}.`,
     unwritable.length > 0 && `Check the disks of ${nodeList(unwritable)}: free space, or replace a failed disk.`,
@@ -73,3 +72,6 @@ export function repairAdvice({
     ...missingRoles.map((missing) => `${describeMissingRole(missing).advice}.`),
   ].filter((advice) => advice !== false);
 }
+
+export const offlineAdvice = (offline: readonly number[]): string =>
+  `Start ${nodeList(offline)}, or decommission ${offline.length === 1 ? 'it' : 'them'} with \`nodes delete\` if permanently lost.`;

@@ -158,8 +158,6 @@ export class ClusterHealth {
     const failed = [...new Set([...unreachableNodes(this.#rows ?? []).map(({ node }) => node), ...unresponsive])];
     const voters = offlineVoters(metadata);
     const stopped = voters.filter((node) => !failed.includes(node) && isUnexplained(node));
-    const are = (nodes: readonly number[], state: string) =>
-      nodes.length > 0 && `${listOf(nodes)} ${nodes.length === 1 ? 'is' : 'are'} ${state}`;
     const stalled = (this.#deps.states?.().size ?? 0) > 1 ? this.#stalled() : []; // a single node has its own checks
     const findings = [
       stalled.length > 0 && `a disk is stalled on ${listOf(stalled)}`,
@@ -174,12 +172,27 @@ export class ClusterHealth {
     if (findings.length === 0) return undefined;
     const missing = failed.filter(isUnexplained).length + stopped.length;
     const otherwise = stalled.length > 0 ? 'Run `status` there, and check the disk' : REPLICATION_ADVICE;
-    const advice = missing === 0 ? otherwise : `Start or replace the missing node${missing === 1 ? '' : 's'}`;
+    const advice = missing === 0 ? otherwise : missingAdvice(missing);
     const remedies = new Set(misconfigurations.map((one) => one.advice));
     if (links.length > 0) remedies.add(LINK_ADVICE);
     else if (remedies.size === 0 || missing > 0 || stalled.length > 0) remedies.add(advice);
     return [findings.join('; '), ...remedies].join('. ');
   }
+}
+
+const are = (nodes: readonly number[], state: string): string =>
+  nodes.length === 0 ? '' : `${listOf(nodes)} ${nodes.length === 1 ? 'is' : 'are'} ${state}`;
+const missingAdvice = (count: number): string => `Start or replace the missing node${count === 1 ? '' : 's'}`;
+
+/** Shortens the detail of the check for a view that has already named these nodes and their remedy. */
+export function withoutUnreachable(detail: string, nodes: readonly number[]): string {
+  const said = [are(nodes, 'unreachable'), missingAdvice(nodes.length)];
+  const shorten = (sentence: string) =>
+    sentence
+      .split('; ')
+      .filter((part) => !said.includes(part))
+      .join('; ');
+  return detail.split('. ').map(shorten).filter(Boolean).join('. ');
 }
 
 export const REPLICATION_ADVICE =

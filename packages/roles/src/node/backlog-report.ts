@@ -32,11 +32,16 @@ const LISTED_MAX = 3;
 const NOTABLE = { bytes: MiB, ageMs: 60_000 } as const;
 
 const REMEDIES = {
-  session: { advice: 'Let its client catch up, or delete the session', command: 'clients delete' },
-  bridge: { advice: 'Restore its connection, or remove the bridge and delete its queue', command: 'bridges discard' },
-  queue: { advice: 'Start workers, or delete the queue', command: 'queues delete' },
+  session: { delivery: 'Let its client catch up', deletion: 'delete the session', command: 'clients delete' },
+  bridge: {
+    delivery: 'Restore its connection',
+    deletion: 'remove the bridge and delete its queue',
+    command: 'bridges discard',
+  },
+  queue: { delivery: 'Start workers', deletion: 'delete the queue', command: 'queues delete' },
   group: {
-    advice: 'Start workers, or delete the sessions of its members with `clients delete`',
+    delivery: 'Start workers',
+    deletion: 'delete the sessions of its members with `clients delete`',
     command: 'queues show',
   },
 } as const;
@@ -91,17 +96,20 @@ export async function localBacklogs(node: Pick<Node, 'facts'>): Promise<{ items:
 
 function withRemedy({ oldestAtMs, ...backlog }: Measured, { app, clock }: ReportingNode): Backlog {
   const { kind, name } = backlog;
-  const { advice, command } = REMEDIES[kind];
+  const { delivery, deletion, command } = REMEDIES[kind];
   return {
     ...backlog,
     oldestMessageAgeMs: Math.max(0, Math.round(ageOf(clock, oldestAtMs))),
-    advice,
+    advice: `${delivery}, or ${deletion}`,
     command: `${app.name} ${command} ${name.startsWith('-') ? '-- ' : ''}${shellQuoted(name)}`,
   };
 }
 
-/** Describes the largest and the oldest queue. */
-export function describeBacklogs(items: readonly Backlog[]): { readonly text: string; readonly command: string }[] {
+/** Describes the largest and the oldest queue. Without `offersDeletion`, the command is empty. */
+export function describeBacklogs(
+  items: readonly Backlog[],
+  { offersDeletion = true } = {},
+): { readonly text: string; readonly command: string }[] {
   const [[largest], [oldest]] = [items, items.toSorted(byAge)];
   if (largest === undefined || oldest === undefined) return [];
   const ranked = largest === oldest ? { 'Largest and oldest': largest } : { Largest: largest, Oldest: oldest };
@@ -109,8 +117,10 @@ export function describeBacklogs(items: readonly Backlog[]): { readonly text: st
     const count = `${one.messages.toLocaleString('en-US')} ${one.messages === 1 ? 'message' : 'messages'}`;
     const size = `${one.isEstimated ? 'about ' : ''}${formatByteSize(one.bytes)} in ${count}`;
     const age = `waiting for ${formatDuration(one.oldestMessageAgeMs)}`;
-    const text = `${rank} backlog: ${one.kind} ${JSON.stringify(one.name)}, ${size}, ${age}. ${one.advice}:`;
-    return { text, command: one.command };
+    const text = `${rank} backlog: ${one.kind} ${JSON.stringify(one.name)}, ${size}, ${age}`;
+    return offersDeletion
+      ? { text: `${text}. ${one.advice}:`, command: one.command }
+      : { text: `${text}. ${REMEDIES[one.kind].delivery}`, command: '' };
   });
 }
 

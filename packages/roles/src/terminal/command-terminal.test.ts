@@ -41,3 +41,13 @@ it('with --json, the output is the result alone', () => {
   terminal.result({ count: 1 }, 'one');
   expect([JSON.parse(output.join('')), errors]).toEqual([{ count: 1 }, ['working']]);
 });
+
+it('a line break in an item of a list starts no new line, unlike one in a text', () => {
+  const lines: string[] = [];
+  const write = (line: string) => lines.push(line);
+  const streams = { writeOutput: write, writeError: write, isOutputTerminal: false, input: new PassThrough() };
+  const { result } = createTerminal({}, { ...streams, stop: new AbortController().signal });
+  result({}, ['ann\nforged', 'bob\r\nforged']);
+  result({}, 'two\nlines');
+  expect(lines).toEqual(['ann\\nforged', 'bob\\nforged', 'two\nlines']);
+});

@@ -9,7 +9,7 @@ export interface Terminal {
   readonly print: (line: string) => unknown;
   /** Prints a note separately from the result, so that a script does not mistake "no users" for a user name. */
   readonly remark: (line: string) => unknown;
-  /** Prints the result: `json` with `--json`, and otherwise `text`. */
+  /** Prints the result: `json` with `--json`, and otherwise `text`. Each item of an array is exactly one line. */
   readonly result: (json: object, text: string | readonly string[]) => undefined;
   /** Prints one item of an endless result. Its JSON is a single line. */
   readonly item: (json: object, text: string) => undefined;
@@ -36,6 +36,9 @@ export interface TerminalStreams extends Pick<Terminal, 'input' | 'stop'> {
   readonly isOutputTerminal: boolean;
 }
 
+/** A line break in a name or a claim would otherwise forge a row. */
+export const escapeLineBreaks = (text: string): string => text.replace(/\r?\n/g, '\\n');
+
 export function createTerminal({ json = false, yes = false }: TerminalFlags, streams: TerminalStreams): Terminal {
   const { writeOutput, writeError, isOutputTerminal, input, stop } = streams;
   const print = json ? writeError : writeOutput;
@@ -44,7 +47,8 @@ export function createTerminal({ json = false, yes = false }: TerminalFlags, str
     print,
     remark: writeError,
     result: (value, text) => {
-      for (const line of json ? [JSON.stringify(value, undefined, 2)] : [text].flat()) writeOutput(line);
+      const lines = typeof text === 'string' ? [text] : text.map(escapeLineBreaks);
+      for (const line of json ? [JSON.stringify(value, undefined, 2)] : lines) writeOutput(line);
     },
     item: (value, text) => void writeOutput(json ? JSON.stringify(value) : text),
     asks,

@@ -39,6 +39,7 @@ export const ClientSummary = z.object({
     .describe('Unless this is true, `queuedMessages` is an upper bound, which includes messages of other clients.'),
   publishedPerSecond: measuredRate,
   deliveredPerSecond: measuredRate,
+  isThrottled: z.boolean().optional().describe('True while a quota or rate limit delays its messages.'),
 });
 export type ClientSummary = z.infer<typeof ClientSummary>;
 

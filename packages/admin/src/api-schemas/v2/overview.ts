@@ -58,7 +58,17 @@ export const ListenerList = z
 
 export const MetricsHistory = z.object({
   intervalSeconds: z.number(),
-  points: z.array(Metrics.extend({ time: timestamp })).describe('Oldest first, one for each interval.'),
+  points: z
+    .array(
+      Metrics.extend({
+        time: timestamp,
+        isIncomplete: z
+          .boolean()
+          .optional()
+          .describe('True if the point may lack the share of a broker that has since stopped or restarted.'),
+      }),
+    )
+    .describe('Oldest first, one for each interval.'),
   recentlyStartedNodes,
   unreachableNodes,
 });
