@@ -41,6 +41,7 @@ it('an earlier command has a successor, and only the full help lists it', async 
   for (const command of program.commands) expect(full).toContain(`\n  ${nameOf(command)} `);
   expect(short).toMatch(/^ {2}nodes .*--help-all/ms);
   expect(short).not.toMatch(/^ {2}(members|meta|journal|brokers|decommission|acl|backup) /m);
+  expect(await help('help queue')).toBe(await help('queues --help'));
   expect(await help('users --help')).not.toContain('users remove');
   expect(await help('users remove --help')).toContain('delete a user');
 });
@@ -84,6 +85,8 @@ it.each([
   ['users add ann --password hunter2', '"users add ann < FILE" reads it from standard input'],
   ['users add ann hunter2', '"users add ann" prompts for it'],
   ['users passwd ann hunter2', 'did you mean "users add ann"?'],
+  ['sessions list', '"clients list --offline"'],
+  ['bridges add cloud', 'run "reload"'],
   ['backup /b', '"backups add --to /b"'],
   ['backup create /b', 'did you mean "backups add --to /b"?'],
   ['config validate a.toml', 'did you mean "config check --config a.toml"?'],

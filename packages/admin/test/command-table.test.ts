@@ -168,6 +168,7 @@ it('clients list --sort measures the rates, and lists the fastest publisher firs
     ['z-loud', expect.stringMatching(/^[1-9]/)],
     ['a-calm', '0'],
   ]);
+  expect((await run('clients list --sort queued')).lines).toContainEqual(expect.stringMatching(/^a-calm .* offline /));
   for (const id of ['a-calm', 'z-loud']) await run(`clients delete ${id} --yes`);
 });
 

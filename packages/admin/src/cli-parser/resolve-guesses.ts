@@ -59,6 +59,7 @@ const isWord = ({ flag }: Token): boolean => flag === undefined;
 export function resolveGuesses(program: KnownCommands, argv: readonly string[]): readonly string[] {
   if (argv.includes('--get-yargs-completions')) return argv;
   if (argv.length === 1 && /^-v$/i.test(argv[0] ?? '')) return ['--version'];
+  if (argv[0] === 'help' && argv.length > 1) return resolveGuesses(program, [...argv.slice(1), '--help']);
   const { tokens } = tokenize(argv, allFlags(program));
   const words = tokens.filter(isWord).slice(0, 2);
   const meant = meantWords(program, words[0]?.value ?? '', words[1]?.value ?? '');

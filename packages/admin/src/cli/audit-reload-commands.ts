@@ -42,18 +42,23 @@ export const auditReloadCommands: readonly AdminCommand[] = [
       { typed: 'reload', does: 'exits with 78 if a setting or a file that it names is invalid' },
       { typed: 'reload --all', does: 'reports on each node, and also exits with 69 if one does not respond' },
     ],
-    run: async ({ all, yes, dryRun }, { client, report, result, warn }) => {
+    run: async ({ all, yes, dryRun, config }, { client, report, result, remark, warn }) => {
       // A server of an earlier release refuses a confirmation, so it is sent only if the preview asks for one.
       const inputOf = async (operation: Operation) =>
         (yes && !dryRun && (await client.preview(operation, {}).catch(() => undefined))?.confirmWith) || {};
       const { reloadConfiguration } = await import('../operations/config-reload.js');
-      if (!all) return report(await client.call(reloadConfiguration, await inputOf(reloadConfiguration)));
+      if (!all) {
+        const reloaded = await client.call(reloadConfiguration, await inputOf(reloadConfiguration));
+        report(reloaded);
+        if (config !== undefined && reloaded.file === undefined)
+          remark(
+            `${config} was not loaded: here, --config only locates the server. Use "config apply ${config}", or restart with "start --config ${config}"`,
+          );
+        return EXIT_CODES.ok;
+      }
       const { reloadCluster } = await import('../operations/cluster-reload.js');
       const output = await client.call(reloadCluster, await inputOf(reloadCluster));
-      result(
-        output,
-        [...output.items, output].map(({ message }) => message),
-      );
+      result(output, [...output.items, output].map(({ message }) => message).join('\n'));
       for (const item of output.items) warn(item);
       if (output.items.some(({ status }) => status === 'failed')) return EXIT_CODES.config;
       return output.items.some(({ status }) => status === 'unreachable') ? EXIT_CODES.unavailable : EXIT_CODES.ok;

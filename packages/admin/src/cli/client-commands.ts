@@ -36,7 +36,7 @@ export const clientCommands: readonly AdminCommand[] = [
       sort: {
         choices: ['published', 'received', 'queued'] as const,
         conflicts: 'offline',
-        describe: `list the ${SORTED_MAX} clients with the most messages per second, or the longest queues`,
+        describe: `list the ${SORTED_MAX} clients with the most messages per second, or with the longest queues, even if offline`,
       },
     },
     examples: [
@@ -169,10 +169,11 @@ async function listSorted(
   { client, result, remark, warn }: CommandContext,
 ): Promise<void> {
   const { listClients: operation } = await import('../operations/clients.js');
-  const input = { search, connected: true, sortBy: ORDERS[order], limit: SORTED_MAX };
+  // The longest queues are usually those of offline sessions.
+  const input = { search, connected: order === 'queued' ? undefined : true, sortBy: ORDERS[order], limit: SORTED_MAX };
   const list = await withRates(() => client.call(operation, input));
   const rows = list.items.map((one) => [
-    ...[one.clientId, one.username, one.remoteAddress, one.sessionNodeId],
+    ...[one.clientId, one.username, one.connected ? one.remoteAddress : 'offline', one.sessionNodeId],
     ...ratesOf(one),
     countText(one.queuedMessages, { isExact: one.queuedMessagesIsExact }),
   ]);

@@ -48,8 +48,8 @@ export const GUESSES: Guesses = {
   advice: {
     'streams add': inFile('streams', 'filter = "sensors/#"', 'run "reload"'),
     'streams delete': notInFile('streams', 'run "reload"'),
-    'bridges add': inFile('bridges', 'url and out', 'restart the server'),
-    'bridges delete': notInFile('bridges', 'restart the server'),
+    'bridges add': inFile('bridges', 'url and out', 'run "reload"'),
+    'bridges delete': notInFile('bridges', 'run "reload"'),
     ...each(
       ['users add --password', 'users add -p', 'users add -P', 'users add ARGUMENT'],
       'other users could see a password on the command line. "users add NAME" prompts for it, "users add NAME < FILE" reads it from standard input, and --generate creates one',
@@ -67,6 +67,10 @@ export const GUESSES: Guesses = {
     'config get': '"config print" lists all settings with their values',
     'config reload': 'did you mean "reload"?',
     ...each(['check', 'validate'], 'did you mean "config check"?'),
+    ...each(
+      ['session', 'sessions'],
+      '"clients list" shows the connected clients, and "clients list --offline" the other sessions',
+    ),
     cluster: '"nodes list" shows the nodes of the cluster, and "status" shows its health',
     ...each(['health', 'info'], 'did you mean "status"?'),
     migrate: 'did you mean "import NAME"?',

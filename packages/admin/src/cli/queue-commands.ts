@@ -1,7 +1,7 @@
 // The `queues` commands.
 
 import { RuntimeError } from '@robustmq/node-runtime';
-import { formatDuration } from '@robustmq/roles';
+import { escapeLineBreaks, formatDuration } from '@robustmq/roles';
 import type { DeadLetter, DeadLetterList, Queue, RetryingJobList } from '../api-schemas/v2/index.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
@@ -94,7 +94,7 @@ export const queueCommands: readonly AdminCommand[] = [
         topic,
         String(attempt),
         timeText(dueAt),
-        oneLine(lastError),
+        escapeLineBreaks(lastError),
       ]);
       result(page, table(['ID', 'TOPIC', 'NEXT ATTEMPT', 'DUE', 'LAST ERROR'], rows));
       for (const text of pageRemarks(page, 'retrying jobs', topicFilter)) remark(text);
@@ -120,7 +120,7 @@ export const queueCommands: readonly AdminCommand[] = [
         one.topic,
         String(one.attempts),
         timeText(one.failedAt),
-        oneLine(one.reason),
+        escapeLineBreaks(one.reason),
       ]);
       result(page, table(['ID', 'TOPIC', 'ATTEMPTS', 'FAILED', 'REASON'], rows));
       for (const text of pageRemarks(page, 'dead letters', topicFilter)) remark(text);
@@ -212,18 +212,16 @@ function describeQueue(queue: Queue): string[] {
 }
 
 /** A line break from a worker or publisher could pass for another row. The terminal escapes other control characters. */
-const oneLine = (text: string): string => text.replace(/\r?\n/g, '\\n');
-
-const describeDeadLetter = (letter: DeadLetter): string[] =>
+const describeDeadLetter = (letter: DeadLetter): string =>
   fields(letter.id, [
-    ['Topic', letter.topic],
+    ['Topic', escapeLineBreaks(letter.topic)],
     ['Publisher', letter.publisherClientId],
     ['Published', letter.publishedAt && timeText(letter.publishedAt)],
     ['Failed', timeText(letter.failedAt)],
     ['Attempts', String(letter.attempts)],
-    ['Reason', oneLine(letter.reason)],
+    ['Reason', escapeLineBreaks(letter.reason)],
     ...Object.entries(letter.properties ?? {}).map(
-      ([name, value]) => ['Property', oneLine(`${name}: ${value}`)] as const,
+      ([name, value]) => ['Property', escapeLineBreaks(`${name}: ${value}`)] as const,
     ),
     ['Payload', payloadText(letter.payload)],
-  ]);
+  ]).join('\n'); // the payload keeps its line breaks

@@ -1,5 +1,6 @@
 // The `retained` commands.
 
+import { escapeLineBreaks } from '@robustmq/roles';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
@@ -15,8 +16,8 @@ export const retainedCommands: readonly AdminCommand[] = [
       const { listRetainedMessages } = await import('../operations/retained-messages.js');
       const { toV1Retained } = await import('../http-api/v1/retained.js');
       const { items, total } = await client.call(listRetainedMessages, { topicFilter, limit: 1000 });
-      const lines = items.map(({ topic, payload }) => `${topic} ${payloadText(payload)}`);
-      result(withV1Fields(items, items.map(toV1Retained)), lines);
+      const lines = items.map(({ topic, payload }) => `${escapeLineBreaks(topic)} ${payloadText(payload)}`);
+      result(withV1Fields(items, items.map(toV1Retained)), lines.length === 0 ? [] : lines.join('\n')); // a payload keeps its line breaks
       if (total > items.length) remark(`and ${total - items.length} more`);
       if (total === 0) remark(`no retained messages match ${topicFilter}`);
     },

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { ServerStatus } from '@robustmq/roles';
+import { offlineAdvice, type ServerStatus } from '@robustmq/roles';
 import { formatStatus } from './status-command.js';
 
 const READY: ServerStatus = {
@@ -94,7 +94,7 @@ it('reports ready during the last startup step', () => {
 });
 
 it('wraps no line for a terminal that reports 0 columns', () => {
-  expect(formatStatus(READY, NOW_MS, 0)).toEqual(formatStatus(READY, NOW_MS));
+  expect(formatStatus(READY, NOW_MS, { columns: 0 })).toEqual(formatStatus(READY, NOW_MS));
 });
 
 it('names in the first line the unreachable nodes, the start of the outage, and a remedy', () => {
@@ -175,4 +175,41 @@ it('shows a backlog with its command, and the nodes that did not report theirs',
     '             delete phone',
     '             without the backlogs on node 3',
   ]);
+});
+
+const onTerminal = (change: Partial<ServerStatus>) =>
+  formatStatus({ ...READY, ...change }, NOW_MS, { isConcise: true }).join('\n');
+
+it('on a terminal, states a failed node and its remedy once, and keeps the other findings', () => {
+  const detail = 'node 3 is unreachable; 5 segments are under-replicated. Start or replace the missing node';
+  const tolerance = {
+    toleratedNodeFailures: 0,
+    limitedBy: [],
+    components: [],
+    zones: [],
+    measuredAt: '',
+    stale: false,
+  };
+  const recommendations = [{ message: offlineAdvice([3]) }, { message: 'Check the disks of node 2.' }];
+  const failed = {
+    silentNodes: [{ node: 3, since: new Date(NOW_MS).toISOString() }],
+    faultTolerance: { ...tolerance, message: 'None.', recommendations },
+  };
+  const cluster = { ok: true, degraded: true, detail } as const;
+  const text = onTerminal({ ...failed, health: { status: 'ready', checks: { cluster } } });
+  expect(text.match(/unreachable|nodes delete|replace/g)).toEqual(['unreachable', 'replace', 'nodes delete']);
+  expect(text).toMatch(/Check the disks of node 2.*cluster: 5 segments are under-replicated$/s);
+
+  const checks = { cluster, dns: { ...cluster, detail: 'slow lookups' } };
+  const worse = onTerminal({ ...failed, health: { status: 'ready', checks } });
+  expect(worse.match(/slow lookups|nodes delete/g)).toEqual(['slow lookups', 'nodes delete']);
+});
+
+it('on a terminal, offers to delete a backlog only when space is short', () => {
+  const size = { messages: 1, bytes: 2, isEstimated: false, oldestMessageAgeMs: 83_000 };
+  const items = [{ kind: 'session', name: 'phone', ...size, advice: 'Delete it', command: 'delete phone' } as const];
+  const backlogs = { items, unreachableNodes: [] };
+  expect(onTerminal({ backlogs })).toContain('waiting for 83 s. Let its client catch up\n  Clients');
+  const disk = { ok: true, degraded: true, detail: 'nearly full' } as const;
+  expect(onTerminal({ backlogs, health: { status: 'ready', checks: { disk } } })).toContain('delete phone');
 });

@@ -16,12 +16,14 @@ import {
   localAddress,
   localTime,
   NOT_STARTED,
+  offlineAdvice,
   ownChecks,
   phaseOfStatus,
   type Row,
   rows,
   type ServerStatus,
   withHosts,
+  withoutUnreachable,
 } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import type { CommandContext } from './command-context.js';
@@ -34,12 +36,32 @@ type TimeFormat = (at: Date) => string;
 export async function showStatus({ client, result, isOutputTerminal }: CommandContext): Promise<ExitCode> {
   const status = await client.status();
   const time = isOutputTerminal ? (at: Date) => timeText(at.toISOString()) : undefined;
-  result(status, formatStatus(status, systemClock.wallTime(), process.stdout.columns, time));
+  result(
+    status,
+    formatStatus(status, systemClock.wallTime(), {
+      columns: process.stdout.columns,
+      time,
+      isConcise: isOutputTerminal,
+    }),
+  );
   return status.health.status === 'not ready' ? EXIT_CODES.unavailable : EXIT_CODES.ok;
 }
 
-/** `columns` is the terminal width. By default, times are local. */
-export function formatStatus(status: ServerStatus, nowMs: number, columns?: number, time?: TimeFormat): string[] {
+interface StatusFormat {
+  /** The terminal width. */
+  readonly columns?: number;
+  /** By default, times are local. */
+  readonly time?: TimeFormat | undefined;
+  /** States each problem and remedy once. Piped text has all its lines, because scripts may read them. */
+  readonly isConcise?: boolean;
+}
+
+export function formatStatus(status: ServerStatus, nowMs: number, format: StatusFormat = {}): string[] {
+  const { columns, time, isConcise = false } = format;
+  const first = headline(status, nowMs, time);
+  const checks = isConcise ? otherHealthRows(status, first) : healthRows(status.health);
+  const said = isConcise ? [first.text, ...checks, ...first.implied].join('\n') : '';
+  const links = describeLinks(status.brokenLinks ?? []);
   const { app, version, pid, cluster, node, addresses, connections, clients, messages, dataPath, brokers, dashboard } =
     status;
   const { http } = addresses;
@@ -57,13 +79,13 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['MQTT', listeners.join(', ')],
     ['Metadata', status.metadata === undefined ? '' : describeMetadata(status.metadata, status.hosts)],
     ['Brokers', brokers === undefined ? '' : named(describeBrokers(brokers))],
-    ['Links', named(describeLinks(status.brokenLinks ?? []))],
+    ['Links', said.includes(links) ? '' : named(links)],
     ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs, time)],
     ['Messages', named(messages ?? '')],
     ['Shards', named(describeShards(status))],
     ['Compacted', compactedMs === undefined ? '' : (time ?? localTime)(new Date(compactedMs), nowMs)],
-    ...backlogRows(status),
-    ...toleranceRows(status),
+    ...backlogRows(status, { offersDeletion: !isConcise || isShortOfSpace(status), said }),
+    ...toleranceRows(status, said),
     ...streams.map((line, n): Row => [n === 0 ? 'Streams' : '', line]),
     ['Queues', describeDeadLetters(status)],
     ['Clients', [count, clients].filter((one) => one !== undefined).join('; ')],
@@ -71,7 +93,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['Dashboard', web === undefined || !dashboard ? '' : `${web}; \`${app} dashboard\` prints a login URL`],
     ['Metrics', web === undefined ? '' : `${web}/metrics`],
   ];
-  return [named(headline(status, nowMs, time)), ...rows(shown, columns), ...healthRows(status).map(named)];
+  return [named(first.text), ...rows(shown, columns), ...checks.map(named)];
 }
 
 function describeDeadLetters({ app, deadLetters = [] }: ServerStatus): string {
@@ -92,9 +114,19 @@ function describeShards({
   return `${count}; ${configured > active ? `the change to ${configured} is pending: ` : ''}${reason}`;
 }
 
-function backlogRows({ backlogs, node }: ServerStatus): Row[] {
+function isShortOfSpace({ health: { checks }, state }: ServerStatus): boolean {
+  const disk = checks['disk'] ?? { ok: true };
+  return !disk.ok || disk.degraded === true || (state?.disks.some(({ status }) => status === 'readOnly') ?? false);
+}
+
+function backlogRows(
+  { backlogs, node }: ServerStatus,
+  { offersDeletion, said }: { readonly offersDeletion: boolean; readonly said: string },
+): Row[] {
   const { items = [], unreachableNodes = [] } = backlogs ?? {};
-  const found = describeBacklogs(items).flatMap(({ text, command }, n): Row[] => [
+  const found = describeBacklogs(items, {
+    offersDeletion: offersDeletion && !items.some(({ command }) => said.includes(command)),
+  }).flatMap(({ text, command }, n): Row[] => [
     [n === 0 ? 'Backlog' : '', text],
     ['', command, 'whole'],
   ]);
@@ -103,9 +135,12 @@ function backlogRows({ backlogs, node }: ServerStatus): Row[] {
   return missing.length === 0 ? found : [...found, ['', `without the backlogs on node ${missing.join(', ')}`]];
 }
 
-function toleranceRows({ faultTolerance, hosts }: ServerStatus): Row[] {
+function toleranceRows({ faultTolerance, hosts }: ServerStatus, said: string): Row[] {
   if (faultTolerance === undefined) return [];
   const { message, stale, measuredAt, zones, recommendations } = faultTolerance;
+  // A recommendation may repeat the remedy of a health check, followed by a colon and the nodes.
+  const isNew = (one: (typeof recommendations)[number]) =>
+    one.command !== undefined || !said.includes(one.message.replace(/: .*|\.$/, ''));
   const names = (some: typeof zones) => some.map(({ zone }) => zone);
   const critical = names(zones.filter(({ survivesLoss }) => !survivesLoss));
   const ofZones =
@@ -114,7 +149,7 @@ function toleranceRows({ faultTolerance, hosts }: ServerStatus): Row[] {
       : `the cluster does not survive the loss of zone ${critical.join(' or ')}`;
   return [
     ['Failures', `${asLine(message)}${stale ? ` (last read at ${measuredAt})` : ''}`],
-    ...recommendations.flatMap(({ message: advice, command = '' }): Row[] => [
+    ...recommendations.filter(isNew).flatMap(({ message: advice, command = '' }): Row[] => [
       ['', withHosts(advice, hosts)],
       ['', command, 'whole'],
     ]),
@@ -128,23 +163,34 @@ function locationOf(text: string): string {
   return address !== undefined && isWildcard(address.host) ? `port ${address.port}` : text;
 }
 
+interface Headline {
+  readonly text: string;
+  /** The unreachable nodes that it names. */
+  readonly nodes: readonly number[];
+  /** The remedies that it gives in other words. */
+  readonly implied: readonly string[];
+}
+
 /** Returns the node's state, followed by its most serious problem and the remedy. */
-function headline(status: ServerStatus, nowMs: number, time: TimeFormat | undefined): string {
+function headline(status: ServerStatus, nowMs: number, time: TimeFormat | undefined): Headline {
   const { activity, health, silentNodes = [] } = status;
   const phase = phaseOfStatus(status);
-  if (health.checks['process']?.ok === false || phase === 'stopping') return `stopping (${activity})`;
+  if (health.checks['process']?.ok === false || phase === 'stopping')
+    return { text: `stopping (${activity})`, nodes: [], implied: [] };
   const isStarted = phase !== 'starting';
   const problems = isStarted ? healthProblems(silentNodes.length === 0 ? health : ownChecks(health)) : [];
   const [worst] = problems;
+  const nodes = silentNodes.map(({ node }) => node);
+  const about = { nodes, implied: worst === undefined && nodes.length > 0 ? [offlineAdvice(nodes)] : [] };
   const unreachable = silentNodes.length === 0 ? undefined : unreachableRows(silentNodes, nowMs, time);
   const also = unreachable === undefined ? '' : `${worst?.endsWith('?') ? '' : '.'} Also: ${unreachable.who}`;
-  if (worst !== undefined && health.status === 'not ready') return `not ready; ${worst}${also}`;
+  if (worst !== undefined && health.status === 'not ready') return { ...about, text: `not ready; ${worst}${also}` };
   const ofBackups = isStarted ? describeBackupProblem(status.backup ?? {}, nowMs) : [];
   const ofNodes = worst === undefined ? unreachable && `${unreachable.who}. ${unreachable.todo}` : `${worst}${also}`;
   const text = ofNodes ?? ofBackups[0];
-  if (text === undefined) return stateOf(status);
+  if (text === undefined) return { ...about, text: stateOf(status) };
   const count = problems.length + silentNodes.length + ofBackups.length;
-  return `${stateOf(status)}, with ${count === 1 ? '1 problem' : `${count} problems`}: ${text}`;
+  return { ...about, text: `${stateOf(status)}, with ${count === 1 ? '1 problem' : `${count} problems`}: ${text}` };
 }
 
 function stateOf(status: ServerStatus): string {
@@ -183,10 +229,15 @@ function unreachableRows(
 
 const ON_STANDBY = 'standing by: ';
 
+const otherHealthRows = ({ health }: ServerStatus, { text: first, nodes }: Headline): string[] =>
+  healthRows(health, (text) =>
+    first.includes(text) ? '' : nodes.length === 0 ? text : withoutUnreachable(text, nodes),
+  );
+
 /** Returns a line for each health check that has a failure reason or a detail. */
-function healthRows({ health }: ServerStatus): string[] {
+function healthRows(health: ServerStatus['health'], shorten = (text: string): string => text): string[] {
   return Object.entries(health.checks).flatMap(([name, check]) => {
-    const text = check.ok ? check.detail : check.reason;
-    return text === undefined || text === NOT_STARTED || name === 'process' ? [] : [`  ${name}: ${text}`];
+    const text = shorten((check.ok ? check.detail : check.reason) ?? '');
+    return text === '' || text === NOT_STARTED || name === 'process' ? [] : [`  ${name}: ${text}`];
   });
 }

@@ -11,6 +11,7 @@ import {
   type Node,
   nodeHosts,
   reportBacklogs,
+  runningIds,
 } from '@robustmq/roles';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
@@ -64,7 +65,8 @@ async function deadLettersOf(node: Node, cluster: () => Promise<PeerQueryFanOut>
   const askPeers = async (): Promise<void> => {
     counts = (await (await cluster()).query('dead letter counts', {})).answers.flatMap((one) => one.counts ?? []);
   };
-  if (counts === undefined && broker !== undefined)
+  const hasBrokers = broker !== undefined || runningIds(node.facts.nodeTable?.rows ?? [], 'broker').length > 0;
+  if (counts === undefined && hasBrokers)
     await waitAtMost(node.clock, DEAD_LETTERS_MS_MAX, Promise.allSettled([askPeers()]));
   const queues = Array.from(counts ?? [], ([queue, count]) => ({ queue, count }));
   return queues.length === 0 ? undefined : queues.sort((one, other) => other.count - one.count);
