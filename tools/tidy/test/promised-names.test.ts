@@ -50,12 +50,14 @@ function exportsOf(path: string): string[] {
   });
 }
 
-/** Returns the export paths of the published packages. */
+/** Returns the export paths of the published packages. Those with an `internal` segment are not promised. */
 function entryPoints(): string[] {
   return readdirSync(join(root, 'packages')).flatMap((name) => {
     const manifest = JSON.parse(read(`packages/${name}/package.json`));
     const paths = manifest.private ? [] : Object.keys(manifest.exports);
-    return paths.filter((path) => !['./package.json', './internal'].includes(path)).map((path) => name + path.slice(1));
+    return paths
+      .filter((path) => path !== './package.json' && !path.split('/').includes('internal'))
+      .map((path) => name + path.slice(1));
   });
 }
 
@@ -104,6 +106,14 @@ describe('released names still exist', () => {
     expect(commands).toHaveProperty([command]);
     expect(missing(missing(flags, commands[command]), commands['robust-server'])).toEqual([]);
   });
+});
+
+it('new helpers are exported only through internal paths', () => {
+  const helpers = entryPoints().filter((path) => /^(stdx|node-runtime)\b/.test(path));
+  const added = helpers.flatMap((path) =>
+    missing(exportsOf(sourceOf(path)), promised.exports[path]).map((name) => `${path}: ${name}`),
+  );
+  expect(added).toEqual([]);
 });
 
 afterAll(() => {
