@@ -169,3 +169,6 @@ export class RuntimeError extends CodedError<RuntimeErrorCode> {
   }
 }
 shareClassIdentity(RuntimeError, 'RuntimeError');
+
+/** The node runs, but with another secret or certificate. */
+export class CredentialMismatch extends RuntimeError {}

@@ -10,3 +10,4 @@ export { isClusterSetting, reloadableSettings, rowOf } from './config/setting-ow
 export { type Risk, SETTING_TABLE } from './config/setting-table.js';
 export { checkFileToStore, readSharedFile, withMessageShards } from './config/shared-file.js';
 export { parseFileContents } from './config/sources.js';
+export { CredentialMismatch } from './errors.js';

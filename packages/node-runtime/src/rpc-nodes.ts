@@ -6,7 +6,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { assertSendableSecret } from './config/join-settings.js';
-import { RuntimeError } from './errors.js';
+import { CredentialMismatch, RuntimeError } from './errors.js';
 import {
   type AskResponse,
   BrokerChange,
@@ -271,9 +271,6 @@ function headersOf(secret: string | undefined, to: number | undefined): Metadata
   if (to !== undefined) headers.set(TARGET_NODE_KEY, String(to));
   return headers;
 }
-
-/** The node runs, but with another secret or certificate. @internal */
-export class CredentialMismatch extends RuntimeError {}
 
 function errorOf(failure: ServiceError, timeoutMs = CALL_TIMEOUT_MS): RuntimeError {
   const { code, details } = failure;

@@ -10,7 +10,8 @@ import {
   type MetaClient,
 } from '@robustmq/meta-raft/client';
 import { type Address, formatAddress, type LoadedConfig, parseAddress, RuntimeError } from '@robustmq/node-runtime';
-import { CredentialMismatch, NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
+import { CredentialMismatch } from '@robustmq/node-runtime/internal';
+import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import type { ClusterTls } from '@robustmq/node-runtime/tls';
 import { peerAddresses } from '@robustmq/stdx/address-cache';
 import type { Clock } from '@robustmq/stdx/clock';

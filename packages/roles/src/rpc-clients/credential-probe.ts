@@ -1,6 +1,7 @@
 // Tells a node that is down from one that runs with another secret or certificate.
 
-import { CredentialMismatch, type NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
+import { CredentialMismatch } from '@robustmq/node-runtime/internal';
+import type { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 
 /** Each probe opens a connection. */
 const PROBED_MAX = 10;
