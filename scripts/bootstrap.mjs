@@ -18,6 +18,13 @@ const SERVERS = ['robust-server', 'meta-only', 'broker-only'];
 const OF_SERVERS = ['--filter=./tests/*', '--filter=!./tests/dashboard'];
 /** Listed at the end of a test run, because a failed build or type check is not among the test results. */
 const failedCommands = [];
+/** The parts of the long tests. `test-part NAME` runs one, and the others need `build` first. */
+const LONG_PARTS = {
+  build: prepareLong,
+  servers: () => testEach('long', [...OF_SERVERS, '--filter=!@robustmq/simulation']),
+  packages: () => testPool('long'),
+  simulation: () => testEach('long', ['--filter=@robustmq/simulation'], constants.priority.PRIORITY_LOW),
+};
 
 requireNode();
 if (task === 'start') {
@@ -32,6 +39,12 @@ if (task === 'start') {
   installAll();
 } else if (task === 'example') {
   runExample(rest[0]);
+} else if (task === 'test-part') {
+  if (!Object.hasOwn(LONG_PARTS, rest[0]))
+    fail(64, `usage: bootstrap.mjs test-part ${Object.keys(LONG_PARTS).join('|')}`);
+  installAll();
+  await LONG_PARTS[rest[0]]();
+  if (failedCommands.length > 0) fail(1, `failed: ${failedCommands.join('; ')}`);
 } else if (task === 'test-kafka') {
   installAll();
   buildServer('robust-server');
@@ -46,7 +59,7 @@ if (task === 'start') {
   else
     fail(
       64,
-      `usage: bootstrap.mjs start|build|install|example|test|test-long|test-all|test-kafka|package|release, not "${task ?? ''}"`,
+      `usage: bootstrap.mjs start|build|install|example|test|test-long|test-all|test-part|test-kafka|package|release, not "${task ?? ''}"`,
     );
 }
 
@@ -153,19 +166,23 @@ async function testShort(args) {
  * deadlines, so they run beside those tests at the lowest priority.
  */
 async function testLong(args) {
-  await removeResults('long');
-  await turbo(['build', '--concurrency=2']);
-  await runProgram(process.execPath, [join(root, 'tests/e2e/precompile.mjs')], { isOptional: true });
+  await prepareLong();
   const priority = constants.priority.PRIORITY_LOW;
   const background = [runProgram('pnpm', ['typecheck'], { priority })];
   if (args.length > 0) {
     await testEach('long', args);
   } else {
-    background.push(testEach('long', ['--filter=@robustmq/simulation'], priority));
-    await testEach('long', [...OF_SERVERS, '--filter=!@robustmq/simulation']);
-    await testPool('long');
+    background.push(LONG_PARTS.simulation());
+    await LONG_PARTS.servers();
+    await LONG_PARTS.packages();
   }
   await Promise.all(background);
+}
+
+async function prepareLong() {
+  await removeResults('long');
+  await turbo(['build', '--concurrency=2']);
+  await runProgram(process.execPath, [join(root, 'tests/e2e/precompile.mjs')], { isOptional: true });
 }
 
 /** Results of an earlier run would be counted twice. */

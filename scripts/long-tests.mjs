@@ -133,6 +133,7 @@ const MOSTLY_LONG = {
   'tests/simulation': {
     short: ['sim-socket', 'node-fs', 'session-ownership', 'planted-fault-sources'],
     longest: [
+      'cluster-scenarios',
       'cluster-simulation',
       'active-active-simulation',
       'journal-simulation',

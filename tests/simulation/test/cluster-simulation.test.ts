@@ -1,12 +1,11 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { BACKUP_PLANTED_FAULTS } from '../src/backup-planted-faults.mjs';
 import type { ClusterReport } from '../src/cluster/run.js';
-import { SCENARIOS } from '../src/cluster/scenarios/index.js';
 import { JOIN_PLANTED_FAULTS } from '../src/join-planted-faults.mjs';
 import { builtReleases, plantedRelease } from '../src/releases.mjs';
 import type { ClusterJob, Release } from '../src/simulator.mjs';
 import { eachIsFound } from './planted-faults.js';
-import { folder, runCommand, sharedSimulator } from './run-simulation.js';
+import { failuresOf, folder, runCommand, sharedSimulator } from './run-simulation.js';
 
 /** Few, because each takes 20 s of CPU time. Run `pnpm simulate --cluster --minutes 60` before a release. */
 const SEEDS = 3;
@@ -17,9 +16,6 @@ beforeAll(async () => {
   cluster = await builtReleases(folder, { rebuilds: false }); // other tests run the built server meanwhile
 });
 
-const failuresOf = (reports: readonly ClusterReport[]) =>
-  reports.flatMap(({ seed, violation, story }) => (violation ? [`seed ${seed}: ${violation}`, ...story] : []));
-
 describe('whole nodes under random faults', () => {
   it(`keep their guarantees for ${SEEDS} seeds, which another process replays exactly`, async () => {
     const reports = await simulate({ cluster, seeds: SEEDS });
@@ -28,10 +24,6 @@ describe('whole nodes under random faults', () => {
     const replayed = await runCommand('--cluster', '--seeds', '1', '--from', String(SEEDS));
     expect(replayed.reports).toEqual(reports.slice(-1));
   });
-});
-
-it.each(Object.keys(SCENARIOS))('the scenario %s', async (scenario) => {
-  expect(failuresOf(await simulate({ cluster: { ...cluster, scenario } }))).toEqual([]);
 });
 
 describe('a fault planted in the server', () => {

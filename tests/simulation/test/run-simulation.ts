@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect } from '@jest/globals';
 import { bundle } from '../src/bundle.mjs';
+import type { ClusterReport } from '../src/cluster/run.js';
 import { type Job, type SeedReport, type Simulator, secondsOf, startSimulator } from '../src/simulator.mjs';
 
 const PROGRAM = fileURLToPath(new URL('../simulate.mjs', import.meta.url));
@@ -34,6 +35,9 @@ export function sharedSimulator<Report = SeedReport>(simulation: string): Simula
 export function violationsOf(reports: readonly SeedReport[]): readonly string[] {
   return reports.flatMap(({ seed, violation }) => (violation === undefined ? [] : `seed ${seed}: ${violation}`));
 }
+
+export const failuresOf = (reports: readonly ClusterReport[]): string[] =>
+  reports.flatMap(({ seed, violation, story }) => (violation ? [`seed ${seed}: ${violation}`, ...story] : []));
 
 interface CommandResult {
   readonly code: number | null;
