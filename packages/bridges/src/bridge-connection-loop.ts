@@ -3,6 +3,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { LinkedAbortController } from '@robustmq/stdx/on-abort';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { type BridgeStats, newBridgeStats } from './contract/bridge-stats.js';
@@ -184,7 +185,8 @@ export class Bridge {
     const ended = session.ended.finally(() => isOver.abort());
     const { clock, isOwner } = this.#deps;
     const outdated = new AbortController();
-    const either = AbortSignal.any([signal, isOver.signal, outdated.signal]);
+    using linked = new LinkedAbortController(signal, isOver.signal, outdated.signal);
+    const either = linked.signal;
     void this.#untilOutdated(session, outdated, either);
     while (!either.aborted && isOwner()) {
       await pause(clock, POLL_MS, either);
@@ -192,7 +194,7 @@ export class Bridge {
       const isQuiet = clock.now() - sinceMs >= HEALTHY_MS && !session.hasPending;
       if (acknowledgedAtMs >= sinceMs || isQuiet) this.#onHealthy(sinceMs);
     }
-    if (isOver.signal.aborted) return ended;
+    if (isOver.signal.aborted) return await ended;
     const isOutdated = outdated.signal.aborted;
     session.close(signal.aborted || isOutdated ? 'the bridge is stopping' : 'another node now owns the bridge');
     const why = await ended;
@@ -229,7 +231,8 @@ export class Bridge {
     this.#state = { kind: isMisconfigured ? 'held' : 'waiting', untilMs: clock.now() + waitMs, why };
     this.#onFailure(why, waitMs);
     const retried = this.#retried;
-    const either = AbortSignal.any([signal, retried.signal]);
+    using linked = new LinkedAbortController(signal, retried.signal);
+    const either = linked.signal;
     const isOver = async () => !this.#deps.isOwner() || (await this.#deps.hasStreamChanged?.());
     void this.#until(isOver, either).then(() => retried.abort());
     await pause(clock, waitMs, either);

@@ -167,3 +167,18 @@ it('fires deferrable timers less often in a long advance, and the others on time
   expect(firedMs).toBe(123_456_789);
   expect(clock.nextDueMs).toBe(clock.now() + 1000);
 });
+
+it('a cancelled timer leaves no timer list in Node', () => {
+  const delayMs = 86_399_999;
+  const currentList = (): unknown => {
+    const sample = setTimeout(() => {}, delayMs);
+    const list = Reflect.get(sample, '_idlePrev');
+    clearTimeout(sample);
+    return list;
+  };
+  const timer = systemClock.setTimer(delayMs, () => {});
+  const list = currentList();
+  expect(currentList()).toBe(list);
+  timer.cancel();
+  expect(currentList()).not.toBe(list);
+});

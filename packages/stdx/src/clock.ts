@@ -86,7 +86,8 @@ class NodeTimer implements Timer {
   }
 
   cancel(): void {
-    clearTimeout(this.#handle);
+    // Node keeps a list for each duration. It deletes an empty one early only if the cleared timer is referenced.
+    clearTimeout(this.#handle?.ref());
   }
 }
 

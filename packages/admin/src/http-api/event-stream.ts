@@ -6,6 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '@robustmq/stdx/clock';
+import { LinkedAbortController } from '@robustmq/stdx/on-abort';
 import { nextTurn, pause } from '@robustmq/stdx/pause';
 import * as z from 'zod';
 import { type Role, StreamEvents, StreamPart, StreamPing, StreamQuery } from '../api-schemas/v2/index.js';
@@ -127,10 +128,9 @@ export class EventStreams {
       pingedMs: undefined,
     };
     this.#streams.set(stream.id, stream);
-    const closed = new AbortController();
+    using closed = new LinkedAbortController(this.#deps.stopping);
     response.once('close', () => closed.abort());
     if (response.destroyed) closed.abort(); // the client disconnected during the login check
-    const end = AbortSignal.any([closed.signal, this.#deps.stopping]);
     try {
       response.writeHead(200, {
         'content-type': 'text/event-stream; charset=utf-8',
@@ -139,7 +139,7 @@ export class EventStreams {
       });
       response.write('retry: 2000\n\n');
       for (const error of refused) response.write(eventOf(format('failure', error.problemDetails)));
-      if (response.req.method !== 'HEAD') await this.#run(pollers, stream, end);
+      if (response.req.method !== 'HEAD') await this.#run(pollers, stream, closed.signal);
     } finally {
       this.#streams.delete(stream.id);
     }

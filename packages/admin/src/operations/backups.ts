@@ -118,8 +118,14 @@ export function describeBackupPlan(location: string, deleted: readonly string[])
 const NO_LOCATION = 'This node has no backup location.';
 const SET_LOCATION = 'Set backup.location in its configuration file, and restart it.';
 
-const stopOf = ({ node }: Context<'node'>): AbortSignal =>
-  AbortSignal.any([node.context.stopSignal, node.recoveryRequested]);
+/** One for each node, because on Node 20 a source keeps a reference for every AbortSignal.any(). */
+const stopSignals = new WeakMap<object, AbortSignal>();
+
+function stopOf({ node }: Context<'node'>): AbortSignal {
+  const signal = stopSignals.get(node) ?? AbortSignal.any([node.context.stopSignal, node.recoveryRequested]);
+  stopSignals.set(node, signal);
+  return signal;
+}
 
 /** Errors: CONFLICT. */
 async function configuredTarget(context: Context<'node'>) {

@@ -12,6 +12,7 @@ import { BACKUP_KEYS, JournalNodeCache, knownMetaEndpoints, withCurrentRevision 
 import { MiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { LinkedAbortController } from '@robustmq/stdx/on-abort';
 import { openTarget } from './backup-location.js';
 import { type BackupLock, withBackupLock } from './backup-lock.js';
 import { counted, omissionsOf } from './backup-output.js';
@@ -132,7 +133,8 @@ async function copy(
   const inEffect = isInEffect ? loaded : await withCurrentRevision(loaded, meta).catch(() => loaded);
   const options = { clusterName, clusterId, version, settings: printConfig(inEffect), pace: backup.pace, keep };
   const metadata = { snapshot: () => snapshotFromAnyNode(meta, config), keys: snapshotChanges };
-  const signal = AbortSignal.any([lock.lost, stop]);
+  using linked = new LinkedAbortController(lock.lost, stop);
+  const { signal } = linked;
   const onDelete = (names: readonly string[]) =>
     audit(`deleted ${counted(names.length, 'old backup')} in ${store.location}: ${names.join(', ')}`);
   const { confirm } = lock;

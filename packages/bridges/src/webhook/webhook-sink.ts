@@ -12,6 +12,7 @@
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { LinkedAbortController } from '@robustmq/stdx/on-abort';
 import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink-interface.js';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
@@ -157,12 +158,12 @@ export class WebhookSink implements Sink {
     signal: AbortSignal,
     send: (signal: AbortSignal) => Promise<HttpResponse>,
   ): Promise<HttpResponse | NoResponse> {
-    const timeout = new AbortController();
-    const timer = this.#clock.setTimer(REQUEST_TIMEOUT_MS, () => timeout.abort());
+    using request = new LinkedAbortController(signal);
+    const timer = this.#clock.setTimer(REQUEST_TIMEOUT_MS, () => request.abort());
     try {
-      return await send(AbortSignal.any([signal, timeout.signal]));
+      return await send(request.signal);
     } catch (cause) {
-      if (timeout.signal.aborted)
+      if (request.signal.aborted && !signal.aborted)
         return new NoResponse(`no response within ${REQUEST_TIMEOUT_MS / 1000} s`, { wasIdle: false });
       if (cause instanceof NoResponse) return cause;
       throw cause instanceof BridgeError ? cause : new BridgeError('UNREACHED', errorMessage(cause), { cause });

@@ -11,6 +11,7 @@ import { LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
+import { LinkedAbortController } from '@robustmq/stdx/on-abort';
 import { pause } from '@robustmq/stdx/pause';
 import { JOURNAL_KEYS } from '../model/meta-records.js';
 import type { NodeAnswer } from './node-connection-pool.js';
@@ -67,8 +68,8 @@ export class UnreachableNodeReporter {
   async #watch(node: number): Promise<void> {
     const { clock, meta, ask, logger } = this.#deps;
     const sinceMs = clock.now();
-    const answered = new AbortController();
-    const over = AbortSignal.any([answered.signal, this.#closed.signal]);
+    using answered = new LinkedAbortController(this.#closed.signal);
+    const over = answered.signal;
     const lease = new LeaseRenewer({ ttlMs: LEASE_MS, renewEveryMs: PROBE_INTERVAL_MS }, { meta, clock });
     let failedProbes = 0;
     while (!over.aborted) {

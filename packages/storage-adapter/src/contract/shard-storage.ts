@@ -22,6 +22,7 @@ import type { BytesLike } from '@robustmq/stdx/argument-checks';
 import { AssertionFailure } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { LinkedAbortController } from '@robustmq/stdx/on-abort';
 import { loggerForMistakes, UnknownOptions } from '@robustmq/stdx/unknown-options';
 import {
   check,
@@ -74,7 +75,7 @@ export interface AppendOptions<Position extends number = Offset> {
   readonly ifEnd?: Position;
   /**
    * `reclaim` marks a small record that is needed to delete other records. Redis accepts it even when it is out of
-   * memory. Default: none.
+   * memory, and LevelDB lets it use the disk reserve. Default: none.
    */
   readonly priority?: 'reclaim' | undefined;
   /** The records that listeners of watch() need. Default: each listener needs all. */
@@ -566,7 +567,8 @@ export abstract class ShardStorage implements AsyncDisposable {
       onTrimmed?.(next, logStart);
       committer.advance(logStart);
     };
-    const stop = signal ? AbortSignal.any([signal, committer.failed]) : committer.failed;
+    using linked = new LinkedAbortController(signal, committer.failed);
+    const stop = linked.signal;
     try {
       for await (const record of this.#records(shard, from, { signal: stop, onTrimmed: onTrimmed && skipTrimmed })) {
         yield record;
