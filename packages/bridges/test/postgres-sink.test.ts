@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { covers } from '@robustmq/mqtt-broker/client';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { hasPostgres, PostgresServer } from '../../storage-adapter/test/postgres-server.js';
@@ -248,6 +249,65 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
         INSERT INTO robustmq_places TABLE old_places`);
     }
     await arrived(7);
+  });
+
+  describe('with filters that overlap', () => {
+    const TOPICS = ['s/a/1', 's/a/2', 's/b/1', 's/b/2'];
+    const start = async () => {
+      const two = await TwoBrokers.start({ edge: { engine: { streams: ['all s/#'] } } });
+      const settings = { url: [server.url], out: ['s/#'], table: 'readings', columns };
+      const expected: number[] = [];
+      const inserted = async () => (await rows('celsius::int')).map(({ celsius }) => Number(celsius));
+      let count = 0;
+      const configure = (out: string[]) => {
+        settings.out = out;
+        const deps = { ...two.queueDeps, logger: nullLogger, prng: createPrng(1) };
+        return prepareQueues({ configured: { cloud: settings }, removed: [] }, deps);
+      };
+      const publish = async (...topics: string[]) => {
+        for (const topicName of topics) {
+          await two.edge.broker.publish({ topicName, payload: `{"room": {"celsius": ${++count}}}`, qos: 1 });
+          if (settings.out.some((filter) => covers(filter, topicName))) expected.push(count);
+        }
+      };
+      const expectEachOnce = async () => {
+        await two.startBridge(settings);
+        await until(async () => {
+          await two.advance(100);
+          const queued = await two.edge.broker.admin.bridges.queuedFor('$bridge/cloud');
+          return queued === 0 && new Set(await inserted()).size >= expected.length;
+        });
+        await two.bridge.close();
+        expect((await inserted()).sort((a, b) => a - b)).toEqual(expected);
+      };
+      return { configure, publish, expectEachOnce, [Symbol.asyncDispose]: () => two[Symbol.asyncDispose]() };
+    };
+
+    it.each([false, true])('has each row once after the older one is removed; restored: %s', async (isRestored) => {
+      await using edge = await start();
+      await edge.configure(['s/+/1', 's/a/#']);
+      await edge.publish('s/a/2', 's/a/1');
+      await edge.expectEachOnce();
+      await server.ask('CREATE TABLE saved AS TABLE robustmq_places');
+      await edge.publish('s/a/1', 's/a/1');
+      await edge.expectEachOnce();
+      await edge.configure(['s/a/#']);
+      const restore =
+        'DELETE FROM readings WHERE celsius > 2; TRUNCATE robustmq_places; INSERT INTO robustmq_places TABLE saved';
+      await server.ask(`${isRestored ? restore : ''}; DROP TABLE saved`);
+      await edge.publish('s/a/1');
+      await edge.expectEachOnce();
+    });
+
+    it.each([1, 2, 3, 4, 5, 6])('has each row once after random changes with backlogs: seed %i', async (seed) => {
+      const prng = createPrng(seed);
+      await using edge = await start();
+      for (let step = 1; step <= 12; step++) {
+        await edge.configure([...new Set([1, 2, 3].map(() => prng.pick(['s/#', 's/a/#', 's/+/1', 's/b/+'])))]);
+        await edge.publish(...Array.from({ length: prng.between(0, 8) }, () => prng.pick(TOPICS)));
+        if (step === 12 || prng.chance(0.3)) await edge.expectEachOnce();
+      }
+    });
   });
 
   const trigger = (action: string, kind = 'TRIGGER no_sevens BEFORE INSERT ON readings') =>

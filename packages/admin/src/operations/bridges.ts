@@ -133,7 +133,7 @@ export const assignBridgeQueue = defineOperation({
       throw notFound(`The bridge ${to} is not running; running: ${running.join(', ') || 'none'}.`);
     await new BridgeMetadataStore(await context.meta()).assign(former, to);
     return {
-      message: `${to} delivers the queue and dead letters of ${former} before its own queue; \`bridges list\` shows the progress.`,
+      message: `${to} delivers the queue and dead letters of ${former} before its own queue; \`bridges list\` shows the progress. Messages that both bridges have queued arrive twice, so rows in PostgreSQL may repeat.`,
     };
   },
   audit: (input) => `assigned the queue of the bridge ${input.name} to ${input.to}`,

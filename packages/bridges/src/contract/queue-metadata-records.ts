@@ -13,6 +13,8 @@ export interface QueueRecord {
   readonly replaced?: readonly { readonly out: readonly string[]; readonly untilMs: number }[] | undefined;
   /** Oldest first. */
   readonly filters: readonly QueuedFilter[];
+  /** `filters` and the removed filters that share messages with others, oldest first. Earlier releases omit it. */
+  readonly history?: readonly FilterSpan[] | undefined;
   /** The filters to which the session is being subscribed. Their streams must not change meanwhile. */
   readonly pending?: readonly QueuedFilter[] | undefined;
   /** The last dead letter that was resent. */
@@ -30,6 +32,11 @@ export interface QueuedFilter {
    * record this field.
    */
   readonly since?: number | undefined;
+}
+
+export interface FilterSpan extends QueuedFilter {
+  /** For a removed filter, the stream offset at which its backlog ends. */
+  readonly until?: number | undefined;
 }
 
 export interface RetainedRecord {

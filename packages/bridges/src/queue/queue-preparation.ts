@@ -6,6 +6,7 @@ import { type BridgeSubscription, covers, type PublishPacket } from '@robustmq/m
 import type { QueuedFilter, QueueRecord } from '../contract/queue-metadata-records.js';
 import { ROUTES_MAX, TopicRoutes } from '../contract/topic-routes.js';
 import { BridgeError } from '../errors.js';
+import { historyAfter, isAlike } from './filter-history.js';
 import { clientIdOf, connectLocal, IGNORED } from './local-session.js';
 import { activeFor, applyChanges, changesOf } from './reconcile-subscriptions.js';
 import { replacedRoutes } from './replaced-routes.js';
@@ -37,6 +38,7 @@ export interface Queue {
   /** Fallback routes for messages that this node's routes do not match. */
   readonly previous: readonly string[];
   readonly replaced?: QueueRecord['replaced'];
+  readonly history?: QueueRecord['history'];
 }
 
 /**
@@ -78,7 +80,9 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
     filter,
     shard: broker.admin.bridges.shardOf(filter),
   }));
-  const beforeChanges = async (found: readonly BridgeSubscription[]) => {
+  let found: readonly BridgeSubscription[] = [];
+  const beforeChanges = async (subscriptions: readonly BridgeSubscription[]) => {
+    found = subscriptions;
     const pending = wanted.filter((one) => one.shard !== undefined && activeFor(found, one) === undefined);
     if (pending.length === 0 && (before !== undefined || found.length === 0)) return;
     // A session created by an earlier release has no queue record. Its existing filters must sort before the filters
@@ -91,8 +95,6 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
       throw new BridgeError('UNREACHED', 'a stream is changing');
   };
   const all = await subscribeTo(wanted, options, { ...deps, beforeChanges });
-  const isAlike = (one: QueuedFilter) => (other: QueuedFilter) =>
-    one.filter === other.filter && one.shard === other.shard;
   // If the cursor is below `since`, lower `since` to the cursor. This happens only if the stream was truncated, for
   // example because storage lost its newest records.
   const older = (before?.filters ?? [])
@@ -107,17 +109,19 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
   const retired = all.filter(({ state }) => state !== 'active');
   const earlier = isDeepStrictEqual(before?.out, out) ? [] : (before?.out ?? []);
   const previous = retired.length === 0 ? [] : [...new Set([...earlier, ...(before?.previous ?? [])])];
+  const filters = [...older, ...newer];
   const record: QueueRecord = {
     out,
     target,
     previous: previous.slice(0, ROUTES_MAX),
     replaced: replacedRoutes(before, out, deps.clock.wallTime()),
-    filters: [...older, ...newer],
+    filters,
+    history: historyAfter(before, filters, { found, all }),
     resent: before?.resent,
   };
   if (JSON.stringify(record) !== JSON.stringify(before)) await records.put(name, record);
   const active = record.filters.map((one) => ({ ...one, topicFilter: activeFor(all, one)?.topicFilter ?? one.filter }));
-  return { name, active, retired, previous: record.previous, replaced: record.replaced };
+  return { name, active, retired, previous: record.previous, replaced: record.replaced, history: record.history };
 }
 
 async function subscribeTo(

@@ -9,12 +9,14 @@
 import { covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { ClientConnection } from '../client/client-connection.js';
-import type { QueuedFilter } from '../contract/queue-metadata-records.js';
+import type { FilterSpan, QueuedFilter } from '../contract/queue-metadata-records.js';
 import type { Sink } from '../contract/sink-interface.js';
 import { stripBrokerProperties } from '../mqtt/user-properties.js';
+import { backlogsOf, belongsToOlder } from '../queue/filter-history.js';
 import {
   connectLocal,
   identifierOf,
+  type LocalBroker,
   type LocalSessionDeps,
   replayFrom,
   streamsOf,
@@ -53,10 +55,19 @@ export class LocalBrokerReader {
   readonly connection: ClientConnection;
   readonly #active: Queue['active'];
   readonly #subscriptions: ReadonlyMap<number, Subscription>;
+  readonly #history: readonly FilterSpan[];
+  readonly #confirmed: readonly FilterSpan[];
 
-  private constructor(connection: ClientConnection, { active }: Queue, subscriptions: readonly Subscription[]) {
+  private constructor(
+    connection: ClientConnection,
+    { active, history = [] }: Queue,
+    subscriptions: readonly Subscription[],
+    confirmed: readonly FilterSpan[],
+  ) {
     this.connection = connection;
     this.#active = active;
+    this.#history = history;
+    this.#confirmed = confirmed;
     this.#subscriptions = new Map(subscriptions.map((one) => [identifierOf(one.topicFilter), one]));
   }
 
@@ -66,6 +77,7 @@ export class LocalBrokerReader {
     { sink, ...deps }: LocalSessionDeps & { readonly sink: Sink },
   ): Promise<LocalBrokerReader> {
     await (sink.connect?.() ?? sink.check?.());
+    const confirmed = await confirmedHistory(queue, sink, deps.broker);
     const active: Subscription[] = [];
     for (const { filter, shard, since, topicFilter: asBefore } of queue.active) {
       const offset = shard === undefined ? undefined : await sink.resumeOffset?.(filter, streamsOf(deps.broker), since);
@@ -83,7 +95,7 @@ export class LocalBrokerReader {
       throw error;
     }
     const retired = queue.retired.map(({ replay, ...one }) => ({ ...one, shard: replay?.shard, isRetired: true }));
-    return new LocalBrokerReader(connection, queue, [...active, ...retired]);
+    return new LocalBrokerReader(connection, queue, [...active, ...retired], confirmed);
   }
 
   /** Returns undefined for a duplicate that a former or overlapping subscription delivered. */
@@ -102,6 +114,8 @@ export class LocalBrokerReader {
     if (source.shard === undefined) return plain;
     const { userProperties = [] } = properties;
     const offset = Number(userProperties.at(-1)?.[1]); // `stream-offset`, which a replay adds to each message
+    const copy = { filter: source.filter, shard: source.shard, topicName: packet.topicName, offset };
+    if (belongsToOlder(source.isRetired ? this.#history : this.#confirmed, copy)) return undefined;
     return {
       ...plain,
       message: { ...message, properties: { ...properties, userProperties: userProperties.slice(0, -1) } },
@@ -109,6 +123,31 @@ export class LocalBrokerReader {
       offset,
     };
   }
+}
+
+/**
+ * Limits each removed filter to the messages that the target has, and to its backlog. A restored database lacks some
+ * that the filter once delivered, and the remaining filters must then send them.
+ */
+async function confirmedHistory(
+  { history = [], retired }: Queue,
+  sink: Sink,
+  broker: LocalBroker,
+): Promise<readonly FilterSpan[]> {
+  if (sink.resumeOffset === undefined) return history;
+  const confirmed: FilterSpan[] = [];
+  for (const span of history) {
+    const { filter, shard, since, until } = span;
+    if (until === undefined) {
+      confirmed.push(span);
+      continue;
+    }
+    const hasSameStream = broker.admin.bridges.shardOf(filter) === shard;
+    const next = hasSameStream ? await sink.resumeOffset(filter, streamsOf(broker), since) : undefined;
+    for (const { cursor, end } of [{ cursor: 0, end: next ?? 0 }, ...backlogsOf(retired, span)])
+      confirmed.push({ filter, shard, since: Math.max(since ?? 0, cursor), until: Math.min(until, end) });
+  }
+  return confirmed;
 }
 
 /**
