@@ -15,6 +15,7 @@ const LONG_TESTS = {
     'test/postgres-operators',
     'src/routed/routed-shard-storage',
     'src/level/level-shard-storage',
+    'src/level/level-space',
     'test/s3-responses',
   ],
   'packages/journal-engine': ['src/repair/repair-disk', 'src/journal-shard-storage'],

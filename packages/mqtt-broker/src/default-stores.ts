@@ -37,7 +37,10 @@ export async function openStores(given: GivenStores, logger: Logger): Promise<St
   if (storage !== undefined && meta !== undefined) return { storage, meta, close: async () => {} };
   if (directory === undefined) return inMemory(given, logger);
   await prepareDirectory(directory);
-  const ownMeta = meta === undefined ? await openMeta(join(directory, 'meta'), logger) : undefined;
+  const isOnLevel = storage === undefined || storage instanceof LevelShardStorage;
+  const reserve = isOnLevel ? { diskReserveBytes: await LevelShardStorage.metadataReserveBytes(directory) } : {};
+  const ownMeta =
+    meta === undefined ? await openMeta({ directory: join(directory, 'meta'), ...reserve }, logger) : undefined;
   try {
     const ownStorage =
       storage === undefined
@@ -73,9 +76,9 @@ async function prepareDirectory(directory: string): Promise<void> {
 }
 
 /** Imports meta-raft lazily, because it loads gRPC and LevelDB, which not every application needs. */
-async function openMeta(directory: string, logger: Logger) {
+async function openMeta(options: { readonly directory: string; readonly diskReserveBytes?: number }, logger: Logger) {
   const { startMeta } = await import('@robustmq/meta-raft');
-  return await startMeta({ ...NODE, directory }, { logger }).catch((error: unknown) => {
+  return await startMeta({ ...NODE, ...options }, { logger }).catch((error: unknown) => {
     const lock = error instanceof CodedError ? error.cause : undefined;
     const isInUse = lock instanceof CodedError && lock.code === 'DIRECTORY_IN_USE';
     const advice = cluster.isWorker ? `. ${WORKER_ADVICE}` : '';

@@ -79,7 +79,7 @@ export const meta = z
         .int()
         .min(0)
         .prefault(64 * MiB),
-      'A node with less free space than this, in bytes, is low on disk. While a quorum is low on disk, only reads and writes that free space are accepted. The node recovers when its free space is 25% above this value.',
+      'A node with less free space than this, in bytes, is low on disk. While a quorum is low on disk, only reads and writes that free space are accepted. The node recovers when its free space is 25% above this value. With storage.type = "level", the default is 16 MiB or a fortieth of the disk, whichever is less.',
     ),
     etcd,
   })

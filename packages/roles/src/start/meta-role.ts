@@ -14,6 +14,7 @@ import {
 } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import { LevelShardStorage } from '@robustmq/storage-adapter';
 import { cachedProbe } from '../health/cached-probe.js';
 import { DISK_ADVICE } from '../health/disk-monitor.js';
 import { ETCD_ALARMS, MetadataWriteHealth } from '../health/metadata-write-health.js';
@@ -69,6 +70,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
   if (record) void publishAddress(record, node, closed.signal);
   let isRemoved = false;
   let recording: Promise<void> | undefined;
+  const diskReserveBytes = await diskReserveOf(node);
   const meta = await startMeta(
     {
       nodeId: config.node_id,
@@ -80,7 +82,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
       groups: config.meta.groups,
       secret: config.grpc.secret,
       credentials: node.tls?.client,
-      diskReserveBytes: config.meta.disk_reserve_bytes,
+      diskReserveBytes,
       timing: { tickMs, heartbeatTicks: TICKS_PER_HEARTBEAT, electionTicks: Math.round(electionMs / tickMs) },
       startTimeoutMs: Math.min(config.start.deadline_ms, START_TIMEOUT_MS_MAX),
       onError: (error) => {
@@ -110,7 +112,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
     return meta.close();
   });
   if (peers.length <= 1 && !meta.isWritable()) {
-    const refusal = noSpace(node, meta);
+    const refusal = noSpace(diskReserveBytes, meta);
     await close();
     throw refusal;
   }
@@ -141,6 +143,13 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
   };
 }
 
+async function diskReserveOf(node: Node): Promise<number> {
+  const { config, loaded } = node;
+  const isBesideLevel = config.storage.type === 'level' && runsRole(node, 'broker');
+  if (!isBesideLevel || loaded.given.has('meta.disk_reserve_bytes')) return config.meta.disk_reserve_bytes;
+  return await LevelShardStorage.metadataReserveBytes(config.data_path);
+}
+
 function membersOf(meta: MetaService): Omit<MetadataStatus, 'offline'> {
   const { leader, membership } = meta.status();
   const sorted = (nodes: readonly number[]) => nodes.toSorted((one, other) => one - other);
@@ -152,9 +161,9 @@ function membersOf(meta: MetaService): Omit<MetadataStatus, 'offline'> {
 }
 
 /** Returns the error for a single node that is low on disk. The remaining startup steps need to write. */
-function noSpace({ config }: Node, meta: MetaService): MetaError {
+function noSpace(reserveBytes: number, meta: MetaService): MetaError {
   const setting = 'meta.disk_reserve_size';
-  const reserveMiB = Math.ceil(config.meta.disk_reserve_bytes / MiB);
+  const reserveMiB = Math.ceil(reserveBytes / MiB);
   const advice = `Free disk space: startup needs more than ${reserveMiB} MiB (${setting}). To start read-only, lower ${setting}`;
   return new MetaError('NO_SPACE', `${meta.warnings().join(' ')} ${advice}`);
 }

@@ -61,3 +61,14 @@ export class SizeRetentionDelay {
     this.#examinedTo = Math.max(this.#examinedTo, examinedTo);
   }
 }
+
+/** Whether an append serves to delete other records, so that a full storage should accept it. */
+export function freesSpace({
+  priority,
+  records,
+}: {
+  readonly priority?: 'reclaim' | undefined;
+  readonly records: readonly { readonly key?: string | undefined; readonly payload: Uint8Array }[];
+}): boolean {
+  return priority === 'reclaim' || records.every(({ key, payload }) => key !== undefined && payload.length === 0);
+}

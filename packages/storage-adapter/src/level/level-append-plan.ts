@@ -32,6 +32,8 @@ export interface Append {
   readonly records: readonly RecordToAppend[];
   readonly producer: Producer | undefined;
   readonly ifEnd?: number | undefined;
+  /** Whether the append may use the disk reserve. */
+  readonly freesSpace: boolean;
 }
 
 export type AppendOutcome<A> =

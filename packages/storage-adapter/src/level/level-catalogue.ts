@@ -37,6 +37,10 @@ export class LevelCatalogue {
     return this.#shards;
   }
 
+  get nextNumber(): number {
+    return this.#nextNumber;
+  }
+
   /** Loads all shards, and finishes interrupted deletions. Rejects with FAILED for an unknown format. */
   async load(): Promise<void> {
     const version = await this.#database.get(VERSION_KEY);
@@ -108,6 +112,14 @@ export class LevelCatalogue {
   }
 
   #add(name: ShardId, entry: { number: number; config: ShardConfig }, head: LevelShard['head']): void {
-    this.#shards.set(name, { name, ...entry, head, listeners: new Set(), cleanFrom: 0, state: 'live' });
+    this.#shards.set(name, {
+      name,
+      ...entry,
+      head,
+      listeners: new Set(),
+      cleanFrom: 0,
+      peakBytes: head.payloadBytes,
+      state: 'live',
+    });
   }
 }

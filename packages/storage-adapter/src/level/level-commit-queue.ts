@@ -5,6 +5,7 @@ import type { Offset } from '../contract/record.js';
 import type { AppendResult } from '../contract/shard-storage.js';
 import { type Append, type AppendPlan, planAppends } from './level-append-plan.js';
 import { type LevelDatabase, type LevelOperation, REOPEN_EVERY_MS, storageErrorOf } from './level-database.js';
+import type { LevelDiskSpace } from './level-disk-space.js';
 import { headKey } from './level-keys.js';
 import { type LevelShard, moveHead } from './level-shard-state.js';
 import { decodeHead } from './level-values.js';
@@ -52,6 +53,7 @@ export interface CommitQueueOptions {
  */
 export class LevelCommitQueue {
   readonly #database: LevelDatabase;
+  readonly #space: LevelDiskSpace;
   readonly #clock: Clock;
   readonly #shards: () => Iterable<LevelShard>;
   readonly #options: CommitQueueOptions;
@@ -65,11 +67,13 @@ export class LevelCommitQueue {
 
   constructor(parts: {
     database: LevelDatabase;
+    space: LevelDiskSpace;
     clock: Clock;
     shards: () => Iterable<LevelShard>;
     options: CommitQueueOptions;
   }) {
     this.#database = parts.database;
+    this.#space = parts.space;
     this.#clock = parts.clock;
     this.#shards = parts.shards;
     this.#options = parts.options;
@@ -130,14 +134,14 @@ export class LevelCommitQueue {
     // Wait one event-loop iteration, so that the group includes all appends of the current one.
     await new Promise<void>((resolve) => this.#clock.setImmediate(resolve));
     for (let next = this.#queue[0]; next; next = this.#queue[0]) {
-      const refusal = await this.#blockingError();
+      const refusal = (await this.#blockingError()) ?? (await this.#space.prepare(this.#pendingBytes));
       if (next.kind === 'alone') {
         this.#queue.shift();
         await next.run(refusal);
       } else {
         const group = this.#takeGroup();
         if (refusal) this.#refuse(group, refusal);
-        else await this.#commit(group);
+        else await this.#commit(await this.#admit(group));
       }
     }
     this.#running = undefined;
@@ -154,6 +158,26 @@ export class LevelCommitQueue {
     }
     this.#queue.splice(0, group.length);
     return group;
+  }
+
+  /** Rejects the appends that would use the disk reserve, and returns the rest of the group. */
+  async #admit(group: readonly (AppendWork | WriteWork)[]): Promise<readonly (AppendWork | WriteWork)[]> {
+    const growing = group.filter(needsSpace);
+    if (growing.length === 0) return group;
+    const refusal = await this.#space.refusalOf(growing.reduce((sum, { bytes }) => sum + bytes, 0));
+    if (refusal === undefined) return group;
+    // No append may overtake a rejected one of its shard.
+    const blocked = new Set<LevelShard>();
+    const refused = new Set<Work>();
+    for (const work of [...group, ...this.#queue]) {
+      if (work.kind !== 'append' || (work.freesSpace && !blocked.has(work.shard))) continue;
+      blocked.add(work.shard);
+      refused.add(work);
+    }
+    this.#queue = this.#queue.filter((work) => !refused.has(work));
+    this.#releaseBytes([...refused]);
+    for (const work of refused) work.reject(refusal);
+    return group.filter((work) => !refused.has(work));
   }
 
   async #commit(group: readonly (AppendWork | WriteWork)[]): Promise<void> {
@@ -243,6 +267,10 @@ export class LevelCommitQueue {
     if (this.#outage && this.#clock.now() - this.#triedMs >= REOPEN_EVERY_MS) await this.#readHeads();
     return this.#failure ?? this.#outage;
   }
+}
+
+function needsSpace(work: Work): boolean {
+  return work.kind === 'append' && !work.freesSpace;
 }
 
 function isPlainAppend(work: Work): boolean {

@@ -16,7 +16,7 @@ import { makePrivateDirectory } from '@robustmq/stdx/private-files';
 import { breakFileLock, type DiskLock, guardWrite, nodeDisk } from '@robustmq/wal';
 import type { Level } from 'level';
 import { StorageError } from '../contract/errors.js';
-import type { KeyRange } from './level-keys.js';
+import { type KeyRange, kindRange } from './level-keys.js';
 
 export type LevelOperation =
   | { readonly type: 'put'; readonly key: Buffer; readonly value: Buffer }
@@ -30,6 +30,17 @@ export interface LevelDatabaseOptions {
   readonly writeBufferBytes: number;
 }
 
+/** The methods that the type of `level` omits. */
+interface NativeMethods {
+  compactRange?(start: Buffer, end: Buffer): Promise<void>;
+  approximateSize?(start: Buffer, end: Buffer): Promise<number>;
+  getProperty?(name: string): string;
+}
+
+const LEVELS = [0, 1, 2, 3, 4, 5, 6];
+const NO_KEYS: KeyRange = { gte: Buffer.of(0), lt: Buffer.of(0) };
+/** LevelDB blocks writes at two write buffers in memory and twelve in level 0. */
+const UNMERGED_BUFFERS_MAX = 14;
 /** The minimum interval between attempts to reopen the database. */
 export const REOPEN_EVERY_MS = 1000;
 /**
@@ -46,6 +57,8 @@ export class LevelDatabase {
   readonly #lock: DiskLock;
   #level: Level<Buffer, Buffer>;
   #triedMs = 0;
+  #writtenBytes = 0;
+  #mergedBytes = 0;
   #reopening: Promise<void> | undefined;
 
   /**
@@ -79,6 +92,16 @@ export class LevelDatabase {
     this.#clock = clock;
     this.#levelClass = levelClass;
     this.#level = this.#create();
+  }
+
+  /** The bytes of all keys and values written since the start. */
+  get writtenBytes(): number {
+    return this.#writtenBytes;
+  }
+
+  /** How many of them may still be in the write buffer or in level 0. */
+  get unmergedBytes(): number {
+    return Math.min(this.#writtenBytes - this.#mergedBytes, UNMERGED_BUFFERS_MAX * this.#options.writeBufferBytes);
   }
 
   async get(key: Buffer): Promise<Buffer | undefined> {
@@ -118,15 +141,30 @@ export class LevelDatabase {
 
   /** Frees the space of deleted keys. LevelDB by itself may never revisit a range that gets no more writes. */
   async compact({ gte, lt }: KeyRange): Promise<void> {
-    type Compactable = { compactRange?(start: Buffer, end: Buffer): Promise<void> }; // the type of `level` omits it
-    await this.#reading((level) => this.#writing(async () => (level as Compactable).compactRange?.(gte, lt)));
+    await this.#reading((level) => this.#writing(async () => (level as NativeMethods).compactRange?.(gte, lt)));
   }
 
-  /** Returns undefined if the file system does not report its free space. */
-  freeBytes(): Promise<number | undefined> {
-    return nodeDisk()
-      .freeBytes(this.#options.directory)
-      .catch(() => undefined);
+  /** Flushes the write buffer and merges level 0. Each of its files with records also has a head. */
+  async mergeRecent(): Promise<void> {
+    this.#mergedBytes = this.#writtenBytes;
+    await this.compact(kindRange('H'));
+  }
+
+  /** Deletes the inputs of a compaction that a read was still using. LevelDB would keep them until its next flush. */
+  async removeObsoleteFiles(): Promise<void> {
+    const tables = (await readdir(this.#options.directory)).filter((name) => name.endsWith('.ldb'));
+    const live = await this.#reading(async (database) =>
+      LEVELS.reduce(
+        (sum, level) => sum + Number((database as NativeMethods).getProperty?.(`leveldb.num-files-at-level${level}`)),
+        0,
+      ),
+    );
+    if (tables.length > live) await this.compact(NO_KEYS); // only flushes
+  }
+
+  /** Estimates the space of a range in the table files, including that of deleted keys. */
+  async sizeOf({ gte, lt }: KeyRange): Promise<number> {
+    return await this.#reading(async (level) => (await (level as NativeMethods).approximateSize?.(gte, lt)) ?? 0);
   }
 
   async clear(range: KeyRange): Promise<void> {
@@ -138,6 +176,7 @@ export class LevelDatabase {
    * writing again.
    */
   async write(operations: readonly LevelOperation[], durability: 'durable' | 'later'): Promise<void> {
+    for (const one of operations) this.#writtenBytes += one.key.length + (one.type === 'put' ? one.value.length : 0);
     await this.#writing(() =>
       durability === 'durable' ? this.#level.batch([...operations], SYNCED) : this.#level.batch([...operations]),
     );

@@ -108,6 +108,17 @@ export function recordRange(shard: number, from: number, to: number): KeyRange {
   return { gte: recordKey(shard, from), lt: recordKey(shard, to) };
 }
 
+/** Returns the key halfway through a range of records, rounded down. */
+export function middleOf({ gte, lt }: KeyRange): Buffer {
+  const sum = BigInt(`0x${gte.toString('hex')}`) + BigInt(`0x${lt.toString('hex')}`);
+  return Buffer.from((sum / 2n).toString(16), 'hex');
+}
+
+/** Returns the lowest key above the given one. */
+export function keyAfter(key: Buffer): Buffer {
+  return Buffer.concat([key, Buffer.of(0)]);
+}
+
 /** Returns the key range of a tag's index entries in [from, to). */
 export function tagRange(shard: number, tag: string, from: number, to: number): KeyRange {
   return { gte: tagKey(shard, tag, from), lt: tagKey(shard, tag, to) };
@@ -125,8 +136,8 @@ export function groupOfGenerationKey(key: Buffer): string {
   return key.toString('utf8', 1);
 }
 
-/** Returns the key range of all shards (S), pending deletions (D) or group generations (F). */
-export function kindRange(kind: 'S' | 'D' | 'F' | 'G'): KeyRange {
+/** Returns the key range of all shards (S), pending deletions (D), group generations (F), offsets (G) or heads (H). */
+export function kindRange(kind: 'S' | 'D' | 'F' | 'G' | 'H'): KeyRange {
   return { gte: Buffer.from([code(kind)]), lt: Buffer.from([code(kind) + 1]) };
 }
 

@@ -14,6 +14,8 @@ export interface LevelShard {
   head: ShardHead;
   /** The offset below which all records are deleted. */
   cleanFrom: number;
+  /** The highest `payloadBytes` since the shard's files were last compacted. */
+  peakBytes: number;
   /** Set once the shard's user is known to reclaim records. */
   sizeDelay?: SizeRetentionDelay;
   state: 'live' | 'deleted';
@@ -23,6 +25,7 @@ export interface LevelShard {
 export function moveHead(shard: LevelShard, head: ShardHead): void {
   assert(head.end >= shard.head.end && head.logStart >= shard.head.logStart, 'log start and log end never decrease');
   shard.head = head;
+  shard.peakBytes = Math.max(shard.peakBytes, head.payloadBytes);
 }
 
 export const EMPTY_HEAD: ShardHead = {

@@ -8,12 +8,13 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { PeriodicTask } from '@robustmq/stdx/periodic-task';
 import { UnknownOptions } from '@robustmq/stdx/unknown-options';
+import { diskSpaceOf } from '@robustmq/wal';
 import type { Level } from 'level';
 import { check } from '../contract/argument-validation.js';
 import type { Capabilities } from '../contract/capabilities.js';
 import { type DriverOptions, resolveDriverOptions } from '../contract/driver-options.js';
 import { StorageError, shardNotFound } from '../contract/errors.js';
-import { type ReclaimRequest, type ShardSpace, SizeRetentionDelay } from '../contract/reclaim.js';
+import { freesSpace, type ReclaimRequest, type ShardSpace, SizeRetentionDelay } from '../contract/reclaim.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
 import {
   type AppendOptions,
@@ -32,8 +33,10 @@ import {
 import { StartupGrace } from '../contract/startup-grace.js';
 import { LevelCatalogue } from './level-catalogue.js';
 import { LevelCommitQueue } from './level-commit-queue.js';
+import { LevelCompaction } from './level-compaction.js';
 import { LevelConsumerGroups } from './level-consumer-groups.js';
 import { LevelDatabase } from './level-database.js';
+import { LevelDiskSpace, reserveFor } from './level-disk-space.js';
 import { newestKey } from './level-keys.js';
 import {
   LEVEL_OPTIONS,
@@ -78,6 +81,8 @@ export class LevelShardStorage extends ShardStorage {
   readonly #groups: LevelConsumerGroups;
   readonly #grace: StartupGrace;
   readonly #lastAppendAtStart: WeakMap<LevelShard, number>;
+  readonly #space: LevelDiskSpace;
+  readonly #compaction: LevelCompaction;
   readonly #trimming: LevelTrimming;
   readonly #retention: PeriodicTask;
 
@@ -105,6 +110,16 @@ export class LevelShardStorage extends ShardStorage {
     }
   }
 
+  /**
+   * Returns the reserve for metadata on the same disk. It is below the driver's own, because a restart and a returning
+   * subscriber need to write metadata while new messages are refused.
+   *
+   * @internal
+   */
+  static async metadataReserveBytes(directory: string): Promise<number> {
+    return Math.floor(reserveFor((await diskSpaceOf(directory))?.sizeBytes ?? Number.POSITIVE_INFINITY) / 4);
+  }
+
   private constructor(parts: {
     options: ResolvedLevelStorageOptions;
     deps: LevelStorageDeps;
@@ -119,9 +134,14 @@ export class LevelShardStorage extends ShardStorage {
     this.#database = database;
     this.#catalogue = catalogue;
     const shards = () => catalogue.shards.values();
-    this.#queue = new LevelCommitQueue({ database, clock: deps.clock, shards, options });
+    const [clock, logger] = [this.#clock, this.#logger];
+    const space = new LevelDiskSpace(database, options.directory, { clock, logger });
+    const queue = new LevelCommitQueue({ database, space, clock, shards, options });
+    this.#space = space;
+    this.#queue = queue;
+    this.#compaction = new LevelCompaction({ database, catalogue, queue, space, clock, logger });
     this.#groups = new LevelConsumerGroups(database, this.#queue, generations);
-    this.#trimming = new LevelTrimming(database, this.#queue, this.#logger);
+    this.#trimming = new LevelTrimming({ database, queue, space, compaction: this.#compaction, logger });
     this.#grace = new StartupGrace(deps.clock);
     this.#lastAppendAtStart = new WeakMap(
       [...shards()].filter(({ head }) => head.end > head.logStart).map((shard) => [shard, shard.head.lastTimestampMs]),
@@ -141,6 +161,7 @@ export class LevelShardStorage extends ShardStorage {
       const offsetKeys = options.keepOffsets ? [] : await this.#groups.keysOf(shard);
       await this.#catalogue.delete(target, offsetKeys);
     });
+    void this.#compaction.request();
   }
 
   protected override async _listShards(prefix: string): Promise<ShardId[]> {
@@ -155,7 +176,7 @@ export class LevelShardStorage extends ShardStorage {
   protected override _append(
     shard: ShardId,
     records: readonly AppendRecord[],
-    { producer, ifEnd }: AppendOptions,
+    { producer, ifEnd, priority }: AppendOptions,
   ): Promise<AppendResult> {
     try {
       const target = this.#shard(shard);
@@ -163,7 +184,13 @@ export class LevelShardStorage extends ShardStorage {
         const { key, tags = [], payload } = record;
         return { key, tags, payloadBytes: payload.length, bytes: encodeRecord(record) };
       });
-      return this.#queue.append({ shard: target, records: encoded, producer, ifEnd });
+      return this.#queue.append({
+        shard: target,
+        records: encoded,
+        producer,
+        ifEnd,
+        freesSpace: freesSpace({ priority, records }),
+      });
     } catch (error) {
       return Promise.reject(error);
     }
@@ -208,7 +235,7 @@ export class LevelShardStorage extends ShardStorage {
     const { config, head } = target;
     if (config.cleanup !== 'delete') return undefined;
     target.sizeDelay ??= new SizeRetentionDelay();
-    return { bytes: head.payloadBytes, limitBytes: config.retentionBytes, freeBytes: await this.#database.freeBytes() };
+    return { bytes: head.payloadBytes, limitBytes: config.retentionBytes, freeBytes: await this.#space.usableBytes() };
   }
 
   /** @internal */
@@ -244,7 +271,7 @@ export class LevelShardStorage extends ShardStorage {
   }
 
   protected override async _close(): Promise<void> {
-    await Promise.all([this.#retention.stop(), this.#trimming.stop()]);
+    await Promise.all([this.#retention.stop(), this.#trimming.stop(), this.#compaction.stop()]);
     await this.#queue.drain();
     await this.#database.close();
   }
@@ -259,6 +286,7 @@ export class LevelShardStorage extends ShardStorage {
         this.#logger.warn({ shard: shard.name, err: error }, 'level storage: retention failed; will retry');
       }
     }
+    void this.#compaction.request();
   }
 
   #shard(shard: ShardId): LevelShard {

@@ -6,9 +6,12 @@ import { ProducerExpiry } from '../contract/producer-expiry.js';
 import { countReclaimable, type ReclaimRequest, SizeRetentionDelay } from '../contract/reclaim.js';
 import { TOMBSTONE_MS } from '../contract/shard-storage.js';
 import type { LevelCommitQueue } from './level-commit-queue.js';
+import type { LevelCompaction } from './level-compaction.js';
 import type { LevelDatabase, LevelEntry, LevelOperation } from './level-database.js';
+import type { LevelDiskSpace } from './level-disk-space.js';
 import {
   headKey,
+  keyAfter,
   newestKey,
   offsetOfRecordKey,
   offsetOfTombstoneKey,
@@ -24,6 +27,16 @@ import { decodeNewest, decodeProducer, decodeRecord, encodeHead, type ShardHead 
 
 /** The deletion limit per step. The queue runs other work between steps, so an append waits for at most one step. */
 const STEP = { limit: 256, bytesMax: 4 * 1024 * 1024 } as const;
+/** Deletions take space until they are compacted, so on a full disk they wait for that after this many steps. */
+const STEPS_PER_COMPACTION = 256;
+
+interface LevelTrimmingDeps {
+  readonly database: LevelDatabase;
+  readonly queue: LevelCommitQueue;
+  readonly space: LevelDiskSpace;
+  readonly compaction: LevelCompaction;
+  readonly logger: Logger;
+}
 
 /**
  * Deletes records from the start of a shard, for trim() and for retention. logStart is made durable first. A crash
@@ -32,12 +45,17 @@ const STEP = { limit: 256, bytesMax: 4 * 1024 * 1024 } as const;
 export class LevelTrimming {
   readonly #database: LevelDatabase;
   readonly #queue: LevelCommitQueue;
+  readonly #space: LevelDiskSpace;
+  readonly #compaction: LevelCompaction;
   readonly #logger: Logger;
   readonly #sweeps = new Set<Promise<void>>();
   readonly #producerExpiries = new WeakMap<LevelShard, ProducerExpiry>();
+  #sweptSteps = 0;
   #state: 'running' | 'stopped' = 'running';
 
-  constructor(database: LevelDatabase, queue: LevelCommitQueue, logger: Logger) {
+  constructor({ database, queue, space, compaction, logger }: LevelTrimmingDeps) {
+    this.#space = space;
+    this.#compaction = compaction;
     this.#database = database;
     this.#queue = queue;
     this.#logger = logger;
@@ -59,12 +77,15 @@ export class LevelTrimming {
 
   /** Deletes the records below logStart in the background. */
   sweepLater(shard: LevelShard): void {
-    const sweep = this.#sweep(shard).catch((error: unknown) => {
-      this.#logger.warn(
-        { shard: shard.name, err: error },
-        'level storage: deleting trimmed records failed; will retry',
-      );
-    });
+    const sweep = this.#sweep(shard).then(
+      () => void this.#compaction.request(),
+      (error: unknown) => {
+        this.#logger.warn(
+          { shard: shard.name, err: error },
+          'level storage: deleting trimmed records failed; will retry',
+        );
+      },
+    );
     this.#sweeps.add(sweep);
     void sweep.then(() => this.#sweeps.delete(sweep));
   }
@@ -72,6 +93,9 @@ export class LevelTrimming {
   async #sweep(shard: LevelShard): Promise<void> {
     while (this.#state === 'running' && shard.state === 'live' && shard.cleanFrom < shard.head.logStart) {
       await this.#queue.runExclusive(() => this.#sweepStep(shard));
+      if (++this.#sweptSteps % STEPS_PER_COMPACTION !== 0) continue;
+      const compacted = this.#compaction.request();
+      if ((await this.#space.usableBytes()) === 0) await compacted;
     }
   }
 
@@ -97,13 +121,23 @@ export class LevelTrimming {
       const unneeded = entries.filter(([key]) => countReclaimable(request, offsetOfRecordKey(key)) > 0);
       if (unneeded.length > 0) await this.#delete(shard, unneeded);
     };
+    const compact = async (from: number, to: number): Promise<void> => {
+      if (from <= to && (await this.#space.canCompact()))
+        await this.#database.compact(recordRange(shard.number, from, to));
+    };
+    let [compactedTo = Number.POSITIVE_INFINITY] = bounds;
     // This flushes the write buffer. A record that is flushed together with its deletion would escape the compaction.
-    if (bounds.length > 0) await this.#database.compact(recordRange(shard.number, examinedTo, examinedTo));
-    while (next < examinedTo) await this.#queue.runExclusive(step);
+    if (bounds.length > 0) await compact(examinedTo, examinedTo);
+    for (let steps = 1; next < examinedTo; steps++) {
+      await this.#queue.runExclusive(step);
+      if (steps % STEPS_PER_COMPACTION !== 0 || !isActive() || (await this.#space.usableBytes()) !== 0) continue;
+      await compact(compactedTo, next);
+      compactedTo = next;
+    }
     const keptBytes = shard.config.retentionBytes === undefined ? 0 : await this.#bytesBelow(shard, examinedTo);
     if (!isActive()) return;
     shard.sizeDelay?.onReclaimed(examinedTo, keptBytes - (shard.config.retentionBytes ?? Number.POSITIVE_INFINITY));
-    if (bounds[0] !== undefined) await this.#database.compact(recordRange(shard.number, bounds[0], examinedTo));
+    await compact(compactedTo, examinedTo);
   }
 
   /** Reads only the records from the offset on, which are the newest. */
@@ -136,7 +170,7 @@ export class LevelTrimming {
         .filter(([key, value]) => isExpired(producerOfKey(key), decodeProducer(value)))
         .map(([key]): LevelOperation => ({ type: 'del', key }));
       if (operations.length > 0) await this.#queue.runExclusive(() => this.#database.write(operations, 'later'));
-      range = { ...range, gte: Buffer.concat([last[0], Buffer.of(0)]) };
+      range = { ...range, gte: keyAfter(last[0]) };
     }
   }
 

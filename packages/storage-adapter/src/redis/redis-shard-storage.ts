@@ -8,6 +8,7 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { UnknownOptions } from '@robustmq/stdx/unknown-options';
 import { assertGeneration, endMoved } from '../contract/conflict-errors.js';
 import { StorageError, shardNotFound } from '../contract/errors.js';
+import { freesSpace } from '../contract/reclaim.js';
 import type { Offset, ShardId, StoredRecord } from '../contract/record.js';
 import { configChange } from '../contract/shard-config.js';
 import {
@@ -186,7 +187,7 @@ class RedisEngine implements ExternalEngine {
   ): Promise<readonly AppendOutcome[]> {
     const { writer, sequence } = attempt;
     const args: (string | Buffer)[] = [writer, `${sequence}`, `${this.#clock.wallTime()}`, `${group.length}`];
-    args.push(`${expected.end}`, `${expected.sequence}`, group.every(reclaimsMemory) ? '1' : '0');
+    args.push(`${expected.end}`, `${expected.sequence}`, group.every(freesSpace) ? '1' : '0');
     for (const { records, producer, ifEnd } of group) {
       args.push(producer ? '1' : '0', producer?.id ?? '', `${producer?.epoch ?? 0}`, `${producer?.sequence ?? 0}`);
       args.push(`${ifEnd ?? ''}`, `${records.length}`);
@@ -331,11 +332,6 @@ class RedisEngine implements ExternalEngine {
   #group(group: string): string {
     return `${this.#prefix}g:${group}`;
   }
-}
-
-/** Tombstones also reclaim memory, because they delete retained and delayed messages. */
-function reclaimsMemory({ priority, records }: GroupedAppend): boolean {
-  return priority === 'reclaim' || records.every(({ key, payload }) => key !== undefined && payload.length === 0);
 }
 
 function outcomeOf(
