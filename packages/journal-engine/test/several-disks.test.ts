@@ -371,3 +371,20 @@ describe('directories that do not belong together', () => {
     });
   });
 });
+
+it('a full disk gets back the space of the write-ahead log', async () => {
+  const machine = new Machine();
+  const options = { directory: '/a', diskReserveBytes: MiB / 4, walFileBytes: 16_384 };
+  let journal = await machine.start(options);
+  await machine.fill(journal);
+  for (let i = 0; i < 40; i++) await machine.append(journal, 's0', 'x'.repeat(8000));
+  await machine.settle();
+  machine.disks['/a'].capacityBytes = machine.disks['/a'].usedBytes + MiB / 5;
+  await machine.settle();
+  await machine.settle();
+  expect(await refusedOf(machine, journal, 'DISK_FULL')).toEqual([]);
+  machine.kill();
+  journal = await machine.start(options);
+  await machine.expectAll(journal);
+  await journal.close();
+});

@@ -201,6 +201,12 @@ export class LogFiles {
       await this.#recycleOrRemove(oldest);
   }
 
+  /** Deletes the files that are kept for reuse. */
+  async removeFree(): Promise<void> {
+    for (let number = this.#free.shift(); number !== undefined; number = this.#free.shift())
+      await this.#disk.remove(this.path(number));
+  }
+
   async close(): Promise<void> {
     const tail = this.#tail;
     this.#tail = undefined;

@@ -184,6 +184,16 @@ export class Wal {
     return this.#checkpoints.run(() => this.#writeCheckpoint(firstNeeded));
   }
 
+  /** @internal Whether a checkpoint of all frames would release a file. */
+  get hasFullFiles(): boolean {
+    return this.#files.live.length > 1;
+  }
+
+  /** @internal Deletes the released files instead of keeping them for reuse. */
+  async removeRecycledFiles(): Promise<void> {
+    if (!this.#closing) await this.#checkpoints.run(() => this.#files.removeFree());
+  }
+
   /** Makes the accepted frames durable, rejects further appends and closes the log. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();

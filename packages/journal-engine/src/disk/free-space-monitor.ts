@@ -35,6 +35,7 @@ export class FreeSpaceMonitor {
   /** Undefined if the reserve is zero. */
   readonly #ballast: DiskSpaceReserve | undefined;
   #stopped = false;
+  #freeSpace: (() => Promise<void>) | undefined;
   /** The most recent periodic check. */
   #checking: Promise<void> = Promise.resolve();
   /** The free bytes at the last check. */
@@ -62,8 +63,9 @@ export class FreeSpaceMonitor {
     await ballast.giveUp(); // also deletes a partially written ballast
   }
 
-  /** Starts the periodic checks. Calls `looked` after each one. */
-  async start(onChecked?: () => void): Promise<void> {
+  /** Starts the periodic checks. Calls `onChecked` after each, and `freeSpace` while the disk is full. */
+  async start(onChecked?: () => void, freeSpace?: () => Promise<void>): Promise<void> {
+    this.#freeSpace = freeSpace;
     await this.check();
     this.#arm(onChecked);
   }
@@ -111,6 +113,7 @@ export class FreeSpaceMonitor {
     await this.check();
     if (this.#stopped) return;
     onChecked?.();
+    if (this.#deps.state.refusal()?.code === 'DISK_FULL') await this.#freeSpace?.();
     await this.#allocateBallast();
     if (!this.#stopped) this.#arm(onChecked);
   }

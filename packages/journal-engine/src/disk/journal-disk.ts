@@ -143,7 +143,7 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
 
   /** Starts monitoring free space. Calls `looked` after each check. */
   async start(onChecked: (() => void) | undefined): Promise<void> {
-    await this.#opened.guard.start(onChecked);
+    await this.#opened.guard.start(onChecked, () => this.flusher.shrinkWal());
   }
 
   /**

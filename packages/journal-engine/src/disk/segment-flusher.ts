@@ -96,6 +96,17 @@ export class SegmentFlusher {
     return this.#exclusively(() => this.#checkpoint());
   }
 
+  /** Shrinks the WAL to one file. Its other files could keep a small disk read-only after all records are deleted. */
+  shrinkWal(): Promise<void> {
+    const { wal } = this.#deps;
+    return this.#exclusively(async () => {
+      await wal.removeRecycledFiles(); // first, because the checkpoint needs space
+      if (!wal.hasFullFiles) return;
+      await this.#checkpoint();
+      await wal.removeRecycledFiles();
+    });
+  }
+
   stop(): void {
     this.#timer?.cancel();
   }
