@@ -8,7 +8,7 @@ import type { KeyBytes } from './key-range.js';
 import { type Draft, isStoredAsText, type LeaseId, type StoredVersion, type Version } from './record-codec.js';
 
 export class CompactKeyVersion implements Version {
-  readonly key: KeyBytes;
+  key: KeyBytes;
   readonly modRevision: number;
   readonly sub: number;
   readonly createRevision: number;
@@ -30,6 +30,12 @@ export class CompactKeyVersion implements Version {
     this.lease = draft.lease;
     this.#value = draft.value === undefined ? undefined : toStoredValue(draft.value);
     this.#crc = crc | 0;
+    this.before = before;
+  }
+
+  /** Links a loaded version to the key's previous one. */
+  follow(before: CompactKeyVersion): void {
+    this.key = before.key;
     this.before = before;
   }
 

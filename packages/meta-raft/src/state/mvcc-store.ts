@@ -2,6 +2,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { RangeAnswer, RangeQuery, SortTarget } from './command.js';
 import { CompactKeyVersion } from './compact-key-version.js';
 import type { KeyBytes, KeyRange } from './key-range.js';
+import { KeySorter } from './key-sorter.js';
 import { OrderedIndex } from './ordered-index.js';
 import type { RecordWriter } from './record-change-sink.js';
 import {
@@ -51,6 +52,8 @@ export class MvccStore {
   #liveKeys = 0;
   /** The estimated heap usage of the versions in #changes. */
   #historyBytes = 0;
+  /** The loaded versions that are not in #keys yet. */
+  readonly #loaded = new KeySorter<CompactKeyVersion>();
 
   constructor(recordWriter: RecordWriter) {
     this.#recordWriter = recordWriter;
@@ -175,7 +178,8 @@ export class MvccStore {
     assert(revision > this.#compactedRevision && revision <= this.#revision, 'compaction moves forward within history');
     const touched = new Set<KeyBytes>();
     for (let r = this.#changesFrom; r <= revision; r++) {
-      for (const version of this.change(r) ?? []) touched.add(version.key);
+      for (const version of this.change(r) ?? [])
+        if (version.before !== undefined || !isLive(version)) touched.add(version.key);
     }
     this.#compactedRevision = revision;
     for (const key of touched) this.#prune(key, revision);
@@ -189,9 +193,31 @@ export class MvccStore {
   load(stored: StoredVersion): void {
     assert(stored.modRevision >= this.#revision, 'stored versions come in order');
     this.#recordWriter.count(stored.crc);
-    const version = this.#index(stored, stored.crc);
+    const version = new CompactKeyVersion(stored, stored.crc, undefined);
+    this.#loaded.add(version);
     this.#revision = version.modRevision;
     if (version.modRevision >= this.#changesFrom) this.#record(version);
+  }
+
+  /**
+   * Indexes the versions after the last load(), and yields after each short step. They arrive in revision order, so one
+   * sort is much cheaper than a search for each.
+   */
+  *indexLoaded(): Generator<void> {
+    assert(this.#keys.size === 0, 'only an empty store is loaded');
+    let newest: CompactKeyVersion | undefined;
+    const indexNewest = (): void => {
+      if (newest === undefined) return;
+      this.#keys.append(newest.key, newest);
+      if (isLive(newest)) this.#liveKeys++;
+      else this.#deleted.append(newest.key, true);
+    };
+    yield* this.#loaded.drain((version) => {
+      if (newest?.key === version.key) version.follow(newest);
+      else indexNewest();
+      newest = version;
+    });
+    indexNewest();
   }
 
   /** Sets the compacted revision. Call it before the first load(). */
@@ -202,8 +228,9 @@ export class MvccStore {
     this.#revision = 0;
   }
 
-  /** Sets the latest revision, which may have no record. Call it after the last load(). */
+  /** Sets the latest revision, which may have no record. Call it after indexLoaded(). */
   finishLoading(revision: number): void {
+    assert(this.#loaded.isEmpty, 'the loaded versions are indexed');
     assert(revision >= this.#revision, 'no stored version is newer than the stored revision');
     this.#revision = revision;
     while (this.#changes.length < revision - this.#changesFrom + 1) this.#changes.push([]);

@@ -24,6 +24,8 @@ interface Block<Value> {
  */
 export class OrderedIndex<Value> {
   readonly #blocks: Block<Value>[] = [{ keys: [], values: [] }];
+  /** The number of keys in each block. Every page of a scan counts its range, which must not touch each block. */
+  readonly #counts = [0];
   #size = 0;
   /** Caches the position of the last lookup, because writing a version follows a read of the same key. */
   #sought: KeyBytes | undefined;
@@ -54,9 +56,22 @@ export class OrderedIndex<Value> {
       keys.splice(position, 0, key);
       values.splice(position, 0, value);
     }
+    this.#counts[this.#at] = keys.length;
     if (keys.length <= BLOCK_KEYS_MAX) return;
     const half = keys.length >> 1;
+    this.#counts.splice(this.#at, 1, half, keys.length - half);
     this.#blocks.splice(this.#at + 1, 0, { keys: keys.splice(half), values: values.splice(half) });
+    this.#sought = undefined;
+  }
+
+  /** Adds a key without a search. It must be above all others. */
+  append(key: KeyBytes, value: Value): void {
+    if (this.#counts.at(-1) === BLOCK_KEYS_MAX) this.#blocks.push({ keys: [], values: [] });
+    const last = this.#blocks.length - 1;
+    const { keys, values } = this.#block(last);
+    keys.push(key);
+    this.#counts[last] = values.push(value);
+    this.#size++;
     this.#sought = undefined;
   }
 
@@ -67,7 +82,11 @@ export class OrderedIndex<Value> {
     this.#size--;
     keys.splice(this.#position, 1);
     values.splice(this.#position, 1);
-    if (keys.length === 0 && this.#blocks.length > 1) this.#blocks.splice(this.#at, 1);
+    this.#counts[this.#at] = keys.length;
+    if (keys.length === 0 && this.#blocks.length > 1) {
+      this.#blocks.splice(this.#at, 1);
+      this.#counts.splice(this.#at, 1);
+    }
     this.#sought = undefined;
     return true;
   }
@@ -99,7 +118,7 @@ export class OrderedIndex<Value> {
     if (last < first) return 0;
     const { keys } = this.#block(last);
     let count = range.end === UNBOUNDED ? keys.length : lowerBound(keys, range.end);
-    for (let at = first; at < last; at++) count += this.#block(at).keys.length;
+    for (let at = first; at < last; at++) count += this.#counts[at] ?? 0;
     return Math.max(0, count - lowerBound(this.#block(first).keys, range.key));
   }
 

@@ -35,6 +35,7 @@ class Replica {
     this.state = new MetaState(this.#sink);
     this.state.loadHeader(header);
     for (const key of [...this.#records.keys()].sort()) this.state.loadRecord(key, this.#records.get(key) as Buffer); // just listed
+    Array.from(this.state.versions.indexLoaded());
     this.state.finishLoading(header);
   }
 }

@@ -1,5 +1,6 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { Entry, LogPosition, SnapshotMetadata } from '../core/types.js';
 import type { AppliedState, ApplyBatch, StateMachine, StateSnapshot } from '../driver/state-machine-interface.js';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
@@ -33,13 +34,15 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
   /** The size of the records that were loaded at startup. */
   loadedBytes = 0;
   readonly #store: LevelStateStore;
+  readonly #clock: Clock;
   readonly #listeners = new Set<ApplyListener>();
   #state: MetaState;
   #applied: AppliedState = BEFORE_THE_LOG;
   copiedBytes = 0;
   #keepCopy: (() => Promise<void>) | undefined;
 
-  private constructor(store: LevelStateStore) {
+  private constructor(store: LevelStateStore, clock: Clock) {
+    this.#clock = clock;
     this.#store = store;
     this.#state = new MetaState(store);
   }
@@ -56,11 +59,11 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
     onLoaded: (records: number) => void = () => {},
   ): Promise<MetaStateMachine> {
     const store = await LevelStateStore.open(new ReopeningDatabase(db, reopening), clock);
-    const machine = new MetaStateMachine(store);
+    const machine = new MetaStateMachine(store, clock);
     const stored = await store.load();
     if (stored) {
       const records = withProgress(stored.records(), onLoaded);
-      machine.loadedBytes = await loadState(machine.#state, stored.header, records);
+      machine.loadedBytes = await loadState(machine.#state, stored.header, records, clock);
       machine.#applied = stored.header.applied;
     }
     return machine;
@@ -170,7 +173,9 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
     const applied: AppliedState = { index, term, membership: metadata.membership };
     const next = new MetaState(this.#store);
     next.loadHeader(header.state);
-    await this.#store.replace({ ...header, applied }, loadingInto(next, records), () => finishLoading(next, header));
+    await this.#store.replace({ ...header, applied }, loadingInto(next, records, this.#clock), () =>
+      finishLoading(next, header),
+    );
     this.#state = next;
     this.#applied = applied;
     for (const listener of this.#listeners) listener([]); // an awaited revision may now be available
@@ -201,15 +206,12 @@ async function loadState(
   state: MetaState,
   header: StoredHeader,
   records: AsyncIterable<readonly StoredRecord[]>,
+  clock: Clock,
 ): Promise<number> {
   let bytes = 0;
   state.loadHeader(header.state);
-  for await (const rows of records) {
-    for (const [key, record] of rows) {
-      state.loadRecord(key, record);
-      bytes += key.length + record.length;
-    }
-  }
+  for await (const rows of loadingInto(state, records, clock))
+    for (const [key, record] of rows) bytes += key.length + record.length;
   finishLoading(state, header);
   return bytes;
 }
@@ -229,11 +231,13 @@ async function* withProgress(
 async function* loadingInto(
   state: MetaState,
   records: AsyncIterable<readonly StoredRecord[]>,
+  clock: Clock,
 ): AsyncGenerator<readonly StoredRecord[]> {
   for await (const rows of records) {
     for (const [key, record] of rows) state.loadRecord(key, record);
     yield rows;
   }
+  await forEachTimeSliced(clock, state.versions.indexLoaded(), () => {});
 }
 
 function finishLoading(state: MetaState, header: StoredHeader): void {
