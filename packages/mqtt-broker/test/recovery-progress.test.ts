@@ -25,3 +25,19 @@ it('after a crash, progress is reported for the sessions and for each page of qu
   expect(scanned).toEqual(['1 of 3', '2 of 3', '3 of 3']);
   expect(reports).toContainEqual(expect.stringMatching(/^reading .*sessions.* from the metadata, 1 keys/));
 });
+
+it('after a crash, the event loop runs while the timers of many sessions are set', async () => {
+  await Promise.all(Array.from({ length: 300 }, (_, n) => fixture.connect(durable(`device${n}`))));
+  fixture.storage.kill();
+  fixture.metaClient.kill();
+
+  const events: string[] = [];
+  const { disk: storage, meta, clock } = fixture;
+  const onProgress = (text: string): void => {
+    if (!text.startsWith('scheduling wills')) return;
+    events.push('batch');
+    clock.setImmediate(() => events.push('other work'));
+  };
+  fixture.engine = await createTestEngine(resolveEngineOptions(ENGINE_OPTIONS), { storage, meta, clock, onProgress });
+  expect(events.slice(0, 3)).toEqual(['batch', 'other work', 'batch']);
+});

@@ -191,7 +191,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     seconds: 1,
     from: 4,
     file: `${CLUSTER}/filter-announcer.ts`,
-    changes: [['if (told.length === 0) return KNOWN_BY_ALL;', 'if (told.length >= 0) return KNOWN_BY_ALL;']],
+    changes: [['this.announcing++;', 'if (peers.length > 0) return KNOWN_BY_ALL;']],
   },
   {
     name: 'puback-before-confirmed',

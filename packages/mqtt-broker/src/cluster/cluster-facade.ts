@@ -167,6 +167,7 @@ export class ClusterFacade {
   readonly announcer = new FilterAnnouncer({
     peers: () => this.#peers?.values() ?? [],
     nowMs: () => this.#deps.clock.now(),
+    admitsPeers: () => this.admitsPeers,
     usesPatterns: () => this.#known.size > 0 && this.allSupport('feedPatterns'),
   });
   readonly peerStats: PeerSysStats;

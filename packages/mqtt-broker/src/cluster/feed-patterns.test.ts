@@ -20,6 +20,7 @@ function announcerWithPeer() {
   const state = { nowMs: 0, usesPatterns: true, sent: [] as unknown[] };
   const peer = { send: (_: number, content: Buffer) => state.sent.push(decodeFilterChange(content)) } as never;
   const announcer = new FilterAnnouncer({
+    admitsPeers: () => true,
     peers: () => [peer],
     nowMs: () => state.nowMs,
     usesPatterns: () => state.usesPatterns,

@@ -33,7 +33,7 @@ interface MigratedFilter {
   readonly sinceMs: number;
 }
 
-const KNOWN_BY_ALL = Promise.resolve();
+export const KNOWN_BY_ALL = Promise.resolve();
 
 const byKind = <T>(): Readonly<Record<FilterKind, Map<string, T>>> => ({
   live: new Map(),
@@ -43,6 +43,8 @@ const byKind = <T>(): Readonly<Record<FilterKind, Map<string, T>>> => ({
 
 export interface FilterAnnouncerDeps {
   readonly peers: () => Iterable<PeerConnection>;
+  /** Never changes. A standalone broker can have no peer, so it counts no filters. */
+  readonly admitsPeers: () => boolean;
   readonly nowMs: () => number;
   /** Whether there are peers, and all of them apply feed patterns. */
   readonly usesPatterns: () => boolean;
@@ -77,25 +79,25 @@ export class FilterAnnouncer {
    * Adds a subscription. Resolves when all peers have its filter. For a live filter, unreachable peers are not awaited.
    */
   hold(filter: string, kind: FilterKind): Promise<void> {
+    if (!this.#deps.admitsPeers()) return KNOWN_BY_ALL;
     const count = this.#counts[kind].get(filter) ?? 0;
     this.#counts[kind].set(filter, count + 1);
     const pending = this.#announcing[kind];
     if (count > 0) return pending.get(filter) ?? KNOWN_BY_ALL;
     if (kind === 'kept') this.#advanceVersion(filter);
-    const told = [...this.#peers()].map(
-      (peer) =>
-        new Promise<void>((resolve) =>
-          peer.send(
-            FrameType.filter,
-            encodeFilterChange({ change: 'add', kind, filter }),
-            kind === 'live' ? 'while-heard' : 'always',
-            resolve,
-          ),
-        ),
-    );
-    if (told.length === 0) return KNOWN_BY_ALL;
+    const peers = [...this.#peers()];
+    if (peers.length === 0) return KNOWN_BY_ALL;
+    const told = new Promise<void>((resolve) => {
+      const content = encodeFilterChange({ change: 'add', kind, filter });
+      let left = peers.length;
+      const onTold = (): void => {
+        if (--left === 0) resolve();
+      };
+      for (const peer of peers)
+        peer.send(FrameType.filter, content, kind === 'live' ? 'while-heard' : 'always', onTold);
+    });
     this.announcing++;
-    const announcing = Promise.all(told).then(() => {
+    const announcing = told.then(() => {
       this.announcing--;
       assert(this.announcing >= 0, 'the announcement count must not be negative');
       if (pending.get(filter) === announcing) pending.delete(filter);
@@ -124,6 +126,7 @@ export class FilterAnnouncer {
 
   /** Removes a subscription. */
   release(filter: string, kind: FilterKind): void {
+    if (!this.#deps.admitsPeers()) return;
     const count = this.#counts[kind].get(filter);
     assert(count !== undefined, 'only an announced filter can be withdrawn');
     if (count > 1) {

@@ -82,6 +82,7 @@ it('a filter is announced with its first subscription and withdrawn with its las
   const sent: string[] = [];
   const settle: (() => void)[] = [];
   const told = new FilterAnnouncer({
+    admitsPeers: () => true,
     nowMs: () => 0,
     usesPatterns: () => false,
     peers: () => [

@@ -41,6 +41,8 @@ import { closeEngine, type EngineComponents } from './shutdown-order.js';
 
 /** A small fleet is adopted within this time, and is then complete when the first client or operator arrives. */
 const ADOPTION_WAIT_MS = 2000;
+/** More sessions cannot be adopted in that time, so their clients would wait in vain. */
+const AWAITED_SESSIONS_MAX = 20_000;
 
 interface StartupComponents {
   readonly clock: Clock;
@@ -148,8 +150,8 @@ async function startServing(engine: StartupComponents): Promise<void> {
   const waitUntilMs = engine.clock.now() + ADOPTION_WAIT_MS;
   await adoption.start();
   const adopted = cluster.whenReady(() => cluster.isSettled);
-  if (engine.servesDuringAdoption)
-    await waitAtMost(engine.clock, Math.max(0, waitUntilMs - engine.clock.now()), adopted);
+  const waitMs = adoption.pending > AWAITED_SESSIONS_MAX ? 0 : Math.max(0, waitUntilMs - engine.clock.now());
+  if (engine.servesDuringAdoption) await waitAtMost(engine.clock, waitMs, adopted);
   else await adopted;
   await cluster.whenReady();
   if (cluster.isClosed) return;

@@ -23,10 +23,11 @@
 import { setMaxListeners } from 'node:events';
 import { MetaError } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
+import { ChurnSet } from '@robustmq/stdx/churn-map';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { pause } from '@robustmq/stdx/pause';
+import { nextTurn, pause } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { retry } from '@robustmq/stdx/retry';
 import { SERVE_GRACE_MS } from '../cluster/broker-membership.js';
@@ -140,6 +141,8 @@ export class SessionLifecycle {
   readonly #uncertainEnds = new WeakMap<Session, DiscardCause>();
   readonly #expiries: ExpiryTimers<Session>;
   readonly #closed = new AbortController();
+  /** Not listeners of #closed, because Node searches those on each addition. */
+  readonly #waits = new ChurnSet<(reason: unknown) => void>();
   readonly unstoredWills: UnstoredWills;
   online = 0;
   onlineMost = 0;
@@ -150,7 +153,7 @@ export class SessionLifecycle {
     this.#deps = deps;
     this.#registry = registry;
     this.#wills = deps.wills;
-    setMaxListeners(0, this.#closed.signal); // one for each session whose claim waits or is retried
+    setMaxListeners(0, this.#closed.signal); // one for each session whose claim is retried
     this.#refusals = new RateLimitedLog(clock, logger, { level: 'warn' });
     this.#failures = new RateLimitedLog(clock, logger, { level: 'error' });
     this.#expiries = new ExpiryTimers(clock, {
@@ -167,14 +170,13 @@ export class SessionLifecycle {
 
   /** For a wait under a client lock that may never end, because close() needs that lock. Errors: MetaError. */
   async unlessClosed(pending: Promise<void>): Promise<void> {
-    const { signal } = this.#closed;
-    signal.throwIfAborted();
-    let onClosed = (): void => {};
+    this.#closed.signal.throwIfAborted();
+    let abort = (_reason: unknown): void => {};
     await new Promise<void>((resolve, reject) => {
-      onClosed = () => reject(signal.reason);
-      signal.addEventListener('abort', onClosed);
+      abort = reject;
+      this.#waits.add(abort);
       pending.then(resolve, reject);
-    }).finally(() => signal.removeEventListener('abort', onClosed));
+    }).finally(() => this.#waits.delete(abort));
   }
 
   #move(session: Session, transition: keyof typeof TRANSITIONS): void {
@@ -209,8 +211,9 @@ export class SessionLifecycle {
   async startTimers(onProgress?: (text: string) => void): Promise<void> {
     const { clock, logger } = this.#deps;
     warnIfClockIsBehind(this.#registry.values(), { nowMs: clock.wallTime(), logger });
-    const remaining = setOfflineExpiries(this.#expiries, this.#registry.values(), this.#deps);
+    const remaining = await setOfflineExpiries(this.#expiries, this.#registry.values(), this.#deps);
     for (let i = 0; i < remaining.length; i += STARTUP_CONCURRENCY) {
+      if (i > 0) await nextTurn(clock); // sessions without a will need no I/O, and would block Raft and the probes
       onProgress?.(`scheduling wills and session expiry, ${i} of ${remaining.length} sessions so far`);
       await Promise.all(remaining.slice(i, i + STARTUP_CONCURRENCY).map((session) => this.#startRestored(session)));
     }
@@ -230,6 +233,7 @@ export class SessionLifecycle {
   /** Closes all connections and stops all timers, which resume after the next start. Takes the client locks. */
   async close(): Promise<void> {
     this.#closed.abort(new MetaError('UNAVAILABLE', 'the broker stopped before it could write the session record'));
+    for (const abort of this.#waits) abort(this.#closed.signal.reason);
     this.#expiries.close();
     for (const session of this.#registry.values()) {
       session.delivery.detach(); // first, so that wills published below are queued in the log

@@ -3,6 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
+import { nextTurn } from '@robustmq/stdx/pause';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import { raisedTo } from '../log/compact-offsets.js';
 import type { UndeliveredRetainedTracker } from '../retained/undelivered-retained-tracker.js';
@@ -84,6 +85,7 @@ export class SessionRecovery {
   async #restore(sessions: readonly StoredSession[], state: RecoveredState): Promise<void> {
     const { onProgress } = this.#deps;
     for (let i = 0; i < sessions.length; i += RESTORE_BATCH_SIZE) {
+      if (i > 0) await nextTurn(this.#deps.clock); // storage may answer without I/O
       await this.#restorePage(sessions.slice(i, i + RESTORE_BATCH_SIZE), state);
       onProgress?.(`recovering sessions, ${this.#deps.registry.size} of ${sessions.length} so far`);
     }

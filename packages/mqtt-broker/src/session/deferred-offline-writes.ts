@@ -108,18 +108,13 @@ class DelayedWrites<Session> {
   }
 
   async #writeUntil(untilMs: number): Promise<void> {
-    for (let some = this.#take(untilMs); some.length > 0; some = this.#take(untilMs))
-      await Promise.all(some.map(this.#write));
-  }
-
-  #take(untilMs: number): Session[] {
-    const some: Session[] = [];
-    if (this.#clock.now() >= this.#deadlineMs) return some;
+    // One iteration for all batches, because a new one would have to skip every deleted entry again.
+    const batch: Session[] = [];
     for (const [session, dueMs] of this.#due) {
-      if (dueMs > untilMs || some.length === BATCH_SIZE) break;
-      some.push(session);
+      if (dueMs > untilMs || (batch.length === 0 && this.#clock.now() >= this.#deadlineMs)) break;
+      this.#due.delete(session);
+      if (batch.push(session) === BATCH_SIZE) await Promise.all(batch.splice(0).map(this.#write));
     }
-    for (const session of some) this.#due.delete(session);
-    return some;
+    await Promise.all(batch.map(this.#write));
   }
 }

@@ -5,7 +5,7 @@
 
 import { ageOf, type Clock, type Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
+import { forEachTimeSliced, TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import { isLate, READING_MS } from '../limits/process-pause-detection.js';
 import type { Session } from './session.js';
 import { remainingMs, type SessionExpiryDeps } from './session-expiry.js';
@@ -108,17 +108,17 @@ type OfflineExpiryDeps = SessionExpiryDeps & { readonly clock: Clock };
  * Called at startup. Sets the expiry of each session that was already offline and has no will, which is the common
  * case. Returns all other sessions.
  */
-export function setOfflineExpiries(
+export async function setOfflineExpiries(
   timers: ExpiryTimers<Session>,
   sessions: Iterable<Session>,
   deps: OfflineExpiryDeps,
-): Session[] {
+): Promise<Session[]> {
   const remaining: Session[] = [];
-  for (const session of sessions) {
+  await forEachTimeSliced(deps.clock, sessions, (session) => {
     const leftMs = remainingForOffline(session, deps);
     if (leftMs > 0) timers.set(session, leftMs);
     else remaining.push(session);
-  }
+  });
   return remaining;
 }
 

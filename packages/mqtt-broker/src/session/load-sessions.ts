@@ -22,8 +22,12 @@ export async function loadSessions(
   onProgress?: (text: string) => void,
 ): Promise<StoredSession[]> {
   const loaded: StoredSession[] = [];
-  for await (const page of store.load(onProgress)) for (const session of page) loaded.push(session);
-  const lowering = loaded.flatMap((session, i) => (refersToLostMessages(session, ends) ? [{ session, i }] : []));
+  const lowering: { session: StoredSession; i: number }[] = [];
+  for await (const page of store.load(onProgress))
+    for (const session of page) {
+      if (refersToLostMessages(session, ends)) lowering.push({ session, i: loaded.length });
+      loaded.push(session);
+    }
   let lowered = 0;
   await Promise.all(
     lowering.map(async ({ session, i }) => {

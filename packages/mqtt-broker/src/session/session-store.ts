@@ -208,19 +208,24 @@ export class SessionStore {
   /** Reads the subscriptions of all clients, by client id. Each is decoded immediately to limit memory use. */
   async #findSubscriptions(onProgress: OnProgress): Promise<Map<string, readonly FoundSubscription[]>> {
     const found = new Map<string, FoundSubscription[]>();
+    // The keys of one client are almost always adjacent, and a lookup in a large Map is slow.
+    let owner = '';
+    let adjacent: FoundSubscription[] = [];
+    const store = (): void => {
+      if (adjacent.length > 0) found.set(owner, (found.get(owner) ?? NO_SUBSCRIPTIONS).concat(adjacent)); // without spare slots
+      adjacent = [];
+    };
     for await (const kvs of this.#pagesBelow(this.#subscriptionsPrefix, { onProgress }))
       for (const { key, value } of kvs) {
         const end = key.lastIndexOf('/');
         const number = numberIn(key.slice(end + 1));
         if (number === undefined) continue;
         const clientId = key.slice(this.#subscriptionsPrefix.length, end);
-        const subscription = readSubscription(number, value);
-        const known = found.get(clientId);
-        if (known === undefined) found.set(clientId, [subscription]);
-        else if (known.length < 8)
-          found.set(clientId, known.concat(subscription)); // push() reserves 17 slots
-        else known.push(subscription);
+        if (clientId !== owner) store();
+        owner = clientId;
+        adjacent.push(readSubscription(number, value));
       }
+    store();
     return found;
   }
 

@@ -261,6 +261,14 @@ export class Session implements Consumer {
     return this.#subscriptions === undefined ? NO_SUBSCRIPTIONS : byFilter(this.#subscriptions);
   }
 
+  /** Cheaper than `subscriptions.get()` if there is no such subscription, because it then allocates no Map. */
+  subscriptionTo(topicFilter: string): ActiveSubscription | undefined {
+    const held = this.#subscriptions;
+    if (Array.isArray(held) && held.every((one) => one.topicFilter !== topicFilter)) return undefined;
+    if (held === undefined || ('topicFilter' in held && held.topicFilter !== topicFilter)) return undefined;
+    return byFilter(held).get(topicFilter);
+  }
+
   /** Cheaper than `subscriptions.size`, which allocates a Map for a single subscription. */
   get subscriptionCount(): number {
     if (this.#subscriptions === undefined) return 0;
@@ -307,14 +315,17 @@ export class Session implements Consumer {
 
   hold(subscription: ActiveSubscription): void {
     const { record } = subscription;
-    const replaced = this.subscriptions.get(record.topicFilter);
+    const replaced = this.subscriptionTo(record.topicFilter);
     const before = replaced?.record;
     if (replaced !== undefined) this.lookup?.delete(replaced);
     this.lookup?.add(subscription);
     const otherCount = this.subscriptionCount - (before === undefined ? 0 : 1);
-    if (this.#subscriptions === undefined || otherCount === 0)
-      this.#subscriptions = subscription.target.kind === 'plain' ? record : subscription;
-    else this.#subscriptions = byFilter(this.#subscriptions).set(record.topicFilter, subscription);
+    const held = this.#subscriptions;
+    const isPlain = subscription.target.kind === 'plain';
+    if (held === undefined || otherCount === 0) this.#subscriptions = isPlain ? record : subscription;
+    else if (isPlain && before === undefined && otherCount < LISTED_MAX && !(held instanceof Map || 'record' in held))
+      this.#subscriptions = Array.isArray(held) ? held.toSpliced(held.length, 0, record) : [held, record]; // without spare slots
+    else this.#subscriptions = byFilter(held).set(record.topicFilter, subscription);
     this.subscriptionsAtQoS0 += countAtQoS0(record) - countAtQoS0(before);
     if (before?.number !== record.number) this.#takeNumber(record.number);
     // Many clients resubscribe on every connect, so unchanged subscriptions are not written.

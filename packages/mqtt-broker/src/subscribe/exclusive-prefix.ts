@@ -14,11 +14,11 @@ export const hasExclusive = (stored: StoredSession | undefined, filter: string):
 
 /** Returns the session's subscription to this filter, with or without `$exclusive/`. */
 export function subscriptionInEitherForm(
-  { subscriptions }: Session,
+  session: Session,
   topicFilter: string,
   target: SubscriptionTarget,
 ): ActiveSubscription | undefined {
-  return subscriptions.get(topicFilter) ?? subscriptions.get(otherForm(target) ?? '');
+  return session.subscriptionTo(topicFilter) ?? session.subscriptionTo(otherForm(target) ?? '');
 }
 
 /** Returns the filter with `$exclusive/` toggled, or undefined for shared subscriptions and replays. */

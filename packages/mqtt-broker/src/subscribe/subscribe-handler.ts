@@ -15,7 +15,7 @@ import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { isBridge, originOf } from '../access/bridge-client-id.js';
 import type { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
-import type { FilterAnnouncer, MigrationKnowledge } from '../cluster/filter-announcer.js';
+import { type FilterAnnouncer, KNOWN_BY_ALL, type MigrationKnowledge } from '../cluster/filter-announcer.js';
 import type { FilterKind } from '../cluster/peer-routing-table.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
@@ -417,8 +417,10 @@ export class SubscribeHandler {
         dropped.push(subscription.number);
         continue;
       }
-      activated.push(this.#activate(session, { target, record: subscription, replay: 'resume' }));
+      const activation = this.#activate(session, { target, record: subscription, replay: 'resume' });
+      if (activation !== KNOWN_BY_ALL) activated.push(activation);
     }
+    if (activated.length === 0) return dropped;
     // Wait for all of them, because callers rely on every filter having been announced.
     for (const outcome of await Promise.allSettled(activated)) if (outcome.status === 'rejected') throw outcome.reason;
     return dropped;
@@ -732,7 +734,7 @@ export class SubscribeHandler {
   }
 
   /** Activates a subscription immediately. Resolves when its state outside the session record is stored. */
-  async #activate(session: Session, { target, record, replay }: Activated): Promise<void> {
+  #activate(session: Session, { target, record, replay }: Activated): Promise<void> {
     assert(session.phase !== 'ended', 'an ended session must not subscribe');
     const before = subscriptionInEitherForm(session, record.topicFilter, target);
     const kindBefore = before && this.#kindOf(session, before);
@@ -757,8 +759,8 @@ export class SubscribeHandler {
     // Release the old filter after announcing the new one, so that peers never see a gap.
     if (kindBefore === 'live' && kind === 'kept') changedSubscriptions.releaseLive(target.filter);
     else if (kindBefore !== undefined) announcer.release(target.filter, kindBefore);
-    if (target.kind === 'shared') await groups.register(target, subscription, replay === 'resume' ? 'known' : 'new');
-    await isKnown;
+    if (target.kind !== 'shared') return isKnown;
+    return groups.register(target, subscription, replay === 'resume' ? 'known' : 'new').then(() => isKnown);
   }
 
   /**

@@ -13,10 +13,14 @@ const CLIENT_BATCH_SIZE = 100;
 /** Collecting a larger heap in one pause takes long enough to start an election. */
 const FULL_GC_BYTES_MAX = 256 * MiB;
 
+const LARGE_HEAP_BYTES = 512 * MiB;
+
 /** The copies of this many transferred bytes are less than the growth that starts a major GC in a small heap. */
 const TRANSFER_BYTES_PER_GC = 1.5 * MiB;
 
 export type Steps = 'large steps' | 'small steps';
+
+let isGrowthSet = false;
 
 /**
  * Sets how far the V8 heap grows between major collections. There are two modes.
@@ -33,8 +37,19 @@ export type Steps = 'large steps' | 'small steps';
  * launcher does not set them, because node would fail to start if V8 dropped either flag.
  */
 export function growHeapIn(steps: Steps): void {
+  isGrowthSet = true;
   setFlagsFromString(steps === 'large steps' ? '--heap-growing-percent=100' : '--heap-growing-percent=25');
   setFlagsFromString(steps === 'large steps' ? '--no-optimize-for-size' : '--optimize-for-size');
+}
+
+/**
+ * Switches to large steps as soon as a startup has loaded much. V8 may otherwise mark a heap of gigabytes after every
+ * tenth of growth. A small startup keeps the flags, because a change makes V8 reject cached code.
+ */
+export function growHeapDuringStartup(clock: Clock, signal: AbortSignal): void {
+  if (isGrowthSet || signal.aborted) return;
+  if (getHeapStatistics().used_heap_size > LARGE_HEAP_BYTES) growHeapIn('large steps');
+  else clock.setTimer(POLL_INTERVAL_MS.idle, () => growHeapDuringStartup(clock, signal), 'aligned');
 }
 
 /**

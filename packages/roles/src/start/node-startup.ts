@@ -1,5 +1,6 @@
 // Startup steps that every node runs: starting the gRPC server, registering with the cluster, and reporting readiness.
 
+import nodeModule from 'node:module';
 import { META_OPEN_METHODS } from '@robustmq/meta-raft';
 import { type MetaClient, persistClockSteps } from '@robustmq/meta-raft/client';
 import {
@@ -206,6 +207,9 @@ export async function becomeReady(node: Node, registration: NodeRegistration): P
   return 'serving';
 }
 
+/** Lets the clients that have waited for the startup connect first. */
+const CACHE_FLUSH_DELAY_MS = 500;
+
 /** The last step of a server: tunes the process, awaits readiness and shows the startup banner. */
 export async function reportReady(
   node: Node,
@@ -217,7 +221,10 @@ export async function reportReady(
   promoteLiveObjects();
   if (runningBroker(node) !== undefined) promoteNewClients(node.clock, () => clientCount(node), node.recoveryRequested);
   adviseCores(node);
-  if ((await becomeReady(node, registration)) === 'standby') return;
+  const state = await becomeReady(node, registration);
+  // Node writes the cache only at a normal exit, so the start after a first crash would have none. Node 20 has no cache.
+  node.clock.setTimer(CACHE_FLUSH_DELAY_MS, () => (nodeModule as { flushCompileCache?(): void }).flushCompileCache?.());
+  if (state === 'standby') return;
   const replicas = await node.facts.brokerInstance?.serving?.replicas();
   if (node.log.show) {
     const columns = process.stdout.columns || undefined; // some terminals have no size

@@ -467,5 +467,7 @@ export class OrphanSessionAdoption {
 }
 
 function clientsOf({ held }: Pick<OrphanedState, 'held'>, where: OwnedSession['client']): string[] {
-  return Array.from(held).flatMap(([clientId, { client }]) => (client === where ? [clientId] : []));
+  const clientIds: string[] = [];
+  for (const [clientId, { client }] of held) if (client === where) clientIds.push(clientId);
+  return clientIds;
 }
