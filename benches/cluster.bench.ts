@@ -36,9 +36,9 @@ const DURABLE = ['durable-single', 'durable-latency'] as const;
 const ROWS = {
   ...DURABLE_ROWS,
   online: { title: '`durable-online`, CPU µs' },
-  create: { title: 'Creating a session, CPU µs' },
-  resume: { title: 'Resuming a session, CPU µs' },
-  move: { title: 'Resuming a session on another node, CPU µs' },
+  create: { title: 'Creating a session (cold), CPU µs' },
+  resume: { title: 'Resuming a session (cold), CPU µs' },
+  move: { title: 'Resuming a session on another node (cold), CPU µs' },
   idle: { title: 'Idle, CPU ms per second' },
   local: { title: '`pair1` on one node, CPU µs' },
   remote: { title: '`pair1` from one node to another, CPU µs' },

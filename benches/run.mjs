@@ -13,6 +13,7 @@ import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
 import { buildWorkspace } from '../scripts/artefact.mjs';
 import { root } from '../scripts/run.mjs';
+import { replaceBlock, withSummary } from './results-page.mjs';
 
 /** The sections in running order, with their time limits in minutes for five rounds: about twice the usual time. */
 const SECTIONS = {
@@ -186,12 +187,7 @@ function writeResults(name, text) {
   const line = `Measured on ${new Date().toISOString().slice(0, 10)} at ${conditions}`;
   if (isFullRun) page = replaceBlock(page, 'run', `${line} Peers: ${[...peers].join(', ') || 'none'}.`);
   const matchesHeader = page.slice(0, page.indexOf('<!-- /run -->')).includes(conditions);
-  writeFileSync(RESULTS, replaceBlock(page, name, matchesHeader ? text : `${line}\n\n${text}`));
-}
-
-function replaceBlock(page, name, text) {
-  const block = new RegExp(`<!-- ${name} -->.*<!-- /${name} -->`, 's');
-  return page.replace(block, () => `<!-- ${name} -->\n${text}\n<!-- /${name} -->`);
+  writeFileSync(RESULTS, withSummary(replaceBlock(page, name, matchesHeader ? text : `${line}\n\n${text}`)));
 }
 
 function describeEnvironment() {
