@@ -28,12 +28,16 @@ const GROUPS = Object.keys(KINDS).flatMap((path) => {
 const pluralOf = (kind: string) => `${kind.toLowerCase()}s`;
 type Objects = ReturnType<typeof renderChart>['objects'];
 
-/** Returns the number of pods of each workload after an upgrade of these objects. */
-async function upgrade(installed: string | Objects, values: string): Promise<Record<string, number>> {
+/** Returns the objects after an upgrade. */
+async function render(installed: string | Objects, values: string): Promise<Objects> {
   const owner = { 'meta.helm.sh/release-name': 'robustmq', 'meta.helm.sh/release-namespace': 'iot' };
   const objects = (typeof installed === 'string' ? renderChart(installed).objects : installed).map((one) => ({
     ...one,
-    metadata: { name: one.metadata.name, annotations: owner, labels: { 'app.kubernetes.io/managed-by': 'Helm' } },
+    metadata: {
+      ...one.metadata,
+      annotations: { ...one.metadata.annotations, ...owner },
+      labels: { 'app.kubernetes.io/managed-by': 'Helm' },
+    },
   }));
   const responses = new Map<string, object>([
     ['/version', { major: '1', minor: '34', gitVersion: 'v1.34.0' }],
@@ -69,8 +73,12 @@ async function upgrade(installed: string | Objects, values: string): Promise<Rec
   ];
   const options = { cwd: repositoryRoot, env: { PATH: process.env['PATH'], HOME: home } };
   const { stdout } = await promisify(execFile)('helm', ['template', 'robustmq', CHART, ...flags], options);
-  const rendered = parseAllDocuments(stdout).map((one) => one.toJS());
-  const workloads = rendered.filter((one) => KINDS['/apis/apps/v1'].includes(one?.kind));
+  return parseAllDocuments(stdout).flatMap((one) => one.toJS() ?? []);
+}
+
+/** Returns the number of pods of each workload after an upgrade. */
+async function upgrade(installed: string | Objects, values: string): Promise<Record<string, number>> {
+  const workloads = (await render(installed, values)).filter((one) => KINDS['/apis/apps/v1'].includes(one?.kind));
   return Object.fromEntries(workloads.map(({ metadata, spec }) => [metadata.name, spec.replicas]));
 }
 
@@ -115,4 +123,51 @@ it('split.meta.replicas is ignored, with a warning', async () => {
   const install = ['install', 'robustmq', CHART, '--dry-run=client', '--set', values];
   const { stdout } = await promisify(execFile)('helm', install, { cwd: repositoryRoot });
   expect(stdout).toContain('split.meta.replicas is ignored. Set the number of metadata nodes with join.replicas.');
+});
+
+/** Changes an object, as kubectl or a controller does. */
+function edited(objects: Objects, kind: string, edit: (one: Objects[number]) => unknown): Objects {
+  const copy = structuredClone(objects);
+  edit(copy.find((one) => one.kind === kind));
+  return copy;
+}
+const scaled = (objects: Objects, kind: string, replicas: number) =>
+  edited(objects, kind, ({ spec }) => Object.assign(spec, { replicas }));
+
+it('with autoscaling, an upgrade neither adds nor removes replicas, because a removal leaves one broker', async () => {
+  const values = `${JOIN}\nsplit: { enabled: true, broker: { autoscaling: { enabled: true } } }`;
+  const next = async (objects: Objects) => (await upgrade(scaled(objects, 'Deployment', 9), values))['robustmq-broker'];
+  expect(await next(renderChart(values).objects)).toBeUndefined();
+  const enabled = await render(SPLIT, values);
+  expect(await next(enabled)).toBe(9);
+  const of080 = edited(enabled, 'Deployment', ({ metadata }) => Object.assign(metadata, { annotations: {} }));
+  expect(await next(of080)).toBe(9);
+  const of070 = edited(of080, 'Deployment', ({ spec }) =>
+    Object.assign(spec.template.spec.containers[0], { image: 'robustmq:0.7.0' }),
+  );
+  expect(await next(of070)).toBeUndefined();
+  const applied = (owned: object) => {
+    const managedFields = [{ manager: 'helm', operation: 'Apply', fieldsV1: { 'f:spec': owned } }];
+    return edited(of080, 'Deployment', ({ metadata }) => Object.assign(metadata, { managedFields }));
+  };
+  expect([await next(applied({ 'f:replicas': {} })), await next(applied({}))]).toEqual([9, undefined]);
+});
+
+it("a user's startup probe does not change the mode", async () => {
+  const { objects, set } = renderChart();
+  const { spec } = set.spec.template;
+  spec.containers[0].startupProbe = { failureThreshold: 1800 };
+  const probed = [...objects, { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'robustmq-0' }, spec }];
+  expect(await upgrade(probed, '')).toEqual({ robustmq: 3 });
+  await expect(upgrade(probed, JOIN)).rejects.toThrow('the running pods use no TLS');
+});
+
+it('kubectl scale removes no voter, and an existing cluster never gets bootstrap', async () => {
+  const one = 'join: { enabled: true, replicas: 1 }';
+  const bootstraps = async (objects: Objects) => JSON.stringify(await render(objects, one)).includes('bootstrap');
+  const shrunk = scaled(renderChart(JOIN).objects, 'StatefulSet', 1);
+  expect(await upgrade(shrunk, JOIN)).toEqual({ robustmq: 3 });
+  const starting = await render([], one);
+  const ready = edited(starting, 'StatefulSet', (set) => Object.assign(set, { status: { readyReplicas: 1 } }));
+  expect([await bootstraps(shrunk), await bootstraps(starting), await bootstraps(ready)]).toEqual([false, true, false]);
 });

@@ -44,7 +44,7 @@ robustmq/role: {{ . }}
 {{/*
 The StatefulSets as a JSON array, with the metadata nodes first and the brokers last. Each element can serve as a
 template context: it has `name`, `role` (empty for all roles), `isJoining`, `isStateless` (a Deployment),
-`installed` (the pods of the release now, or 0), `pods` (after this upgrade), `podsValue` (the value that sets them),
+`installed` (the pods of the release, or 0), `pods` (after this upgrade), `podsValue` (the value that sets them),
 `isGiven` (whether it is set) and the role's own `Values`.
 With `join`, `nodeIds` only counts the pods, or for a Deployment its one file of settings.
 Values such as `split` and `zones` may be missing, because `helm upgrade --reuse-values` ignores the defaults of a newer chart.
@@ -53,6 +53,7 @@ Values such as `split` and `zones` may be missing, because `helm upgrade --reuse
 {{- $name := include "robustmq.name" . }}
 {{- $split := .Values.split | default dict }}
 {{- $isJoining := dig "enabled" false (.Values.join | default dict) }}
+{{- $files := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" dict }}
 {{- $sets := list }}
 {{- range $role := ternary (list "meta" "journal" "broker") (list "") (default false $split.enabled) }}
 {{- $values := mergeOverwrite (dict "zones" dict) (toJson $.Values | fromJson) (deepCopy (get $split $role | default dict)) }}
@@ -61,6 +62,12 @@ Values such as `split` and `zones` may be missing, because `helm upgrade --reuse
 {{- $workload := lookup "apps/v1" "StatefulSet" $.Release.Namespace $setName }}
 {{- if and $isStateless (not $workload) }}{{ $workload = lookup "apps/v1" "Deployment" $.Release.Namespace $setName }}{{ end }}
 {{- $installed := dig "spec" "replicas" 0 $workload | int }}
+{{- /* A pod with a volume is a member for as long as it has settings, even if `kubectl scale` has stopped it. */}}
+{{- if not $isStateless }}
+{{- range $pod := until (len $files) }}
+{{- if hasKey $files (printf "%s-%d.toml" $setName $pod) }}{{ $installed = max $installed (add1 $pod) | int }}{{ end }}
+{{- end }}
+{{- end }}
 {{- $isVoters := has $role (list "" "meta") }}
 {{- $key := ternary "replicas" "nodeIds" $isJoining }}
 {{- $given := get (ternary (ternary $.Values.join $.Values $isJoining) (get $split $role | default dict) $isVoters) $key }}
@@ -79,6 +86,27 @@ Values such as `split` and `zones` may be missing, because `helm upgrade --reuse
 {{- $sets = append $sets (merge $set (dict "Release" $.Release "Chart" (dict "AppVersion" $.Chart.AppVersion))) }}
 {{- end }}
 {{- toJson $sets }}
+{{- end }}
+
+{{/*
+The `replicas` of an autoscaled Deployment, or nothing. Removing the field resets it to 1, so an upgrade must not remove it,
+and must not add it either, because a rollback would remove it. With server-side apply, it can go once Helm no longer owns it.
+Releases without the annotation had it, except at their installation with autoscaling, and with autoscaling in chart 0.7.0.
+*/}}
+{{- define "robustmq.keptReplicas" -}}
+{{- with lookup "apps/v1" "Deployment" .Release.Namespace .name }}
+{{- $wasScaled := lookup "autoscaling/v2" "HorizontalPodAutoscaler" $.Release.Namespace $.name }}
+{{- $isOfChart07 := and (hasSuffix ":0.7.0" (first .spec.template.spec.containers).image) (not $.Values.image.tag) }}
+{{- $recorded := dig "metadata" "annotations" "robustmq/replicas" "" . }}
+{{- $isKept := not (and $wasScaled (or (eq (int $.Release.Revision) 2) $isOfChart07)) }}
+{{- if $recorded }}{{ $isKept = eq $recorded "set" }}{{ end }}
+{{- range .metadata.managedFields }}
+{{- if and (eq .manager "helm") (eq .operation "Apply") }}{{ $isKept = hasKey (dig "fieldsV1" "f:spec" dict .) "f:replicas" }}{{ end }}
+{{- end }}
+{{- if $isKept }}{{ int $.installed }}{{ end }}
+{{- else }}
+{{- with .installed }}{{ int . }}{{ end }}
+{{- end }}
 {{- end }}
 
 {{/* The fields that server and backup pods share. The security contexts repeat their defaults for `--reuse-values`. */}}

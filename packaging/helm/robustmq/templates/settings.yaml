@@ -12,13 +12,14 @@
 {{- if lookup "apps/v1" "StatefulSet" .Release.Namespace (ternary $name (printf "%s-meta" $name) (ne $meta.role "")) }}
 {{- fail "split.enabled cannot change, because the new pods would start with empty volumes. Install another release." }}
 {{- end }}
-{{- /* Only pods with join have a startup probe. */}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $meta.name | dig "spec" "template" "spec" "containers" list }}
-{{- $wasJoining := and (not (empty $running)) (hasKey (first $running | default dict) "startupProbe") }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $meta.name }}
+{{- /* The settings record the mode in every version of the chart: only explicit ids have a node_id. */}}
+{{- $previous := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" (printf "%s-0.toml" $meta.name) "" }}
+{{- $wasJoining := and (not (empty $previous)) (not (regexMatch `(?m)^node_id =` $previous)) }}
 {{- if and $wasJoining (not $meta.isJoining) }}
 {{- fail "this release uses join, and its volumes belong to a cluster that assigns the node ids. Set join.enabled to true, or upgrade with --reuse-values." }}
 {{- end }}
-{{- $isMoving := and $meta.isJoining (not (empty $running)) (not $wasJoining) }}
+{{- $isMoving := and $meta.isJoining (not (empty $previous)) (not $wasJoining) }}
 {{- /* In a move to join, --reuse-values makes the defaults of an earlier chart look like given values. */}}
 {{- range $sets }}
 {{- $isScaled := and .isStateless (dig "autoscaling" "enabled" false .Values) }}
@@ -42,7 +43,9 @@
 {{- $listed := list }}
 {{- range $pod, $_ := $meta.Values.nodeIds }}{{ $listed = append $listed (printf "%s-%d.%s-nodes:1228" $meta.name $pod $name) }}{{ end }}
 {{- $_ := set $defaults "join" $listed }}
-{{- $_ = set $defaults "meta" (ternary (dict "bootstrap" true) dict (eq (len $listed) 1)) }}
+{{- /* An upgrade never adds bootstrap, and keeps it only while the pod may still have to found its cluster. */}}
+{{- $isFounding := and (regexMatch `(?m)^\s*bootstrap = true` $previous) (not (dig "status" "readyReplicas" 0 $running)) }}
+{{- $_ = set $defaults "meta" (ternary (dict "bootstrap" true) dict (and (eq (len $listed) 1) (or $isFounding (not (or $running $previous))))) }}
 {{- if $meta.Values.zones.byNodeId }}
 {{- fail "zones.byNodeId needs fixed node ids. With join, the pods read their zone from their labels." }}
 {{- end }}
@@ -50,7 +53,9 @@
 {{- if and $isMoving (not (or (hasKey $tls "from_secret") $tls.ca)) }}
 {{- /* Chart 0.7.0 let an upgrade omit join.enabled. The first pod is replaced last, so it shows what the release was. */}}
 {{- $first := lookup "v1" "Pod" .Release.Namespace (printf "%s-0" $meta.name) | dig "spec" "containers" list | first | default dict }}
-{{- if not (hasKey $first "startupProbe") }}
+{{- $template := dig "spec" "template" "spec" "containers" list $running | first | default dict }}
+{{- $hasProbeOfJoin := and (eq (dig "startupProbe" "failureThreshold" 0 $first | int) 1800) (not (hasKey $template "startupProbe")) }}
+{{- if not $hasProbeOfJoin }}
 {{- fail "the running pods use no TLS, and could not reach those with join. Set settings.grpc.tls.from_secret to false." }}
 {{- end }}
 {{- end }}

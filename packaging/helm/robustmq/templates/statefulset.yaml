@@ -4,18 +4,22 @@
 {{- $zoneSpread := .Values.zones.spread | default (ternary "none" "preferred" (eq .role "")) }}
 {{- $autoscaling := .Values.autoscaling | default dict }}
 {{- $waitSeconds := ternary 0 .Values.replicationWaitSeconds .isStateless }}
+{{- $replicas := int .pods | toString }}
+{{- $annotations := dict }}
+{{- if and .isStateless $autoscaling.enabled }}
+{{- $replicas = include "robustmq.keptReplicas" . }}
+{{- $annotations = dict "robustmq/replicas" (ternary "omitted" "set" (empty $replicas)) }}
+{{- end }}
 ---
 apiVersion: apps/v1
 kind: {{ ternary "Deployment" "StatefulSet" .isStateless }}
 metadata:
   name: {{ .name }}
-  {{- include "robustmq.metadata" (list .) | nindent 2 }}
+  {{- include "robustmq.metadata" (list . $annotations) | nindent 2 }}
 spec:
   {{- if .isStateless }}
-  {{- if not $autoscaling.enabled }}
-  replicas: {{ int .pods }}
-  {{- else if .installed }}
-  replicas: {{ int .installed }} # removing the field would reset it to 1
+  {{- with $replicas }}
+  replicas: {{ . }}
   {{- end }}
   strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } }
   {{- else }}
