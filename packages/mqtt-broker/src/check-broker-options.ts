@@ -22,6 +22,7 @@ import { checkStorages } from './log/stream-shard-assignment.js';
 import { type BrokerOptions, type ListenerOptions, resolveBrokerOptions } from './options.js';
 import { openQueueWarning } from './queues/queue-consumers.js';
 import { resolveQueueEntries } from './routing/share-group-policy.js';
+import { checkQuic } from './transport/quic-listener.js';
 import { TlsCredentials } from './transport/tls-credentials.js';
 import { TrustedAddressSet } from './transport/trusted-address-set.js';
 
@@ -116,7 +117,8 @@ function checkHolders(given: NonNullable<BrokerOptions['engine']>, { storages }:
 }
 
 async function checkListener(listener: ListenerOptions, deps: CheckBrokerDeps): Promise<void> {
-  if (listener.kind !== 'quic') new TrustedAddressSet(listener.proxyProtocol ?? []);
+  if (listener.kind === 'quic') await checkQuic(listener.tls);
+  else new TrustedAddressSet(listener.proxyProtocol ?? []);
   if (listener.kind === 'ws' || listener.kind === 'wss') new TrustedAddressSet(listener.trustedProxies ?? []);
   if (listener.kind === 'tcp' || listener.kind === 'ws') return;
   const { clock, logger, onTlsProblem = (problem) => logger.warn(problem) } = deps;

@@ -1,12 +1,19 @@
-// MQTT over QUIC on real datagrams, with third-party clients on both layers: quiche and MQTT.js.
+// MQTT over QUIC on real datagrams, with third-party clients on both layers: quiche, aioquic and MQTT.js.
 
+import { execFile, spawnSync } from 'node:child_process';
+import { createSocket, Socket } from 'node:dgram';
 import { EventEmitter, once } from 'node:events';
 import { connect } from 'node:net';
-import { describe, expect, it } from '@jest/globals';
+import { homedir } from 'node:os';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { AssertionFailure } from '@robustmq/stdx/assert';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { MqttClient } from 'mqtt';
 import { encodeConnect, encodeSubscribe } from '../src/client/index.js';
@@ -14,6 +21,7 @@ import { createBroker } from '../src/index.js';
 import { OpenSocketLimiter } from '../src/limits/open-socket-limiter.js';
 import type { LimitOptions, ListenerOptions } from '../src/options.js';
 import { listenQuic } from '../src/transport/quic-listener.js';
+import { StreamTransport } from '../src/transport/stream-transport.js';
 import type { ClientTransport } from '../src/transport/transport.js';
 import { WebStreamDuplex } from '../src/transport/web-stream-duplex.js';
 import { newAuthority, toFiles } from './test-certificates.js';
@@ -207,4 +215,94 @@ whereQuicRuns('QUIC', () => {
     });
     await expect(second).rejects.toMatchObject({ code: 'ADDRESS_IN_USE' });
   });
+});
+
+const env = { ...process.env, PYTHONPATH: `${homedir()}/.cache/robustmq/aioquic` };
+const hasAioquic = spawnSync('python3', ['-c', 'import aioquic'], { env }).status === 0;
+if (!hasAioquic) process.stderr.write('skipped: an independent QUIC client, because aioquic is not installed\n');
+
+whereQuicRuns('A QUIC listener', () => {
+  afterEach(() => void jest.restoreAllMocks());
+
+  /** Returns the first byte of the response. */
+  async function logIn(port: number): Promise<number | undefined> {
+    const client = await dial(port, 'mqtt');
+    const stream = new WebStreamDuplex(client.connection.newStream());
+    stream.write(encodeConnect({ ...plainConnect, clientId: 'one' }));
+    const [response] = await once(stream, 'data');
+    stream.destroy();
+    await client.destroy({ force: true });
+    return response?.[0];
+  }
+
+  (hasAioquic ? it : it.skip)(
+    'serves aioquic, also if it sends early',
+    async () => {
+      await using broker = await open();
+      const program = fileURLToPath(new URL('aioquic-client.py', import.meta.url));
+      const { stdout } = await promisify(execFile)('python3', [program, String(broker.addresses[0]?.port)], { env });
+      expect(stdout).toContain('invites early data: False');
+      expect(stdout.match(/ 2002000040020001$/gm)).toHaveLength(4); // CONNACK and PUBACK
+    },
+    90_000,
+  );
+
+  it('drops malformed datagrams of each type and version', async () => {
+    await using broker = await open();
+    await using socket = createSocket('udp4');
+    const [port, prng] = [broker.addresses[0]?.port ?? 0, createPrng(1)];
+    const bytes = (length: number) => Array.from({ length }, () => prng.between(0, 255));
+    const field = (length = prng.pick([0, 8, 20, 20, 63, 255])) => [length, ...bytes(length)];
+    for (let count = 0; count < 1_000; count++) {
+      const header = [...bytes(1), 0, 0, 0, prng.pick([0, 1, 1, 9]), ...field(), ...field(), ...field()];
+      const datagram = Buffer.concat([Buffer.from(header)], prng.pick([prng.between(0, 99), 1200]));
+      await new Promise((resolve) => socket.send(datagram, port, '127.0.0.1', () => setImmediate(resolve)));
+    }
+    expect(await logIn(port)).toBe(0x20);
+  }, 90_000);
+
+  it('repeats a datagram that the kernel has refused', async () => {
+    const { send } = Socket.prototype;
+    let [port, sends] = [0, 0];
+    jest.spyOn(Socket.prototype, 'send').mockImplementation(function (this: Socket, ...args: unknown[]) {
+      if (this.address().port !== port || ++sends !== 2) return Reflect.apply(send, this, args);
+      const error = Object.assign(new Error('send EPERM'), { code: 'EPERM' });
+      this.emit('error', error);
+      (args.at(-1) as (error: Error) => void)(error);
+    });
+    await using broker = await open();
+    port = broker.addresses[0]?.port ?? 0;
+    expect([await logIn(port), sends > 2]).toEqual([0x20, true]);
+  }, 90_000);
+
+  it.each([
+    [new Error('unexpected'), 0],
+    [new AssertionFailure('ours'), 1],
+  ])(
+    'closes a connection after %s, and rethrows only an assertion',
+    async (error, count) => {
+      const [uncaught, enqueue] = [[] as unknown[], queueMicrotask];
+      jest.spyOn(globalThis, 'queueMicrotask').mockImplementation((task) =>
+        enqueue(() => {
+          try {
+            task();
+          } catch (thrown) {
+            uncaught.push(thrown);
+          }
+        }),
+      );
+      jest.spyOn(StreamTransport.prototype, 'open').mockImplementationOnce(function (this: StreamTransport, receiver) {
+        this.open(receiver);
+        throw error;
+      });
+      await using broker = await open();
+      const client = await dial(broker.addresses[0]?.port ?? 0, 'mqtt', { maxIdleTimeout: 0 });
+      new WebStreamDuplex(client.connection.newStream())
+        .on('error', () => {})
+        .write(encodeConnect({ ...plainConnect, clientId: 'one' }));
+      await client.closedP;
+      expect(uncaught).toEqual(Array(count).fill(error));
+    },
+    90_000,
+  );
 });

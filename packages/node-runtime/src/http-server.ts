@@ -255,11 +255,8 @@ function listen(server: Server, bind: Address): Promise<void> {
     const failed = (error: Error) => {
       reject(listenError(error, { what: 'the HTTP server', address: bind, setting: 'http.bind' }));
     };
-    server.once('error', failed);
-    server.listen({ host: bind.host, port: bind.port, exclusive: true }, () => {
-      server.off('error', failed);
-      resolve();
-    });
+    server.on('error', failed); // a later accept(2) error affects only one client
+    server.listen({ host: bind.host, port: bind.port, exclusive: true }, resolve);
   });
 }
 

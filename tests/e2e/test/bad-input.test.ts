@@ -141,6 +141,9 @@ describe('the configuration', () => {
     const { code, said } = await refused({ dataPath: await directory(), set });
     expect(code).toBe(78);
     expectClear(said, 'npm install "@matrixai/quic@^2.0.9"', 'quic');
+    const flags = Object.entries(set).flatMap((entry) => ['--set', entry.join('=')]);
+    const checked = await runCommand(['config', 'check', ...flags], { cwd: await directory() });
+    expect(checked).toMatchObject({ code: 78, stderr: expect.stringContaining('needs the package @matrixai/quic') });
   });
 });
 

@@ -16,6 +16,7 @@ export function useExclusivePorts(server: Server): void {
     const listener: NetServer = create.apply(server, args);
     const listen = listener.listen.bind(listener);
     trackOwnPort(listener);
+    listener.on('error', () => {}); // grpc-js handles only bind errors; an accept(2) error would end the process
     return Object.assign(listener, {
       listen: (address: ListenOptions, onListening: () => void) => listen({ ...address, exclusive: true }, onListening),
     });

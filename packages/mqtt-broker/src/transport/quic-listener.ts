@@ -10,14 +10,16 @@ import type { QUICConnection, QUICServer, QUICStream } from '@matrixai/quic';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { connectTimedOut } from '../limits/refused-connection-log.js';
 import { MqttError } from '../protocol/errors.js';
 import { closedBecause } from './connection-closed-error.js';
 import { bindError, type Listener, type OpenListenerDeps } from './listener-interface.js';
 import type { ResolvedListener } from './listener-options.js';
+import { hangUp, on, startContained } from './quic-containment.js';
 import { StreamTransport } from './stream-transport.js';
 import { hostOfUrl } from './tcp-listener.js';
-import { TlsCredentials } from './tls-credentials.js';
+import { TlsCredentials, type TlsOptions } from './tls-credentials.js';
 import { type Liveness, type PeerAddress, plainAddress, scopeOf } from './transport.js';
 import { WebStreamDuplex } from './web-stream-duplex.js';
 
@@ -40,13 +42,7 @@ export async function listenQuic(
   { keepAliveMs = KEEP_ALIVE_MS } = {},
 ): Promise<Listener> {
   const { host, port, tls } = options;
-  if (tls.certificates.length > 1) {
-    throw new MqttError(
-      'INVALID_OPTION',
-      'a QUIC listener presents only one certificate: use one that covers every host',
-    );
-  }
-  const quic = await loadQuic();
+  const quic = await loadQuic(tls);
   const credentials = await TlsCredentials.load(tls, deps);
   const server = new quic.QUICServer({
     crypto: tokenCrypto(),
@@ -54,6 +50,7 @@ export async function listenQuic(
       ...pem(credentials.serverOptions),
       applicationProtos: ['mqtt'],
       verifyPeer: false,
+      enableEarlyData: false, // sessions do not resume
       maxIdleTimeout: NO_IDLE_TIMEOUT,
       keepAliveIntervalTime: keepAliveMs,
       initialMaxData: RECEIVE_WINDOW_BYTES,
@@ -64,15 +61,13 @@ export async function listenQuic(
     minIdleTimeout: deps.connectTimeoutMs,
     logger: loggerFor(deps.logger) as never, // implements only the methods in use
   });
-  const clients = new QuicClients(quic, deps);
-  server.addEventListener(
-    quic.events.EventQUICServerConnection.name,
-    (event: InstanceType<Quic['events']['EventQUICServerConnection']>) => {
-      clients.take(event.detail);
-    },
-  );
+  const clients = new QuicClients(deps);
+  on(server, 'EventQUICServerConnection', (connection: QUICConnection) => clients.take(connection));
+  const errors = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 5, windowMs: 60_000 });
   try {
-    await server.start({ host, port });
+    await startContained(server, { host, port }, (error) =>
+      errors.log({ error: errorMessage(rootCause(error)) }, 'a QUIC datagram or connection was dropped'),
+    );
   } catch (error) {
     throw bindError({ host, port }, rootCause(error));
   }
@@ -101,16 +96,13 @@ function listenerOf(
 }
 
 class QuicClients {
-  readonly #quic: Quic;
   readonly #deps: OpenListenerDeps;
 
-  constructor(quic: Quic, deps: OpenListenerDeps) {
-    this.#quic = quic;
+  constructor(deps: OpenListenerDeps) {
     this.#deps = deps;
   }
 
   take(connection: QUICConnection): void {
-    const { events } = this.#quic;
     const { clock, sockets, connectTimeoutMs, refusals } = this.#deps;
     const address = plainAddress(connection.remoteHost);
     const peer: PeerAddress = { address, port: connection.remotePort, scope: scopeOf(address) };
@@ -120,24 +112,20 @@ class QuicClients {
       refusals.log({ address }, connectTimedOut('its CONNECT'));
       client.destroy();
     });
-    connection.addEventListener(events.EventQUICConnectionStopped.name, () => {
+    on(connection, 'EventQUICConnectionStopped', () => {
       deadline.cancel();
       sockets.leave(client);
     });
     let isServed = false;
-    connection.addEventListener(
-      events.EventQUICConnectionStream.name,
-      (event: InstanceType<Quic['events']['EventQUICConnectionStream']>) => {
-        const stream = event.detail;
-        if (isServed || stream.type !== 'bidi')
-          stream.cancel(new MqttError('PROTOCOL_ERROR', 'only one stream may carry MQTT'));
-        else {
-          deadline.cancel(); // the CONNECT timeout applies from here
-          this.#serve(stream, { connection, peer });
-        }
-        isServed = true;
-      },
-    );
+    on(connection, 'EventQUICConnectionStream', (stream: QUICStream) => {
+      if (isServed || stream.type !== 'bidi')
+        stream.cancel(new MqttError('PROTOCOL_ERROR', 'only one stream may carry MQTT'));
+      else {
+        deadline.cancel(); // the CONNECT timeout applies from here
+        this.#serve(stream, { connection, peer });
+      }
+      isServed = true;
+    });
   }
 
   #serve(
@@ -179,14 +167,6 @@ class QuicTransport extends StreamTransport {
 
   get #packetsReceived(): number {
     return Reflect.get(this.#connection, 'conn').stats().recv; // the untyped quiche connection
-  }
-}
-
-async function hangUp(connection: QUICConnection): Promise<void> {
-  try {
-    await connection.stop({ isApp: true, errorCode: 0, reason: Buffer.alloc(0), force: true });
-  } catch {
-    // The peer has already closed the stream.
   }
 }
 
@@ -234,7 +214,18 @@ function rootCause(error: unknown): unknown {
   return error instanceof Error && error.cause !== undefined ? rootCause(error.cause) : error;
 }
 
-async function loadQuic(): Promise<Quic> {
+/** Rejects as a start would, without binding. Errors: INVALID_OPTION, PACKAGE_MISSING. */
+export async function checkQuic(tls: Pick<TlsOptions, 'certificates'>): Promise<void> {
+  await loadQuic(tls);
+}
+
+async function loadQuic(tls: Pick<TlsOptions, 'certificates'>): Promise<Quic> {
+  if (tls.certificates.length > 1) {
+    throw new MqttError(
+      'INVALID_OPTION',
+      'a QUIC listener presents only one certificate: use one that covers every host',
+    );
+  }
   try {
     return await import('@matrixai/quic');
   } catch (cause) {
