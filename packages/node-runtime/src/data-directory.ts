@@ -15,6 +15,7 @@
 import { randomUUID } from 'node:crypto';
 import { access, constants } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { confirmLock } from '@robustmq/meta-raft/internal';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
@@ -191,7 +192,7 @@ async function takeLock(path: string, { disk, clock = systemClock, log }: DataDi
     log?.warn(`waiting for the lock of ${path}. On a network file system, that of a crashed server expires after 20 s`),
   );
   try {
-    return await disk.lock(path);
+    return await confirmLock(await disk.lock(path), join(path, 'meta'));
   } catch (error) {
     if (!(error instanceof CodedError) || error.code !== 'DIRECTORY_IN_USE') throw error;
     throw new RuntimeError('DATA_PATH_IN_USE', `the data directory is locked: ${error.message}`, { cause: error });

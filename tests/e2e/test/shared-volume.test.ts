@@ -71,6 +71,26 @@ it.concurrent('a second machine is refused, and takes over from a paused server,
   expect([await snapshot(dataPath), isAcknowledged]).toEqual([before, false]);
 }, 120_000);
 
+it.concurrent('a container with another mount is refused by the file lock, and starts after a crash', async () => {
+  const dataPath = await newDirectory();
+  const first = start({ dataPath });
+  await first.ready();
+  first.signal('SIGSTOP');
+  // Its locks as that container sees them: silent, and with a pid that it does not have.
+  for (const name of await readdir(dataPath, { recursive: true })) {
+    if (!name.includes('LOCK-')) continue;
+    await rm(join(dataPath, name));
+    await writeFile(join(dataPath, name.replace(/LOCK-.*/, 'LOCK-4194305-1-aaaaaaaa-1')), '');
+  }
+  const read = () => readFile(join(dataPath, 'admin.token'), 'utf8'); // the first file that a start writes
+  const before = await read();
+  const refused = startOn('a', dataPath);
+  await expect(refused.ready()).rejects.toThrow(/ended with 69.*through another mount/s);
+  expect(await read()).toEqual(before);
+  await first.end('SIGKILL');
+  await startOn('a', dataPath).ready();
+}, 120_000);
+
 it.concurrent('a damaged join.json is reported and rebuilt, and founds no cluster', async () => {
   const dataPath = await newDirectory();
   const address = `127.0.0.1:${await freePort()}`;

@@ -2,6 +2,7 @@
 
 export { MetaError } from '../errors.js';
 export { bearerCheck } from './bearer-check.js';
+export { confirmLock } from '../storage/directory-lock.js';
 export { persistClockSteps } from './clock-step-store.js';
 export { DEFAULT_REQUEST_LIMITS } from './connect-options.js';
 export { FencedMetaClient, raiseFence } from './fenced-meta-client.js';

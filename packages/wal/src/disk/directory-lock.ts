@@ -9,7 +9,8 @@
 //
 // Node.js has no flock(), so the file is a Unix socket on which the holder listens. The kernel accepts connections as
 // long as the process exists, even if it is paused, and refuses them once it has exited. This also works between
-// containers that share the directory but not their pids.
+// containers that share the directory but not their pids. Through another mount, the socket is silent although its
+// holder lives, so a holder whose process is visible always counts.
 //
 // On Windows, the holder keeps the file open without sharing it, so that nobody else can open it until the holder exits.
 //
@@ -26,7 +27,7 @@
 //
 // The last two tell a contender on the same machine whether its probe of the holder is conclusive.
 //
-// Not covered: two containers on a local file system without sockets, and two machines that do not run Linux or Windows.
+// Left to LevelDB's file lock: a holder without a lease that neither answers nor is visible.
 
 import { randomInt, randomUUID } from 'node:crypto';
 import fs from 'node:fs';
@@ -41,7 +42,7 @@ import { WINDOWS_EXCLUSIVE } from '@robustmq/stdx/private-files';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { WalError } from '../errors.js';
 import type { DiskLock } from './disk.js';
-import { type ForeignLease, isOnSharedFileSystem, isRenewed, Lease, takeOver } from './lease.js';
+import { type ForeignLease, isOnSharedFileSystem, isRenewed, Lease, TAKEOVER_MS, takeOver } from './lease.js';
 
 interface Holder {
   readonly pid: number;
@@ -80,10 +81,16 @@ export async function contendForDirectory(given: string, clock: Clock = systemCl
   const name = `LOCK-${process.pid}-${start === 'gone' ? 0 : start}-${await bootId()}-${count++}`;
   assert(parseHolder(name)?.pid === process.pid, 'the lock file name can be parsed');
   const contention = { given, directory, name, clock, isShared: await isOnSharedFileSystem(directory) };
-  await removeDeadLocks(contention);
+  const { isTakeover, unproven } = await removeDeadLocks(contention);
   const lease = contention.isShared ? await addLease(contention) : undefined;
   let removeFile: Close | undefined;
+  // By then, LevelDB's file lock has refused this process if their holder lives.
+  const cleanup =
+    unproven.length > 0
+      ? clock.setTimer(TAKEOVER_MS, () => void removeLocks(directory, unproven).catch(() => {}))
+      : undefined;
   const release = async (): Promise<void> => {
+    cleanup?.cancel();
     try {
       await removeFile?.();
     } finally {
@@ -93,12 +100,12 @@ export async function contendForDirectory(given: string, clock: Clock = systemCl
   try {
     removeFile = await makeOwnFile(directory, name);
     await removeDeadLocks(contention);
-    await lease?.confirm(path.join(directory, name));
+    await lease?.confirm({ lockFile: path.join(directory, name), isTakeover });
   } catch (error) {
     await release();
     throw error;
   }
-  return { release, lost: lease?.lost };
+  return { release, lost: lease?.lost, isUnproven: unproven.length > 0 };
 }
 
 interface Contention {
@@ -118,18 +125,34 @@ async function addLease({ given, directory, name, clock }: Contention) {
   return { lost: lease.lost, ...(await lease.add(leaseDirectory, [directory, path.resolve(given)])) };
 }
 
-/** Rejects with DIRECTORY_IN_USE, and removes nothing, if another process may hold the lock. */
-async function removeDeadLocks({ given, directory, name, isShared, clock }: Contention): Promise<void> {
+/**
+ * Rejects with DIRECTORY_IN_USE, and removes nothing, if another process may hold the lock. Leaves the `unproven` locks,
+ * whose holder may be in another container, on the disk behind this mount.
+ */
+async function removeDeadLocks({ given, directory, name, isShared, clock }: Contention) {
   const others = (await listLocks(directory)).filter((other) => other.name !== name);
+  let isTakeover = false;
   for (const other of others) {
     const { holder, lease } = other;
     if (await holds(directory, other.name, holder)) throw await inUse(given, holder);
     if (lease === undefined) {
       if (isShared && holder.boot !== (await bootId())) throw mayBeInUse(given, holder);
-    } else if (!(await isProbeConclusive(directory, other)) && !(await takeOver(lease, clock)))
-      throw await inUse(given, holder);
+    } else if (!(await isProbeConclusive(directory, other))) {
+      const state = await takeOver(lease, clock);
+      if (state === 'renewed') throw await inUse(given, holder);
+      isTakeover ||= state === 'expired';
+    }
   }
-  for (const other of others) {
+  const unproven = others.filter(({ lease }) => isShared && lease === undefined);
+  await removeLocks(
+    directory,
+    others.filter((other) => !unproven.includes(other)),
+  );
+  return { isTakeover: isTakeover && unproven.length === 0, unproven };
+}
+
+async function removeLocks(directory: string, locks: readonly LockFile[]): Promise<void> {
+  for (const other of locks) {
     await fs.promises.rm(path.join(directory, other.name), { force: true });
     if (other.lease) await fs.promises.rm(other.lease.directory, { recursive: true, force: true });
   }
@@ -229,17 +252,17 @@ async function listenOn(directory: string, name: string): Promise<Close | undefi
   server.unref();
   try {
     await new Promise<void>((resolve, reject) => {
-      server.once('error', reject);
+      server.on('error', reject); // a later accept(2) error is ignored
       // Any user who can read the directory may probe the socket. Without `exclusive`, the primary process of
       // node:cluster would listen for its workers.
       server.listen({ path: socketPath.path, exclusive: true, readableAll: true, writableAll: true }, resolve);
     });
-    return () => new Promise((resolve) => server.close(() => resolve()));
+    // The path stays valid, so that isCopy() can follow it, and a thread that ends removes its file.
+    return () => new Promise((resolve) => server.close(resolve)).then(socketPath.close);
   } catch (error) {
+    await socketPath.close();
     if (isOutOfDescriptors(error)) throw error;
     return undefined; // the plain file is tried next, and reports any problem with the directory
-  } finally {
-    await socketPath.close();
   }
 }
 
@@ -251,15 +274,37 @@ async function holds(directory: string, name: string, holder: Holder): Promise<b
   const socketPath = await shortPath(directory, name);
   if (!socketPath) return isAlive(holder);
   try {
-    return await new Promise<boolean>((resolve) => {
+    const answers = await new Promise<boolean>((resolve) => {
       const socket = net.connect(socketPath.path);
       socket.once('connect', () => resolve(true));
       // Any other error, such as a full backlog, means that the socket has a listener.
       socket.once('error', ({ code }: NodeJS.ErrnoException) => resolve(code !== 'ECONNREFUSED' && code !== 'ENOENT'));
       socket.once('connect', () => socket.destroy());
     });
+    // Without a start time, the pid may belong to another process by now.
+    return answers || (holder.start !== '0' && (await isAlive(holder)) && !(await isCopy(directory, name, holder)));
   } finally {
     await socketPath.close();
+  }
+}
+
+/** Whether a live holder is known to listen in another local directory, of which this one is a copy or a snapshot. */
+async function isCopy(directory: string, name: string, { pid }: Holder): Promise<boolean> {
+  const describe = async (file: string) => ({
+    isShared: await isOnSharedFileSystem(file),
+    type: (await fs.promises.statfs(file)).type,
+    ctimeMs: (await fs.promises.stat(file)).ctimeMs,
+  });
+  try {
+    const sockets = await fs.promises.readFile(`/proc/${pid}/net/unix`, 'utf8');
+    const [, self, bound] = new RegExp(` (/proc/self)?(/.*${name})$`, 'm').exec(sockets) ?? [];
+    if (bound === undefined) return false;
+    const original = await describe(`/proc/${pid}${self ? '' : '/root'}${bound}`);
+    const here = await describe(path.join(directory, name));
+    // A stacked file system, such as an overlay, shows the same file with another type.
+    return !original.isShared && !here.isShared && (original.type === here.type || original.ctimeMs !== here.ctimeMs);
+  } catch {
+    return false;
   }
 }
 
@@ -276,10 +321,10 @@ async function shortPath(directory: string, name: string): Promise<ShortPath | u
   const whole = path.resolve(directory, name);
   if (Buffer.byteLength(whole) <= SOCKET_PATH_MAX) return { path: whole, close: async () => {} };
   if (!fs.existsSync('/proc/self/fd')) return linkedPath(directory, name).catch(() => undefined);
-  const open = await fs.promises.open(directory, 'r');
-  const short = `/proc/self/fd/${open.fd}/${name}`;
+  const fd = await promisify(fs.open)(directory, 'r');
+  const short = `/proc/self/fd/${fd}/${name}`;
   assert(short.length <= SOCKET_PATH_MAX, 'the short path fits a socket');
-  return { path: short, close: () => open.close() };
+  return { path: short, close: () => promisify(fs.close)(fd) };
 }
 
 /** Reaches the directory through a symbolic link. It is in /tmp, because TMPDIR is long on macOS. */

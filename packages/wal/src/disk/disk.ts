@@ -35,6 +35,8 @@ export interface DiskLock {
   release(): Promise<void>;
   /** On a network file system, aborts if another process has taken the lock over. Writes fail from then on. */
   readonly lost?: AbortSignal | undefined;
+  /** @internal The previous holder could not be checked. Test a file lock that it would hold before writing. */
+  readonly isUnproven?: boolean;
 }
 
 export interface Disk {

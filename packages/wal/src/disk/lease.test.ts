@@ -1,9 +1,12 @@
+import { once } from 'node:events';
 import fs from 'node:fs';
+import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { type Clock, ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { isHeldElsewhere, takeDirectoryLock } from './directory-lock.js';
+import { breakFileLock } from './lease.js';
 import { nodeDisk } from './node-disk.js';
 
 const NFS = 0x6969;
@@ -154,4 +157,54 @@ it('a local file system gets no lease and no timer', async () => {
   const lock = await takeDirectoryLock(directory, { ...systemClock, setTimer });
   expect([files().length, lock.lost, setTimer.mock.calls]).toEqual([1, undefined, []]);
   await lock.release();
+});
+
+it.each([
+  ['no lease', true],
+  ['a released lease', true],
+  ['an abandoned lease', false],
+])('after %s, a file lock remains: %s', async (found, remains) => {
+  const file = path.join(directory, 'LOCK');
+  fs.writeFileSync(file, '');
+  if (found !== 'no lease') foreignLock(directory, found);
+  const release = () =>
+    fs.rmSync(path.join(directory, `${FOREIGN}.a released lease.1.1`), { recursive: true, force: true });
+  const lock = await takeDirectoryLock(directory, impatientClock(release));
+  await breakFileLock(file);
+  expect(fs.existsSync(file)).toBe(remains);
+  await lock.release();
+});
+
+describe.each(['short', 'long'.repeat(30)])('a silent socket', (original) => {
+  /** Locks a local directory, and shows its lock file in another one. */
+  async function showLock(rename = (name: string) => name) {
+    fileSystemType = 0xef53;
+    const [own, other] = [path.join(directory, original), path.join(directory, 'other')];
+    for (const place of [own, other]) fs.mkdirSync(place);
+    const lock = await takeDirectoryLock(own);
+    const file = path.join(other, rename(String(fs.readdirSync(own))));
+    await using server = net.createServer().listen(`${directory}/s`);
+    await once(server, 'listening');
+    fs.renameSync(`${directory}/s`, file);
+    return { other, file, [Symbol.asyncDispose]: lock.release };
+  }
+
+  it('of a visible process holds the lock through another mount, but not in a local copy', async () => {
+    await using shown = await showLock();
+    fileSystemType = NFS;
+    await expect(takeDirectoryLock(shown.other)).rejects.toMatchObject({ code: 'DIRECTORY_IN_USE' });
+    fileSystemType = 0xef53;
+    await (await takeDirectoryLock(shown.other)).release();
+  });
+
+  it('of another container is removed only after the lock has been held for a while', async () => {
+    await using shown = await showLock((name) => name.replace(/\d+/, '4194305')); // above every pid
+    fileSystemType = NFS;
+    const clock = new ManualClock();
+    const lock = await takeDirectoryLock(shown.other, clock);
+    expect([lock.isUnproven, fs.existsSync(shown.file)]).toEqual([true, true]);
+    await clock.advance(20_000);
+    while (fs.existsSync(shown.file)) await new Promise(setImmediate);
+    await lock.release();
+  });
 });

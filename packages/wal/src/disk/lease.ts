@@ -22,7 +22,7 @@ import { WalError } from '../errors.js';
 // Other releases rely on these times.
 const RENEW_MS = 2_000;
 const VALID_MS = 10_000;
-const TAKEOVER_MS = 20_000;
+export const TAKEOVER_MS = 20_000;
 const EXPIRED = 'expired';
 
 const POLL_MS = 250;
@@ -61,6 +61,8 @@ interface LeasedLock {
   readonly roots: readonly string[];
   /** Set once the lock is held. */
   lockFile?: string;
+  /** Whether it replaces a lock whose lease has expired. */
+  isTakeover?: boolean;
   counter: number;
 }
 
@@ -108,8 +110,8 @@ export class Lease {
       this.#schedule();
     });
     return {
-      confirm: (lockFile: string): Promise<void> => {
-        lock.lockFile = lockFile;
+      confirm: (held: Pick<LeasedLock, 'lockFile' | 'isTakeover'>): Promise<void> => {
+        Object.assign(lock, held);
         return this.#renew();
       },
       remove: () => this.#queue.run(() => this.#remove(lock)),
@@ -195,11 +197,11 @@ async function isFound(call: Promise<unknown>): Promise<boolean> {
 }
 
 /** Returns the lease of this process that covers a path. Undefined on a local file system. */
-export function leaseOf(name: string): Lease | undefined {
+export function leaseOf(name: string, isWanted = (_lock: LeasedLock) => true): Lease | undefined {
   if (covered.size === 0) return undefined;
   const absolute = path.resolve(name) + path.sep;
-  for (const [{ roots }, lease] of covered)
-    if (roots.some((root) => absolute.startsWith(root + path.sep))) return lease;
+  for (const [lock, lease] of covered)
+    if (isWanted(lock) && lock.roots.some((root) => absolute.startsWith(root + path.sep))) return lease;
   return undefined;
 }
 
@@ -209,11 +211,11 @@ export function guardWrite<Result>(name: string, write: () => Promise<Result>): 
 }
 
 /**
- * Deletes a file that serves only for an fcntl() lock, if a lease of this process covers it. The file server may keep that
- * lock for a paused or crashed machine. Errors: as guardWrite(). @internal
+ * Deletes a file that serves only for an fcntl() lock, if this process has taken over the lease that covers it. The file
+ * server may keep that lock for a paused or crashed machine. Errors: as guardWrite(). @internal
  */
 export async function breakFileLock(file: string): Promise<void> {
-  await leaseOf(file)?.guard(() => fs.promises.rm(file, { force: true }));
+  await leaseOf(file, ({ isTakeover }) => isTakeover === true)?.guard(() => fs.promises.rm(file, { force: true }));
 }
 
 /** The lease of another process. */
@@ -227,30 +229,33 @@ export async function isRenewed(lease: ForeignLease, clock: Clock): Promise<bool
   return (await observe(lease, 3 * RENEW_MS, clock)).kind === 'renewed';
 }
 
-/** Ends a lease that is not renewed. Returns false if it is. */
-export async function takeOver(lease: ForeignLease, clock: Clock): Promise<boolean> {
+/** Ends a lease that is not renewed. */
+export async function takeOver(lease: ForeignLease, clock: Clock): Promise<LeaseState> {
   const seen = await observe(lease, TAKEOVER_MS, clock);
-  if (seen.kind !== 'unchanged') return seen.kind === 'ended';
+  if (seen.kind !== 'unchanged') return seen.kind;
   const [from, to] = [path.join(lease.directory, seen.counter), path.join(lease.directory, EXPIRED)];
-  if (!(await isFound(fs.promises.rename(from, to)))) return false;
+  if (!(await isFound(fs.promises.rename(from, to)))) return 'renewed';
   expired.add(lease.id);
-  return true;
+  return 'expired';
 }
 
-type Observation = { readonly kind: 'renewed' | 'ended' } | { readonly kind: 'unchanged'; readonly counter: string };
+type LeaseState = 'renewed' | 'expired' | 'released';
+type Observation = { readonly kind: LeaseState } | { readonly kind: 'unchanged'; readonly counter: string };
 
 async function observe({ id, directory }: ForeignLease, forMs: number, clock: Clock): Promise<Observation> {
   const read = async (): Promise<string | undefined> => {
     const listing = fs.promises.readdir(directory);
-    return (await isFound(listing)) ? (await listing).find((name) => /^\d+$/.test(name) || name === EXPIRED) : EXPIRED;
+    return (await isFound(listing))
+      ? (await listing).find((name) => /^\d+$/.test(name) || name === EXPIRED)
+      : 'released';
   };
   const first = expired.has(id) ? EXPIRED : await read();
   const endMs = clock.now() + forMs;
   for (let counter = first; ; counter = await read()) {
-    if (counter === EXPIRED) return { kind: 'ended' };
+    if (counter === EXPIRED || counter === 'released') return { kind: counter };
     if (counter !== first) return { kind: 'renewed' };
     // One listing may miss a file that is being renamed, but not all of them.
-    if (clock.now() >= endMs) return first === undefined ? { kind: 'ended' } : { kind: 'unchanged', counter: first };
+    if (clock.now() >= endMs) return first === undefined ? { kind: 'released' } : { kind: 'unchanged', counter: first };
     await keepProcessAliveFor(clock, pause(clock, POLL_MS));
   }
 }
