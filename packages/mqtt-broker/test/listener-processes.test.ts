@@ -4,6 +4,7 @@ import { EventEmitter, once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { connect as connectTls } from 'node:tls';
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -18,6 +19,7 @@ import { type ListenerOptions, resolveListener } from '../src/transport/listener
 import type { ClientTransport } from '../src/transport/transport.js';
 import { duplexPair } from './duplex-pair.js';
 import { toFiles } from './test-certificates.js';
+import { authority, certificate, list } from './test-hierarchy.js';
 
 class ImmediateClock extends ManualClock {
   override setImmediate(fire: () => void): void {
@@ -27,7 +29,7 @@ class ImmediateClock extends ManualClock {
 
 /** Starts a server with one listener process, which listens on a port. */
 async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
-  const clock = new ImmediateClock();
+  const clock = new ImmediateClock({ wallTimeMs: Date.now() });
   const events = new EventEmitter();
   let kill = () => {};
   const start = () => {
@@ -118,4 +120,19 @@ it('A listener process of another version is killed', async () => {
   const link = new IpcChannel(server, { later: queueMicrotask, onClose: () => {}, receiver });
   link.sendBody(FrameKind.control, 0, JSON.stringify({ what: 'alive', cpuSeconds: 0, frames: FRAMES_VERSION + 1 }));
   expect(await running.ended).toContain('restart the server');
+});
+
+it('The server reports a lockout that a listener process sees', async () => {
+  const root = await authority('root', { signsLists: false });
+  const { pem, key } = await certificate('device', { by: root });
+  const { ca, crl, ...pair } = await toFiles({ cert: pem, key, ca: root.pem, crl: (await list(root)).pem });
+  const tls = { certificates: [pair], ca, crl, clientCertificate: 'required' } as const;
+  await using rig = await listening({ kind: 'tls', port: 0, tls });
+  const { port, files } = rig.listener;
+  expect(files?.problem).toBeUndefined();
+  connectTls({ host: '127.0.0.1', port, cert: pem, key, rejectUnauthorized: false })
+    .on('error', () => {})
+    .resume();
+  while (files?.problem === undefined) await nextTurn();
+  expect(files.problem).toMatch('cRLSign');
 });

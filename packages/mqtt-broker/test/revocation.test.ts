@@ -239,8 +239,6 @@ describe('New files', () => {
     ['an empty CA file', (ca) => writeFile(ca, ''), /every client .* is refused: .* is not a PEM file/],
     ['a truncated CA file', async (ca) => writeFile(ca, (await authority.chain()).slice(0, -99)), /root.*damaged/],
     ['an expired list', () => writeLists(inDays(-1)), /revocation list of "intermediate" .* expired on/],
-    ['a missing list', () => writeLists(inDays(9), ['root']), /no revocation list that the CA "intermediate" has/],
-    ['lists of other CAs of the same names', forgeLists, /no revocation list that the CA "intermediate" has/],
   ])('with %s are refused, but start with a problem', async (_what, spoil, why) => {
     const { ca, credentials, restart } = await load();
     expect(credentials.files.problem).toBeUndefined();
@@ -248,6 +246,17 @@ describe('New files', () => {
     expect(await credentials.reload()).toBe('refused');
     expect(credentials.files).toMatchObject({ failure: expect.stringMatching(why), problem: undefined });
     expect((await restart()).files.problem).toMatch(why);
+  });
+
+  it.each([
+    ['a missing list', () => writeLists(inDays(9), ['root'])],
+    ['lists of other CAs of the same names', forgeLists],
+  ])('with %s keep the previous list, and start without a problem', async (_what, spoil) => {
+    const { credentials, restart } = await load();
+    await spoil();
+    expect(await credentials.reload()).toBe('refused');
+    expect(credentials.files.failure).toMatch('no revocation list that the CA "intermediate" has');
+    expect([credentials.files.problem, (await restart()).files.problem]).toEqual([undefined, undefined]);
   });
 
   it('end the problem of a list that has expired in use, which was announced before', async () => {
@@ -329,7 +338,6 @@ describe.each(['tls', 'wss'] as const)('An open %s connection', (kind) => {
     await publish();
     await reload();
     expect(await kept.ended).toBe(0x98);
-    expect(broker.files[0]?.problem).toMatch(/the CA "intermediate" .* is revoked/);
     await unchecked.works();
     consumer.destroy();
     await readers.close();

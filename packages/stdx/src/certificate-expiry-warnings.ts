@@ -7,6 +7,7 @@ import { type PemPart, partsOfPem } from './pem-validity.js';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
+const NOTICE_SHARE = 1 / 5;
 const NOTICE_MS_MAX = 30 * DAY_MS;
 
 const CONSEQUENCES = {
@@ -95,17 +96,18 @@ export function describeExpiry(files: readonly FileInForce[], nowMs: number): st
   return undefined;
 }
 
-/** Returns undefined unless the part has expired or expires soon. @internal */
+/** Returns undefined unless the part has expired, or its renewal is overdue. @internal */
 export function describePartExpiry(name: string, part: PemPart, nowMs: number): string | undefined {
-  const state = stateOf(part, nowMs);
+  // Lists are renewed later than certificates: by Vault, when a sixth of their lifetime remains.
+  const state = stateOf(part, nowMs, part.kind === 'revocation list' ? NOTICE_SHARE / 2 : NOTICE_SHARE);
   if (state === undefined) return undefined;
   return `${name} ${state === 'over' ? 'expired' : 'expires'} on ${new Date(part.untilMs ?? 0).toISOString().slice(0, 10)}`;
 }
 
-function stateOf({ fromMs, untilMs }: PemPart, nowMs: number): 'soon' | 'over' | undefined {
+function stateOf({ fromMs, untilMs }: PemPart, nowMs: number, share = NOTICE_SHARE): 'soon' | 'over' | undefined {
   if (untilMs === undefined) return undefined;
   if (nowMs >= untilMs) return 'over';
-  return untilMs - nowMs < Math.min((untilMs - fromMs) / 5, NOTICE_MS_MAX) ? 'soon' : undefined;
+  return untilMs - nowMs < Math.min((untilMs - fromMs) * share, NOTICE_MS_MAX) ? 'soon' : undefined;
 }
 
 export {

@@ -15,7 +15,12 @@ const KEY_IDENTIFIER = 0x80;
 const BMP_STRING = 0x1e;
 
 /** Object identifiers, as hexadecimal DER. */
-const EXTENSIONS = { authorityKey: '551d23', deltaList: '551d1b', distributionPoint: '551d1c' } as const;
+const EXTENSIONS = {
+  subjectKey: '551d0e',
+  authorityKey: '551d23',
+  deltaList: '551d1b',
+  distributionPoint: '551d1c',
+} as const;
 const DIGESTS: Readonly<Record<string, string | null>> = {
   '2a864886f70d010105': 'sha1', // RSA
   '2a864886f70d01010b': 'sha256',
@@ -45,6 +50,12 @@ export function certificateIdOf(der: Buffer): CertificateId {
 /** Returns what the certificates and lists that this CA signs have as their `issuer`. */
 export const subjectOf = (der: Buffer): string => nameDigest(certificateFields(der)[4]);
 
+/** Returns what they have as their `issuerKey`. @internal */
+export function subjectKeyOf(der: Buffer): string {
+  const extensions = certificateFields(der).find(({ tag }) => tag === CERTIFICATE_EXTENSIONS);
+  return hexOf(childrenOf(extensionIn(extensions, EXTENSIONS.subjectKey))[0]);
+}
+
 export class RevocationList {
   readonly part: PemPart;
   readonly issuer: string;
@@ -52,7 +63,8 @@ export class RevocationList {
   readonly scope: string;
   /** OpenSSL ignores delta lists. */
   readonly isDelta: boolean;
-  readonly #issuerKey: string;
+  readonly issuerKey: string;
+  readonly digest: string;
   readonly #der: Buffer;
   readonly #entries: DerValue | undefined;
   #serials: ReadonlySet<string> | undefined;
@@ -60,18 +72,19 @@ export class RevocationList {
   constructor(part: PemPart) {
     this.part = part;
     this.#der = Buffer.from(part.pem.replace(/-----[^-]+-----/g, ''), 'base64');
+    this.digest = createHash('sha256').update(this.#der).digest('base64');
     const fields = derFieldsOf(this.#der);
     const [, issuer, ...rest] = fields[0]?.tag === INTEGER ? fields.slice(1) : fields;
     const extensions = rest.find(({ tag }) => tag === LIST_EXTENSIONS);
     this.issuer = nameDigest(issuer);
-    this.#issuerKey = issuerKeyIn(extensions);
+    this.issuerKey = issuerKeyIn(extensions);
     this.#entries = rest.find(({ tag }) => tag === SEQUENCE);
-    this.scope = [this.issuer, this.#issuerKey, hexOf(extensionIn(extensions, EXTENSIONS.distributionPoint))].join();
+    this.scope = [this.issuer, this.issuerKey, hexOf(extensionIn(extensions, EXTENSIONS.distributionPoint))].join();
     this.isDelta = extensionIn(extensions, EXTENSIONS.deltaList) !== undefined;
   }
 
   has({ issuer, issuerKey, serial }: CertificateId): boolean {
-    if (issuer !== this.issuer || (issuerKey && this.#issuerKey && issuerKey !== this.#issuerKey)) return false;
+    if (issuer !== this.issuer || (issuerKey && this.issuerKey && issuerKey !== this.issuerKey)) return false;
     this.#serials ??= new Set(childrenOf(this.#entries).map((entry) => hexOf(childrenOf(entry)[0])));
     return this.#serials.has(serial);
   }

@@ -1,4 +1,5 @@
-// The acceptance step of all TLS files: finds out whether files that OpenSSL can load would also work.
+// The acceptance step of all TLS files. Only OpenSSL validates certificate paths, so a problem is a defect that is
+// certain without a path, or a real handshake that fails. Anything less certain is a warning.
 
 import { X509Certificate } from 'node:crypto';
 import { Duplex, PassThrough } from 'node:stream';
@@ -6,7 +7,7 @@ import { checkServerIdentity, connect, createServer, type TLSSocket } from 'node
 import { describePartExpiry } from './certificate-expiry-warnings.js';
 import { mistakeInCertificates, type NamedPem } from './pem-mistakes.js';
 import { type PemPart, partsOfPem } from './pem-validity.js';
-import { type CertificateId, certificateIdOf, RevocationList, subjectOf } from './revocation-lists.js';
+import { type CertificateId, certificateIdOf, RevocationList, subjectKeyOf, subjectOf } from './revocation-lists.js';
 import type { FileProblem } from './watched-files.js';
 
 export interface AcceptedFiles {
@@ -21,13 +22,24 @@ export interface AcceptedFiles {
 
 const USAGES = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' } as const;
 const ANY_USAGE = '2.5.29.37.0';
+const LIST_BEGIN = /-----BEGIN X509 CRL-----/g;
+const WRONG_ISSUERS = 'comes with issuers of which no valid one has signed it';
 
-interface Certificate {
+interface Names {
+  readonly subject: string;
+  readonly subjectKey: string;
+  readonly id: CertificateId;
+}
+
+interface Certificate extends Names {
   readonly file: string;
   readonly part: PemPart;
   readonly x509: X509Certificate;
-  readonly subject: string;
-  readonly id: CertificateId;
+}
+
+interface Warning {
+  readonly fields: { readonly file: string; readonly authority?: string };
+  readonly message: string;
 }
 
 /** The files are parsed once, so that they can be judged again cheaply as time passes. */
@@ -35,8 +47,11 @@ export class TlsAcceptance {
   readonly #files: AcceptedFiles;
   readonly #chains: readonly (readonly Certificate[])[];
   readonly #authorities: readonly Certificate[];
-  /** Without those that the CA of their name has not signed. */
   readonly #lists: readonly RevocationList[];
+  /** The lists that each of the CAs has signed. */
+  readonly #signed: ReadonlyMap<Certificate, readonly RevocationList[]>;
+  /** The lists of other CAs, which may be intermediates that clients send. */
+  readonly #foreign: readonly RevocationList[];
   readonly #damaged: readonly FileProblem[];
   #handshake: { readonly validity: string; readonly error: Promise<string | undefined> } | undefined;
 
@@ -46,10 +61,15 @@ export class TlsAcceptance {
     this.#chains = certificates.map(certificatesIn);
     this.#authorities = ca ? certificatesIn(ca) : [];
     const parts = crl ? partsOfPem(crl.pem).filter(({ kind }) => kind === 'revocation list') : [];
-    this.#lists = parts.map((part) => new RevocationList(part)).filter((list) => this.#isGenuine(list));
+    this.#lists = parts.map((part) => new RevocationList(part));
+    const complete = this.#lists.filter(({ isDelta }) => !isDelta);
+    const signedBy = (one: Certificate) =>
+      complete.filter((list) => namesIssuer(list, one) && list.mayBeSignedBy(one.x509));
+    this.#signed = new Map(this.#authorities.map((one) => [one, signedBy(one)]));
+    this.#foreign = complete.filter((list) => !this.#authorities.some((one) => namesIssuer(list, one)));
     this.#damaged = [
       ...damageIn(ca, /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----/g, this.#authorities.length),
-      ...damageIn(crl, /-----BEGIN X509 CRL-----/g, parts.length),
+      ...damageIn(crl, LIST_BEGIN, parts.length),
     ];
   }
 
@@ -63,7 +83,7 @@ export class TlsAcceptance {
     return [...own, ...ofPeer, ...this.#problemsOfNames(), ...this.#damaged];
   }
 
-  /** Describes the first certificate, CA or revocation list that has expired or expires soon. */
+  /** Describes the first certificate, CA or revocation list whose renewal is overdue. */
   expiry(nowMs: number): string | undefined {
     // Beyond the issuer, a chain may have an expired certificate that clients do not need.
     const own = this.#chains.flatMap(([leaf, ...rest]) => [
@@ -73,8 +93,15 @@ export class TlsAcceptance {
         ({ subject }) => subject,
       ),
     ]);
-    const authorities = lastToExpire(this.#authorities, ({ subject }) => subject);
-    const lists = lastToExpire(this.#lists, ({ scope }) => scope);
+    // An expired CA, and an expired list of another CA, may be leftovers that no client needs.
+    const current = this.#authorities.filter(({ part }) => isValid(part, nowMs));
+    const authorities = lastToExpire(this.#authorities, ({ subject }) => subject).filter((one) =>
+      current.includes(one),
+    );
+    const lists = lastToExpire(
+      [...current.flatMap((one) => this.#listsOf(one)), ...this.#foreign.filter(({ part }) => isValid(part, nowMs))],
+      ({ scope }) => scope,
+    );
     const all = [
       ...[...own, ...authorities].map((one) => ({ part: one.part, name: this.#nameOf(one) })),
       ...lists.map((list) => ({ part: list.part, name: this.#nameOfList(list) })),
@@ -84,16 +111,124 @@ export class TlsAcceptance {
 
   /** Returns a test for the certificates that a currently valid list names. */
   revoked(nowMs: number): (id: CertificateId) => boolean {
-    const valid = this.#lists.filter(({ part }) => isValid(part, nowMs));
-    const newest = new Map(valid.toSorted((a, b) => a.part.fromMs - b.part.fromMs).map((list) => [list.scope, list]));
-    const lists = [...newest.values()];
+    const lists = this.listsInForce(nowMs);
     return (id) => lists.some((list) => list.has(id));
   }
 
-  #isGenuine(list: RevocationList): boolean {
-    const signers = this.#authorities.filter(({ subject }) => subject === list.issuer);
-    // A client may send an intermediate CA that the file lacks.
-    return !list.isDelta && (signers.length === 0 || signers.some(({ x509 }) => list.mayBeSignedBy(x509)));
+  /** Returns the newest valid list of each scope. @internal */
+  listsInForce(nowMs: number): RevocationList[] {
+    const valid = [...this.#signed.values(), this.#foreign].flat().filter(({ part }) => isValid(part, nowMs));
+    return [
+      ...new Map(valid.toSorted((a, b) => a.part.fromMs - b.part.fromMs).map((one) => [one.scope, one])).values(),
+    ];
+  }
+
+  /** Returns what may make connections fail. `before` has the files that these replace. @internal */
+  warnings(nowMs: number, before?: TlsAcceptance): Warning[] {
+    const { crl, node } = this.#files;
+    const found: Warning[] = [];
+    for (const [index, chain] of this.#chains.entries()) {
+      const fields = { file: chain[0]?.file ?? '' };
+      if (hasWrongIssuers(chain, nowMs))
+        found.push({ fields, message: `a certificate ${WRONG_ISSUERS}: clients may refuse it` });
+      else if (before && chain.length < (before.#chains[index]?.length ?? 0))
+        found.push({
+          fields,
+          message: 'the certificate chain has become shorter: clients that lack an issuer will refuse it',
+        });
+    }
+    for (const one of node ? [] : this.#authorities) {
+      const warn = (file: string, what: string) =>
+        found.push({
+          fields: { file, authority: one.part.name },
+          message: `${what}: clients whose certificate chain includes it are refused`,
+        });
+      if (!this.#authorities.some(({ subject }) => subject === one.id.issuer))
+        warn(one.file, 'ca lacks the root certificate of an intermediate CA');
+      if (crl && this.#listsOf(one).length === 0) warn(crl.file, 'the crl file has no revocation list for a CA');
+    }
+    return found;
+  }
+
+  /** Returns why these chains must not replace those in use. OpenSSL completes a lone certificate from `ca`. @internal */
+  refusalOfRenewal(inUse: TlsAcceptance, nowMs: number, ca = this.#files.ca): string | undefined {
+    for (const [index, chain] of this.#chains.entries()) {
+      const [leaf, ...issuers] = chain;
+      const previous = inUse.#chains[index] ?? [];
+      if (!leaf || !previous[0] || !isValid(previous[0].part, nowMs)) continue;
+      const refusal = (defect: string) =>
+        `${this.#nameOf(leaf)} ${defect}: install its full chain. A restart overrides this check`;
+      const lost = validSignerOf(leaf, previous.slice(1), nowMs);
+      const sent = issuers.length === 0 && ca ? certificatesIn(ca) : issuers;
+      if (hasWrongIssuers(chain, nowMs) && !hasWrongIssuers(previous, nowMs)) return refusal(WRONG_ISSUERS);
+      if (lost && !isRoot(lost) && !validSignerOf(leaf, sent, nowMs))
+        return refusal(`lacks its issuer "${lost.part.name}", which the previous version had`);
+    }
+    return undefined;
+  }
+
+  /**
+   * Returns these lists, and those of `inUse` that a CA would otherwise lose, with the reasons. A list that had expired at
+   * `sinceMs` is not kept. @internal
+   */
+  keepingLists(inUse: NamedPem, nowMs: number, sinceMs: number): { lists: string[]; reasons: string[] } {
+    const before = new TlsAcceptance({ ...this.#files, crl: inUse });
+    const wasValid = ({ part }: RevocationList) => isValid(part, sinceMs) || isValid(part, nowMs);
+    const reasons = damageIn(this.#files.crl, LIST_BEGIN, this.#lists.length).map(({ message }) => message);
+    const inForce = this.listsInForce(nowMs);
+    // The damaged part may be the list of any CA.
+    const kept = before.#foreign.filter(
+      (list) => reasons.length > 0 && !inForce.some(({ scope }) => scope === list.scope),
+    );
+    let others = this.#lists;
+    for (const [index, had] of [...before.#signed.values()].entries()) {
+      const one = this.#authorities[index];
+      if (!one || !had.some(wasValid) || this.#listsOf(one).some(({ part }) => isValid(part, nowMs))) continue;
+      kept.push(...had);
+      others = others.filter((list) => inForce.includes(list) || !namesIssuer(list, one)); // OpenSSL might prefer them
+      reasons.push(
+        this.#whyListsInvalid(one, nowMs) ??
+          `${inUse.file} has no revocation list that the CA "${one.part.name}" has signed: add it`,
+      );
+    }
+    return { lists: [...new Set([...others, ...kept.filter(wasValid)].map(({ part }) => part.pem))], reasons };
+  }
+
+  /** Whether one of the CAs has signed this certificate. @internal */
+  hasSignerOf(der: Buffer): boolean {
+    const id = certificateIdOf(der);
+    return this.#authorities.some((one) => one.subject === id.issuer && isSignedBy(new X509Certificate(der), one));
+  }
+
+  /** Returns the CAs above a certificate, by their names. A CA in the file takes the place of one that was sent. @internal */
+  issuersOf(id: CertificateId, sent: readonly Buffer[] = []): CertificateId[] {
+    const others = sent.map(namesIn);
+    const found = new Set([id]);
+    for (const below of found) {
+      const own = this.#authorities.filter((one) => namesIssuer(below, one));
+      for (const one of own.length > 0 ? own : others.filter((other) => namesIssuer(below, other))) found.add(one.id);
+    }
+    return [...found].slice(1);
+  }
+
+  /** Whether some of the CAs may have signed each other. @internal */
+  hasIssuerCycle(): boolean {
+    let left = this.#authorities.filter(({ x509 }) => !x509.checkIssued(x509));
+    for (let count = -1; count !== left.length; ) {
+      count = left.length;
+      left = left.filter((one, _, all) => all.some((other) => namesIssuer(one.id, other)));
+    }
+    return left.length > 0;
+  }
+
+  #listsOf(one: Certificate): readonly RevocationList[] {
+    return this.#signed.get(one) ?? [];
+  }
+
+  /** Returns undefined if the CA has a valid list, or none at all. */
+  #whyListsInvalid(one: Certificate, nowMs: number): string | undefined {
+    const reasons = this.#listsOf(one).map((list) => whyInvalid(this.#nameOfList(list), list.part, nowMs));
+    return reasons.includes(undefined) ? undefined : reasons[0];
   }
 
   #nameOf(one: Certificate): string {
@@ -157,61 +292,53 @@ export class TlsAcceptance {
     const refusing = (why: string) => `every client that presents a certificate is refused: ${why}`;
     const mistake = mistakeInCertificates(ca);
     if (mistake !== undefined) return [{ kind: 'no CA', message: refusing(mistake) }];
-    const stale = this.#lists.flatMap((list) => {
-      const isReplaced = this.#lists.some(({ issuer, part }) => issuer === list.issuer && isValid(part, nowMs));
-      const message = isReplaced ? undefined : whyInvalid(this.#nameOfList(list), list.part, nowMs);
-      return message === undefined ? [] : { kind: `list ${list.issuer}`, message };
+    const current = this.#authorities.filter(({ part }) => isValid(part, nowMs));
+    const stale = current.flatMap((one) => {
+      const why = this.#whyListsInvalid(one, nowMs);
+      return why === undefined
+        ? []
+        : { kind: `list ${one.subject}`, message: `every client of a CA is refused: ${why}` };
     });
-    // A CA that has signed another one in the file usually signs no clients.
-    const issuing = this.#authorities.filter(
-      (one) => !this.#authorities.some(({ id, subject }) => id.issuer === one.subject && subject !== one.subject),
-    );
-    const isRevoked = this.revoked(nowMs);
-    const obstacles = issuing.map((one) => this.#obstacleTo(one, { nowMs, isRevoked, below: [] }));
-    const obstacle = obstacles.includes(undefined) ? undefined : obstacles[0];
-    if (obstacle === undefined) return [...this.#damaged, ...stale];
-    const all = { ...obstacle, message: refusing(obstacle.message) };
-    return [all, ...this.#damaged, ...stale.filter(({ kind }) => kind !== all.kind)];
-  }
-
-  /** Returns why OpenSSL refuses the certificates of a CA. It needs a root, and a valid list of each CA up to it. */
-  #obstacleTo(one: Certificate, search: ChainSearch): FileProblem | undefined {
-    const { nowMs, isRevoked, below } = search;
-    const name = this.#nameOf(one);
-    const invalid = whyInvalid(name, one.part, nowMs);
-    if (invalid !== undefined) return { kind: 'CA validity', message: invalid };
-    if (isRevoked(one.id)) return { kind: 'CA revoked', message: `${name} is revoked`, isWithdrawal: true };
-    const ofList = this.#obstacleInLists(one, nowMs);
-    if (ofList || one.id.issuer === one.subject || one.part.pem.includes('BEGIN TRUSTED')) return ofList;
-    const issuers = this.#authorities.filter((other) => other.subject === one.id.issuer && !below.includes(other));
-    const obstacles = issuers.map((issuer) => this.#obstacleTo(issuer, { ...search, below: [...below, one] }));
-    if (obstacles.includes(undefined)) return undefined;
-    return obstacles[0] ?? { kind: 'root', message: `${name} lacks its root certificate: add the whole chain` };
-  }
-
-  #obstacleInLists({ subject, part }: Certificate, nowMs: number): FileProblem | undefined {
-    const { crl } = this.#files;
-    if (crl === undefined) return undefined;
-    const lists = this.#lists.filter(({ issuer }) => issuer === subject);
-    const reasons = lists.map((list) => whyInvalid(this.#nameOfList(list), list.part, nowMs));
-    if (reasons.includes(undefined)) return undefined;
-    const message = reasons[0] ?? `${crl.file} has no revocation list that the CA "${part.name}" has signed: add it`;
-    return { kind: `list ${subject}`, message };
+    const rootless = refusing(`${ca.file} has no root certificate that is valid now: add the whole chain`);
+    return [...(current.some(isRoot) ? [] : [{ kind: 'root', message: rootless }]), ...this.#damaged, ...stale];
   }
 }
 
-interface ChainSearch {
-  readonly nowMs: number;
-  readonly isRevoked: (id: CertificateId) => boolean;
-  /** Two CAs may have signed each other. */
-  readonly below: readonly Certificate[];
+const namesIn = (der: Buffer): Names => ({
+  subject: subjectOf(der),
+  subjectKey: subjectKeyOf(der),
+  id: certificateIdOf(der),
+});
+
+const namesIssuer = ({ issuer, issuerKey }: Omit<CertificateId, 'serial'>, { subject, subjectKey }: Names): boolean =>
+  issuer === subject && (!issuerKey || !subjectKey || issuerKey === subjectKey);
+
+const isRoot = ({ id, subject, part }: Certificate): boolean =>
+  id.issuer === subject || part.pem.includes('BEGIN TRUSTED');
+
+function isSignedBy(x509: X509Certificate, signer: Certificate): boolean {
+  try {
+    return x509.verify(signer.x509.publicKey);
+  } catch {
+    return false; // a type of key that OpenSSL does not know
+  }
 }
+
+const validSignerOf = (
+  { id, x509 }: Certificate,
+  among: readonly Certificate[],
+  nowMs: number,
+): Certificate | undefined =>
+  among.find((one) => one.subject === id.issuer && isValid(one.part, nowMs) && isSignedBy(x509, one));
+
+const hasWrongIssuers = ([leaf, ...issuers]: readonly Certificate[], nowMs: number): boolean =>
+  leaf !== undefined && issuers.length > 0 && validSignerOf(leaf, issuers, nowMs) === undefined;
 
 function certificatesIn({ file, pem }: NamedPem): Certificate[] {
   return partsOfPem(pem).flatMap((part) => {
     try {
       const x509 = new X509Certificate(part.pem);
-      return { file, part, x509, subject: subjectOf(x509.raw), id: certificateIdOf(x509.raw) };
+      return { file, part, x509, ...namesIn(x509.raw) };
     } catch {
       return []; // a revocation list, or damage that damageIn() reports
     }

@@ -13,8 +13,8 @@ import { crc32 } from './crc32.js';
 import type { Logger } from './logger.js';
 import { SerialQueue } from './serial-queue.js';
 
-/** Short enough that a failure reaches monitoring within 30 seconds. */
-const POLL_INTERVAL_MS = 10_000;
+/** Short enough that a failure reaches monitoring within 30 seconds. @internal */
+export const POLL_INTERVAL_MS = 10_000;
 
 /** The content of each file, by path. */
 export type FileContents = ReadonlyMap<string, Buffer>;
@@ -36,6 +36,8 @@ export interface WatchedFilesOptions<Value> {
   readonly parse: (contents: FileContents) => Value;
   /** Called at each poll, because time adds and removes problems. Must not reject. */
   readonly problemsOf?: (value: Value) => Promise<readonly FileProblem[]>;
+  /** Returns why a value must not replace the one in use, although a start would accept it. @internal */
+  readonly refusalOf?: (value: Value, inUse: Value) => string | undefined;
   /** Returns a message if the value has expired or expires soon. */
   readonly expiryOf?: (value: Value) => string | undefined;
   readonly clock: Clock;
@@ -147,13 +149,13 @@ export class WatchedFiles<Value> implements FileStatus {
   }
 
   async #replace(): Promise<ReloadOutcome> {
-    const { read, parse } = this.#options;
+    const { read, parse, refusalOf } = this.#options;
     try {
       const contents = await read();
       const changed = [...contents].filter(([file, bytes]) => this.#contents.get(file)?.equals(bytes) !== true);
       if (changed.length > 0) {
         const value = parse(contents);
-        const problem = describe(await this.#addedProblems(value));
+        const problem = describe(await this.#addedProblems(value)) ?? refusalOf?.(value, this.value);
         if (problem !== undefined) return this.#refuse(problem);
         this.value = value;
       }

@@ -2,10 +2,15 @@
 //
 // A client whose authentication was in progress during a revocation must not be admitted afterwards. So each revocation
 // is remembered for as long as authentication can take. It applies to all connections that were opened before it.
-// Certificates need no such memory: they are looked up in the current lists of their listener.
+// A certificate is looked up in the current lists of its listener, unless OpenSSL has verified it with them.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { CertificateId } from '@robustmq/stdx/revocation-lists';
+import type { ListsInForce, OnRevocationList, PeerAddress, VerifiedChain } from '../transport/transport.js';
+
+/** How many issuing CAs a listener remembers for resumed sessions, and how many certificates in the chains of each. */
+const ISSUING_CAS_MAX = 1_000;
+const ISSUERS_MAX = 32;
 
 const REASONS = {
   user: 'its user was removed',
@@ -18,21 +23,17 @@ type Kind = keyof typeof REASONS;
 /** Called with the users that were removed, or whose password was changed. */
 export type OnUsersRevoked = (kind: 'user' | 'password', usernames: readonly string[]) => void;
 
-type IsListed = (id: CertificateId) => boolean;
-
-interface Peer {
-  readonly certificate?: { readonly chain?: readonly CertificateId[] } | undefined;
-}
+type Peer = Pick<PeerAddress, 'certificate'>;
 
 /** The revocation lists of one listener. */
 export interface ListenerRevocations {
   /** Subjects an accepted client to the lists. */
   add(peer: Peer): void;
-  readonly replace: (isListed: IsListed) => void;
+  readonly replace: OnRevocationList;
 }
 
 export class RevocationTracker {
-  readonly #certificates = new WeakMap<object, IsListed>();
+  readonly #certificates = new WeakMap<object, () => boolean>();
   readonly #clock: Clock;
   readonly #rememberMs: number;
   readonly #revocations = new Map<string, { readonly generation: number; readonly atMs: number }>();
@@ -62,10 +63,15 @@ export class RevocationTracker {
   }
 
   forListener(): ListenerRevocations {
-    let current: IsListed = () => false;
-    const isListed: IsListed = (id) => current(id);
+    let current: ListsInForce | undefined;
+    const seen = new Map<string, Issuers>();
     return {
-      add: ({ certificate }) => void (certificate?.chain && this.#certificates.set(certificate, isListed)),
+      add: ({ certificate }) => {
+        const chain = certificate?.chain;
+        if (chain === undefined) return;
+        const ofFullHandshakes = rememberIssuers(seen, chain);
+        this.#certificates.set(chain, () => current !== undefined && isRevoked(chain, ofFullHandshakes, current));
+      },
       replace: (next) => {
         current = next;
         this.#onChange?.();
@@ -75,8 +81,9 @@ export class RevocationTracker {
 
   /** Returns why a connection must close because of its certificate, if it must. */
   reasonFor({ certificate }: Peer): string | undefined {
-    const isListed = certificate && this.#certificates.get(certificate);
-    return isListed && certificate.chain?.some(isListed) ? 'its TLS certificate is revoked' : undefined;
+    return certificate?.chain && this.#certificates.get(certificate.chain)?.()
+      ? 'its TLS certificate is revoked'
+      : undefined;
   }
 
   onChange(listener: () => void): void {
@@ -92,4 +99,24 @@ export class RevocationTracker {
       reasonFor('user', username) ?? (keyId === undefined ? reasonFor('password', username) : reasonFor('key', keyId))
     );
   }
+}
+
+type Issuers = Map<string, CertificateId>;
+
+/** Returns the issuers of all full handshakes from which a session of this CA and version can stem. */
+function rememberIssuers(seen: Map<string, Issuers>, { version, id, issuers = [] }: VerifiedChain): Issuers {
+  const key = [version, id.issuer, id.issuerKey].join();
+  const all: Issuers = seen.get(key) ?? new Map();
+  for (const one of issuers) if (all.size < ISSUERS_MAX) all.set(Object.values(one).join(), one);
+  const [oldest = ''] = seen.set(key, all).keys();
+  if (seen.size > ISSUING_CAS_MAX) seen.delete(oldest);
+  return all;
+}
+
+function isRevoked(chain: VerifiedChain, seen: Issuers, { version, lists }: ListsInForce): boolean {
+  if (chain.version === version) return false;
+  // If its issuers are unknown, the client must reconnect, so that OpenSSL decides.
+  if (chain.issuers === undefined && (seen.size === 0 || seen.size === ISSUERS_MAX)) return true;
+  const ids = [chain.id, ...(chain.issuers ?? seen.values())];
+  return lists.some((list) => !chain.overruled.includes(list.digest) && ids.some((id) => list.has(id)));
 }

@@ -3,6 +3,7 @@
 import type { LimitName } from '../limits/limit-violation-reporter.js';
 import type { Listener, OpenListenerDeps } from '../transport/listener-interface.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
+import type { Handshake } from '../transport/lockout-detector.js';
 import type { ClientTransport } from '../transport/transport.js';
 
 /** A command from the server. The response carries the same `order` number. */
@@ -46,6 +47,7 @@ export type Report =
       readonly fields: { readonly address: string };
       readonly message: string;
     }
+  | { readonly what: 'handshake'; readonly listener: number; readonly handshake: Handshake }
   | { readonly what: 'limit'; readonly listener: number; readonly limit: LimitName; readonly who: object };
 
 /** The body of an `opened` frame, which announces a new connection. */
@@ -57,6 +59,6 @@ export interface Opened extends Pick<ClientTransport, 'kind' | 'peer'> {
  * Increment this on every change of the frame format. After an upgrade on disk, a server that is still running would
  * start listener processes of the newer version.
  */
-export const FRAMES_VERSION = 3;
+export const FRAMES_VERSION = 4;
 
 export const ALIVE_EVERY_MS = 1000;

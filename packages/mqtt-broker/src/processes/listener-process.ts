@@ -132,6 +132,7 @@ export class ListenerProcess {
       clock: this.#deps.clock,
       logger: this.#logger({}),
       refusals: { log: (fields, message) => this.#report({ what: 'refused', listener, fields, message }) },
+      onHandshake: (handshake) => this.#report({ what: 'handshake', listener, handshake }),
       connectTimeoutMs,
       sockets,
       backpressure: this.#backpressure,

@@ -14,6 +14,7 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Listener, OpenListenerDeps } from '../transport/listener-interface.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
+import { LockoutDetector } from '../transport/lockout-detector.js';
 import { openListener } from '../transport/open-listener.js';
 import { boundPort, closed, listenAt } from '../transport/tcp-listener.js';
 import { TlsCredentials } from '../transport/tls-credentials.js';
@@ -81,17 +82,18 @@ export class ListenerProcesses {
   readonly open = async (asked: ResolvedListener, deps: OpenListenerDeps): Promise<Listener> => {
     if (asked.kind === 'quic') return await openListener(asked, deps); // QUIC uses a single socket
     const options = { ...asked, port: await freePort(asked) };
-    const shared = { ...deps, reusePort: true, ticketKeys: this.#ticketKeys };
+    const shared = {
+      ...deps,
+      reusePort: true,
+      ticketKeys: this.#ticketKeys,
+      lockout: new LockoutDetector(deps.logger),
+    };
     const listener = { number: ++this.#lastListener, options, deps: shared };
     const here = this.#options.here === 'listens' ? await openListener(options, shared) : undefined;
     // The main process reports the state of the TLS files and closes revoked clients, so it reads them even if it does not listen.
     const credentials =
       here === undefined && (options.kind === 'tls' || options.kind === 'wss')
-        ? await TlsCredentials.load(options.tls, {
-            clock: deps.clock,
-            logger: nullLogger,
-            onRevocationList: deps.onRevocationList,
-          })
+        ? await TlsCredentials.load(options.tls, { ...shared, logger: nullLogger })
         : undefined;
     credentials?.watch(() => {});
     this.#listeners.set(listener.number, listener); // also for a process that restarts meanwhile

@@ -208,6 +208,9 @@ export class ProcessHandle {
       case 'refused':
         this.#listeners.get(report.listener)?.deps.refusals.log(report.fields, report.message);
         return;
+      case 'handshake':
+        this.#listeners.get(report.listener)?.deps.lockout?.record(report.handshake);
+        return;
       case 'limit':
         this.#listeners.get(report.listener)?.deps.limitReporter.report(report.limit, report.who);
     }

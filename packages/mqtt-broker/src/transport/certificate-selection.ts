@@ -14,7 +14,7 @@ export interface ServerCertificate {
 const keyTypeOf = ({ certificate }: ServerCertificate) => certificate.publicKey.asymmetricKeyType;
 
 /** Returns undefined if the extension is missing or empty. Node 24 throws for an empty one. */
-export function subjectAltNameOf(certificate: X509Certificate): string | undefined {
+function subjectAltNameOf(certificate: X509Certificate): string | undefined {
   try {
     return certificate.subjectAltName || undefined;
   } catch {

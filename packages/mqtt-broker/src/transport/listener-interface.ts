@@ -12,7 +12,7 @@ import type { RefusalLog } from '../limits/refused-connection-log.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ResolvedListener } from './listener-options.js';
 import type { SocketAcceptor } from './socket-acceptor.js';
-import type { TlsCredentials } from './tls-credentials.js';
+import type { TlsCredentials, TlsCredentialsDeps } from './tls-credentials.js';
 import { addressOf, type ClientTransport, type OnRevocationList } from './transport.js';
 
 /** An open endpoint that accepts client connections. */
@@ -55,6 +55,10 @@ export interface OpenListenerDeps {
   readonly ticketKeys?: Buffer | undefined;
   /** @internal */
   readonly onRevocationList?: OnRevocationList | undefined;
+  /** @internal */
+  readonly lockout?: TlsCredentialsDeps['lockout'];
+  /** @internal */
+  readonly onHandshake?: TlsCredentialsDeps['onHandshake'];
   /** Maximum packet size in bytes for accepted clients and for unauthenticated clients. */
   readonly packetBytes: { readonly afterConnect: number; readonly beforeConnect: number };
 }

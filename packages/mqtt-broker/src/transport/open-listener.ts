@@ -18,12 +18,10 @@ const BACKLOG = 4096;
 export async function openListener(options: ResolvedListener, deps: OpenListenerDeps): Promise<Listener> {
   if (options.kind === 'quic') return await listenQuic(options, deps);
   const { kind, host, port, proxyProtocol = [], proxyCertificates: certificates = 'ignored' } = options;
-  const { accept, clock, logger, refusals, sockets, connectTimeoutMs, ticketKeys, onRevocationList } = deps;
+  const { accept, clock, refusals, sockets, connectTimeoutMs } = deps;
   const trusted = new TrustedAddressSet(proxyProtocol);
   const isTls = kind === 'tls' || kind === 'wss';
-  const credentials = isTls
-    ? await TlsCredentials.load(options.tls, { clock, logger, ticketKeys, onRevocationList })
-    : undefined;
+  const credentials = isTls ? await TlsCredentials.load(options.tls, deps) : undefined;
   const common: ListenDeps = {
     host,
     port,

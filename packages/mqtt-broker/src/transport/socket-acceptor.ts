@@ -187,7 +187,7 @@ function take(socket: Socket): Buffer | undefined {
  * Returns the TCP socket under a TLS socket. Node has no public API for this. The TCP socket caches its address,
  * whereas a destroyed TLS socket has none.
  */
-function acceptedSocketOf(socket: Socket): Socket | undefined {
+export function acceptedSocketOf(socket: Socket): Socket | undefined {
   if (!(socket instanceof TLSSocket)) return socket;
   const accepted: unknown = Reflect.get(socket, '_parent');
   return accepted instanceof Socket ? accepted : undefined;

@@ -1,16 +1,15 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import { createServer as createTlsServer, type DetailedPeerCertificate, type TLSSocket } from 'node:tls';
+import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
 import { trackOwnPort } from '@robustmq/stdx/own-ports';
-import { type CertificateId, certificateIdOf } from '@robustmq/stdx/revocation-lists';
-import { subjectAltNameOf } from './certificate-selection.js';
+import { peerCertificateOf } from './client-certificates.js';
 import { type Accept, type Address, bindError, type ListenDeps, type Listener } from './listener-interface.js';
 import { pskIdentityOf } from './pre-shared-keys.js';
 import { handshakeTimeoutMs } from './slow-handshakes.js';
 import type { SocketAcceptor } from './socket-acceptor.js';
 import { StreamTransport } from './stream-transport.js';
 import { logHandshakeFailure, logUntrusted } from './tls-handshake-errors.js';
-import type { PeerAddress, PeerCertificate } from './transport.js';
+import type { PeerAddress } from './transport.js';
 
 /** Binds and listens, with TLS if `credentials` is set. Errors: ADDRESS_IN_USE. */
 export async function listenTcp(deps: ListenDeps, accept: Accept): Promise<Listener> {
@@ -59,21 +58,19 @@ function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients): Server {
     logHandshakeFailure(refusals, { error, socket, peer: peerOf(socket) });
     socket.destroy(); // Node leaves the socket open after a handshake timeout
   });
-  credentials.watch((standard) => server.setSecureContext(standard));
+  credentials.serve(server);
   return server;
 }
-
-export type VerifyingListener = Pick<ListenDeps, 'clock'> & Partial<Pick<ListenDeps, 'credentials'>>;
 
 /** Returns the peer with its certificate or PSK identity, or undefined if its certificate is untrusted. */
 export function withCertificate(
   peer: PeerAddress,
   socket: TLSSocket,
-  listener: VerifyingListener,
+  { clock }: Pick<ListenDeps, 'clock'>,
 ): PeerAddress | undefined {
   const pskIdentity = pskIdentityOf(socket);
   if (pskIdentity !== undefined) return { ...peer, pskIdentity };
-  const certificate = peerCertificateOf(socket, listener);
+  const certificate = peerCertificateOf(socket, clock);
   if (certificate === undefined) return peer;
   return certificate === 'untrusted' ? undefined : { ...peer, certificate };
 }
@@ -133,50 +130,4 @@ export function boundPort(server: Server, asked: number): number {
 
 export function hostOfUrl(host: string): string {
   return host.includes(':') ? `[${host}]` : host;
-}
-
-/**
- * Returns the names in the client's certificate, or undefined if it presented none. Returns `untrusted` if the
- * certificate is expired, revoked, or not signed by a configured CA.
- */
-function peerCertificateOf(
-  socket: TLSSocket,
-  { clock, credentials }: VerifyingListener,
-): PeerCertificate | 'untrusted' | undefined {
-  // First, because in Node 20 the next call discards the CA certificates that the client has sent.
-  const detailed = credentials?.checksRevocation ? socket.getPeerCertificate(true) : undefined;
-  const certificate = socket.getPeerX509Certificate();
-  if (certificate === undefined) return undefined;
-  // OpenSSL does not verify the certificate of a resumed session.
-  if (socket.isSessionReused() && Date.parse(certificate.validTo) < clock.wallTime())
-    Object.assign(socket, { authorized: false, authorizationError: 'CERT_HAS_EXPIRED' });
-  if (!socket.authorized) return 'untrusted';
-  const names = detailed ?? socket.getPeerCertificate();
-  const commonName: unknown = names.subject?.CN; // an array if there are several; then none is used
-  return {
-    commonName: typeof commonName === 'string' ? commonName : undefined,
-    alternativeNames: alternativeNames(subjectAltNameOf(certificate)),
-    fingerprint: certificate.fingerprint256,
-    ...(detailed && { chain: chainOf(detailed) }),
-  };
-}
-
-/** Omits the root, which is its own issuer, unless it is the client's certificate. */
-function chainOf(leaf: DetailedPeerCertificate): CertificateId[] {
-  const chain = [certificateIdOf(leaf.raw)];
-  for (let at = leaf.issuerCertificate; at && at.issuerCertificate !== at; at = at.issuerCertificate)
-    chain.push(certificateIdOf(at.raw));
-  return chain;
-}
-
-/**
- * Parses Node's format `DNS:a, URI:b`. Returns no names if any is quoted, because a quoted name has characters that are
- * not allowed.
- */
-function alternativeNames(text: string | undefined): readonly string[] {
-  if (text === undefined || text.includes('"')) return [];
-  return text.split(', ').flatMap((entry) => {
-    const colon = entry.indexOf(':');
-    return colon < 0 ? [] : [entry.slice(colon + 1)];
-  });
 }

@@ -1,33 +1,30 @@
 // Loads the certificates of a TLS listener and reloads them at runtime.
 //
-//   - Credentials are replaced atomically: all certificates, their keys, and the files for client verification.
 //   - A server resets any option that a new context omits, so each context includes all options.
-//   - OpenSSL requires a revocation list for every CA in a client's chain, and Node reads only one list per buffer.
-//     Missing or expiring lists are logged early, because they cause valid clients to be refused.
 //   - OpenSSL does not verify the certificate of a resumed session. A session therefore resumes only under the options
-//     and files with which it was verified, in any process, and until one of those files expires.
+//     and files with which it was verified, in any process, and until a CA or list becomes valid or expires.
 
 import { createHash, X509Certificate } from 'node:crypto';
-import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls';
-import { assert } from '@robustmq/stdx/assert';
-import type { Clock } from '@robustmq/stdx/clock';
-import { errorMessage } from '@robustmq/stdx/coded-error';
+import {
+  createSecureContext,
+  type SecureContext,
+  type SecureContextOptions,
+  type Server,
+  type TLSSocket,
+} from 'node:tls';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CertificateExpiryWarnings } from '@robustmq/stdx/expiry-report';
 import type { Logger } from '@robustmq/stdx/logger';
 import { partsOfPem } from '@robustmq/stdx/pem-validity';
-import { readPemFile, readTextFile } from '@robustmq/stdx/text-file';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { TlsAcceptance } from '@robustmq/stdx/tls-acceptance';
-import { whyUnusablePair } from '@robustmq/stdx/tls-files';
-import {
-  type FileContents,
-  type FileProblem,
-  type FileStatus,
-  type ReloadOutcome,
-  WatchedFiles,
-} from '@robustmq/stdx/watched-files';
+import { type FileStatus, POLL_INTERVAL_MS, type ReloadOutcome } from '@robustmq/stdx/watched-files';
 import { MqttError } from '../protocol/errors.js';
 import { defaultCertificates, type ServerCertificate, selectionWarnings } from './certificate-selection.js';
-import { keyFor, type PreSharedKeys, parsePskFile, pskContext } from './pre-shared-keys.js';
+import { observeHandshakes, type Verifier } from './client-certificates.js';
+import { type ListenerFiles, loadListenerFiles } from './listener-files.js';
+import { type Handshake, LockoutDetector } from './lockout-detector.js';
+import { keyFor, pskContext } from './pre-shared-keys.js';
 import type { OnRevocationList } from './transport.js';
 
 export interface TlsOptions {
@@ -61,88 +58,94 @@ export interface TlsCredentialsDeps {
   /** 48 random bytes shared by several processes, so that a client can resume its TLS session on any of them. */
   readonly ticketKeys?: Buffer | undefined;
   readonly onRevocationList?: OnRevocationList | undefined;
+  /** Set if other processes report their handshakes to it. */
+  readonly lockout?: LockoutDetector | undefined;
+  /** Set if another process detects lockouts. */
+  readonly onHandshake?: ((handshake: Handshake) => void) | undefined;
 }
 
 interface Loaded {
-  readonly contents: FileContents;
   readonly acceptance: TlsAcceptance;
   /** Identifies the files and the options for client verification. */
   readonly digest: string;
-  /** When the CA certificates and revocation lists expire, in Unix milliseconds. */
-  readonly expiries: readonly number[];
+  /** When the CA certificates and revocation lists become valid and expire, in Unix milliseconds. */
+  readonly dates: readonly number[];
   readonly standard: SecureContextOptions;
-  readonly keys: PreSharedKeys;
   readonly contexts: readonly (ServerCertificate & { readonly context: SecureContext })[];
 }
 
-export class TlsCredentials {
+export class TlsCredentials implements FileStatus {
   readonly #options: TlsOptions;
   readonly #deps: TlsCredentialsDeps;
   readonly #expiry: CertificateExpiryWarnings;
-  readonly #files: WatchedFiles<Loaded>;
-  #sessionIdContext: string;
+  readonly #files: ListenerFiles;
+  readonly #lockout: LockoutDetector;
+  readonly #reloads = new SerialQueue();
+  #loaded: Loaded;
+  #verifier: Verifier;
+  #problem: string | undefined;
+  #timer: Timer | undefined;
   #onReplaced: ((standard: SecureContextOptions) => void) | undefined;
 
-  private constructor(options: TlsOptions, deps: TlsCredentialsDeps, files: WatchedFiles<Loaded>) {
+  private constructor(options: TlsOptions, deps: TlsCredentialsDeps, files: ListenerFiles) {
     this.#options = options;
     this.#deps = deps;
     this.#files = files;
     this.#expiry = new CertificateExpiryWarnings(deps.clock, deps.logger);
-    this.#sessionIdContext = sessionIdContextOf(files.value, deps.clock.wallTime());
-    files.onReload = (outcome) => {
-      this.#updateContext();
-      if (outcome !== 'replaced') return this.#logExpiry();
-      this.#reportReload();
-      this.#announceRevoked();
-    };
-    this.#report();
-    this.#announceRevoked();
+    this.#lockout = deps.lockout ?? new LockoutDetector(deps.logger);
+    this.#loaded = build(options, files, deps);
+    this.#verifier = this.#announceVerifier();
+    this.#logExpiry();
+    this.#warn();
   }
 
   /** Loads the files. Errors: INVALID_OPTION, which names the invalid file. */
   static async load(options: TlsOptions, deps: TlsCredentialsDeps): Promise<TlsCredentials> {
-    const asks = (options.clientCertificate ?? 'none') !== 'none';
+    const verifiesClients = asksForCertificates(options);
     if (options.certificates.length === 0 && options.pskFile === undefined)
       throw new MqttError('INVALID_OPTION', 'a TLS listener needs a certificate, or pre-shared keys');
-    if (asks && options.ca === undefined) {
+    if (verifiesClients && options.ca === undefined)
       throw new MqttError('INVALID_OPTION', 'client certificates are requested, but ca is not set');
-    }
-    const files = await WatchedFiles.load<Loaded>({
-      what: 'the TLS files of a listener',
-      read: () => readAll(options),
-      parse: (contents) => build(options, contents, deps.ticketKeys),
-      problemsOf: async ({ acceptance, keys }) => [
-        ...(await acceptance.problems(deps.clock.wallTime())),
-        ...problemsOfKeys(options, keys),
-      ],
-      expiryOf: ({ acceptance }) => acceptance.expiry(deps.clock.wallTime()),
-      clock: deps.clock,
-      logger: deps.logger,
-    });
-    return new TlsCredentials(options, deps, files);
+    const files = await loadListenerFiles(options, { ...deps, verifiesClients, context: fixedOptions(options, deps) });
+    const credentials = new TlsCredentials(options, deps, files);
+    credentials.#problem = await credentials.#findProblem();
+    return credentials;
   }
 
   get files(): FileStatus {
-    return this.#files;
+    return this;
   }
 
-  get checksRevocation(): boolean {
-    return this.#options.crl !== undefined;
+  get failure(): string | undefined {
+    return joined([...groupsOf(this.#files).map(({ failure }) => failure), this.#files.whyListsKept()]);
   }
 
-  get #loaded(): Loaded {
-    return this.#files.value;
+  get problem(): string | undefined {
+    return joined([this.#problem, this.#lockout.outcomesOf(this.#loaded.digest).problem]);
+  }
+
+  get expiry(): string | undefined {
+    const { acceptance, digest } = this.#loaded;
+    return acceptance.expiry(this.#deps.clock.wallTime()) ?? this.#lockout.outcomesOf(digest).expiry;
+  }
+
+  takeReloaded(): string[] {
+    return groupsOf(this.#files).flatMap((group) => group.takeReloaded());
+  }
+
+  digestOf(path: string): string | undefined {
+    return groupsOf(this.#files).flatMap((group) => group.digestOf(path) ?? [])[0];
   }
 
   /** Options for a TLS server, including certificate selection by SNI. */
   get serverOptions() {
-    const { clientCertificate = 'none', pskFile } = this.#options;
-    const pskCallback = (socket: TLSSocket, identity: string) => keyFor(this.#loaded.keys, socket, identity);
+    const { clientCertificate, pskFile } = this.#options;
+    const pskCallback = (socket: TLSSocket, identity: string) => keyFor(this.#files.own.value.keys, socket, identity);
     return {
       ...this.#loaded.standard,
-      sessionIdContext: this.#sessionIdContext,
+      sessionIdContext: this.#verifier.version,
       ...(pskFile === undefined ? {} : { pskCallback }),
-      requestCert: clientCertificate !== 'none',
+      requestCert: asksForCertificates(this.#options),
       rejectUnauthorized: clientCertificate === 'required',
       SNICallback: (name: string, done: (error: Error | null, context?: SecureContext) => void) => {
         done(null, this.#contextFor(name));
@@ -150,77 +153,88 @@ export class TlsCredentials {
     };
   }
 
+  /** Keeps a server that has `serverOptions` current, and observes its handshakes. */
+  serve(server: Server): void {
+    const { clock, onHandshake = (handshake) => this.#lockout.record(handshake) } = this.#deps;
+    if (asksForCertificates(this.#options))
+      observeHandshakes(server, { clock, onHandshake, verifier: () => this.#verifier });
+    this.watch((standard) => server.setSecureContext(standard));
+  }
+
   /** Starts polling the files. After a reload, `onReplaced` receives the new default context options. */
   watch(onReplaced: (standard: SecureContextOptions) => void): void {
+    const { clock, logger } = this.#deps;
     this.#onReplaced = onReplaced;
-    this.#files.watch();
+    if (this.#problem !== undefined) logger.error(this.#problem);
+    const poll = (): void => {
+      if (this.#onReplaced) this.#timer = clock.setTimer(POLL_INTERVAL_MS, () => void this.reload().then(poll));
+    };
+    poll();
   }
 
   close(): void {
-    this.#files.close();
+    this.#timer?.cancel();
     this.#onReplaced = undefined;
   }
 
-  /** Reloads the files immediately. Never rejects: a failure is logged and leaves the credentials unchanged. */
+  /** Reloads the files immediately. Never rejects. After `refused`, some or all of the previous files remain in use. */
   reload(): Promise<ReloadOutcome> {
-    return this.#files.reload();
+    return this.#reloads.run(async () => {
+      const logged = [this.#problem, this.#files.whyListsKept()];
+      let outcome: ReloadOutcome = 'same';
+      for (const group of groupsOf(this.#files)) if ((await group.reload()) === 'replaced') outcome = 'replaced';
+      if (outcome === 'replaced') this.#replace();
+      if (versionOf(this.#loaded, this.#deps.clock.wallTime()) !== this.#verifier.version) {
+        this.#verifier = this.#announceVerifier();
+        this.#onReplaced?.({ ...this.#loaded.standard, sessionIdContext: this.#verifier.version });
+      }
+      this.#logExpiry();
+      this.#problem = await this.#findProblem();
+      logged.push(...groupsOf(this.#files).map(({ problem }) => problem));
+      for (const message of [this.#problem, this.#files.whyListsKept()])
+        if (message !== undefined && !logged.includes(message)) this.#deps.logger.error(message);
+      return this.failure === undefined ? outcome : 'refused';
+    });
   }
 
-  #updateContext(): void {
-    const sessionIdContext = sessionIdContextOf(this.#loaded, this.#deps.clock.wallTime());
-    if (sessionIdContext === this.#sessionIdContext) return;
-    this.#sessionIdContext = sessionIdContext;
-    this.#onReplaced?.({ ...this.#loaded.standard, sessionIdContext });
-  }
-
-  #announceRevoked(): void {
-    const { onRevocationList, clock } = this.#deps;
-    if (this.checksRevocation) onRevocationList?.(this.#loaded.acceptance.revoked(clock.wallTime()));
-  }
-
-  #reportReload(): void {
-    const { logger } = this.#deps;
-    this.#report();
+  #replace(): void {
+    const before = this.#loaded;
+    this.#loaded = build(this.#options, this.#files, this.#deps);
+    this.#lockout.forget(before.digest);
+    this.#warn(before.acceptance);
     const validTo = this.#loaded.contexts[0]?.certificate.validTo;
     const { certificates, pskFile = [] } = this.#options;
-    logger.info(
-      { files: certificates.map(({ cert }) => cert).concat(pskFile), validTo },
-      'the TLS files were reloaded',
-    );
+    const files = certificates.map(({ cert }) => cert).concat(pskFile);
+    this.#deps.logger.info({ files, validTo }, 'the TLS files were reloaded');
   }
 
-  /** Warns about expiring files and about CA or revocation list problems that would cause some clients to be refused. */
-  #report(): void {
-    this.#logExpiry();
-    const { ca, crl, ciphers = '', clientCertificate = 'none' } = this.#options;
+  #announceVerifier(): Verifier {
+    const { acceptance, digest } = this.#loaded;
+    const nowMs = this.#deps.clock.wallTime();
+    const inForce = { version: versionOf(this.#loaded, nowMs), lists: acceptance.listsInForce(nowMs) };
+    const checksRevocation = this.#options.crl !== undefined;
+    if (checksRevocation) this.#deps.onRevocationList?.(inForce);
+    return { ...inForce, acceptance, digest, checksRevocation, hasIssuerCycle: acceptance.hasIssuerCycle() };
+  }
+
+  async #findProblem(): Promise<string | undefined> {
+    const { pairs, keys } = this.#files.own.value;
+    if (pairs.length + keys.size === 0) return `every client is refused: ${this.#options.pskFile} has no key`;
+    return joined((await this.#loaded.acceptance.problems(this.#deps.clock.wallTime())).map(({ message }) => message));
+  }
+
+  #warn(before?: TlsAcceptance): void {
+    const { logger, clock } = this.#deps;
+    const { ciphers = '' } = this.#options;
     if (/(?:^|:)\w[\w-]*CCM_?8/.test(ciphers) && !ciphers.includes('@SECLEVEL=0'))
-      this.#deps.logger.warn(
-        { ciphers },
-        'OpenSSL 3.2 and later refuse CCM-8 suites unless ciphers ends with :@SECLEVEL=0',
-      );
-    for (const warning of selectionWarnings(this.#loaded.contexts, process.versions.node))
-      this.#deps.logger.warn(warning);
-    if (ca === undefined || clientCertificate === 'none') return;
-    const pem = this.#loaded.contents.get(ca) ?? Buffer.alloc(0);
-    for (const authority of withoutIssuer(pem)) {
-      const message =
-        'ca lacks the root certificate of an intermediate CA: clients whose certificate chain includes it are refused';
-      this.#deps.logger.warn({ file: ca, authority }, message);
-    }
-    if (crl === undefined) return;
-    const parts = [...this.#loaded.contents.values()].flatMap(partsOfPem);
-    const listed = new Set(parts.filter(({ kind }) => kind === 'revocation list').map(({ ofWhom }) => ofWhom));
-    const authorities = partsOfPem(pem);
-    for (const { name, ofWhom } of authorities) {
-      if (listed.has(ofWhom)) continue;
-      const message =
-        'the crl file has no revocation list for a CA: clients whose certificate chain includes it are refused';
-      this.#deps.logger.warn({ file: crl, authority: name }, message);
-    }
+      logger.warn({ ciphers }, 'OpenSSL 3.2 and later refuse CCM-8 suites unless ciphers ends with :@SECLEVEL=0');
+    for (const warning of selectionWarnings(this.#loaded.contexts, process.versions.node)) logger.warn(warning);
+    for (const { fields, message } of this.#loaded.acceptance.warnings(clock.wallTime(), before))
+      logger.warn(fields, message);
   }
 
   #logExpiry(): void {
-    this.#expiry.check(Array.from(this.#loaded.contents, ([file, pem]) => ({ file, pem })));
+    this.#expiry.check(contentsOf(this.#files));
   }
 
   /** Returns undefined to keep the default context, which may have several certificates. */
@@ -231,79 +245,52 @@ export class TlsCredentials {
   }
 }
 
-const filesOf = ({ certificates, ca, crl, pskFile }: TlsOptions): readonly string[] => [
-  ...certificates.flatMap(({ cert, key }) => [cert, key]),
-  ...[ca, crl, pskFile].filter((one) => one !== undefined),
-];
+const asksForCertificates = ({ clientCertificate = 'none' }: TlsOptions): boolean => clientCertificate !== 'none';
 
-async function readAll(options: TlsOptions): Promise<FileContents> {
-  const contents = new Map<string, Buffer>();
-  // Read sequentially, so that the error names the first missing file.
-  for (const file of filesOf(options)) {
-    try {
-      contents.set(file, file === options.pskFile ? Buffer.from(await readTextFile(file)) : await readPemFile(file));
-    } catch (error) {
-      throw new MqttError('INVALID_OPTION', `cannot read the TLS file ${file}: ${errorMessage(error)}`, {
-        cause: error,
-      });
-    }
-  }
-  return contents;
-}
+const groupsOf = ({ ca, own, crl }: ListenerFiles) => [ca, own, crl];
 
-function build(given: TlsOptions, contents: FileContents, ticketKeys: Buffer | undefined): Loaded {
-  const { certificates, ca, crl, pskFile, ciphers, minVersion = 'TLSv1.2' } = given;
-  const bytesOf = (file: string): Buffer => {
-    const bytes = contents.get(file);
-    assert(bytes !== undefined, 'each configured file must have been read');
-    return bytes;
-  };
-  const common: SecureContextOptions = {
-    minVersion, // a new context resets omitted options
+const contentsOf = (files: ListenerFiles) =>
+  groupsOf(files).flatMap(({ contents }) => Array.from(contents, ([file, pem]) => ({ file, pem })));
+
+const joined = (messages: readonly (string | undefined)[]): string | undefined =>
+  [...new Set(messages)].filter(Boolean).join('; ') || undefined;
+
+function fixedOptions(given: TlsOptions, { ticketKeys }: TlsCredentialsDeps): SecureContextOptions {
+  const { pskFile, ciphers, minVersion = 'TLSv1.2' } = given;
+  return {
+    minVersion,
     // Without parameters, OpenSSL silently ignores the DHE suites of the list.
     ...(ciphers === undefined ? {} : { ciphers: checkedCiphers(ciphers), dhparam: 'auto' }),
     ...(pskFile === undefined ? {} : pskContext(ciphers)),
     ...(ticketKeys === undefined ? {} : { ticketKeys }),
-    ...(ca === undefined ? {} : { ca: bytesOf(ca) }),
-    ...(crl === undefined ? {} : { crl: listsIn(crl, bytesOf(crl)) }),
   };
-  const each = certificates.map(({ cert, key }) => {
-    const options = { ...common, cert: bytesOf(cert), key: bytesOf(key) };
-    const why = whyUnusablePair({ file: cert, pem: options.cert }, { file: key, pem: options.key }, common);
-    if (why !== undefined) throw new MqttError('INVALID_OPTION', why);
-    return {
-      file: cert,
-      options,
-      certificate: new X509Certificate(options.cert),
-      context: createSecureContext(options),
-    };
+}
+
+function build(given: TlsOptions, files: ListenerFiles, deps: TlsCredentialsDeps): Loaded {
+  const [{ pairs }, ca, crl] = [files.own.value, files.ca.value, files.crl.value];
+  const common = { ...fixedOptions(given, deps), ...(ca && { ca: ca.pem }), ...(crl && { crl: crl.lists }) };
+  const contexts = pairs.map(({ cert, key }) => {
+    const options = { ...common, cert: cert.pem, key: key.pem };
+    const certificate = new X509Certificate(cert.pem);
+    return { file: cert.file, options, certificate, context: createSecureContext(options) };
   });
-  const keys = pskFile === undefined ? new Map() : parsePskFile(String(bytesOf(pskFile)), pskFile);
-  const defaults = defaultCertificates(each).map(({ options }) => options);
+  const defaults = defaultCertificates(contexts).map(({ options }) => options);
   const standard =
     defaults.length < 2
       ? (defaults[0] ?? common)
       : { ...common, cert: defaults.map(({ cert }) => cert), key: defaults.map(({ key }) => key) };
-  const digest = digestOf(JSON.stringify([given.clientCertificate, ciphers, ca, crl]), ...contents.values());
-  const verifying = [ca, crl].flatMap((file) => (file === undefined ? [] : partsOfPem(bytesOf(file))));
-  const expiries = verifying.flatMap(({ untilMs }) => untilMs ?? []);
-  const named = (file: string) => ({ file, pem: bytesOf(file) });
-  const verifies = ca !== undefined && (given.clientCertificate ?? 'none') !== 'none';
-  const acceptance = new TlsAcceptance({
-    certificates: certificates.map(({ cert }) => named(cert)),
-    ...(verifies && { ca: named(ca), crl: crl === undefined ? undefined : named(crl) }),
-  });
-  return { contents, acceptance, digest, expiries, keys, standard, contexts: each };
+  const settings = JSON.stringify([given.clientCertificate, given.ciphers, given.ca, given.crl]);
+  const digest = digestOf(settings, ...contentsOf(files).map(({ pem }) => pem));
+  const verifying = [ca, crl].flatMap((one) => (one ? partsOfPem(one.pem) : []));
+  const dates = verifying.flatMap(({ fromMs, untilMs = fromMs }) => [fromMs, untilMs]);
+  const certificates = pairs.map(({ cert }) => cert);
+  const acceptance = new TlsAcceptance({ certificates, ...(asksForCertificates(given) && { ca, crl }) });
+  return { acceptance, digest, dates, standard, contexts };
 }
 
-function problemsOfKeys({ certificates, pskFile }: TlsOptions, keys: PreSharedKeys): FileProblem[] {
-  if (certificates.length > 0 || keys.size > 0) return [];
-  return [{ kind: 'no key', message: `every client is refused: ${pskFile} has no key`, isWithdrawal: true }];
-}
-
-/** A session resumes only where this value is the same. OpenSSL allows 32 bytes. */
-function sessionIdContextOf({ digest, expiries }: Loaded, nowMs: number): string {
-  return digestOf(digest, String(expiries.filter((untilMs) => untilMs <= nowMs).length)).slice(0, 32);
+/** The session id context: a session resumes only where it is the same. OpenSSL allows 32 bytes. */
+function versionOf({ digest, dates }: Loaded, nowMs: number): string {
+  return digestOf(digest, String(dates.filter((atMs) => atMs <= nowMs).length)).slice(0, 32);
 }
 
 const digestOf = (...parts: readonly (string | Buffer)[]): string =>
@@ -318,36 +305,4 @@ function checkedCiphers(ciphers: string): string {
     const why = `ciphers "${ciphers}" selects no cipher suite: use the names that \`openssl ciphers\` prints, separated by colons`;
     throw new MqttError('INVALID_OPTION', why, { cause });
   }
-}
-
-/**
- * Splits a file into revocation lists, because Node reads one per buffer. Errors: INVALID_OPTION if OpenSSL rejects a
- * list.
- */
-function listsIn(file: string, pem: Buffer): (string | Buffer)[] {
-  const lists = partsOfPem(pem).filter(({ kind }) => kind === 'revocation list');
-  const crl = lists.length === 0 ? [pem] : lists.map((list) => list.pem);
-  try {
-    createSecureContext({ crl });
-    return crl;
-  } catch (cause) {
-    const why = `crl ${file} has no valid revocation list: it needs DER, or PEM with -----BEGIN X509 CRL-----`;
-    throw new MqttError('INVALID_OPTION', why, { cause });
-  }
-}
-
-/**
- * Returns the subjects of the certificates whose issuer is not in the file. OpenSSL trusts only chains that end in a
- * root.
- */
-function withoutIssuer(pem: Buffer): string[] {
-  const certificates = partsOfPem(pem).flatMap((part) => {
-    try {
-      return [new X509Certificate(part.pem)];
-    } catch {
-      return []; // a revocation list, or damage that TlsAcceptance reports
-    }
-  });
-  const subjects = new Set(certificates.map(({ subject }) => subject));
-  return certificates.filter(({ issuer }) => !subjects.has(issuer)).map(({ subject }) => subject);
 }

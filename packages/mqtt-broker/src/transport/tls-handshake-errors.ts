@@ -45,19 +45,20 @@ const REASONS: Readonly<Record<string, string>> = {
   CRL_HAS_EXPIRED: 'the revocation list of the CA that signed its TLS certificate has expired (crl): replace it',
   UNABLE_TO_GET_CRL: 'crl has no revocation list for a CA in the chain of its TLS certificate: add it',
   CERT_REVOKED: 'its TLS certificate is revoked',
-  CERT_HAS_EXPIRED: 'its TLS certificate has expired',
+  CERT_HAS_EXPIRED: 'its TLS certificate has expired, or a CA in its chain has',
   CERT_NOT_YET_VALID: 'its TLS certificate is not valid yet: check the clocks of this server and of the CA',
   CRL_NOT_YET_VALID: 'a revocation list (crl) is not valid yet: check the clocks of this server and of the CA',
   INVALID_PURPOSE: 'its TLS certificate is not for clients: issue it with the extended key usage clientAuth',
   // Node has no codes for OpenSSL's newer errors, which include those of the security level.
   UNSPECIFIED:
     'OpenSSL rejects its TLS certificate chain, usually for a short key (RSA below 2,048 bits) or a weak signature (SHA-1). ' +
-    'Replace the certificate, or set ciphers = "DEFAULT:@SECLEVEL=1" for 1,024-bit keys (level 0 for SHA-1)',
+    'Replace the certificate, or set ciphers = "DEFAULT:@SECLEVEL=1" for 1,024-bit keys (level 0 for SHA-1). ' +
+    'With crl, a CA may also lack the key usage cRLSign, or a list may name a distribution point that the certificate does not',
   UNABLE_TO_GET_ISSUER_CERT:
     'ca has the CA that signed its TLS certificate, but not the root certificate: add the whole chain to ca',
 };
 
-const whyDistrusted = (error = ''): string =>
+export const whyDistrusted = (error = ''): string =>
   REASONS[error] ?? 'its TLS certificate is invalid or not signed by a trusted CA';
 
 const DISTRUSTS =

@@ -1,7 +1,7 @@
 // The transport interface: one client's byte stream over a TCP socket, a WebSocket or an in-memory pair.
 
 import { plainAddress } from '@robustmq/stdx/address-set';
-import type { CertificateId } from '@robustmq/stdx/revocation-lists';
+import type { CertificateId, RevocationList } from '@robustmq/stdx/revocation-lists';
 
 /** The address of a client. */
 export interface PeerAddress {
@@ -29,11 +29,29 @@ export interface PeerCertificate {
   /** The certificate's SHA-256 hash, as `AB:CD:…`. Empty if a load balancer supplied only the common name. */
   readonly fingerprint: string;
   /** @internal This certificate and its issuers, if the listener has revocation lists. */
-  readonly chain?: readonly CertificateId[];
+  readonly chain?: VerifiedChain;
 }
 
-/** @internal Receives a test for the certificates that a listener's lists name, at startup and after each change. */
-export type OnRevocationList = (isListed: (id: CertificateId) => boolean) => void;
+/** @internal What a later revocation list may name. */
+export interface VerifiedChain {
+  /** The version of the lists with which OpenSSL verified it. */
+  readonly version: string;
+  readonly id: CertificateId;
+  /** The digests of the lists that name the certificate, but that OpenSSL did not apply to it. */
+  readonly overruled: readonly string[];
+  /** Absent if only the client has them, because a resumed session does not include them. */
+  readonly issuers?: readonly CertificateId[];
+}
+
+/** @internal */
+export interface ListsInForce {
+  /** A TLS session resumes only within its version. */
+  readonly version: string;
+  readonly lists: readonly RevocationList[];
+}
+
+/** @internal Receives a listener's lists, at startup and after each change. */
+export type OnRevocationList = (inForce: ListsInForce) => void;
 
 /** Receives the events of a transport. The methods must not throw. */
 export interface TransportReceiver {

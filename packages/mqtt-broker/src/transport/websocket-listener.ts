@@ -100,7 +100,7 @@ function httpServer({ credentials, connectTimeoutMs }: WebSocketListenerOptions)
           ...credentials.serverOptions,
           handshakeTimeout: handshakeTimeoutMs(connectTimeoutMs),
         });
-  if ('setSecureContext' in server) credentials?.watch((standard) => server.setSecureContext(standard));
+  if ('setSecureContext' in server) credentials?.serve(server);
   server.on('request', (_request, response) => {
     response
       .writeHead(426, { connection: 'close', upgrade: 'websocket' })

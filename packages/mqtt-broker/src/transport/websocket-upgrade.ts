@@ -6,7 +6,7 @@ import { TLSSocket } from 'node:tls';
 import { originForm } from '@robustmq/stdx/http-request-target';
 import { WebSocketServer } from 'ws';
 import type { Accept, OpenListenerDeps } from './listener-interface.js';
-import { type VerifyingListener, withCertificate } from './tcp-listener.js';
+import { withCertificate } from './tcp-listener.js';
 import { logUntrusted } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
 import type { TrustedAddressSet } from './trusted-address-set.js';
@@ -70,7 +70,7 @@ export function messageLimits({
 /** Returns an upgrade handler that passes valid clients to `accept` and rejects other requests with a reason. */
 export function upgradesTo(
   accept: Accept,
-  options: UpgradeOptions & Pick<OpenListenerDeps, 'refusals'> & VerifyingListener,
+  options: UpgradeOptions & Pick<OpenListenerDeps, 'refusals' | 'clock'>,
 ): (upgrade: Upgrade, direct: PeerAddress) => void {
   const { refusals, clock, unauthenticatedBytesMax, onTooLarge, trustedProxies } = options;
   const sockets = new WebSocketServer({

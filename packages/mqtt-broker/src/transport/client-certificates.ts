@@ -1,0 +1,120 @@
+// Reads a client's certificate, and OpenSSL's verdict on it, from a TLS socket.
+
+import type { Socket } from 'node:net';
+import type { PeerCertificate as Presented, Server, TLSSocket } from 'node:tls';
+import type { Clock } from '@robustmq/stdx/clock';
+import { certificateIdOf } from '@robustmq/stdx/revocation-lists';
+import type { TlsAcceptance } from '@robustmq/stdx/tls-acceptance';
+import type { Handshake } from './lockout-detector.js';
+import { acceptedSocketOf } from './socket-acceptor.js';
+import type { ListsInForce, PeerCertificate, VerifiedChain } from './transport.js';
+
+/** The files with which OpenSSL verifies a handshake: those in use when it began. */
+export interface Verifier extends ListsInForce {
+  readonly digest: string;
+  readonly acceptance: TlsAcceptance;
+  readonly checksRevocation: boolean;
+  readonly hasIssuerCycle: boolean;
+}
+
+interface Observer {
+  readonly clock: Clock;
+  readonly verifier: () => Verifier;
+  readonly onHandshake: (handshake: Handshake) => void;
+}
+
+/** By TCP socket, until the client is accepted. */
+const handshakes = new WeakMap<
+  Socket,
+  { readonly verifier: Verifier; isObserved?: boolean; presented?: Presented | undefined }
+>();
+
+export function observeHandshakes(server: Server, { clock, verifier, onHandshake }: Observer): void {
+  server.prependListener('connection', (socket: Socket) => handshakes.set(socket, { verifier: verifier() }));
+  // Node destroys a refused socket, with its certificate, before it reports it. Only this event always has it earlier.
+  server.on('keylog', (_secret, socket) => {
+    const state = handshakes.get(acceptedSocketOf(socket) ?? socket);
+    if (state === undefined || state.isObserved) return;
+    state.isObserved = true;
+    socket.prependOnceListener('secure', () => {
+      if (!socket.isSessionReused()) state.presented = presentedBy(socket);
+    });
+    socket.once('secure', () => {
+      const handshake = state.presented && outcomeOf(socket, state.presented, state.verifier, clock);
+      if (handshake) onHandshake(handshake);
+    });
+  });
+}
+
+function outcomeOf(socket: TLSSocket, presented: Presented, verifier: Verifier, clock: Clock): Handshake | undefined {
+  const handshake = { files: verifier.digest, fingerprint: presented.fingerprint256 };
+  if (socket.authorized) return handshake;
+  const [error, id] = [String(socket.authorizationError), certificateIdOf(presented.raw)];
+  // Node reports only the last of several errors.
+  if (error === 'CERT_REVOKED' || hasExpired(presented, clock) || verifier.lists.some((list) => list.has(id)))
+    return undefined;
+  return { ...handshake, refusal: { error, isSignedByCa: verifier.acceptance.hasSignerOf(presented.raw) } };
+}
+
+/** Returns the names in the client's certificate, undefined if it presented none, or `untrusted`. */
+export function peerCertificateOf(socket: TLSSocket, clock: Clock): PeerCertificate | 'untrusted' | undefined {
+  const accepted = acceptedSocketOf(socket) ?? socket;
+  const { verifier, presented = presentedBy(socket) } = handshakes.get(accepted) ?? {};
+  handshakes.delete(accepted);
+  if (presented === undefined) return undefined;
+  // OpenSSL does not verify the certificate of a resumed session.
+  if (socket.isSessionReused() && hasExpired(presented, clock))
+    Object.assign(socket, { authorized: false, authorizationError: 'CERT_HAS_EXPIRED' });
+  // After a renegotiation, `authorized` may refer to another certificate.
+  if (!socket.authorized || socket.authorizationError) return 'untrusted';
+  const commonName: unknown = presented.subject?.CN; // an array if there are several; then none is used
+  return {
+    commonName: typeof commonName === 'string' ? commonName : undefined,
+    alternativeNames: alternativeNames(presented.subjectaltname || undefined),
+    fingerprint: presented.fingerprint256,
+    ...(verifier?.checksRevocation && { chain: verifiedChain(socket, presented, verifier) }),
+  };
+}
+
+function presentedBy(socket: TLSSocket): Presented | undefined {
+  const presented: Presented | null = socket.getPeerCertificate();
+  return presented?.raw === undefined ? undefined : presented;
+}
+
+const hasExpired = (presented: Presented, clock: Clock): boolean => Date.parse(presented.valid_to) < clock.wallTime();
+
+function verifiedChain(socket: TLSSocket, { raw }: Presented, verifier: Verifier): VerifiedChain {
+  const { acceptance, version, lists } = verifier;
+  const id = certificateIdOf(raw);
+  const known = acceptance.issuersOf(id);
+  const chain = { version, id, overruled: lists.filter((list) => list.has(id)).map(({ digest }) => digest) };
+  if (known.length === 0 && socket.isSessionReused()) return chain;
+  const issuers = known.length > 0 ? known : acceptance.issuersOf(id, sentIssuers(socket, verifier));
+  // A CA that is listed already cannot be on the path that OpenSSL has verified.
+  return { ...chain, issuers: issuers.filter((one) => !lists.some((list) => list.has(one))) };
+}
+
+interface Linked {
+  readonly raw: Buffer;
+  readonly issuerCertificate?: Linked | undefined;
+}
+
+/** In Node 20, getPeerX509Certificate() leaks the issuers. The other call never returns if CAs have signed each other. */
+function sentIssuers(socket: TLSSocket, { hasIssuerCycle }: Verifier): Buffer[] {
+  const leaf: Linked | undefined = hasIssuerCycle ? socket.getPeerX509Certificate() : socket.getPeerCertificate(true);
+  const issuers = new Set<Linked>();
+  for (let at = leaf?.issuerCertificate; at && !issuers.has(at); at = at.issuerCertificate) issuers.add(at);
+  return Array.from(issuers, ({ raw }) => raw);
+}
+
+/**
+ * Parses Node's format `DNS:a, URI:b`. Returns no names if any is quoted, because a quoted name has characters that are
+ * not allowed.
+ */
+function alternativeNames(text: string | undefined): readonly string[] {
+  if (text === undefined || text.includes('"')) return [];
+  return text.split(', ').flatMap((entry) => {
+    const colon = entry.indexOf(':');
+    return colon < 0 ? [] : [entry.slice(colon + 1)];
+  });
+}
