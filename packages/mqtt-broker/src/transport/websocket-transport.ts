@@ -82,6 +82,11 @@ export class WebSocketTransport implements ClientTransport {
   constructor(socket: WebSocket, carrier: WebSocketCarrier) {
     this.#socket = socket;
     this.#carrier = carrier;
+    // `ws` also parses the buffered frames of a socket that is destroyed without being opened.
+    socket.on('error', (error) => {
+      this.#failure = error.message;
+      if ('code' in error && error.code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH') this.#carrier.onTooLarge(this.peer);
+    });
   }
 
   get kind(): 'ws' | 'wss' {
@@ -122,10 +127,6 @@ export class WebSocketTransport implements ClientTransport {
       this.#lastPing = payload;
     });
     socket.on('pong', () => receiver.onFrame?.());
-    socket.on('error', (error) => {
-      this.#failure = error.message;
-      if ('code' in error && error.code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH') this.#carrier.onTooLarge(this.peer);
-    });
     socket.on('close', (code) => {
       this.#receiver = undefined;
       this.#idleTimer?.cancel();
