@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, it } from '@jest/globals';
 import mqtt from 'mqtt';
-import { repositoryRoot, type ServerOptions, ServerProcess } from '../src/server-process.js';
+import { repositoryRoot, runCommand, type ServerOptions, ServerProcess } from '../src/server-process.js';
 
 const scratch: string[] = [];
 const running: ServerProcess[] = [];

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect } from '@jest/globals';
-import { parseAllDocuments } from 'yaml';
+import { type Document, parseAllDocuments } from 'yaml';
 import { itWith } from '../src/it-with.js';
 import { CHART, renderChart } from '../src/pods.js';
 import { repositoryRoot } from '../src/server-process.js';
@@ -26,7 +26,7 @@ const GROUPS = Object.keys(KINDS).flatMap((path) => {
   return version ? { name, versions: [{ groupVersion: `${name}/${version}`, version }] } : [];
 });
 const pluralOf = (kind: string) => `${kind.toLowerCase()}s`;
-type Objects = ReturnType<typeof renderChart>['objects'];
+type Objects = readonly ReturnType<Document['toJS']>[];
 
 /** Returns the objects after an upgrade. */
 async function render(installed: string | Objects, values: string): Promise<Objects> {
@@ -156,7 +156,7 @@ it('with autoscaling, an upgrade neither adds nor removes replicas, because a re
 it("a user's startup probe does not change the mode", async () => {
   const { objects, set } = renderChart();
   const { spec } = set.spec.template;
-  spec.containers[0].startupProbe = { failureThreshold: 1800 };
+  Object.assign(spec.containers[0], { startupProbe: { failureThreshold: 1800 } });
   const probed = [...objects, { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'robustmq-0' }, spec }];
   expect(await upgrade(probed, '')).toEqual({ robustmq: 3 });
   await expect(upgrade(probed, JOIN)).rejects.toThrow('the running pods use no TLS');

@@ -1,8 +1,8 @@
 // The part of the client that works with any MetaClient, and therefore loads no gRPC. It is not a public interface.
 
 export { MetaError } from '../errors.js';
-export { bearerCheck } from './bearer-check.js';
 export { confirmLock } from '../storage/directory-lock.js';
+export { bearerCheck } from './bearer-check.js';
 export { persistClockSteps } from './clock-step-store.js';
 export { DEFAULT_REQUEST_LIMITS } from './connect-options.js';
 export { FencedMetaClient, raiseFence } from './fenced-meta-client.js';

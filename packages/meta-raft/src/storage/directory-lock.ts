@@ -1,8 +1,8 @@
-import { existsSync } from 'node:fs';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import type { Disk, DiskLock } from '@robustmq/wal';
 import { MetaError } from '../errors.js';
 import { stateDirectoryIn } from './directory-layout.js';
+import { isDatabaseLocked } from './level-database.js';
 
 /** Creates the directory if it is missing, and locks it. Errors: DIRECTORY_IN_USE, FAILED. */
 export async function lockDirectory(disk: Disk, directory: string): ReturnType<Disk['lock']> {
@@ -22,11 +22,7 @@ export async function lockDirectory(disk: Disk, directory: string): ReturnType<D
 /** Releases an unproven lock, and rejects with DIRECTORY_IN_USE, if the state in this metadata directory is open. */
 export async function confirmLock(lock: DiskLock, directory: string): Promise<DiskLock> {
   const state = stateDirectoryIn(directory, 'metadata');
-  if (!lock.isUnproven || !existsSync(state)) return lock;
-  const { default: level } = await import('level');
-  // With these options, LevelDB takes its file lock, and then fails without reading the database.
-  const db = new level.Level(state, { createIfMissing: false, errorIfExists: true });
-  if ((await db.open().catch((error) => error.cause?.code)) !== 'LEVEL_LOCKED') return lock;
+  if (!lock.isUnproven || !(await isDatabaseLocked(state))) return lock;
   await lock.release();
   throw new MetaError(
     'DIRECTORY_IN_USE',

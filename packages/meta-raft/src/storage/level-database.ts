@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { MessageChannel } from 'node:worker_threads';
 import { requireSpareDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import { breakFileLock, guardWrite } from '@robustmq/wal';
@@ -42,6 +43,14 @@ export async function openLevelDatabase(directory: string): Promise<LevelDatabas
     Reflect.set(db, name, (...args: unknown[]) => guardWrite(directory, () => write(...args)));
   }
   return Object.assign(db, { freeValues });
+}
+
+export async function isDatabaseLocked(directory: string): Promise<boolean> {
+  if (!existsSync(directory)) return false;
+  const { default: level } = await import('level');
+  // With these options, LevelDB takes its file lock, and then fails without reading the database.
+  const db = new level.Level(directory, { createIfMissing: false, errorIfExists: true });
+  return (await db.open().catch((error) => error.cause?.code)) === 'LEVEL_LOCKED';
 }
 
 /**
