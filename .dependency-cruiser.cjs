@@ -106,7 +106,7 @@ module.exports = {
           '^packages/$2/',
           '^packages/stdx/src/[^/]+\\.ts$',
           '/src/index\\.ts$',
-          '^packages/node-runtime/src/(rpc-nodes|internal)\\.ts$',
+          '^packages/node-runtime/src/(rpc-nodes|internal|broker-stream/index)\\.ts$',
           '^packages/kafka-wire/src/apis\\.ts$',
           '^packages/(meta-raft|mqtt-broker)/src/client/internal\\.ts$',
           '^packages/mqtt-broker/src/(aedes|internal)\\.ts$',
@@ -120,7 +120,7 @@ module.exports = {
     layer('storage-adapter', ['stdx', 'wal'], 'the contract knows no replication, nodes or MQTT'),
     ...order('meta-raft', ['core', 'state', 'driver', 'storage', 'client', 'service', 'transport', 'repair', 'memory']),
     ...order('wal', ['disk']),
-    ...order('node-runtime', ['config', 'tls']),
+    ...order('node-runtime', ['config', 'tls', 'broker-stream']),
     ...order('storage-adapter', [
       'contract',
       'memory',

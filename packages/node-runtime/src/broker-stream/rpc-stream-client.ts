@@ -8,6 +8,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { dialPeer } from '@robustmq/stdx/dial-peer';
 import { parseAddress } from '../config/address.js';
+import { RuntimeError } from '../errors.js';
 import { BrokerLinkServiceService } from '../gen/robustmq/node/v1/broker_link.js';
 import type { ClusterTls } from '../tls/rpc-cluster-tls.js';
 import { hasWriteDeadlock, readingAhead } from './read-ahead.js';
@@ -44,7 +45,7 @@ export async function dialBrokerStream(target: StreamTarget, deps: StreamClientD
     const { endedProof: proof } = exchange.responseDeserialize(await firstResponse(call, splitter, clock));
     if (proof.length === 0) return { peer, call, splitter, abort };
     if (![secret, additionalSecret || secret].some((one) => proof.equals(endedProof(target.instance, one))))
-      throw new Error('the secrets differ: grpc.secret must be the same on every node');
+      throw new RuntimeError('NO_ANSWER', 'the secrets differ: grpc.secret must be the same on every node');
     abort();
     return 'ended';
   } catch (error) {
@@ -55,7 +56,7 @@ export async function dialBrokerStream(target: StreamTarget, deps: StreamClientD
 
 async function openSocket(address: string, { tls, clock }: StreamClientDeps): Promise<Socket> {
   const peer = parseAddress(address);
-  if (peer === undefined) throw new Error(`${address} is not a host:port`);
+  if (peer === undefined) throw new RuntimeError('NO_ANSWER', `${address} is not a host:port`);
   const options = tls && {
     ...tls.pem,
     ALPNProtocols: ['h2'],
@@ -86,7 +87,9 @@ function startCall(socket: Socket, target: StreamTarget, { tls, secret }: Stream
 
 /** Leaves the call paused. The server sends nothing more until it has received frames. */
 function firstResponse(call: ClientHttp2Stream, splitter: MessageSplitter, clock: Clock): Promise<Buffer> {
-  const timer = clock.setTimer(STEP_MS_MAX, () => call.emit('error', new Error('the gRPC server does not respond')));
+  const timer = clock.setTimer(STEP_MS_MAX, () =>
+    call.emit('error', new RuntimeError('NO_ANSWER', 'the gRPC server does not respond')),
+  );
   return new Promise<Buffer>((resolve, reject) => {
     const onData = (data: Buffer): void => {
       try {
@@ -99,10 +102,12 @@ function firstResponse(call: ClientHttp2Stream, splitter: MessageSplitter, clock
       call.pause().off('data', onData);
     };
     call.on('data', onData).on('error', reject);
-    for (const event of ['end', 'close']) call.once(event, () => reject(new Error('the gRPC stream was closed')));
+    for (const event of ['end', 'close'])
+      call.once(event, () => reject(new RuntimeError('NO_ANSWER', 'the gRPC stream was closed')));
     call.once('response', ({ ':status': http, 'grpc-status': code, 'grpc-message': details = '' }) => {
-      if (code !== undefined) reject(new Error(`gRPC status ${code}: ${percentDecode(String(details))}`));
-      else if (http !== 200) reject(new Error(`HTTP status ${http}`));
+      if (code !== undefined)
+        reject(new RuntimeError('NO_ANSWER', `gRPC status ${code}: ${percentDecode(String(details))}`));
+      else if (http !== 200) reject(new RuntimeError('NO_ANSWER', `HTTP status ${http}`));
     });
   }).finally(() => timer.cancel());
 }

@@ -6,13 +6,13 @@ import { randomUUID } from 'node:crypto';
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { status } from '@grpc/grpc-js';
 import { BrokerLinkServiceService } from '../gen/robustmq/node/v1/broker_link.js';
-import type { RawMethod } from '../rpc-raw-method.js';
 import { type BrokerStream, endedProof, INSTANCE_HEADER, MessageSplitter, prefixed } from './stream-messages.js';
 
 const RESPONSE = { ':status': 200, 'content-type': 'application/grpc' };
 const NOT_HERE = { 'grpc-status': status.UNAVAILABLE, 'grpc-message': 'another process responds at that address' };
 
-export class BrokerStreamServer implements RawMethod {
+/** The `rawMethod` of a node's gRPC server. */
+export class BrokerStreamServer {
   readonly service = BrokerLinkServiceService;
   readonly #secret: string | undefined;
   readonly #prefix = `${randomUUID()}/`;

@@ -4,6 +4,7 @@ import { createHmac } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import { KiB } from '@robustmq/stdx/byte-size';
+import { RuntimeError } from '../errors.js';
 
 export const INSTANCE_HEADER = 'robustmq-broker-instance';
 /** gRPC delivers only whole messages, and the peer must see progress during a large frame. */
@@ -78,7 +79,8 @@ export class MessageSplitter {
     while (this.#length >= this.#neededBytes) {
       const [first = NOTHING] = this.#chunks;
       const bytes = this.#chunks.length === 1 ? first : Buffer.concat(this.#chunks, this.#length);
-      if (bytes[0] !== 0) throw new Error('the peer sent something other than an uncompressed gRPC message');
+      if (bytes[0] !== 0)
+        throw new RuntimeError('NO_ANSWER', 'the peer sent something other than an uncompressed gRPC message');
       this.#neededBytes = PREFIX_BYTES + checkLength(bytes.readUInt32BE(1));
       if (this.#length < this.#neededBytes) break;
       messages.push(bytes.subarray(PREFIX_BYTES, this.#neededBytes));
@@ -92,5 +94,8 @@ export class MessageSplitter {
 
 function checkLength(bytes: number): number {
   if (bytes <= MESSAGE_BYTES_MAX) return bytes;
-  throw new RangeError(`a gRPC message of ${bytes} bytes exceeds the limit of ${MESSAGE_BYTES_MAX} between brokers`);
+  throw new RuntimeError(
+    'NO_ANSWER',
+    `a gRPC message of ${bytes} bytes exceeds the limit of ${MESSAGE_BYTES_MAX} between brokers`,
+  );
 }

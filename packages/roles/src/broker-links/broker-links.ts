@@ -2,7 +2,7 @@
 
 import type { BrokerNetwork, BrokerPort, ClientTransport } from '@robustmq/mqtt-broker';
 import { type BrokerAddresses, type GrpcEndpoint, hangUp, type PeerRoute } from '@robustmq/mqtt-broker/internal';
-import { type Config, parseAddress } from '@robustmq/node-runtime';
+import { type Config, parseAddress, RuntimeError } from '@robustmq/node-runtime';
 import {
   type BrokerStream,
   type BrokerStreamServer,
@@ -111,9 +111,9 @@ export class BrokerLinks implements BrokerNetwork, AsyncDisposable {
   #directLink(address: string): Link {
     const isOwn = address === this.#own.address;
     const dial = async () => {
-      if (isOwn) throw new Error('which is also the address of this node');
+      if (isOwn) throw new RuntimeError('NO_ANSWER', 'which is also the address of this node');
       const transport = await this.dial(address);
-      if (transport === 'refused') throw new Error('connection refused');
+      if (transport === 'refused') throw new RuntimeError('NO_ANSWER', 'connection refused');
       return transport;
     };
     return { kind: 'direct', address, dial, accepts: async () => !isOwn && (await this.#accepts(address)) };

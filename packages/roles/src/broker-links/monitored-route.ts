@@ -3,6 +3,7 @@
 
 import type { ClientTransport } from '@robustmq/mqtt-broker';
 import { hangUp, type LinkKind, type LinkStatus, type PeerRoute } from '@robustmq/mqtt-broker/internal';
+import { RuntimeError } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -93,7 +94,8 @@ export class MonitoredRoute implements PeerRoute {
     const { node, log, isHeard } = this.#deps;
     try {
       const transport = await this.#selector.dial();
-      if (transport === 'refused') throw new Error(this.#selector.links.map(({ address }) => address).join(' or '));
+      if (transport === 'refused')
+        throw new RuntimeError('NO_ANSWER', this.#selector.links.map(({ address }) => address).join(' or '));
       hangUp(transport);
     } catch (error) {
       this.#failures = isHeard() ? this.#failures + 1 : 0; // silence has its own report
