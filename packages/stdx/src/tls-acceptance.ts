@@ -7,8 +7,9 @@ import { checkServerIdentity, connect, createServer, type TLSSocket } from 'node
 import { describePartExpiry } from './certificate-expiry-warnings.js';
 import { mistakeInCertificates, type NamedPem } from './pem-mistakes.js';
 import { type PemPart, partsOfPem } from './pem-validity.js';
-import { type CertificateId, certificateIdOf, RevocationList, subjectKeyOf, subjectOf } from './revocation-lists.js';
+import { RevocationList } from './revocation-lists.js';
 import type { FileProblem } from './watched-files.js';
+import { type CertificateId, certificateIdOf, subjectKeyOf, subjectOf } from './x509-names.js';
 
 export interface AcceptedFiles {
   /** The chains that the server presents. */

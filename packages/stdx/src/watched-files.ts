@@ -13,9 +13,6 @@ import { crc32 } from './crc32.js';
 import type { Logger } from './logger.js';
 import { SerialQueue } from './serial-queue.js';
 
-/** Short enough that a failure reaches monitoring within 30 seconds. @internal */
-export const POLL_INTERVAL_MS = 10_000;
-
 /** The content of each file, by path. */
 export type FileContents = ReadonlyMap<string, Buffer>;
 
@@ -61,6 +58,8 @@ export interface FileStatus {
 }
 
 export class WatchedFiles<Value> implements FileStatus {
+  /** Short enough that a failure reaches monitoring within 30 seconds. @internal */
+  static readonly POLL_INTERVAL_MS = 10_000;
   readonly #options: WatchedFilesOptions<Value>;
   readonly #reloaded = new Set<string>();
   readonly #digests = new Map<string, string>();
@@ -102,7 +101,7 @@ export class WatchedFiles<Value> implements FileStatus {
     if (this.problem !== undefined) this.#options.logger.error(this.problem);
     const poll = (): void => {
       if (!this.#isClosed)
-        this.#timer = this.#options.clock.setTimer(POLL_INTERVAL_MS, () => void this.reload().then(poll));
+        this.#timer = this.#options.clock.setTimer(WatchedFiles.POLL_INTERVAL_MS, () => void this.reload().then(poll));
     };
     poll();
   }

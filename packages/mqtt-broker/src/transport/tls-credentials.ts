@@ -18,7 +18,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { partsOfPem } from '@robustmq/stdx/pem-validity';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { TlsAcceptance } from '@robustmq/stdx/tls-acceptance';
-import { type FileStatus, POLL_INTERVAL_MS, type ReloadOutcome } from '@robustmq/stdx/watched-files';
+import { type FileStatus, type ReloadOutcome, WatchedFiles } from '@robustmq/stdx/watched-files';
 import { MqttError } from '../protocol/errors.js';
 import { defaultCertificates, type ServerCertificate, selectionWarnings } from './certificate-selection.js';
 import { observeHandshakes, type Verifier } from './client-certificates.js';
@@ -167,7 +167,8 @@ export class TlsCredentials implements FileStatus {
     this.#onReplaced = onReplaced;
     if (this.#problem !== undefined) logger.error(this.#problem);
     const poll = (): void => {
-      if (this.#onReplaced) this.#timer = clock.setTimer(POLL_INTERVAL_MS, () => void this.reload().then(poll));
+      if (this.#onReplaced)
+        this.#timer = clock.setTimer(WatchedFiles.POLL_INTERVAL_MS, () => void this.reload().then(poll));
     };
     poll();
   }
