@@ -85,6 +85,7 @@ function writeEntry(types, entry, file) {
   const target = join(types, `${entry}.d.ts`);
   if (target === join(types, file)) return; // it is the file itself
   const from = relative(dirname(target), join(types, file)).replace(/\.d\.ts$/, '.js');
+  mkdirSync(dirname(target), { recursive: true });
   writeFileSync(target, `export * from '${asImport(from)}';\n`);
 }
 
