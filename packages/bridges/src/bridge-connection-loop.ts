@@ -2,8 +2,8 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LinkedAbortController } from '@robustmq/stdx/on-abort';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { type BridgeStats, newBridgeStats } from './contract/bridge-stats.js';

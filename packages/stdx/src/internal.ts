@@ -31,6 +31,7 @@ export * from './duration.js';
 export * from './file-descriptor-limit.js';
 export * from './hash32.js';
 export * from './http-request-target.js';
+export * from './linked-abort.js';
 export * from './logger.js';
 export * from './lookalike-characters.js';
 export * from './metrics.js';

@@ -1,6 +1,7 @@
 import { getEventListeners } from 'node:events';
 import { expect, it } from '@jest/globals';
-import { LinkedAbortController, onAbort } from './on-abort.js';
+import { LinkedAbortController } from './linked-abort.js';
+import { onAbort } from './on-abort.js';
 
 it('runs the callback once when the signal aborts', () => {
   const controller = new AbortController();

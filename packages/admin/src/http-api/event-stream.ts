@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '@robustmq/stdx/clock';
-import { LinkedAbortController } from '@robustmq/stdx/on-abort';
+import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
 import { nextTurn, pause } from '@robustmq/stdx/pause';
 import * as z from 'zod';
 import { type Role, StreamEvents, StreamPart, StreamPing, StreamQuery } from '../api-schemas/v2/index.js';

@@ -12,7 +12,7 @@ import { BACKUP_KEYS, JournalNodeCache, knownMetaEndpoints, withCurrentRevision 
 import { MiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LinkedAbortController } from '@robustmq/stdx/on-abort';
+import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
 import { openTarget } from './backup-location.js';
 import { type BackupLock, withBackupLock } from './backup-lock.js';
 import { counted, omissionsOf } from './backup-output.js';

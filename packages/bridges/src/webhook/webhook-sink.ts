@@ -12,7 +12,7 @@
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LinkedAbortController } from '@robustmq/stdx/on-abort';
+import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
 import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink-interface.js';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';

@@ -10,8 +10,8 @@
 import { LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
+import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LinkedAbortController } from '@robustmq/stdx/on-abort';
 import { pause } from '@robustmq/stdx/pause';
 import { JOURNAL_KEYS } from '../model/meta-records.js';
 import type { NodeAnswer } from './node-connection-pool.js';

@@ -21,8 +21,8 @@ import { isDate } from 'node:util/types';
 import type { BytesLike } from '@robustmq/stdx/argument-checks';
 import { AssertionFailure } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { LinkedAbortController } from '@robustmq/stdx/internal/linked-abort';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LinkedAbortController } from '@robustmq/stdx/on-abort';
 import { loggerForMistakes, UnknownOptions } from '@robustmq/stdx/unknown-options';
 import {
   check,
