@@ -85,7 +85,7 @@ export function nodeEnvironment(owner: SimProcess, invocation: Invocation): Node
         readonly port1 = new (inert('on', 'close', 'postMessage'))();
       },
     },
-    module: { createRequire: () => require },
+    module: { createRequire: () => require, flushCompileCache() {} },
     diagnostics_channel: { channel: () => channel, tracingChannel: () => channel },
     cluster: { isPrimary: true },
     tty: { isatty: () => false },
