@@ -41,3 +41,22 @@ it('after a crash, the event loop runs while the timers of many sessions are set
   fixture.engine = await createTestEngine(resolveEngineOptions(ENGINE_OPTIONS), { storage, meta, clock, onProgress });
   expect(events.slice(0, 3)).toEqual(['batch', 'other work', 'batch']);
 });
+
+it('starts although retention deletes messages while they are scanned', async () => {
+  const offline = await fixture.connect(durable('offline'));
+  offline.subscribe('t');
+  await settle();
+  await offline.disconnect();
+  for (let i = 0; i < 3; i++) await fixture.publish('x'.repeat(4_500_000));
+  fixture.storage.kill();
+  fixture.metaClient.kill();
+
+  const { disk: storage, meta, clock } = fixture;
+  const trims: Promise<void>[] = [];
+  const onProgress = (text: string): void => {
+    const [, shard] = /^scanning (\S+) for QoS 2/.exec(text) ?? [];
+    if (shard !== undefined) trims.push(storage.trim(shard, 2));
+  };
+  fixture.engine = await createTestEngine(resolveEngineOptions(ENGINE_OPTIONS), { storage, meta, clock, onProgress });
+  expect(await Promise.all(trims)).toHaveLength(3);
+});

@@ -3,7 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import { type Offset, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
 import type { RestoredDelivery } from '../delivery/durable-inflight.js';
 import { fromLoggedPosition, NO_POSITION } from '../delivery/qos2-log-position-codec.js';
@@ -124,13 +124,25 @@ class Recovery {
     const progress = scanProgress(start, end);
     let until = end;
     for (let from = start; from < until; ) {
-      const { records, next } = await readRecords(this.#deps, id, { from, ...PAGE });
+      const { records, next } = await this.#readUnexpired(id, from);
       for (const { offset, payload } of records) this.#applyMessage({ shard, offset }, payload);
       from = next;
       this.#deps.onProgress?.(`scanning ${id} for QoS 2 state, ${progress(records.length, from)} messages so far`);
       // If a delayed message is published during the scan, its marker is appended after the original log end. So scan
       // that part too.
       if (shard === DELAYED_SHARD && from >= until) until = (await this.#deps.storage.describeShard(id)).end;
+    }
+  }
+
+  /** Retention continues during the scan, and may overtake it. */
+  async #readUnexpired(id: ShardId, from: Offset): ReturnType<typeof readRecords> {
+    try {
+      return await readRecords(this.#deps, id, { from, ...PAGE });
+    } catch (error) {
+      if (!(error instanceof StorageError) || error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
+      const { logStart } = await this.#deps.storage.describeShard(id);
+      if (logStart <= from) throw error;
+      return { records: [], next: logStart };
     }
   }
 
