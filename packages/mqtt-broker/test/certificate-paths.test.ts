@@ -284,3 +284,34 @@ it('an expired root is announced only if a client needs it', async () => {
   await rig.admits(await certificate('late', { by: retired }));
   expect(rig.status?.expiry).toMatch('a client needs has expired');
 });
+
+it('a list is kept if the other lists of its CA cannot replace it', async () => {
+  const ofCas = await list(issuer, [], { isForCas: true });
+  await using rig = await start({ crl: [rootList, issuerList, ofCas] });
+  await rig.reload({ crl: [rootList, ofCas] });
+  expect([await rig.admits(device), rig.status?.failure]).toEqual([true, expect.stringContaining('one of the lists')]);
+  await rig.reload({ crl: [rootList, await list(issuer, [device])] });
+  expect([await rig.admits(device), rig.status?.failure]).toEqual([false, undefined]);
+});
+
+describe('the list of a CA that only clients send', () => {
+  it.each([EXPIRED, { from: 5 }])('is not replaced by an invalid one (%j)', async (dates) => {
+    await using rig = await start({ ca: [root] });
+    await rig.reload({ crl: [rootList, await list(issuer, [], dates)] });
+    expect([await rig.admits(device, issuer), rig.status?.failure]).toEqual([
+      true,
+      expect.stringContaining('"issuer"'),
+    ]);
+    await rig.reload({ crl: [rootList] });
+    expect(rig.status?.failure).toBeUndefined();
+  });
+
+  it('is announced once its expiry refuses a client', async () => {
+    await using rig = await start({ ca: [root], crl: [rootList, await list(issuer, [], EXPIRED)] });
+    const namesake = await authority('issuer');
+    await rig.admits(await certificate('device', { by: namesake }), namesake);
+    expect(rig.status?.expiry).toBeUndefined();
+    await rig.admits(device, issuer);
+    expect(rig.status?.expiry).toMatch('CRL_HAS_EXPIRED');
+  });
+});

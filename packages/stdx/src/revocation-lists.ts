@@ -40,6 +40,8 @@ export class RevocationList {
   readonly scope: string;
   /** OpenSSL ignores delta lists. */
   readonly isDelta: boolean;
+  /** Whether it may cover only some certificates of its CA. @internal */
+  readonly isPartial: boolean;
   readonly issuerKey: string;
   readonly digest: string;
   readonly #der: Buffer;
@@ -57,6 +59,7 @@ export class RevocationList {
     this.issuerKey = issuerKeyIn(extensions);
     this.#entries = rest.find(({ tag }) => tag === SEQUENCE);
     this.scope = [this.issuer, this.issuerKey, hexOf(extensionIn(extensions, EXTENSIONS.distributionPoint))].join();
+    this.isPartial = extensionIn(extensions, EXTENSIONS.distributionPoint) !== undefined;
     this.isDelta = extensionIn(extensions, EXTENSIONS.deltaList) !== undefined;
   }
 

@@ -177,22 +177,32 @@ export class TlsAcceptance {
     const wasValid = ({ part }: RevocationList) => isValid(part, sinceMs) || isValid(part, nowMs);
     const reasons = damageIn(this.#files.crl, LIST_BEGIN, this.#lists.length).map(({ message }) => message);
     const inForce = this.listsInForce(nowMs);
-    // The damaged part may be the list of any CA.
-    const kept = before.#foreign.filter(
-      (list) => reasons.length > 0 && !inForce.some(({ scope }) => scope === list.scope),
-    );
+    const isLost = (list: RevocationList) => wasValid(list) && !inForce.some(({ scope }) => scope === list.scope);
+    const isDamaged = reasons.length > 0; // the damaged part may be the list of any CA
+    const kept: RevocationList[] = [];
+    for (const list of before.#foreign.filter(isLost)) {
+      const next = this.#foreign.find(({ scope }) => scope === list.scope);
+      const why = next && whyInvalid(this.#nameOfList(next), next.part, nowMs);
+      if (why) reasons.push(why);
+      if (why || isDamaged) kept.push(list);
+    }
     let others = this.#lists;
     for (const [index, had] of [...before.#signed.values()].entries()) {
       const one = this.#authorities[index];
-      if (!one || !had.some(wasValid) || this.#listsOf(one).some(({ part }) => isValid(part, nowMs))) continue;
-      kept.push(...had);
+      if (!one || !had.some(isLost)) continue;
+      const valid = this.#listsOf(one).filter(({ part }) => isValid(part, nowMs));
+      // A full list, or one with a new scope, may replace any other.
+      if (valid.some((list) => !list.isPartial || !had.some(({ scope }) => scope === list.scope))) continue;
+      kept.push(...had.filter(isLost));
       others = others.filter((list) => inForce.includes(list) || !namesIssuer(list, one)); // OpenSSL might prefer them
       reasons.push(
-        this.#whyListsInvalid(one, nowMs) ??
-          `${inUse.file} has no revocation list that the CA "${one.part.name}" has signed: add it`,
+        valid.length > 0
+          ? `${inUse.file} lacks a valid version of one of the lists of the CA "${one.part.name}": add it, or restart if it is retired`
+          : (this.#whyListsInvalid(one, nowMs) ??
+              `${inUse.file} has no revocation list that the CA "${one.part.name}" has signed: add it`),
       );
     }
-    return { lists: [...new Set([...others, ...kept.filter(wasValid)].map(({ part }) => part.pem))], reasons };
+    return { lists: [...new Set([...others, ...kept].map(({ part }) => part.pem))], reasons };
   }
 
   /** Whether one of the CAs has signed this certificate. @internal */

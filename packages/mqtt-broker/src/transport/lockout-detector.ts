@@ -44,10 +44,13 @@ export class LockoutDetector {
       outcomes.problem = undefined;
       this.#admitted.delete(fingerprint);
       trim(this.#admitted.add(fingerprint), ADMITTED_MAX);
-    } else if (refusal.isSignedByCa || this.#admitted.has(fingerprint)) {
+    } else {
       const { error } = refusal;
-      if (error in EXPIRED) outcomes.expiry = `${EXPIRED[error]} that a client needs has expired (${error})`;
-      if (outcomes.hasAdmitted || outcomes.problem !== undefined) return;
+      const isKnown = refusal.isSignedByCa || this.#admitted.has(fingerprint);
+      // A stranger can send an expired CA, but lists come only from the server's file.
+      if (isKnown ? error in EXPIRED : error === 'CRL_HAS_EXPIRED')
+        outcomes.expiry = `${EXPIRED[error]} that a client needs has expired (${error})`;
+      if (!isKnown || outcomes.hasAdmitted || outcomes.problem !== undefined) return;
       outcomes.problem = `a listener has admitted no client certificate since its TLS files were loaded, so check ca and crl. OpenSSL refused a known client with ${error}: ${whyDistrusted(error)}`;
       this.#logger.error({ error, fingerprint }, outcomes.problem);
     }
