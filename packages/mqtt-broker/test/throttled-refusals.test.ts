@@ -1,6 +1,7 @@
 // A storage failure while later messages of the same MQTT 5 publisher wait for a quota or a rate limit.
 
 import { describe, expect, it } from '@jest/globals';
+import type { Authorizer } from '../src/access/authorizer.js';
 import { TestBroker, type TestBrokerOptions, type TestClient } from '../src/testing/index.js';
 
 const codes = (client: TestClient) => client.take().map((packet) => ('reasonCode' in packet ? packet.reasonCode : -1));
@@ -33,6 +34,23 @@ describe.each<[string, TestBrokerOptions]>([
     await test.advance('2s');
     expect(codes(writer)).toEqual([0]);
     expect(String((await reader.receive('publish')).payload)).toBe('again');
+  });
+
+  it('is also refused if it then waits for a slow authorizer', async () => {
+    let allow = () => {};
+    const verdict = new Promise<'allow'>((resolve) => {
+      allow = () => resolve('allow');
+    });
+    const authorizer: Authorizer = {
+      mayPublish: (_client, _topic, { payload }) => (String(payload) === '4' ? verdict : 'allow'),
+      maySubscribe: () => 'allow',
+    };
+    await using test = await TestBroker.start({ ...options, hooks: { authorizer } });
+    const { writer } = await refuseFirstOf(test, 8);
+    await test.advance('3s');
+    allow();
+    await test.advance('10s');
+    expect(codes(writer)).toEqual(Array(8).fill(0x97));
   });
 
   it('marks its client as throttled', async () => {

@@ -280,9 +280,10 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     if (this.link === undefined || !this.isThrottled) return false;
     const checkLater = (leftMs: number): void => {
       this.#recentHolds = this.#holds;
+      const wasBehind = this.isBehind; // the input may also wait for an authorizer or for memory
       this.#deps.clock.setTimer(DISCARD_MS, () => {
         if (this.link === undefined) return;
-        if ((this.#recentHolds & THROTTLED) === 0) done('read');
+        if ((this.#recentHolds & THROTTLED) === 0 && !wasBehind && !this.isBehind) done('read');
         else if (leftMs <= DISCARD_MS) done('timeout');
         else checkLater(leftMs - DISCARD_MS);
       });
