@@ -63,10 +63,10 @@ describe.each<[string, TestBrokerOptions]>([
     expect(await marks()).toEqual([]);
   });
 
-  it('is discarded with the connection if the refusal would wait for more than 30 seconds', async () => {
+  it('is discarded with the connection if the refusal would wait for more than five seconds', async () => {
     await using test = await TestBroker.start(options);
     const { reader, writer } = await refuseFirstOf(test, 100);
-    await test.advance('29s');
+    await test.advance('4s');
     expect(writer.isOpen).toBe(true);
     await test.advance('60s');
     expect([writer.isOpen, reader.pending]).toEqual([false, []]);

@@ -226,7 +226,7 @@ function DayFigures({ state }: { state: State }): JSX.Element {
 /** Describes how far back the history is complete. A node holds its history in memory, and loses it on restart. */
 function historyNote({ history, nodes }: State, lengthMs: number): string {
   if (history.points.some(({ isIncomplete }) => isIncomplete) || (lengthMs > RANGE_MS['15m'] && nodes.length > 1))
-    return 'Shaded periods lack the share of a broker that has since stopped or started';
+    return 'Any shaded period lacks the share of a broker that has since stopped or started';
   const late = history.recentlyStartedNodes.filter(({ startedAt }) => Date.parse(startedAt) > nowMs.value - lengthMs);
   const last = late.toSorted((one, other) => Date.parse(other.startedAt) - Date.parse(one.startedAt))[0];
   if (!last) return '';

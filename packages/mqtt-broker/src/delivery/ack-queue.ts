@@ -15,7 +15,8 @@ import type { CloseCause } from './session-connection-interface.js';
 
 const PUBACK_FIRST_BYTE = ackFirstByte(PacketType.puback);
 const PUBREC_FIRST_BYTE = ackFirstByte(PacketType.pubrec);
-const WITHHELD_MS_MAX = 30_000;
+/** Short, because a publisher that stays at its limit has no message stored meanwhile. */
+const WITHHELD_MS_MAX = 5_000;
 
 /** The ordered acknowledgements of one connection. */
 export class AckQueue implements OrderedAcks {
