@@ -1,4 +1,4 @@
-// A storage failure while later messages of the same MQTT 5 publisher wait for a quota or a rate limit.
+// A storage failure while later messages of the same MQTT 5 publisher wait for a quota, rate limit or authorizer.
 
 import { describe, expect, it } from '@jest/globals';
 import type { Authorizer } from '../src/access/authorizer.js';
@@ -6,25 +6,25 @@ import { TestBroker, type TestBrokerOptions, type TestClient } from '../src/test
 
 const codes = (client: TestClient) => client.take().map((packet) => ('reasonCode' in packet ? packet.reasonCode : -1));
 
+async function refuseFirstOf(test: TestBroker, count: number) {
+  const reader = await test.connect({
+    clientId: 'r',
+    cleanStart: false,
+    properties: { sessionExpiryInterval: 3600 },
+  });
+  await reader.subscribe('t', { qos: 1 });
+  const writer = await test.connect();
+  test.failAppends('DISK_FULL');
+  for (let i = 0; i < count; i++) writer.publish({ topicName: 't', payload: String(i), qos: 1 });
+  await test.advance('100ms');
+  test.failAppends(undefined);
+  return { reader, writer };
+}
+
 describe.each<[string, TestBrokerOptions]>([
   ['a quota', { quotas: { q: { messagesPerSecond: 2 } } }],
   ['a rate limit', { limits: { messagesPerSecond: 2 } }],
 ])('A message that waits for %s', (_, options) => {
-  async function refuseFirstOf(test: TestBroker, count: number) {
-    const reader = await test.connect({
-      clientId: 'r',
-      cleanStart: false,
-      properties: { sessionExpiryInterval: 3600 },
-    });
-    await reader.subscribe('t', { qos: 1 });
-    const writer = await test.connect();
-    test.failAppends('DISK_FULL');
-    for (let i = 0; i < count; i++) writer.publish({ topicName: 't', payload: String(i), qos: 1 });
-    await test.advance('100ms');
-    test.failAppends(undefined);
-    return { reader, writer };
-  }
-
   it('does not overtake one that storage has refused, and the retry is accepted', async () => {
     await using test = await TestBroker.start(options);
     const { reader, writer } = await refuseFirstOf(test, 8);
@@ -71,4 +71,20 @@ describe.each<[string, TestBrokerOptions]>([
     await test.advance('60s');
     expect([writer.isOpen, reader.pending]).toEqual([false, []]);
   });
+});
+
+it('A message that waits only for a slow authorizer does not overtake a refused one', async () => {
+  let allow = () => {};
+  const verdict = new Promise<'allow'>((resolve) => {
+    allow = () => resolve('allow');
+  });
+  const authorizer: Authorizer = {
+    mayPublish: (_client, _topic, { payload }) => (String(payload) === '1' ? verdict : 'allow'),
+    maySubscribe: () => 'allow',
+  };
+  await using test = await TestBroker.start({ hooks: { authorizer } });
+  const { writer } = await refuseFirstOf(test, 3);
+  allow();
+  await test.advance('2s');
+  expect(codes(writer)).toEqual([0x97, 0x97, 0x97]);
 });
