@@ -87,6 +87,16 @@ describe.each([
     expect((await closing).map(String)).toEqual(['', '']);
   });
 
+  it('reports progress before a large message is complete', async () => {
+    const [sender, receiver] = await connect();
+    const firstEvent = new Promise((resolve) => {
+      const [onGathering, onBytes] = [() => resolve('progress'), () => resolve('message')];
+      receiver.open({ onGathering, onBytes, onDrain() {}, onEnd() {}, onClose() {} });
+    });
+    sender.write(Buffer.alloc(MiB));
+    expect(await firstEvent).toBe('progress');
+  });
+
   it('refuses another secret', async () => {
     const [one, other] = [await startBroker([...set, `grpc.secret=not-${SECRET}`]), await startBroker(set)];
     await expect(one.dial(other.onlyGrpc)).rejects.toThrow(set.length > 0 ? 'certificate' : 'secret is wrong');

@@ -31,8 +31,9 @@ export class FramedTransport {
    * is queued.
    */
   #earlierBytes = 0;
-  /** Total bytes received, including those of an incomplete frame. */
-  bytesRead = 0;
+  #deliveredBytes = 0;
+  /** The bytes that the transport holds back until its own message is complete. */
+  #gatheredBytes = 0;
   /** The reason for which the connection was closed. */
   #cause: string | undefined;
 
@@ -42,6 +43,9 @@ export class FramedTransport {
     this.#receiver = receiver;
     transport.open({
       onBytes: (chunk) => this.#onBytes(chunk),
+      onGathering: (bytes) => {
+        this.#gatheredBytes = bytes;
+      },
       onDrain: () => {},
       onEnd: () => this.close('the peer closed the connection'),
       onClose: (cause) => this.close(cause),
@@ -56,6 +60,11 @@ export class FramedTransport {
     this.#receiver = receiver;
     if (this.#cause === undefined) this.#handOver(early);
     else receiver.onClose(this.#cause);
+  }
+
+  /** Total bytes received, including those of an incomplete frame. */
+  get bytesRead(): number {
+    return this.#deliveredBytes + this.#gatheredBytes;
   }
 
   get isClosed(): boolean {
@@ -109,7 +118,8 @@ export class FramedTransport {
   }
 
   #onBytes(chunk: Buffer): void {
-    this.bytesRead += chunk.length;
+    this.#deliveredBytes += chunk.length;
+    this.#gatheredBytes = 0;
     if (this.#cause === undefined) this.#handOver(this.reader.read(chunk));
   }
 

@@ -71,6 +71,11 @@ export class MessageSplitter {
   #length = 0;
   #neededBytes = PREFIX_BYTES;
 
+  /** The bytes of the incomplete message. */
+  get gatheredBytes(): number {
+    return this.#length;
+  }
+
   /** Returns the messages that the chunk completes. Throws if one is compressed or too long. */
   split(chunk: Buffer): Buffer[] {
     const messages: Buffer[] = [];

@@ -85,11 +85,14 @@ export class GrpcTransport implements ClientTransport {
 
   #onData(data: Buffer, receiver: TransportReceiver): void {
     if (this.#state === 'closed') return;
+    const { splitter } = this.#stream;
     try {
-      for (const message of this.#stream.splitter.split(data)) {
+      for (const message of splitter.split(data)) {
         const bytes = decodeFrames(message);
         if (bytes.length > 0) receiver.onBytes(bytes);
       }
+      // On a slow network, one message can take longer than the idle timeout.
+      if (splitter.gatheredBytes > 0) receiver.onGathering?.(splitter.gatheredBytes);
     } catch (error) {
       this.#close(errorMessage(error));
     }
