@@ -61,6 +61,17 @@ export class LevelCompaction {
     return this.#next;
   }
 
+  /** Flushes the write buffer and compacts a range without pauses, as far as the free space allows. */
+  async compactNow({ gte, lt }: KeyRange): Promise<void> {
+    const { database, space } = this.#deps;
+    for (let from = gte; await space.canCompact(); ) {
+      const slice = await this.#firstSlice({ gte: from, lt }, space.sliceBytesMax);
+      await database.compact(slice);
+      if (slice.lt.equals(lt)) return;
+      from = slice.lt;
+    }
+  }
+
   async stop(): Promise<void> {
     this.#stopped.abort();
     await this.#passes.settled();
@@ -110,7 +121,7 @@ export class LevelCompaction {
     const { signal } = this.#stopped;
     for (let { gte } = range; !gte.equals(range.lt); ) {
       if (signal.aborted || !(await space.canCompact())) return false;
-      const slice = await this.#firstSlice({ gte, lt: range.lt });
+      const slice = await this.#firstSlice({ gte, lt: range.lt }, Math.min(SLICE_BYTES_MAX, space.sliceBytesMax));
       const beganMs = clock.now();
       // LevelDB rewrites a file of its last level only if a newer file overlaps it. These keys are never used.
       await queue.write([slice.gte, slice.lt].map((key) => ({ type: 'del', key: keyAfter(key) })));
@@ -124,12 +135,12 @@ export class LevelCompaction {
   }
 
   /** Finds a slice of at least half the maximum size by binary search, unless the whole range fits. */
-  async #firstSlice({ gte, lt }: KeyRange): Promise<KeyRange> {
+  async #firstSlice({ gte, lt }: KeyRange, bytesMax: number): Promise<KeyRange> {
     const candidates = { gte, lt };
     for (let end = lt; !end.equals(candidates.gte); end = middleOf(candidates)) {
       const bytes = await this.#deps.database.sizeOf({ gte, lt: end });
-      if (bytes > SLICE_BYTES_MAX) candidates.lt = end;
-      else if (bytes < SLICE_BYTES_MAX / 2) candidates.gte = end;
+      if (bytes > bytesMax) candidates.lt = end;
+      else if (bytes < bytesMax / 2) candidates.gte = end;
       else return { gte, lt: end };
     }
     return { gte, lt: candidates.lt };

@@ -13,10 +13,11 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { DESCRIPTOR_ADVICE, isOutOfDescriptors, requireSpareDescriptors } from '@robustmq/stdx/file-descriptor-limit';
 import { makePrivateDirectory } from '@robustmq/stdx/private-files';
-import { breakFileLock, type DiskLock, guardWrite, nodeDisk } from '@robustmq/wal';
+import { breakFileLock, type DiskLock, diskSpaceOf, guardWrite, nodeDisk } from '@robustmq/wal';
 import type { Level } from 'level';
 import { StorageError } from '../contract/errors.js';
 import { type KeyRange, kindRange } from './level-keys.js';
+import { tableBytesFor } from './level-reserve.js';
 
 export type LevelOperation =
   | { readonly type: 'put'; readonly key: Buffer; readonly value: Buffer }
@@ -29,6 +30,8 @@ export interface LevelDatabaseOptions {
   readonly cacheBytes: number;
   readonly writeBufferBytes: number;
 }
+
+type OpenOptions = LevelDatabaseOptions & { readonly tableBytes: number };
 
 /** The methods that the type of `level` omits. */
 interface NativeMethods {
@@ -51,7 +54,7 @@ const SYNCED: { readonly sync: true } = Object.defineProperty({ sync: true }, 's
 const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
 
 export class LevelDatabase {
-  readonly #options: LevelDatabaseOptions;
+  readonly #options: OpenOptions;
   readonly #clock: Clock;
   readonly #levelClass: typeof Level;
   readonly #lock: DiskLock;
@@ -76,8 +79,9 @@ export class LevelDatabase {
       lock = await nodeDisk().lock(directory);
       await breakFileLock(join(directory, 'LOCK'));
       await undoInterruptedCreation(directory);
+      const tableBytes = tableBytesFor((await diskSpaceOf(directory))?.sizeBytes ?? Number.POSITIVE_INFINITY);
       requireSpareDescriptors();
-      const database = new LevelDatabase({ ...options, directory }, clock, chosen, lock); // starts opening immediately
+      const database = new LevelDatabase({ ...options, directory, tableBytes }, clock, chosen, lock); // starts opening immediately
       await database.#open();
       return database;
     } catch (error) {
@@ -86,7 +90,7 @@ export class LevelDatabase {
     }
   }
 
-  private constructor(options: LevelDatabaseOptions, clock: Clock, levelClass: typeof Level, lock: DiskLock) {
+  private constructor(options: OpenOptions, clock: Clock, levelClass: typeof Level, lock: DiskLock) {
     this.#lock = lock;
     this.#options = options;
     this.#clock = clock;
@@ -231,6 +235,7 @@ export class LevelDatabase {
       await this.#level.open({
         cacheSize: this.#options.cacheBytes,
         writeBufferSize: this.#options.writeBufferBytes,
+        maxFileSize: this.#options.tableBytes,
         compression: true,
       });
       await nodeDisk().syncDirectory(this.#options.directory); // LevelDB does not sync its rename of CURRENT

@@ -11,9 +11,8 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { diskSpaceOf } from '@robustmq/wal';
 import { StorageError } from '../contract/errors.js';
 import type { LevelDatabase } from './level-database.js';
+import { reserveFor } from './level-reserve.js';
 
-/** One step of a compaction writes up to 50 MiB before it deletes its input. The rest is for level 0 and the log. */
-const RESERVE_BYTES_MAX = 64 * MiB;
 /** Appends resume only at this multiple of the reserve, so that the state does not flap. */
 const RESUME_FACTOR = 1.25;
 /** If other programs leave less than this, nothing is written, so that the database stays open for reads. */
@@ -21,8 +20,6 @@ const WRITABLE_BYTES_MIN = 256 * KiB;
 /** The share of the free space at which recent writes are merged. Merging copies them twice, and level 1 once. */
 const UNMERGED_SHARE_MAX = 1 / 8;
 const MEASURE_EVERY_MS = 1000;
-
-export const reserveFor = (sizeBytes: number): number => Math.min(RESERVE_BYTES_MAX, Math.floor(sizeBytes / 10));
 
 export class LevelDiskSpace {
   readonly #database: LevelDatabase;
@@ -43,6 +40,11 @@ export class LevelDiskSpace {
   /** Whether new records are being refused. */
   get isFull(): boolean {
     return this.#isFull;
+  }
+
+  /** The largest range to compact at once. LevelDB may copy all its live records before it deletes a file. */
+  get sliceBytesMax(): number {
+    return Math.max(MiB, this.#freeBytes / 4);
   }
 
   /** Returns the bytes that new records may still use, or undefined if that is unknown. */

@@ -36,7 +36,7 @@ import { LevelCommitQueue } from './level-commit-queue.js';
 import { LevelCompaction } from './level-compaction.js';
 import { LevelConsumerGroups } from './level-consumer-groups.js';
 import { LevelDatabase } from './level-database.js';
-import { LevelDiskSpace, reserveFor } from './level-disk-space.js';
+import { LevelDiskSpace } from './level-disk-space.js';
 import { newestKey } from './level-keys.js';
 import {
   LEVEL_OPTIONS,
@@ -45,6 +45,7 @@ import {
   resolveLevelStorageOptions,
 } from './level-options.js';
 import { findOffsetAtTime, readRecord, readRecords, readTagged } from './level-reading.js';
+import { reserveFor } from './level-reserve.js';
 import type { LevelShard } from './level-shard-state.js';
 import { LevelTrimming } from './level-trimming.js';
 import { decodeNewest, encodeRecord } from './level-values.js';

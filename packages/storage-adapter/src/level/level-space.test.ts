@@ -134,6 +134,35 @@ describe('the disk reserve', () => {
     expect(await storage.append('s', SMALL)).toMatchObject({ firstOffset: 1 });
   });
 
+  it('of a small disk holds the 25 table files that one compaction may rewrite', async () => {
+    await storage.close();
+    report(300, 300);
+    await open();
+    for (let count = 0; count < 64; count++) await storage.append('s', [{ payload: randomBytes(MiB / 16) }]);
+    report(300, 31); // merges level 0
+    await storage.append('s', SMALL);
+    await storage.close();
+    const tables = fs.readdirSync(directory).filter((name) => name.endsWith('.ldb'));
+    const sizes = tables.map((name) => fs.statSync(join(directory, name)).size);
+    await open();
+    expect(sizes.length).toBeGreaterThan(2);
+    expect(25 * Math.max(...sizes)).toBeLessThan(30 * MiB);
+  });
+
+  it('is not exceeded by a compaction between live records', async () => {
+    for (let count = 0; count < 40; count++) await storage.append('s', [{ payload }]);
+    report(300, 30);
+    const { compact } = LevelDatabase.prototype;
+    const sizes: number[] = [];
+    jest.spyOn(LevelDatabase.prototype, 'compact').mockImplementation(async function (this: LevelDatabase, range) {
+      sizes.push(await this.sizeOf(range));
+      await compact.call(this, range);
+    });
+    await storage.reclaimRecords('s', { bounds: [1, 2, 38, 39], examinedTo: 40, urgency: 'urgent' });
+    expect(Math.max(...sizes)).toBeGreaterThan(MiB);
+    expect(Math.max(...sizes)).toBeLessThan(15 * MiB);
+  });
+
   it('does not apply to a disk of unknown size', async () => {
     report(0, 0);
     expect(await storage.append('s', SMALL)).toMatchObject({ firstOffset: 0 });
