@@ -1,7 +1,7 @@
 // Serves a gRPC method on the HTTP/2 stream itself. For the link between brokers, that halves the overhead of gRPC, and
 // lets the handler reset a stream.
 
-import type { Http2Server, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import type { Http2Server, Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import type { Server, ServiceDefinition } from '@grpc/grpc-js';
 import { bearerCheck } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
@@ -10,6 +10,7 @@ import { assert } from '@robustmq/stdx/assert';
 export interface RawMethod {
   /** Has only this method. */
   readonly service: ServiceDefinition;
+  /** Must itself notice a dead caller, and then end or reset the call. */
   handle(call: ServerHttp2Stream, headers: IncomingHttpHeaders): void;
 }
 
@@ -28,8 +29,31 @@ export function serveRaw(server: Server, method: RawMethod, secrets: readonly st
   for (const listener of listeners) {
     const handlers = listener.listeners('stream');
     listener.removeAllListeners('stream').on('stream', (call, headers, flags) => {
-      if (headers[':path'] === path && isAuthorized(headers.authorization)) method.handle(call, headers);
-      else for (const handler of handlers) handler.call(listener, call, headers, flags);
+      if (headers[':path'] === path && isAuthorized(headers.authorization)) {
+        suspendKeepalive(call);
+        method.handle(call, headers);
+      } else for (const handler of handlers) handler.call(listener, call, headers, flags);
     });
   }
+}
+
+const rawCalls = new WeakMap<Http2Session, Set<ServerHttp2Stream>>();
+
+/**
+ * Answers the keepalive pings of grpc-js locally while the call is open. On a slow network, a ping waits behind the
+ * call's data, and its timeout would close a connection that works. grpc-js has no such option for one connection.
+ */
+function suspendKeepalive(call: ServerHttp2Stream): void {
+  const { session } = call;
+  if (session === undefined) return;
+  const calls = rawCalls.get(session) ?? new Set();
+  calls.add(call.once('close', () => calls.delete(call)));
+  if (rawCalls.has(session)) return;
+  rawCalls.set(session, calls);
+  const { ping } = session;
+  Reflect.set(session, 'ping', (done: (error: Error | null) => void): boolean => {
+    if (![...calls].some(({ writable }) => writable)) return Reflect.apply(ping, session, [done]);
+    queueMicrotask(() => done(null));
+    return true;
+  });
 }

@@ -1,6 +1,7 @@
 // Each end of the broker stream works with what grpc-js generates from the .proto file.
 
 import { once } from 'node:events';
+import { connect } from 'node:http2';
 import { credentials, Metadata, status } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -13,7 +14,7 @@ import {
 import { startRpcServer } from '../rpc-server.js';
 import { dialBrokerStream } from './rpc-stream-client.js';
 import { BrokerStreamServer } from './rpc-stream-server.js';
-import { decodeFrames, encodeFrames, INSTANCE_HEADER } from './stream-messages.js';
+import { type BrokerStream, decodeFrames, encodeFrames, INSTANCE_HEADER } from './stream-messages.js';
 
 const [bind, secret] = ['127.0.0.1:0', 'secret'];
 
@@ -51,4 +52,20 @@ it('a generated server exchanges frames with the client', async () => {
   const [data] = await once(stream.call, 'data');
   expect(stream.splitter.split(data).map(decodeFrames).map(String)).toEqual(['hello']);
   stream.abort();
+});
+
+it('the keepalive of the server sends no ping behind an open stream, and resumes when that ends', async () => {
+  const rawMethod = new BrokerStreamServer(undefined);
+  await using rpc = await startRpcServer({ bind, services: [], rawMethod });
+  const client = connect(`http://${formatAddress(rpc.address)}`);
+  const { call, abort } = await new Promise<BrokerStream>((accept) => {
+    const { path } = BrokerLinkServiceService.exchange;
+    client.request({ ':method': 'POST', ':path': path, [INSTANCE_HEADER]: rawMethod.begin(accept) });
+  });
+  const { session } = call;
+  const echo = () => new Promise((done) => session?.ping((_error, _ms, payload) => done(payload?.length)));
+  const whileOpen = await echo();
+  abort();
+  expect([whileOpen, await echo()]).toEqual([undefined, 8]);
+  client.destroy();
 });
