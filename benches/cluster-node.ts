@@ -11,13 +11,13 @@ import { freePort, isRunning, launch, poll } from './processes.js';
 const WAIT = { intervalMs: 200, timeoutMs: 300_000 };
 
 export class ClusterNode {
-  readonly ports: Readonly<Record<'mqtt' | 'grpc' | 'http' | 'peer' | 'probe', number>>;
+  readonly ports: Readonly<Record<'mqtt' | 'grpc' | 'http' | 'probe', number>>;
   readonly #launcher: string;
   readonly #flags: readonly string[];
   #process: ChildProcess | undefined;
 
   private constructor(ports: ClusterNode['ports'], settings: readonly string[], launcher: string) {
-    const binds = { 'mqtt.listeners.tcp': ports.mqtt, grpc: ports.grpc, http: ports.http, 'mqtt.cluster': ports.peer };
+    const binds = { 'mqtt.listeners.tcp': ports.mqtt, grpc: ports.grpc, http: ports.http };
     const all = [...Object.entries(binds).map(([name, port]) => `${name}.bind=127.0.0.1:${port}`), ...settings];
     this.ports = ports;
     this.#launcher = launcher;
@@ -31,8 +31,8 @@ export class ClusterNode {
     settings: readonly string[] = [],
     launcher = LAUNCHER,
   ): Promise<ClusterNode> {
-    const [mqtt, http, peer, probe] = [await freePort(), await freePort(), await freePort(), await freePort()];
-    const ports = { mqtt, http, peer, probe, grpc: voters[id - 1] ?? (await freePort()) };
+    const [mqtt, http, probe] = [await freePort(), await freePort(), await freePort()];
+    const ports = { mqtt, http, probe, grpc: voters[id - 1] ?? (await freePort()) };
     const peers = voters.map((port, i) => `meta.peers.${i + 1}=127.0.0.1:${port}`);
     return new ClusterNode(ports, [`node_id=${id}`, 'mqtt.listeners.ws.bind=off', ...peers, ...settings], launcher);
   }
