@@ -1,7 +1,7 @@
 // Each end of the broker stream works with what grpc-js generates from the .proto file.
 
 import { once } from 'node:events';
-import { connect } from 'node:http2';
+import { connect, type Http2Stream } from 'node:http2';
 import { credentials, Metadata, status } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -62,7 +62,7 @@ it('the keepalive of the server sends no ping behind an open stream, and resumes
     const { path } = BrokerLinkServiceService.exchange;
     client.request({ ':method': 'POST', ':path': path, [INSTANCE_HEADER]: rawMethod.begin(accept) });
   });
-  const { session } = call;
+  const { session } = call as Http2Stream;
   const echo = () => new Promise((done) => session?.ping((_error, _ms, payload) => done(payload?.length)));
   const whileOpen = await echo();
   abort();
