@@ -45,7 +45,7 @@ export class Http2Proxy implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const session of this.#sessions) session.destroy();
-    await once(this.#server.close(), 'close');
+    await new Promise((closed) => this.#server.close(closed));
   }
 
   #forward(near: ServerHttp2Stream, headers: IncomingHttpHeaders, target: string): void {
