@@ -306,7 +306,7 @@ async function openPort({ config, tls, log, clock }: LinkedNode): Promise<Broker
   try {
     return await open(bind.port);
   } catch (error) {
-    const isTaken = error instanceof Error && 'code' in error && error.code === 'EADDRINUSE';
+    const isTaken = Object(error).code === 'EADDRINUSE';
     if (!isTaken || selectsDirectLink(config))
       throw listenError(error, { what: 'the broker port', address: bind, setting: 'mqtt.cluster.bind' });
   }
