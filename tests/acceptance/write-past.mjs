@@ -3,9 +3,9 @@
 //
 // Populates a data directory with the server that LAUNCHER starts (tests/e2e/build-earlier.mjs builds one), and
 // stores it in past/ four times: NAME-killed, NAME-stopped (after a graceful shutdown), NAME-imported (the directory
-// began as the import of a Mosquitto, which must be installed) and NAME-backup. NAME-fleet, NAME-queues, NAME-jobs and
-// NAME-settings have the state of the corresponding src/past-*.ts, and NAME-joined ran with a join list.
-// test/data-directories.test.ts opens them.
+// began as the import of a Mosquitto, which must be installed) and NAME-backup. NAME-fleet, NAME-queues, NAME-jobs,
+// NAME-settings and NAME-in-flight have the state of the corresponding src/past-*.ts, and NAME-joined ran with a join
+// list. test/data-directories.test.ts opens them.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -27,6 +27,7 @@ const modules = [
   './src/past-fleet.ts',
   './src/past-queues.ts',
   './src/past-jobs.ts',
+  './src/past-in-flight.ts',
   './src/past-settings.ts',
   './src/programs.ts',
   '@robustmq/e2e/server-process',
@@ -48,6 +49,8 @@ const {
   deploy,
   freePort,
   GENERATED,
+  IN_FLIGHT,
+  leaveInFlight,
   leaveQueues,
   leaveJobs,
   leaveSettings,
@@ -70,6 +73,7 @@ const variants = {
   queues: { signal: 'SIGTERM', populate: leaveQueues, files: [GENERATED.file] },
   jobs: { signal: 'SIGKILL', populate: leaveJobs, files: [] },
   settings: { signal: 'SIGKILL', populate: leaveSettings, files: [] },
+  'in-flight': { signal: 'SIGTERM', populate: leaveInFlight, files: [IN_FLIGHT.file] },
 };
 for (const [variant, options] of Object.entries(variants)) {
   const { signal, prepare, populate = leaveBehind, directory = '1', files = [TOKEN_FILE] } = options;

@@ -28,6 +28,7 @@ import {
   WORKER,
 } from '../src/past.js';
 import { BACKEND, DEVICES, FLEET_SETTINGS } from '../src/past-fleet.js';
+import { IN_FLIGHT } from '../src/past-in-flight.js';
 import { JOBS_SETTINGS, leaveJobs, VALVE } from '../src/past-jobs.js';
 import { GENERATED } from '../src/past-queues.js';
 import { leaveSettings, REVISIONS } from '../src/past-settings.js';
@@ -43,6 +44,7 @@ const STORED = { suffix: 'settings', settings: PAST_SETTINGS, leave: leaveSettin
 const VARIANTS = [
   { suffix: 'fleet', settings: FLEET_SETTINGS, find: findFleet },
   { suffix: 'queues', settings: PAST_SETTINGS, find: findQueues },
+  { suffix: 'in-flight', settings: PAST_SETTINGS, find: findInFlight },
   JOB_STATE,
   STORED,
 ];
@@ -117,6 +119,15 @@ async function findQueues(deployment: Deployment, clients: readonly ClientProgra
     await worker.leave();
   }
   expect(await deployment.command(['losses', 'list'])).toContain('10 messages of "$share/deleted/jobs/#"');
+}
+
+async function findInFlight({ root, broker }: Deployment): Promise<void> {
+  const packetIds = JSON.parse(await readFile(join(root, IN_FLIGHT.file), 'utf8'));
+  const slow = await PacketClient.connect(broker, { clientId: IN_FLIGHT.clientId, ...ANN });
+  for (const name of ['first', 'third']) {
+    const { payload, messageId, dup } = await slow.next('publish');
+    expect([String(payload), messageId, dup]).toEqual([name, packetIds[name], true]);
+  }
 }
 
 async function findJobs(deployment: Deployment, clients: readonly ClientProgram[]): Promise<void> {

@@ -1,5 +1,5 @@
 // A cluster with split roles is upgraded node by node under traffic, with an unchanged configuration, and is then
-// downgraded in the same way.
+// downgraded in the same way. From 0.8.0 on, the configuration is stored in the cluster, and remote workers run.
 
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp } from '../src/clients.js';
 import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { eventually, until } from '../src/eventually.js';
+import { KEYED_QUEUE, startKeyedJobs } from '../src/keyed-jobs.js';
 import { expectCommands, publish, publishTraffic, rejectJobs, segmentBytes, subscribe } from '../src/queued-traffic.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
@@ -22,9 +23,11 @@ const JOBS = ['a', 'b', 'c', 'd', 'e'];
 const TRAFFIC_MIB = 40;
 const env = { ROBUSTMQ_GRPC__SECRET: 'a-secret-of-this-test-0123456789-abcdefgh' };
 const BROKER_FILE = 'mqtt.acl.rules = ["deny all secret/#", "allow all #"]\njournal.retention = "30d"\n';
+const STORED_FILE = `${BROKER_FILE}journal.compaction_interval = "2s"\nquotas.all.max_connections = 100\n`;
 const RELEASES = [
-  { version: '0.6.0', ids: 'explicit ids', launcher: launcherOf('38cb1336') ?? '' },
-  { version: '0.7.0', ids: 'join', launcher: launcherOf('323a410b') ?? '' },
+  { version: '0.6.0', ids: 'explicit ids', isStored: false, launcher: launcherOf('38cb1336') ?? '' },
+  { version: '0.7.0', ids: 'join', isStored: false, launcher: launcherOf('323a410b') ?? '' },
+  { version: '0.8.0', ids: 'join', isStored: true, launcher: launcherOf('b312c225') ?? '' },
 ];
 
 afterEach(cleanUp);
@@ -34,7 +37,7 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
 
 (RELEASES.every(({ launcher }) => launcher) ? it : it.skip).each(RELEASES)(
   'rules, compacted segments, waiting retries and dead letters survive an upgrade from $version with $ids, and a downgrade',
-  async ({ ids, launcher }) => {
+  async ({ ids, isStored, launcher }) => {
     await using cluster = await ServingTogether.prepare(ORDER);
     const [first, second] = [cluster.urlOf(7), cluster.urlOf(8)];
     const file = join(cluster.directory, 'broker.toml');
@@ -51,7 +54,7 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
         {
           ...version,
           ...(isJoined ? { peers: 'join', env } : { peers: ROLES.meta }),
-          args: roleOf(node) === 'broker' ? ['--config', file] : [],
+          args: roleOf(node) === 'broker' && !isStored ? ['--config', file] : [],
         },
       );
     const journals = () => ROLES.journal.map((node) => cluster.http.get(node) ?? '');
@@ -99,16 +102,17 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
       };
     };
 
-    /** Leaves revisions in the metadata, and ends with the step that a downgrade needs. */
-    const storeAndRelease = async () => {
+    const store = async (text: string) => {
       const stored = join(cluster.directory, 'cluster.toml');
-      await writeFile(stored, `${BROKER_FILE}journal.compaction_interval = "2s"\nquotas.all.max_connections = 100\n`);
+      await writeFile(stored, text);
       expect(await run('config', 'apply', stored, '--no-json')).toContain('2 of 2 brokers');
-      await run('config', 'release', '--yes');
     };
 
     for (const nodes of Object.values(ROLES)) await Promise.all(nodes.map((node) => start(node, { launcher })));
     await untilReplicated(journals());
+    let revision = STORED_FILE + KEYED_QUEUE;
+    if (isStored) await store(revision);
+    const jobs = isStored ? await startKeyedJobs([first, second]) : undefined;
     const brokers = ROLES.broker.map((node) => cluster.mqtt.get(node) ?? '');
     await using load = await CheckedLoad.start(brokers, 1, LIGHT);
     for (const [step, version] of Object.entries({ upgrade: {}, downgrade: { launcher } })) {
@@ -118,12 +122,21 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
         await start(node, version);
         await untilUpdated(cluster.http.get(node) ?? '', journals());
         await load.allGoOn();
+        await jobs?.untilProgress();
       }
       await expectBacklog();
       for (const url of [first, second])
         await expect(publish(url, 'secret/1', ['denied'])).rejects.toThrow('Not authorized');
-      if (step === 'upgrade' && isJoined) await storeAndRelease();
+      if (isStored) {
+        expect(await run('config', 'export')).toBe(revision);
+        revision += `quotas.${step}.max_connections = 200\n`;
+        await store(revision);
+      } else if (step === 'upgrade' && isJoined) {
+        await store(STORED_FILE); // leaves revisions in the metadata
+        await run('config', 'release', '--yes'); // a downgrade to 0.7.0 needs this
+      }
     }
+    if (jobs) expect(await jobs.end()).toEqual([]);
     expect((await load.end()).faults).toEqual([]);
   },
   600_000,

@@ -1,0 +1,62 @@
+// A continuous load of keyed jobs for remote workers, which checks that none is lost or out of order.
+
+import { connect } from '../../../packages/mqtt-broker/src/client/index.js';
+import { cleanups } from './clients.js';
+import { eventually, until } from './eventually.js';
+
+export const KEYED_QUEUE = 'queues.billing = { filter = "orders/#", strategy = "hash_topic" }\n';
+const KEYS = ['orders/a', 'orders/b', 'orders/c', 'orders/d'];
+const JOBS_PER_ROUND = 3;
+
+export interface KeyedJobs {
+  /** Resolves when jobs that are published from now on have finished. */
+  untilProgress(): Promise<void>;
+  /** Returns the jobs that ran before their key's previous job. Rejects if a job was lost. */
+  end(): Promise<string[]>;
+}
+
+/** Starts a worker on each broker, and a producer. The brokers must have {@link KEYED_QUEUE}. */
+export async function startKeyedJobs(urls: readonly string[]): Promise<KeyedJobs> {
+  const open = async (first: number) => {
+    const client = await connect({ url: [...urls.slice(first), ...urls.slice(0, first)], logger: {} });
+    cleanups.push(() => client.close({ timeoutMs: 1_000 }));
+    return client;
+  };
+  const highest = new Map<string, number>();
+  const outOfOrder: string[] = [];
+  for (const first of urls.keys()) {
+    const worker = await open(first);
+    await worker.work('billing', 'orders/#', ({ topicName, payload }) => {
+      const [previous, number] = [highest.get(topicName) ?? 0, Number(String(payload))];
+      if (number > previous + 1) outOfOrder.push(`${topicName}: ${number} after ${previous}`);
+      highest.set(topicName, Math.max(previous, number)); // 0.8.0 may repeat a job without its successors
+    });
+  }
+
+  const producer = await open(0);
+  let [published, rounds, isEnding] = [0, 0, false];
+  const produce = async (): Promise<void> => {
+    for (; !isEnding; rounds++) {
+      for (let i = 0; i < JOBS_PER_ROUND; i++) {
+        const payload = String(++published);
+        // A pending call rejects when a broker of 0.8.0 stops.
+        const publish = (topicName: string) => eventually(() => producer.publish({ topicName, payload, qos: 1 }));
+        await Promise.all(KEYS.map(publish));
+      }
+      await until(() => KEYS.every((key) => highest.get(key) === published));
+    }
+  };
+  const producing = produce();
+  producing.catch(() => {}); // both methods report it
+  return {
+    async untilProgress() {
+      const before = rounds;
+      await Promise.race([producing, until(() => rounds > before + 1)]);
+    },
+    async end() {
+      isEnding = true;
+      await producing;
+      return outOfOrder;
+    },
+  };
+}
