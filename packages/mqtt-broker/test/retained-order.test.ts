@@ -166,6 +166,25 @@ describe.each(['clean', 'persistent'] as const)('The retained messages of a %s s
     expect((await test.read(client)).findLast((text) => text.startsWith('a/0'))).toBe('a/0 online retained');
   });
 
+  it.each(['unfinished', 'finished'])('are not repeated over a newer value of another topic, if %s', async (read) => {
+    await using test = await start();
+    const client = await stalled(test);
+    if (read === 'finished') {
+      await test.read(client);
+      for (const topicName of ['b/0', 'b/1']) await test.publish(topicName, 'old', 1);
+      await client.subscribe('b/#', { qos: 1 });
+    }
+    await test.publish('a/1', 'new', 0, false);
+    for (const topicName of ['a/0', 'a/2']) {
+      await test.publish(topicName, 'offline', 1);
+      await test.publish(topicName, 'online', 0);
+    }
+    await test.advance(3000);
+    const received = await test.read(client);
+    const last = ['a/0', 'a/1', 'a/2'].map((topic) => received.findLast((text) => text.startsWith(topic)));
+    expect(last).toEqual(['a/0 online retained', 'a/1 new', 'a/2 online retained']);
+  });
+
   it.each([0, 1] as const)('let QoS %d pass at the memory limit, and none is dropped', async (qos) => {
     await using test = await start({ limits: { burstBytesMax: 20_000 }, engine: { queuedMessagesMax: 40 } });
     const client = await stalled(test);

@@ -75,6 +75,8 @@ interface Reading {
   /** The topic filter without a prefix such as `$share/`. */
   readonly topicFilter: string;
   readonly subscription: ActiveSubscription;
+  /** Set if the read only repeats these topics. */
+  readonly topics: Set<string> | undefined;
   readonly match: RetainedMatch<Buffer>;
   readonly terms: SubscriptionGrant;
   /** The current page of matches. `at` is the index of the next message to send. */
@@ -112,6 +114,10 @@ class Readings {
 
   ready(topicFilter: string): Reading | undefined {
     return this.#ready.get(topicFilter);
+  }
+
+  get(topicFilter: string): Reading | undefined {
+    return this.#ready.get(topicFilter) ?? this.#deferred.get(topicFilter);
   }
 
   isDeferred(reading: Reading): boolean {
@@ -155,11 +161,12 @@ export class PagedRetainedDelivery {
   }
 
   /** Starts sending the retained messages that match the subscription. SUBACK must already be in the write buffer. */
-  begin(session: Session, subscription: ActiveSubscription): void {
+  begin(session: Session, subscription: ActiveSubscription, topics?: Set<string>): void {
     const { filter: topicFilter } = subscription.target;
     const reading: Reading = {
       topicFilter,
       subscription,
+      topics,
       match: this.#deps.retained.match(topicFilter),
       terms: termsOf(subscription),
       page: [],
@@ -175,12 +182,24 @@ export class PagedRetainedDelivery {
     this.resume(session);
   }
 
+  /**
+   * Sends a topic's retained message again. The client may have newer live values of the other topics, so an unfinished
+   * read restarts with its record of those that were sent ahead.
+   */
+  repeat(session: Session, subscription: ActiveSubscription, topicName: string): void {
+    const unfinished = this.#readings.get(session)?.get(subscription.target.filter);
+    if (unfinished === undefined) this.begin(session, subscription, new Set([topicName]));
+    else this.begin(session, unfinished.subscription, unfinished.topics?.add(topicName));
+  }
+
   /** Sends the retained message of a live message's topic now, if an unfinished read could send it afterwards. */
   sendAhead(session: Session, live: OutgoingMessage, unread: ReadonlyMap<string, ActiveSubscription>): void {
     const readings = this.#readings.get(session);
     if (unread.size === 0 && readings === undefined) return;
     for (const { target } of [...session.matching(live.topicName)]) {
-      const subscription = unread.get(target.filter) ?? readings?.ready(target.filter)?.subscription;
+      const reading = readings?.ready(target.filter);
+      const isExcluded = reading?.topics?.has(live.topicName) === false;
+      const subscription = unread.get(target.filter) ?? (isExcluded ? undefined : reading?.subscription);
       if (subscription === undefined) continue;
       if (live.retain) this.#ahead.get(subscription)?.topics.delete(live.topicName);
       else this.#sendAheadFor(session, subscription, live);
@@ -311,7 +330,7 @@ export class PagedRetainedDelivery {
         readings.delete(reading.topicFilter);
         if (readings.isEmpty) this.#readings.delete(session);
         this.#ahead.delete(reading.subscription);
-        this.#deps.onComplete(session, reading.subscription);
+        if (reading.topics === undefined) this.#deps.onComplete(session, reading.subscription);
       }
     }
     return readings.first === undefined ? 'idle' : 'more';
@@ -361,11 +380,12 @@ export class PagedRetainedDelivery {
 
   #sendNext(
     session: Session,
-    { terms, replaced, subscription }: Reading,
+    { terms, replaced, subscription, topics }: Reading,
     { stored, nowMs }: { readonly stored: StoredMessage; readonly nowMs: number },
   ): 'done' | 'blocked' {
     const { retained, orders } = this.#deps;
     const { topicName, publisherId } = stored;
+    if (topics?.has(topicName) === false) return 'done';
     const outdatedMs = this.#sentAhead(session, subscription)?.topics.get(topicName);
     if (outdatedMs !== undefined && stored.publishedAtMs <= outdatedMs) return 'done';
     const order = orders.of(session);

@@ -6,7 +6,7 @@
 //   - At PASS_AT of a limit, the positions are given up, and their retained messages follow the waiting ones. Only
 //     the retained message of a passing message's own topic is sent ahead, because it is the older value.
 //   - At the limit itself, the client is simply behind: all messages take their usual path, on which QoS 0 can overtake.
-//     If that may leave it with an older retained value, the deletion or the retained messages are sent again.
+//     If that may leave it with an older retained value, the topic's deletion or current value is sent again.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -56,6 +56,7 @@ interface Waiting extends LiveMessage {
 
 export interface RetainedReads {
   begin(session: Session, subscription: ActiveSubscription): void;
+  repeat(session: Session, subscription: ActiveSubscription, topicName: string): void;
   /** `unread` has subscriptions whose reads have not begun, by filter. */
   sendAhead(session: Session, live: OutgoingMessage, unread: ReadonlyMap<string, ActiveSubscription>): void;
   resume(session: Session): void;
@@ -338,12 +339,12 @@ export class SessionOrder {
       if (isCurrent && [...session.matching(topicName)].some(getsRetained))
         this.#send({ message, terms: { ...terms, retainAsPublished: true } });
     }
+    for (const one of [...this.#lateReads.values(), ...(position?.reads.values() ?? [])]) reader().begin(session, one);
     for (const topicName of this.#overtaken) {
       if (retained.get(topicName)?.qos !== 0 && !retained.isBeingReplaced(topicName)) continue;
       const one = [...session.matching(topicName)].find(getsRetained);
-      if (one !== undefined) this.#lateReads.set(one.target.filter, one);
+      if (one !== undefined) reader().repeat(session, one, topicName);
     }
-    for (const one of [...this.#lateReads.values(), ...(position?.reads.values() ?? [])]) reader().begin(session, one);
     for (const begun of [this.#overtaken, this.#lateReads, position?.reads]) begun?.clear();
     reader().resume(session);
   }
