@@ -266,9 +266,9 @@ it('tolerates one failure less than the smallest set of nodes that causes an out
 });
 
 describe('advice', () => {
-  it('for a draining node is to finish or cancel its removal, not to add a node', () => {
+  it('for a draining node is to drop its journal, or to finish or cancel its removal, not to add a node', () => {
     expect(faultToleranceOf(cluster({ draining: '3', open: '12', factor: 3 })).recommendations).toEqual([
-      { message: expect.stringMatching(/`journal serve 3`.*`nodes delete 3`/) },
+      { message: expect.stringMatching(/keep the node.*`journal serve 3`.*`nodes delete 3`/) },
     ]);
   });
 

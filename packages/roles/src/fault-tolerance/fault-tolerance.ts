@@ -211,4 +211,4 @@ export const drainingNodes = ({ disks }: Pick<ReplicaLayout, 'disks'>): number[]
 ];
 
 export const drainAdvice = (node: number): string =>
-  `The journal of node ${node} is draining. To return it to service, run \`journal serve ${node}\`; to remove the node, run \`nodes delete ${node}\`.`;
+  `The journal of node ${node} is draining. To keep the node without a journal, restart it with its other roles once \`journal nodes\` reports that nothing is left. To return the journal to service, run \`journal serve ${node}\`; to remove the node, run \`nodes delete ${node}\`.`;
