@@ -81,6 +81,8 @@ export const NODE_KEYS = {
   bridges: { prefix: 'mqtt/bridges/nodes/', deletedBy: 'removal', decode: decodeBridges },
   /** See settings-record.ts. */
   settings: { prefix: 'settings/brokers/', deletedBy: 'removal', decode: json(SettingsRecord) },
+  /** See former-voters.ts. */
+  formerVoter: { prefix: 'former-voters/', deletedBy: 'removal' },
   storingBroker: { prefix: 'brokers-with-journal/', deletedBy: 'removal' },
   /** A node that `recover` has given up, until its last keys are deleted. Unlike a decommission, it leaves the id free. */
   lost: { prefix: 'lost-nodes/', deletedBy: 'adoption' },

@@ -18,7 +18,8 @@ import { PeerMonitor } from '../node-state/peer-monitor.js';
 import { ClusterNodes } from '../node-table/cluster-nodes.js';
 import type { ExpectedNodes } from '../node-table/expected-nodes.js';
 import { markFormerBrokers } from '../node-table/former-brokers.js';
-import { activeIds, departedMembers } from '../node-table/node-rows.js';
+import { FormerVoters } from '../node-table/former-voters.js';
+import { activeIds } from '../node-table/node-rows.js';
 import { NodeTable, readNodeRows } from '../node-table/node-table.js';
 import { mismatchedNodes } from '../rpc-clients/credential-probe.js';
 import { localHandlers } from './peer-request-handlers.js';
@@ -43,6 +44,8 @@ export function followCluster(
   const signal = AbortSignal.any([context.stopSignal, node.recoveryRequested]);
   const table = new NodeTable({ meta, clock });
   facts.nodeTable = table;
+  const formerVoters = new FormerVoters(meta);
+  facts.formerVoters = formerVoters;
   facts.nodes = new ClusterNodes(node, localHandlers(node), table);
   const alarms = memoryAlarmsOf(node, meta);
   facts.memoryAlarms = alarms;
@@ -62,7 +65,12 @@ export function followCluster(
   const updateExpected = background('recording the unreachable nodes', () => expected.update(table.rows));
   const markFormer = background('marking the former brokers', () => markFormerBrokers(meta, table.rows));
   const storeAlarm = background('storing the memory alarm', () => alarms.store());
-  const exclude = background('excluding removed members', () => cleanup.excludeFromJournal(departedMembersOf(node)));
+  const exclude = background('excluding removed members', async () => {
+    if (!table.isLoaded) return;
+    const [rows, removed] = [table.rows, facts.removedMembers?.() ?? []];
+    await formerVoters.update(rows, removed);
+    await cleanup.excludeFromJournal(formerVoters.departed(rows, removed));
+  });
   let confirmed = table.rows;
   const cleanUp = background('the cleanup of departed nodes', async () => {
     const { rows } = table;
@@ -132,8 +140,8 @@ function memoryAlarmsOf(node: Node, meta: MetaClient): MemoryAlarms {
 }
 
 /** The former members for which the journal does not wait. */
-export function departedMembersOf({ facts: { nodeTable, removedMembers } }: Node): number[] {
-  return nodeTable?.isLoaded ? departedMembers(nodeTable.rows, removedMembers?.() ?? []) : [];
+export function departedMembersOf({ facts: { nodeTable, formerVoters, removedMembers } }: Node): number[] {
+  return nodeTable?.isLoaded && formerVoters ? formerVoters.departed(nodeTable.rows, removedMembers?.() ?? []) : [];
 }
 
 /** Sets up the probes and the reports on the whole cluster, and returns the functions that update them. */
