@@ -1,6 +1,7 @@
-// A storage failure while later messages of the same MQTT 5 publisher wait for a quota, rate limit or authorizer.
+// A storage failure while later messages of the same MQTT 5 publisher wait to be read.
 
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
+import { StorageError } from '@robustmq/storage-adapter';
 import type { Authorizer } from '../src/access/authorizer.js';
 import { TestBroker, type TestBrokerOptions, type TestClient } from '../src/testing/index.js';
 
@@ -87,4 +88,21 @@ it('A message that waits only for a slow authorizer does not overtake a refused 
   allow();
   await test.advance('2s');
   expect(codes(writer)).toEqual([0x97, 0x97, 0x97]);
+});
+
+it('A message that waits for backpressure does not overtake a refused one', async () => {
+  await using test = await TestBroker.start({ engine: { appendingMessagesMax: 4 } });
+  const reader = await test.connect({ cleanStart: false, properties: { sessionExpiryInterval: 3600 } });
+  await reader.subscribe('t', { qos: 1 });
+  const writer = await test.connect();
+  jest.spyOn(test.storage, 'append').mockRejectedValueOnce(new StorageError('DISK_FULL', 'the disk is full'));
+  const release = test.holdAppends();
+  for (let i = 0; i < 12; i++) writer.publish({ topicName: 't', payload: String(i), qos: 1 });
+  await test.idle();
+  release();
+  await test.idle();
+  await test.advance('2s');
+  expect(codes(writer)).toEqual(Array(12).fill(0x97));
+  writer.publish({ topicName: 't', payload: 'again', qos: 1 });
+  expect(String((await reader.receive('publish')).payload)).toBe('again');
 });

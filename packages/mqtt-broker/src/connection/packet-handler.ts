@@ -277,7 +277,8 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   /** See SessionPort.awaitThrottledInput(). The input has been read once nothing has delayed it for DISCARD_MS. */
   awaitThrottledInput(timeoutMs: number, done: (outcome: 'read' | 'timeout') => void): boolean {
-    if (this.link === undefined || !this.isHeldBy(THROTTLED | Hold.permission)) return false;
+    if (this.link === undefined || !this.isHeldBy(THROTTLED | Hold.permission | Hold.engine | Hold.memory))
+      return false;
     const checkLater = (leftMs: number): void => {
       this.#recentHolds = this.#holds;
       const wasBehind = this.isBehind; // the input may also wait for an authorizer or for memory

@@ -91,8 +91,8 @@ export interface SessionPort extends ClientIdentity {
   /** Whether a rate limit or quota delays the input now. */
   readonly isThrottled?: boolean;
   /**
-   * If a rate limit, quota or authorizer delays the input, returns true, and calls `done` once that input has been read
-   * or after about `timeoutMs`, unless the connection ends first.
+   * If a rate limit, quota, authorizer or backpressure delays the input, returns true, and calls `done` once that input
+   * has been read or after about `timeoutMs`, unless the connection ends first.
    */
   awaitThrottledInput?(timeoutMs: number, done: (outcome: 'read' | 'timeout') => void): boolean;
   /** Set before the session is detached. A session that is detached without it counts as `client`. */
