@@ -42,12 +42,17 @@ export class LevelCompaction {
   readonly #deps: LevelCompactionDeps;
   readonly #passes = new SerialQueue();
   readonly #stopped = new AbortController();
+  /** The range of each shard that compactNow() had no room for. */
+  readonly #postponed = new WeakMap<LevelShard, KeyRange>();
+  /** The shards in which the previous process may have left such a range. */
+  readonly #inherited: WeakSet<LevelShard>;
   /** The pass that has not started yet. */
   #next: Promise<void> | undefined;
   #writtenAtLastPass = 0;
 
   constructor(deps: LevelCompactionDeps) {
     this.#deps = deps;
+    this.#inherited = new WeakSet([...deps.catalogue.shards.values()].filter(({ head }) => head.isReclaimed));
   }
 
   /** Resolves after a pass over all shards that has started after this call. Never rejects. */
@@ -61,15 +66,21 @@ export class LevelCompaction {
     return this.#next;
   }
 
-  /** Flushes the write buffer and compacts a range without pauses, as far as the free space allows. */
-  async compactNow({ gte, lt }: KeyRange): Promise<void> {
+  /** Flushes the write buffer and compacts a range without pauses, or leaves it to a pass if space is short. */
+  async compactNow(shard: LevelShard, { gte, lt }: KeyRange): Promise<void> {
     const { database, space } = this.#deps;
-    for (let from = gte; await space.canCompact(); ) {
+    let from = gte;
+    while (await space.canCompact()) {
       const slice = await this.#firstSlice({ gte: from, lt }, space.sliceBytesMax);
       await database.compact(slice);
       if (slice.lt.equals(lt)) return;
       from = slice.lt;
     }
+    const earlier = this.#postponed.get(shard) ?? { gte: from, lt };
+    this.#postponed.set(shard, {
+      gte: from.compare(earlier.gte) < 0 ? from : earlier.gte,
+      lt: lt.compare(earlier.lt) > 0 ? lt : earlier.lt,
+    });
   }
 
   async stop(): Promise<void> {
@@ -88,6 +99,8 @@ export class LevelCompaction {
     for (const shard of [...shards.values()].sort((a, b) => a.number - b.number)) {
       await this.#freeDeleted({ gte, lt: recordKey(shard.number, shard.cleanFrom) });
       if (shard.config.cleanup === 'compact') await this.#freeReplaced(shard);
+      await this.#freePostponed(shard);
+      await this.#freeInherited(shard);
       gte = recordKey(shard.number + 1, 0);
     }
     await this.#freeDeleted({ gte, lt: recordKey(nextNumber, 0) });
@@ -110,9 +123,28 @@ export class LevelCompaction {
   /** Replaced records lie between live ones, so they are estimated from how far the shard has shrunk. */
   async #freeReplaced(shard: LevelShard): Promise<void> {
     const { payloadBytes, end } = shard.head;
-    const { bytesMin, liveRatioMax } = this.#limits;
-    if (shard.peakBytes - payloadBytes < Math.max(bytesMin, payloadBytes / liveRatioMax)) return;
+    if (!this.#isWorthwhile(shard.peakBytes, payloadBytes)) return;
     if (await this.#compact(recordRange(shard.number, 0, end))) shard.peakBytes = shard.head.payloadBytes;
+  }
+
+  async #freePostponed(shard: LevelShard): Promise<void> {
+    const range = this.#postponed.get(shard);
+    if (range && (await this.#compact(range)) && this.#postponed.get(shard) === range) this.#postponed.delete(shard);
+  }
+
+  /** The overhead of small records looks like garbage too, so this runs only once, and only on a full disk. */
+  async #freeInherited(shard: LevelShard): Promise<void> {
+    const { database, space } = this.#deps;
+    if (!space.isFull || !this.#inherited.has(shard)) return;
+    const { logStart, end, payloadBytes } = shard.head;
+    const range = recordRange(shard.number, logStart, end);
+    if (!this.#isWorthwhile(await database.sizeOf(range), payloadBytes)) return;
+    if (await this.#compact(range)) this.#inherited.delete(shard);
+  }
+
+  #isWorthwhile(storedBytes: number, liveBytes: number): boolean {
+    const { bytesMin, liveRatioMax } = this.#limits;
+    return storedBytes - liveBytes >= Math.max(bytesMin, liveBytes / liveRatioMax);
   }
 
   /** Returns whether the whole range was compacted. */

@@ -23,6 +23,12 @@ async function open(): Promise<void> {
   storage = await LevelShardStorage.open({ directory, writeBufferBytes: 2 * MiB }, { clock });
 }
 
+const report = (sizeMiB: number, freeMiB: number): void => {
+  const stats = { type: 0, bsize: 4096, blocks: sizeMiB * 256, bavail: freeMiB * 256 };
+  jest.spyOn(fs.promises, 'statfs').mockResolvedValue(stats as never);
+  clock.advance(1000);
+};
+
 beforeEach(async () => {
   directory = fs.mkdtempSync(join(tmpdir(), 'level-'));
   await open();
@@ -95,6 +101,22 @@ describe('the space of deleted records', () => {
     await expectFreed();
   });
 
+  it.each([false, true])('is freed once a skipped compaction has room; restarted: %s', async (isRestarted) => {
+    await storage.describeSpace('s');
+    await fill('s', 60);
+    // Moves the records to the last level, where no other compaction passes.
+    await storage.reclaimRecords('s', { bounds: [1, 2], examinedTo: 60, urgency: 'urgent' });
+    report(300, 5);
+    await storage.reclaimRecords('s', { bounds: [2, 30], examinedTo: 30, urgency: 'urgent' });
+    await storage.reclaimRecords('s', { bounds: [30, 59], examinedTo: 60, urgency: 'urgent' });
+    if (isRestarted) await storage.close().then(open);
+    report(300, isRestarted ? 30 : 300);
+    if (isRestarted) expect(await codeOf(storage.append('s', SMALL))).toBe('DISK_FULL');
+    await expectFreed();
+    const { records } = await storage.read('s', { from: 1 });
+    expect(records.map(({ offset }) => offset)).toEqual([59]);
+  });
+
   it('is not compacted after every small trim', async () => {
     const compact = jest.spyOn(LevelDatabase.prototype, 'compact');
     for (let end = 1; end <= 40; end++) {
@@ -106,12 +128,6 @@ describe('the space of deleted records', () => {
 });
 
 describe('the disk reserve', () => {
-  const report = (sizeMiB: number, freeMiB: number): void => {
-    const stats = { type: 0, bsize: 4096, blocks: sizeMiB * 256, bavail: freeMiB * 256 };
-    jest.spyOn(fs.promises, 'statfs').mockResolvedValue(stats as never);
-    clock.advance(1000);
-  };
-
   it.each([
     [200, 20],
     [100_000, 64],

@@ -122,7 +122,7 @@ export class LevelTrimming {
       if (unneeded.length > 0) await this.#delete(shard, unneeded);
     };
     const compact = async (from: number, to: number): Promise<void> => {
-      if (from <= to) await this.#compaction.compactNow(recordRange(shard.number, from, to));
+      if (from <= to) await this.#compaction.compactNow(shard, recordRange(shard.number, from, to));
     };
     let [compactedTo = Number.POSITIVE_INFINITY] = bounds;
     // This flushes the write buffer. A record that is flushed together with its deletion would escape the compaction.
