@@ -299,6 +299,15 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
       await edge.expectEachOnce();
     });
 
+    it('has the backlog of a filter beyond the stream that is removed and added again', async () => {
+      await using edge = await start();
+      for (const out of [['+/a/#'], ['s/+/2'], ['s/+/2', '+/a/#']]) {
+        await edge.configure(out);
+        await edge.publish('s/a/2');
+      }
+      await edge.expectEachOnce();
+    });
+
     it.each([1, 2, 3, 4, 5, 6])('has each row once after random changes with backlogs: seed %i', async (seed) => {
       const prng = createPrng(seed);
       await using edge = await start();

@@ -109,7 +109,7 @@ export class LocalBrokerReader {
     if (subscriptionIdentifiers === undefined) return plain; // sent before the subscription had an identifier
     const source = subscriptionIdentifiers
       .map((identifier) => this.#subscriptions.get(identifier))
-      .find((one) => one !== undefined && isForwarded(one, oldest, packet));
+      .find((one) => one !== undefined && isForwarded(one, oldest, packet, position));
     if (source === undefined) return undefined;
     if (source.shard === undefined) return plain;
     const { userProperties = [] } = properties;
@@ -167,7 +167,15 @@ function isForwarded(
   { filter, shard, isRetired }: Subscription,
   oldest: QueuedFilter | undefined,
   { qos }: PublishPacket,
+  position: string | undefined,
 ) {
   if (isRetired) return qos > 0;
-  return filter === oldest?.filter || (shard === undefined && oldest?.shard === undefined);
+  if (filter === oldest?.filter) return true;
+  // A plain filter that is removed and added again keeps its backlog, which may predate the oldest filter.
+  return shard === undefined && (oldest?.shard === undefined || predates(position, oldest));
+}
+
+function predates(position: string | undefined, { shard, since = 0 }: QueuedFilter): boolean {
+  const [storedIn, offset = since] = position?.split('-').map(Number) ?? [];
+  return storedIn === shard && offset < since;
 }
