@@ -82,3 +82,13 @@ it('a probe does not share its socket with pages', async () => {
   await Promise.all([answered, page, send(Buffer.alloc(16))]);
   expect(isShared).toBe(false);
 });
+
+it('appends do not share their socket with pages', async () => {
+  const { connection, accept, page, stream, send } = await startRead();
+  connection.append.want({ pump() {}, settled() {}, lost() {} });
+  const appends = await accept();
+  const isShared = appends.session === stream.session;
+  finish(appends);
+  await Promise.all([page, send(Buffer.alloc(16))]);
+  expect(isShared).toBe(false);
+});

@@ -47,6 +47,11 @@ export class NodeConnection {
   readonly append: AppendConnection;
   readonly tail: TailConnection;
   readonly #channel: JournalChannel;
+  /**
+   * Appends do not share a socket with pages. In older releases of Node, an HTTP/2 session stops reading during a write,
+   * so it deadlocks if both ends write more than the socket buffers hold.
+   */
+  readonly #appendChannel: JournalChannel;
   readonly #openChannel: () => JournalChannel;
   #probeChannel: JournalChannel | undefined;
   readonly #options: ResolvedRemoteStorageOptions & CallIdentity;
@@ -68,11 +73,18 @@ export class NodeConnection {
         ? local.channel
         : grpcChannel(new JournalServiceClient(address, channelCredentials(options.credentials), channelOptions));
     this.#channel = this.#openChannel();
+    this.#appendChannel = this.#openChannel();
     const { attemptTimeoutMs: connectTimeoutMs, frameBytes, lingerMs } = options;
     const where = () => this.where;
-    const shared = { channel: this.#channel, identity: options, node, where, clock, connectTimeoutMs };
-    this.append = new AppendConnection({ ...shared, backoff: new Backoff(RECONNECT, prng), frameBytes, lingerMs });
-    this.tail = new TailConnection({ ...shared, backoff: new Backoff(RECONNECT, prng) });
+    const shared = { identity: options, node, where, clock, connectTimeoutMs };
+    this.append = new AppendConnection({
+      ...shared,
+      channel: this.#appendChannel,
+      backoff: new Backoff(RECONNECT, prng),
+      frameBytes,
+      lingerMs,
+    });
+    this.tail = new TailConnection({ ...shared, channel: this.#channel, backoff: new Backoff(RECONNECT, prng) });
   }
 
   get where(): string {
@@ -146,6 +158,7 @@ export class NodeConnection {
     this.append.close();
     this.tail.close();
     this.#channel.close();
+    this.#appendChannel.close();
     this.#probeChannel?.close();
   }
 }
