@@ -166,6 +166,15 @@ describe.each(['clean', 'persistent'] as const)('The retained messages of a %s s
     expect((await test.read(client)).findLast((text) => text.startsWith('a/0'))).toBe('a/0 online retained');
   });
 
+  it('are repeated if QoS 0 has also overtaken a message without the RETAIN flag', async () => {
+    await using test = await start();
+    const client = await stalled(test);
+    for (const retain of [true, false]) await test.publish('a/0', 'offline', 1, retain);
+    await test.publish('a/0', 'online', 0);
+    await test.advance(3000);
+    expect((await test.read(client)).findLast((text) => text.startsWith('a/0'))).toBe('a/0 online retained');
+  });
+
   it.each(['unfinished', 'finished'])('are not repeated over a newer value of another topic, if %s', async (read) => {
     await using test = await start();
     const client = await stalled(test);
@@ -183,6 +192,20 @@ describe.each(['clean', 'persistent'] as const)('The retained messages of a %s s
     const received = await test.read(client);
     const last = ['a/0', 'a/1', 'a/2'].map((topic) => received.findLast((text) => text.startsWith(topic)));
     expect(last).toEqual(['a/0 online retained', 'a/1 new', 'a/2 online retained']);
+  });
+
+  it.each([0, 3000])('are not repeated over a message of their topic that is queued after %d ms', async (ms) => {
+    await using test = await start();
+    const client = await stalled(test);
+    await test.read(client);
+    for (const topicName of ['b/0', 'b/1']) await test.publish(topicName, 'old', 1);
+    await client.subscribe('b/#', { qos: 1 });
+    await test.publish('a/0', 'offline', 1);
+    await test.publish('a/0', 'online', 0);
+    await test.advance(ms);
+    await test.publish('a/0', 'new', 1, false);
+    await test.advance(3000);
+    expect((await test.read(client)).findLast((text) => text.startsWith('a/0'))).toBe('a/0 new');
   });
 
   it.each([0, 1] as const)('let QoS %d pass at the memory limit, and none is dropped', async (qos) => {

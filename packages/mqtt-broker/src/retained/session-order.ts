@@ -86,8 +86,11 @@ export class SessionOrder {
   #queueEnd: QueueEnd | undefined;
   /** The reads that have no position, by filter. They follow the queue, but delay no live message. */
   readonly #lateReads = new Map<string, ActiveSubscription>();
-  /** The retained topics on which QoS 0 may overtake a message that has waited. */
-  readonly #overtaken = new Set<string>();
+  /**
+   * The retained topics on which QoS 0 may overtake a message that has waited. A topic is `superseded` if its queue ends
+   * with a message that is newer than its retained value.
+   */
+  readonly #overtaken = new Map<string, 'due' | 'superseded'>();
   /** The QoS 0 deletions that are the last messages of such topics. */
   readonly #deletions = new Map<string, LiveMessage>();
   /** The waiting messages that have the RETAIN flag, by topic. */
@@ -172,6 +175,8 @@ export class SessionOrder {
       message.own();
       this.#deletions.set(topicName, live);
     } else this.#deletions.delete(topicName);
+    if (this.#overtaken.has(topicName) && (retain || !isQoS0(live)))
+      this.#overtaken.set(topicName, retain ? 'due' : 'superseded');
     // If a change still waits, the retained value is the newer one.
     if (retain || !this.#changes.has(topicName)) this.#deps.reader().sendAhead(this.#session, message, this.#lateReads);
   }
@@ -241,7 +246,7 @@ export class SessionOrder {
       for (let entry = this.#shift(); entry !== undefined; entry = this.#shift()) {
         if (!isWaiting(entry)) continue;
         const { retain, topicName } = entry.message;
-        if (retain && !isQoS0(entry)) this.#overtaken.add(topicName);
+        if (retain && !isQoS0(entry)) this.#overtaken.set(topicName, 'due');
         this.#beforeSending(entry);
         this.#send(entry);
       }
@@ -340,7 +345,8 @@ export class SessionOrder {
         this.#send({ message, terms: { ...terms, retainAsPublished: true } });
     }
     for (const one of [...this.#lateReads.values(), ...(position?.reads.values() ?? [])]) reader().begin(session, one);
-    for (const topicName of this.#overtaken) {
+    for (const [topicName, state] of this.#overtaken) {
+      if (state === 'superseded') continue;
       if (retained.get(topicName)?.qos !== 0 && !retained.isBeingReplaced(topicName)) continue;
       const one = [...session.matching(topicName)].find(getsRetained);
       if (one !== undefined) reader().repeat(session, one, topicName);
