@@ -1,7 +1,8 @@
 // Server and client of the node-to-node service for querying and controlling brokers (proto/robustmq/node).
 
 import { type ChannelCredentials, Metadata, type ServiceError, type sendUnaryData, status } from '@grpc/grpc-js';
-import { CHANNEL_OPTIONS, channelCredentials, isCredentialFailure, rpcErrorMessage } from '@robustmq/meta-raft/client';
+import { CHANNEL_OPTIONS, channelCredentials, rpcErrorMessage } from '@robustmq/meta-raft/client';
+import { isCertificateFailure } from '@robustmq/meta-raft/internal';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { onAbort } from '@robustmq/stdx/on-abort';
@@ -276,7 +277,8 @@ function errorOf(failure: ServiceError, timeoutMs = CALL_TIMEOUT_MS): RuntimeErr
   const { code, details } = failure;
   if (code === status.FAILED_PRECONDITION) return new RuntimeError('USAGE', details);
   if (code === status.UNIMPLEMENTED) return new RuntimeError('NO_ANSWER', 'its version does not support this request');
-  if (isCredentialFailure(failure)) return new CredentialMismatch('NO_ANSWER', rpcErrorMessage(failure));
+  if (code === status.UNAUTHENTICATED || isCertificateFailure(details))
+    return new CredentialMismatch('NO_ANSWER', rpcErrorMessage(failure));
   const isTimeout = code === status.DEADLINE_EXCEEDED;
   return new RuntimeError('NO_ANSWER', isTimeout ? `no response within ${timeoutMs} ms` : rpcErrorMessage(failure));
 }

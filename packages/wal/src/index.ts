@@ -8,7 +8,7 @@ export {
 } from './disk/disk-space-reserve.js';
 export { writeFileDurably, writePrivateFileDurably } from './disk/durable-file.js';
 export { breakFileLock, guardWrite } from './disk/lease.js';
-export { diskSpaceOf, nodeDisk } from './disk/node-disk.js';
+export { nodeDisk } from './disk/node-disk.js';
 export { nextSpaceLookMs } from './disk/space-check-interval.js';
 export { PendingWrites, StallDetector } from './disk/stall-detector.js';
 export { isDiskFull, isForNow, WAL_ERRORS, WalError, type WalErrorCode } from './errors.js';

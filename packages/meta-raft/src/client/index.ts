@@ -89,7 +89,6 @@ export { readPages } from './read-pages.js';
 export { requireSecret } from './rpc-secret.js';
 export {
   FailoverErrors,
-  isCredentialFailure,
   rpcErrorMessage,
   /** @deprecated Use rpcErrorMessage. */
   rpcErrorMessage as reasonOf,

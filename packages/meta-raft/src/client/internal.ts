@@ -5,6 +5,7 @@ export { confirmLock } from '../storage/directory-lock.js';
 export { bearerCheck } from './bearer-check.js';
 export { persistClockSteps } from './clock-step-store.js';
 export { DEFAULT_REQUEST_LIMITS } from './connect-options.js';
+export { isCertificateFailure } from './connection-error.js';
 export { FencedMetaClient, raiseFence } from './fenced-meta-client.js';
 export { LeaseRenewer } from './lease-renewer.js';
 export { condition, unchanged } from './meta-client-interface.js';

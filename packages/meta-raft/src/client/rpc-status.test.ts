@@ -1,7 +1,8 @@
 import { Metadata, status } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
 import { MetaError } from '../errors.js';
-import { FailoverErrors, fromRpcFailure, isCredentialFailure, rpcErrorMessage } from './rpc-status.js';
+import { isCertificateFailure } from './connection-error.js';
+import { FailoverErrors, fromRpcFailure, rpcErrorMessage } from './rpc-status.js';
 
 it.each([
   ['null', 'no connection'],
@@ -52,7 +53,7 @@ it.each([
   ['certificate signature failure', true],
   ['Client network socket disconnected before secure TLS connection was established', false],
   ['connect ECONNREFUSED 127.0.0.1:1228', false],
-])('blames the credentials for "%s": %s', (last, expected) => {
+])('blames a certificate for "%s": %s', (last, expected) => {
   const details = `No connection established. Last error: Error: ${last}. Resolution note: `;
-  expect(isCredentialFailure({ code: status.UNAVAILABLE, details })).toBe(expected);
+  expect(isCertificateFailure(details)).toBe(expected);
 });

@@ -5,6 +5,7 @@
 import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { errorMessage, type NextStep } from '@robustmq/stdx/coded-error';
 import { META_ERRORS, MetaError, type MetaErrorCode } from '../errors.js';
+import { parseConnectionError } from './connection-error.js';
 import { ETCD_TEXTS } from './etcd-error-texts.js';
 
 const CODE_KEY = 'robustmq-error';
@@ -205,34 +206,6 @@ function fromStatusCode(failure: ServiceError, endpoint: string, backend: Backen
  */
 export function rpcErrorMessage({ details }: Pick<ServiceError, 'details'>): string {
   return details.startsWith(NEVER_SENT) ? `no connection${connectionErrorDetail(details, 'nodes')}` : details;
-}
-
-/**
- * Whether one side has refused the secret or the certificate of the other.
- *
- * @internal
- */
-export function isCredentialFailure({ code, details }: Pick<ServiceError, 'code' | 'details'>): boolean {
-  if (code === status.UNAUTHENTICATED) return true;
-  const { kind, reason } = parseConnectionError(details);
-  // Node mentions TLS also if a server stops during the handshake.
-  return kind === 'certificate' && !reason.includes('socket disconnected');
-}
-
-interface ConnectionError {
-  readonly kind: 'certificate' | 'plaintext' | 'closed' | 'network';
-  readonly reason: string;
-}
-
-/** Classifies the last connection error, which grpc-js reports only as text. */
-function parseConnectionError(details: string): ConnectionError {
-  const [, detail = ''] = /Last error: (?:Error: )?([\s\S]*?)\. Resolution note/.exec(details) ?? [];
-  // Only the last part of an OpenSSL error line gives the reason.
-  const reason = /SSL routines:[^:]*:([^:]*):/.exec(detail)?.[1] ?? detail;
-  if (/certificate|\bTLS\b|\bSSL\b|altname/i.test(reason)) return { kind: 'certificate', reason };
-  // OpenSSL's errors for a plaintext response, before and from version 3.2.
-  if (/wrong version number|packet length too long/.test(reason)) return { kind: 'plaintext', reason };
-  return { kind: reason.startsWith('Failed to connect') ? 'closed' : 'network', reason };
 }
 
 function connectionErrorDetail(details: string, backend: Backend): string {

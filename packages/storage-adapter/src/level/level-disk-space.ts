@@ -8,7 +8,7 @@
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { diskSpaceOf } from '@robustmq/wal';
+import { diskSpaceOf } from '@robustmq/wal/internal';
 import { StorageError } from '../contract/errors.js';
 import type { LevelDatabase } from './level-database.js';
 import { reserveFor } from './level-reserve.js';

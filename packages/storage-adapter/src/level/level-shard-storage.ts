@@ -8,7 +8,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { PeriodicTask } from '@robustmq/stdx/periodic-task';
 import { UnknownOptions } from '@robustmq/stdx/unknown-options';
-import { diskSpaceOf } from '@robustmq/wal';
+import { diskSpaceOf } from '@robustmq/wal/internal';
 import type { Level } from 'level';
 import { check } from '../contract/argument-validation.js';
 import type { Capabilities } from '../contract/capabilities.js';

@@ -158,7 +158,7 @@ export function availableBytes({ type, blocks, bavail, bsize, frsize }: FileSyst
   return bavail * (frsize ?? (type === FUSE ? Math.min(bsize, FUSE_BLOCK_BYTES_MAX) : bsize));
 }
 
-/** @internal Returns the size and the available bytes of a file system, or undefined if it does not report them. */
+/** Returns the size and the available bytes of a file system, or undefined if it does not report them. */
 export async function diskSpaceOf(name: string): Promise<{ sizeBytes: number; freeBytes: number } | undefined> {
   const stats = await fs.promises.statfs(name).catch(() => undefined);
   if (stats === undefined || stats.blocks === 0) return undefined;
