@@ -1,9 +1,15 @@
 // A storage failure while later messages of the same MQTT 5 publisher wait to be read.
 
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { describe, expect, it, jest } from '@jest/globals';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { Authorizer } from '../src/access/authorizer.js';
+import { PublishPath } from '../src/publish/publish-path.js';
 import { TestBroker, type TestBrokerOptions, type TestClient } from '../src/testing/index.js';
+
+setFlagsFromString('--expose-gc');
+const collectGarbage = runInNewContext('gc') as () => void;
 
 const codes = (client: TestClient) => client.take().map((packet) => ('reasonCode' in packet ? packet.reasonCode : -1));
 
@@ -105,4 +111,26 @@ it('A message that waits for backpressure does not overtake a refused one', asyn
   expect(codes(writer)).toEqual(Array(12).fill(0x97));
   writer.publish({ topicName: 't', payload: 'again', qos: 1 });
   expect(String((await reader.receive('publish')).payload)).toBe('again');
+});
+
+it('A refused message does not keep its payload in memory while its answer is withheld', async () => {
+  await using test = await TestBroker.start({ engine: { appendingMessagesMax: 4 } });
+  const reader = await test.connect({ cleanStart: false, properties: { sessionExpiryInterval: 3600 } });
+  await reader.subscribe('t', { qos: 1 });
+  const writer = await test.connect();
+  jest.spyOn(test.storage, 'append').mockRejectedValueOnce(new StorageError('DISK_FULL', 'the disk is full'));
+  const receive = jest.spyOn(PublishPath.prototype, 'receive');
+  const release = test.holdAppends();
+  for (let i = 0; i < 100; i++) writer.publish({ topicName: 't', payload: String(i), qos: 1 });
+  await test.idle();
+  release();
+  await test.idle();
+  const payloads = receive.mock.calls.map(([, { payload }]) => new WeakRef(payload));
+  receive.mockRestore();
+  await new Promise((resolve) => setImmediate(resolve)); // a WeakRef pins its target for one iteration
+  collectGarbage();
+  expect([payloads.length, codes(writer)]).toEqual([100, []]);
+  expect(payloads.filter((payload) => payload.deref() !== undefined).length).toBeLessThan(10);
+  await test.advance('2s');
+  expect(codes(writer)).toEqual(Array(100).fill(0x97));
 });

@@ -7,6 +7,8 @@ import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { Session } from '../session/session.js';
 import type { StorageCharge } from './storage-quota.js';
 
+const NO_CONTENT = { payload: Buffer.alloc(0), properties: undefined };
+
 /** An in-process publisher that is waiting for the outcome of its message. */
 export interface LocalWaiter {
   resolve(): void;
@@ -18,7 +20,7 @@ export interface LocalWaiter {
  * earlier message from the same publisher.
  */
 export class PendingPublish implements PendingAck {
-  readonly message: OutgoingMessage;
+  message: OutgoingMessage;
   /** 0 for QoS 0 and for the broker's own messages. */
   readonly packetId: number;
   readonly qos: 1 | 2;
@@ -61,5 +63,11 @@ export class PendingPublish implements PendingAck {
     this.charge = from.charge;
     this.waiter = from.waiter;
     this.producerId = from.producerId;
+  }
+
+  /** The ack of a failed message may be withheld for seconds, during which no backlog counts the message's memory. */
+  releaseContent(): void {
+    assert(this.waits === 0, 'a pending message must keep its content');
+    this.message = this.message.changed(NO_CONTENT);
   }
 }

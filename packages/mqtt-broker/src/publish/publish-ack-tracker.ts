@@ -71,8 +71,10 @@ export class PublishAckTracker {
       acks.waitingQoS0--;
       assert(acks.waitingQoS0 >= 0, 'a message must be settled only once');
     } else if (next === 'repeat') acks.disconnect(publication.answer);
-    else if (failure !== undefined) acks.fail(publication, publication.answer, textOfFailure(failure));
-    else acks.release();
+    else if (failure !== undefined) {
+      publication.releaseContent();
+      acks.fail(publication, publication.answer, textOfFailure(failure));
+    } else acks.release();
   }
 }
 
