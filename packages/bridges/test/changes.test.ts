@@ -163,6 +163,16 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
     },
   );
 
+  it.each([[[]], [['two s/#']]])('of a filter that is added again may predate the stream: %j', async (streams) => {
+    await using edge = await ChangingEdge.start(target, { out: ['+/a/#'], streams });
+    await edge.publish('s/a/2', 0);
+    await edge.restartWith({ out: ['s/+/2'], streams: STREAM });
+    await edge.publish('s/a/2', 1);
+    await edge.restartWith({ out: ['s/+/2', '+/a/#'], streams: STREAM });
+    await edge.publish('s/a/2', 2);
+    expect(unique(await edge.drain()).toSorted()).toEqual(numbered('s/a/2', 0, 3));
+  });
+
   it('of an earlier version arrives after an overlapping filter is added with the upgrade', async () => {
     await using edge = await ChangingEdge.start(target, { out: ['s/+/1'], streams: STREAM });
     await edge.publish('s/a/1', 'queued');

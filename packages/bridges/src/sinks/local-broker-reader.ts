@@ -175,7 +175,9 @@ function isForwarded(
   return shard === undefined && (oldest?.shard === undefined || predates(position, oldest));
 }
 
+/** A message in another shard was stored before the filter's stream existed, so the replay lacks it too. */
 function predates(position: string | undefined, { shard, since = 0 }: QueuedFilter): boolean {
-  const [storedIn, offset = since] = position?.split('-').map(Number) ?? [];
-  return storedIn === shard && offset < since;
+  if (position === undefined) return false;
+  const [storedIn, offset = since] = position.split('-').map(Number);
+  return storedIn !== shard || offset < since;
 }
