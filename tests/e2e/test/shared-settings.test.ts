@@ -86,12 +86,15 @@ it('beside a stored configuration, a new broker serves without the plug-ins only
   await cluster.end(1, 'SIGTERM');
   await write('plugin.mjs', 'export default () => {};');
   await launch(1, ['--config', await write('1.toml', 'mqtt.plugins = ["./plugin.mjs"]')]).ready();
-  for (const secrets of [{}, { ROBUSTMQ_MQTT__AUTH__HTTP__URL: 'http://login.invalid/?token=hunter2' }]) {
-    await launch(2, [], secrets).waitFor(({ msg }) => msg.includes('accepts no clients, because it has no plug-ins'));
+  const unrelated = { ROBUSTMQ_MQTT__AUTH__ANONYMOUS: 'everywhere' };
+  for (const own of [{}, { ROBUSTMQ_MQTT__AUTH__HTTP__URL: 'http://login.invalid/?token=hunter2' }, unrelated]) {
+    await launch(2, [], own).waitFor(({ msg }) => msg.includes('accepts no clients, because it has no plug-ins'));
     await cluster.end(2, 'SIGTERM');
   }
   await launch(2, ['--config', await write('2.toml', 'mqtt.plugins = []')]).ready();
   expect([await mayPublish(2, 'red/a'), await mayPublish(2, 'blue/a')]).toEqual([true, false]);
+  await cluster.end(2, 'SIGTERM');
+  await launch(2, [], unrelated).ready(); // it has served
 });
 
 it('the preview of a reload names a narrowed subscription, and a queue that outlasts its table', async () => {

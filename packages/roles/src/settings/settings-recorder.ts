@@ -80,15 +80,17 @@ export class SettingsRecorder {
     };
     const row = table.get(nodeId);
     const isRecorded = table.isLoaded && JSON.stringify(record) === row?.entries.settings?.value.toString();
+    // A broker that cannot start must not replace the record of the plug-ins that it lacks.
+    const isSupplier = hasFile && settings !== undefined;
     const then = [
       ...(isRecorded ? [] : [changeOf(keyOf('settings', nodeId), record)]),
-      ...(hasFile && !supplied.isWritten ? [changeOf(SUPPLIED_KEY, supplied.value)] : []),
+      ...(isSupplier && !supplied.isWritten ? [changeOf(SUPPLIED_KEY, supplied.value)] : []),
       ...(!hasFile && row?.settings?.hasFile ? [changeOf(SUPPLIED_KEY, undefined)] : []),
     ];
     if (then.length === 0) return;
     const { signal, end } = limitedSignal({ afterMs: WRITE_MS_MAX, clock });
     await meta.transact({ when: [], then }, { signal }).finally(end);
-    supplied.isWritten = true;
+    supplied.isWritten ||= isSupplier;
     await table.refresh({ only: 'settings' });
   }
 }
