@@ -126,11 +126,15 @@ export class ConfiguredServer implements AsyncDisposable {
     return this.run(`config apply ${join(this.directory, 'cluster.toml')} ${flags}`.trim(), options);
   }
 
-  /** Returns the filters that the client may subscribe to. */
-  async readable(filters: readonly string[], login: ConnectFields = {}): Promise<string[]> {
+  open(): TestClient {
     const link = memoryLink({ later: queueMicrotask });
     runningBroker(this.node)?.accept(link.transport);
-    const client = new TestClient(link, 5);
+    return new TestClient(link, 5);
+  }
+
+  /** Returns the filters that the client may subscribe to. */
+  async readable(filters: readonly string[], login: ConnectFields = {}): Promise<string[]> {
+    const client = this.open();
     if ((await client.connect({ clientId: 'reader', ...login })).reasonCode !== 0) return [];
     const { reasonCodes } = await client.subscribe(filters);
     client.disconnect();

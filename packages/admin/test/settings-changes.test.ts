@@ -62,6 +62,32 @@ it('grants nothing new to anonymous clients that the new file refuses', async ()
   expect(await server.readable(['old', 'new'], services.login('ann', {}))).toEqual(['old', 'new']);
 });
 
+it('keeps the queue of a client that is anonymous only until the first login runs', async () => {
+  await using server = await ConfiguredServer.start();
+  const login = services.login('ann', {});
+  const session = { ...login, clientId: 'device', cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
+  const first = server.open();
+  await first.connect(session);
+  await first.subscribe('to/ann', { qos: 1 });
+  first.disconnect();
+  await first.closed;
+  const publisher = server.open();
+  await publisher.connect();
+  publisher.publish({ topicName: 'to/ann', payload: 'kept', qos: 1 });
+  await publisher.receive('puback');
+
+  await server.apply({ ...services.jwt, ...rules(`allow all to/\${username}`) });
+  expect(await server.run('reload')).toEqual(result(0));
+  expect(await server.readable(['to/ann', 'other'])).toEqual([]);
+  const early = server.open();
+  await expect(early.connect(session)).rejects.toThrow('the connection was closed');
+
+  await server.restart();
+  const late = server.open();
+  expect(await late.connect(session)).toMatchObject({ sessionPresent: true });
+  expect(String((await late.receive('publish')).payload)).toBe('kept');
+});
+
 it('fails one reload for an edit that the stored file overrides, and warns of it afterwards', async () => {
   await using server = await ConfiguredServer.start();
   await server.apply(rules('allow all a'));

@@ -1,9 +1,10 @@
 // Tells whether another broker would keep what the access settings of this one deny. Each broker of a server may read
-// its own file. While those differ, a denial refuses the client, and deletes nothing.
+// its own file. While those differ, a denial refuses the client, and deletes nothing. The same holds for an
+// anonymous client that this broker may know by name after its restart.
 
 import { overlaps } from '../protocol/topic-filter.js';
 import { type Acl, type AclDefault, plainNamesOf } from './acl.js';
-import { type AclRule, filtersFor, parseConfiguredRule } from './acl-rule.js';
+import { type AclRule, filtersFor, parseConfiguredRule, widenRule } from './acl-rule.js';
 import type { ClientIdentity } from './authorizer.js';
 
 export interface ConfiguredRules {
@@ -16,6 +17,8 @@ export interface AccessDifferences {
   readonly rules: readonly ConfiguredRules[];
   /** Whether logins or authorizers differ. Their verdicts on another broker are unknown. */
   readonly hasOthers: boolean;
+  /** This broker's earlier and current rules, while its first login awaits a restart. */
+  readonly pendingLogin?: { readonly before: ConfiguredRules; readonly after: ConfiguredRules } | undefined;
 }
 
 export const NO_DIFFERENCES: AccessDifferences = { rules: [], hasOthers: false };
@@ -30,6 +33,8 @@ export class PeerAccess {
   readonly #own: Acl;
   #differences = NO_DIFFERENCES;
   #peers: readonly PeerAcl[] = [];
+  /** What an anonymous client could read before, and what it may read once it has a name. */
+  #aroundLogin: readonly PeerAcl[] | undefined;
 
   constructor(own: Acl) {
     this.#own = own;
@@ -43,24 +48,29 @@ export class PeerAccess {
   update(differences = this.#differences): void {
     this.#differences = differences;
     const own = this.#own.rules.rulesOf(undefined);
-    this.#peers = differences.rules.map((peer) => {
+    const aclOf = (peer: ConfiguredRules): PeerAcl => {
       const rules = peer.rules.map(parsePeerRule);
       return { acl: this.#own.with(new Map([[undefined, rules]]), peer.default), widening: wideningRules(own, rules) };
-    });
+    };
+    const { pendingLogin } = differences;
+    this.#peers = differences.rules.map(aclOf);
+    this.#aroundLogin = pendingLogin && [pendingLogin.before, forAnyUser(pendingLogin.after)].map(aclOf);
   }
 
   /** Whether another broker may keep this subscription, or one of its messages, although this one does not. */
   contests(client: ClientIdentity, filter: string, request: { topicFilter: string }, isDenied: boolean): boolean {
     const { hasOthers } = this.#differences;
-    if (!hasOthers && this.#peers.length === 0) return false;
+    const aroundLogin = client.username === undefined ? this.#aroundLogin : undefined;
+    if (!hasOthers && this.#peers.length === 0 && aroundLogin === undefined) return false;
     if (!isDenied && this.#own.mayRead(client, filter) === 'allow') return false;
     if (hasOthers && (isDenied || client.loginPermissions !== undefined)) return true;
     const mayApply = (own: string): boolean => overlaps(own, filter) || filter.startsWith('$');
-    return this.#peers.some(({ acl, widening }) => {
+    const keepsMore = ({ acl, widening }: PeerAcl): boolean => {
       if (acl.maySubscribe(client, filter, request) === 'deny') return false;
       if (isDenied || (acl.defaultFor(client) === 'allow' && this.#own.defaultFor(client) === 'deny')) return true;
       return widening.some((rule) => filtersFor(rule, plainNamesOf(client)).some(mayApply));
-    });
+    };
+    return this.#peers.some(keepsMore) || aroundLogin?.every(keepsMore) === true;
   }
 
   /** Whether the rules of another broker allow a will or a delayed message that those of this one deny. */
@@ -68,6 +78,15 @@ export class PeerAccess {
     if (this.#peers.length === 0 || this.#own.mayPublish(client, topicName) === 'allow') return false;
     return this.#peers.some(({ acl }) => acl.mayPublish(client, topicName) === 'allow');
   }
+}
+
+/** Returns rules that allow an anonymous client whatever these may allow to some user. */
+function forAnyUser(configured: ConfiguredRules): ConfiguredRules {
+  const rules = configured.rules.map(parseConfiguredRule).flatMap((rule) => {
+    const widened = widenRule(rule, ['username']);
+    return rule.permission === 'allow' || widened === rule.line ? widened : [];
+  });
+  return { rules, default: configured.default };
 }
 
 /** A rule of a later version may allow anything. */

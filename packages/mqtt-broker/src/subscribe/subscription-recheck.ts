@@ -37,7 +37,7 @@ const WITHDRAWN = 'its subscription has ended because its permission was revoked
 const SUSPENDED = 'its subscription gets no messages while the access rules deny it';
 const UNDECIDED = 'the authorizer failed while it checked a subscription';
 const CONTESTED =
-  'this broker denies a subscription of the session, but another broker has other access settings: make them equal';
+  'this broker denies a subscription of the session, but another broker has other access settings: make them equal, or restart this one if a new login awaits that';
 /** A batch also ends by time, because one filter may visit thousands of rules. */
 const BATCH = { subscriptionsMax: 256, ms: 2 } as const;
 /** A session with at most this many subscriptions is checked without batches. */

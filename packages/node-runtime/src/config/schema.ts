@@ -339,6 +339,8 @@ export interface Config extends Settings {
   readonly journal: Settings['journal'] & { readonly replication_factor: number };
   /** @internal What the broker enforces in place of `mqtt.acl.rules` and its default, while new ones await a restart. */
   readonly interimRules?: (RuleList & { readonly bounds: readonly RuleList[] }) | undefined;
+  /** @internal The rules that the broker had before its first login, while that awaits a restart. */
+  readonly rulesBeforeLogin?: RuleList | undefined;
 }
 
 interface RuleList {

@@ -61,7 +61,7 @@ export const suppliedBy = (keys: readonly string[]): string[] =>
 
 const ALLOW_ALL = { rules: ['allow all #'], default: 'allow' } as const;
 
-export function accessDifferences(differences: readonly Difference[]): AccessDifferences {
+export function accessDifferences(config: Config, differences: readonly Difference[]): AccessDifferences {
   const ofRules = differences.filter(({ keys }) => keys.some((key) => RULE_KEYS.includes(key)));
   const lists = new Map(ofRules.map(({ broker: { acl } }) => [JSON.stringify(acl), acl ?? ALLOW_ALL]));
   const isOther = (key: string) =>
@@ -69,6 +69,7 @@ export function accessDifferences(differences: readonly Difference[]): AccessDif
   return {
     rules: [...lists.values()],
     hasOthers: ofRules.some(({ broker }) => !broker.acl) || differences.some(({ keys }) => keys.some(isOther)),
+    pendingLogin: config.rulesBeforeLogin && { before: config.rulesBeforeLogin, after: enforcedRules(config) },
   };
 }
 

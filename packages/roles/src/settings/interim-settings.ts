@@ -3,7 +3,7 @@
 import { interimRules, overlaps, type PendingAccess } from '@robustmq/mqtt-broker/internal';
 import { type Config, type LoadedConfig, otherStorages, takeSettings } from '@robustmq/node-runtime';
 import { classifyChanges } from '@robustmq/node-runtime/internal';
-import { RULE_KEYS } from './node-settings.js';
+import { enforcedRules, RULE_KEYS } from './node-settings.js';
 
 /** Takes these reloadable `keys`, except for the parts that rely on a restart. The new rules must be valid. */
 export function interimSettings(running: LoadedConfig, requested: LoadedConfig, keys: readonly string[]): LoadedConfig {
@@ -21,7 +21,10 @@ export function interimSettings(running: LoadedConfig, requested: LoadedConfig, 
   // A storage stays open after its last stream has gone, which a rule without a filter expresses.
   const open = [...otherStorages(before)].filter((name) => !otherStorages(taken.config).has(name));
   const config = { ...taken.config, storage: { ...storage, rules: [...storage.rules, ...open] }, interimRules: rules };
-  return { ...taken, config };
+  const rulesBeforeLogin = namesAnonymous(before, after)
+    ? (before.rulesBeforeLogin ?? enforcedRules(before))
+    : undefined;
+  return { ...taken, config: { ...config, rulesBeforeLogin } };
 }
 
 const rulesOf = ({ mqtt: { acl } }: Config) => ({ rules: acl.rules, default: acl.default });
@@ -33,6 +36,16 @@ const claimsOf = ({ jwt, http }: Logins) => ({
   lists: jwt.list_claims,
   http: http.url === undefined ? [] : http.claims,
 });
+
+const checksNames = ({ users, password_file, jwt, http }: Logins): boolean =>
+  Object.keys(users).length > 0 || (password_file ?? jwt.jwks_url ?? jwt.key_file ?? http.url) !== undefined;
+
+/** Whether the restart may give a name to a client that is anonymous now. */
+const namesAnonymous = (before: Config, after: Config): boolean =>
+  (!checksNames(before.mqtt.auth) && checksNames(after.mqtt.auth)) ||
+  classifyChanges(before, { config: after }).some(
+    (one) => (one.row.supplies === 'username' || one.path[1] === 'listeners') && one.row.holdsGrants?.(one),
+  );
 
 function pendingAccess(before: Config, after: Config): PendingAccess {
   const changes = classifyChanges(before, { config: after }).filter((one) => one.row.holdsGrants?.(one));

@@ -47,7 +47,7 @@ export class SettingAgreement {
     this.#deps = deps;
     this.#effective = effective;
     this.review();
-    this.#access = accessDifferences(this.#differences);
+    this.#access = accessDifferences(this.config, this.#differences);
     this.#retention = longestRetention(effective.config, this.#differences);
     this.initial = { accessDifferences: this.#access, retention: this.#retention };
   }
@@ -98,7 +98,7 @@ export class SettingAgreement {
     }
     if (broker === undefined) return;
     const [access, retention] = [
-      accessDifferences(this.#differences),
+      accessDifferences(this.config, this.#differences),
       longestRetention(this.config, this.#differences),
     ];
     if (!isDeepStrictEqual(access, this.#access)) broker.setAccessDifferences(access);
