@@ -7,7 +7,7 @@ import type { BrokerAddresses } from '@robustmq/mqtt-broker/internal';
 import { formatAddress, loadConfig, startRpcServer } from '@robustmq/node-runtime';
 import { BrokerStreamServer } from '@robustmq/node-runtime/internal/broker-stream';
 import { loadClusterTls } from '@robustmq/node-runtime/tls';
-import { MiB } from '@robustmq/stdx/byte-size';
+import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { BrokerLinks } from '../src/broker-links/broker-links.js';
@@ -95,6 +95,13 @@ describe.each([
     });
     sender.write(Buffer.alloc(MiB));
     expect(await firstEvent).toBe('progress');
+  });
+
+  it('delivers a backlog in small parts, so that the peer can confirm frames on a slow network', async () => {
+    const [sender, receiver] = await connect();
+    const first = read(receiver, 1);
+    sender.write(Buffer.alloc(MiB));
+    expect((await first).length).toBe(32 * KiB);
   });
 
   it('refuses another secret', async () => {
