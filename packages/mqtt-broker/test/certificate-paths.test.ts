@@ -306,6 +306,12 @@ describe('the list of a CA that only clients send', () => {
     expect(rig.status?.failure).toBeUndefined();
   });
 
+  it.each(['', 'Not Found'])('is kept if the file has no list at all (%j)', async (pem) => {
+    await using rig = await start({ ca: [root] });
+    await rig.reload({ crl: [{ pem }] });
+    expect([await rig.admits(device, issuer), rig.status?.failure]).toEqual([true, expect.any(String)]);
+  });
+
   it('is announced once its expiry refuses a client', async () => {
     await using rig = await start({ ca: [root], crl: [rootList, await list(issuer, [], EXPIRED)] });
     const namesake = await authority('issuer');

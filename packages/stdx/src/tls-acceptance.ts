@@ -178,7 +178,7 @@ export class TlsAcceptance {
     const reasons = damageIn(this.#files.crl, LIST_BEGIN, this.#lists.length).map(({ message }) => message);
     const inForce = this.listsInForce(nowMs);
     const isLost = (list: RevocationList) => wasValid(list) && !inForce.some(({ scope }) => scope === list.scope);
-    const isDamaged = reasons.length > 0; // the damaged part may be the list of any CA
+    const isDamaged = reasons.length > 0 || this.#lists.length === 0; // the damaged part may be the list of any CA
     const kept: RevocationList[] = [];
     for (const list of before.#foreign.filter(isLost)) {
       const next = this.#foreign.find(({ scope }) => scope === list.scope);
