@@ -4,9 +4,11 @@ import type { Duplex } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { StorageError } from '@robustmq/storage-adapter';
 import type { Credentials } from '../src/access/authenticator.js';
 import { connectOver } from '../src/client/connect.js';
 import { type Client, type ConnectOptions, ReasonCode, type WorkContext } from '../src/client/index.js';
+import { PUBLISHER_PROPERTY } from '../src/protocol/worker-protocol.js';
 import { TestBroker, type TestBrokerOptions } from '../src/testing/index.js';
 import { settled } from './remote-client.js';
 
@@ -198,6 +200,23 @@ describe('a drain', () => {
     await settled(test, drained);
     expect(stock.take()).toMatchObject([{ type: 'puback' }, { type: 'disconnect', properties: undefined }]);
     expect(await test.broker.queues.get('q')).toMatchObject({ jobs: { waiting: 1 } });
+  });
+
+  it('does not let a publisher resend the messages behind one that storage has refused', async () => {
+    const publisher = await test.connect({ properties: { userProperties: [PUBLISHER_PROPERTY] } });
+    jest.spyOn(test.storage, 'append').mockRejectedValueOnce(new StorageError('DISK_FULL', 'the disk is full'));
+    const release = test.holdAppends();
+    publisher.publish(job('a'));
+    await test.idle();
+    const drained = drain();
+    publisher.publish(job('b'));
+    await pass(1000);
+    release();
+    await settled(test, drained);
+    expect(publisher.take()).toMatchObject([
+      { type: 'puback', reasonCode: 0x97 },
+      { type: 'disconnect', properties: undefined },
+    ]);
   });
 
   it('rejects the pending calls if storage does not answer in time', async () => {

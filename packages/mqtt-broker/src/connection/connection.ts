@@ -288,9 +288,9 @@ export class Connection
     if (this.#state.phase !== 'attached') return; // the input has ended with DISCONNECT
     this.#cancelAnswerTimer();
     this.#answers = this.#deps.clock.setTimer(timeoutMs, disconnect);
-    link.onceAnswered(() => {
+    link.onceAnswered((hasRefused) => {
       this.#cancelAnswerTimer();
-      this.#answers = 'complete';
+      this.#answers = hasRefused ? undefined : 'complete'; // a resend would overtake the refused message
       disconnect();
     });
   }

@@ -38,8 +38,8 @@ export class AckQueue implements OrderedAcks {
   refusal: unknown;
   /** A failed ack that waits for the client's throttled input. */
   declare private withheld?: PendingAck | undefined;
-  /** Called when the last queued ack has been written. */
-  declare onEmpty?: () => void;
+  /** Called when the last queued ack has been written. `hasRefused`: storage rejected one of the packets. */
+  declare onEmpty?: (hasRefused: boolean) => void;
 
   constructor(link: DeliveryLink & PausablePublisher) {
     this.#link = link;
@@ -167,8 +167,9 @@ export class AckQueue implements OrderedAcks {
       assert(this.waitingQoS1 === 0, 'an empty queue must have no pending acks');
       this.#waiting = undefined;
       this.#head = 0;
+      const hasRefused = this.refusal !== undefined;
       this.refusal = undefined;
-      this.onEmpty?.();
+      this.onEmpty?.(hasRefused);
     } else if (this.#head > 1024) {
       this.#waiting = waiting.slice(this.#head);
       this.#head = 0;

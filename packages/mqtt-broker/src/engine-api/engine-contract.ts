@@ -114,7 +114,7 @@ export interface LinkToSession {
   /** @internal Called when the connection has the permissions of a new login. */
   onLoginRenewed?(): void;
   /** @internal Calls the listener once every accepted message has been answered. It replaces an earlier listener. */
-  onceAnswered?(listener: () => void): void;
+  onceAnswered?(listener: (hasRefused: boolean) => void): void;
   /** @internal Whether the client has messages to acknowledge. */
   readonly owesAcks?: boolean;
   /** Whether a large message is being transferred to peers before it is published. */

@@ -366,9 +366,9 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     if (this.#state === 'started') this.#deps.recheck.onLoginRenewed(this.session, this.port);
   }
 
-  onceAnswered(listener: () => void): void {
+  onceAnswered(listener: (hasRefused: boolean) => void): void {
     assert(!this.isPublishing, 'a held message must be published first');
-    if (this.acks.length === 0) listener();
+    if (this.acks.length === 0) listener(false);
     else this.acks.onEmpty = listener;
   }
 
