@@ -73,6 +73,14 @@ export class OtherBrokers {
     return new Map(all.filter(([id, supplies]) => id !== this.#here && supplies.length > 0));
   }
 
+  /** Like `supplies`, but former brokers count only until they have a successor, because their records never change. */
+  get currentSupplies(): Map<number, readonly string[]> {
+    const { supplies } = this;
+    if (this.recorded.length === 0) return supplies;
+    for (const { id, formerSettings } of this.#rows) if (formerSettings) supplies.delete(id);
+    return supplies;
+  }
+
   /**
    * Returns the brokers that differ. The record of this node counts too, because it is written before it takes effect.
    * With stored settings, a broker that is down or behind does not count, because it will adopt the revision.

@@ -108,3 +108,12 @@ it('knows of a former broker only what its file supplied', () => {
   const { keys, others } = broker([], [{ ...row, lacksBrokerRole: true, formerSettings: settings }]);
   expect([keys(), [...others.supplies]]).toEqual([[], [[2, ['access rules']]]]);
 });
+
+it('counts the plug-ins of a former broker only until it has a successor', () => {
+  const { settings, ...row } = peer([], { supplies: ['plug-ins'] });
+  const former: NodeRow = { ...row, id: 3, lacksBrokerRole: true, formerSettings: settings };
+  const suppliers = (...rows: NodeRow[]) => [...broker([], [former, ...rows]).others.currentSupplies.keys()];
+  expect(suppliers()).toEqual([3]);
+  expect(suppliers(peer([], { supplies: ['plug-ins'] }, 'stopped'))).toEqual([2]);
+  expect(suppliers(peer([]))).toEqual([]);
+});
