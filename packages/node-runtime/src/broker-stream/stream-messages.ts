@@ -7,13 +7,20 @@ import { KiB } from '@robustmq/stdx/byte-size';
 import { RuntimeError } from '../errors.js';
 
 export const INSTANCE_HEADER = 'robustmq-broker-instance';
-/** gRPC delivers only whole messages, and the peer must see progress during a large frame. */
+/** The most bytes of frames in one write, and in a received message. */
 export const STREAM_CHUNK_BYTES_MAX = 512 * KiB;
+/**
+ * The peer confirms frames only when their gRPC message is complete. If that takes seconds on a slow network, the peer
+ * counts as stalled, and backpressure on the publishers ends.
+ */
+export const SENT_FRAMES_BYTES_MAX = 32 * KiB;
 /** On the wire, a compression flag and a 32-bit length precede each gRPC message. */
 const PREFIX_BYTES = 5;
 const MESSAGE_BYTES_MAX = STREAM_CHUNK_BYTES_MAX + KiB;
 /** Field 1, length-delimited. */
 const FRAMES_TAG = 0x0a;
+/** The prefix, the tag, and the length as a varint. */
+const HEAD_BYTES_MAX = PREFIX_BYTES + 1 + 3;
 const NOTHING: Buffer = Buffer.alloc(0);
 
 /** One end of an accepted stream. */
@@ -28,26 +35,49 @@ export interface BrokerStream {
 export const endedProof = (instance: string, secret = ''): Buffer =>
   createHmac('sha256', secret).update(`ended/${instance}`).digest();
 
-/** Adds the prefix to a message, which is `head` followed by `parts`. */
-export function prefixed(parts: readonly Buffer[], head: readonly number[] = []): Buffer {
-  const message = Buffer.allocUnsafe(PREFIX_BYTES + head.length + lengthOf(parts));
-  message[0] = 0;
-  let at = message.writeUInt32BE(message.length - PREFIX_BYTES, 1);
-  for (const byte of head) message[at++] = byte;
-  for (const part of parts) {
-    message.set(part, at);
-    at += part.length;
-  }
-  return message;
+/** Adds the prefix to a message that consists of these parts. */
+export function prefixed(parts: readonly Buffer[]): Buffer {
+  const body = Buffer.concat([Buffer.alloc(PREFIX_BYTES), ...parts]);
+  writePrefix(body, 0, body.length - PREFIX_BYTES);
+  return body;
 }
 
-/** Encodes an ExchangeRequest or an ExchangeResponse with its prefix. The parts must fit STREAM_CHUNK_BYTES_MAX. */
+/** Encodes the parts as one or more ExchangeRequests or ExchangeResponses with their prefixes, and copies them once. */
 export function encodeFrames(parts: readonly Buffer[]): Buffer {
-  const head = [FRAMES_TAG];
-  let rest = lengthOf(parts);
-  for (; rest > 0x7f; rest >>>= 7) head.push((rest & 0x7f) | 0x80);
-  head.push(rest);
-  return prefixed(parts, head);
+  let left = lengthOf(parts);
+  const body = Buffer.allocUnsafe(left + HEAD_BYTES_MAX * Math.max(1, Math.ceil(left / SENT_FRAMES_BYTES_MAX)));
+  let room = Math.min(left, SENT_FRAMES_BYTES_MAX);
+  let at = writeHead(body, 0, room);
+  for (const part of parts) {
+    for (let from = 0; from < part.length; ) {
+      if (room === 0) {
+        room = Math.min(left, SENT_FRAMES_BYTES_MAX);
+        at = writeHead(body, at, room);
+      }
+      const copied = part.copy(body, at, from, Math.min(part.length, from + room));
+      from += copied;
+      at += copied;
+      room -= copied;
+      left -= copied;
+    }
+  }
+  return body.subarray(0, at);
+}
+
+/** Writes what precedes the frames of a message, and returns their position. */
+function writeHead(body: Buffer, start: number, framesBytes: number): number {
+  let at = start + PREFIX_BYTES;
+  body[at++] = FRAMES_TAG;
+  let rest = framesBytes;
+  for (; rest > 0x7f; rest >>>= 7) body[at++] = (rest & 0x7f) | 0x80;
+  body[at++] = rest;
+  writePrefix(body, start, at - start - PREFIX_BYTES + framesBytes);
+  return at;
+}
+
+function writePrefix(body: Buffer, start: number, messageBytes: number): void {
+  body[start] = 0;
+  body.writeUInt32BE(messageBytes, start + 1);
 }
 
 const lengthOf = (parts: readonly Buffer[]): number => parts.reduce((sum, { length }) => sum + length, 0);

@@ -8,15 +8,9 @@ import {
   encodeFrames,
   STREAM_CHUNK_BYTES_MAX,
 } from '@robustmq/node-runtime/internal/broker-stream';
-import { KiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 
 const CLOSED = 'the gRPC stream is closed';
-/**
- * The peer confirms frames only when their gRPC message is complete. If that takes seconds on a slow network, the peer
- * counts as stalled, and backpressure on the publishers ends.
- */
-const MESSAGE_BYTES_MAX = 32 * KiB;
 
 export class GrpcTransport implements ClientTransport {
   readonly kind: 'tcp' | 'tls';
@@ -64,8 +58,8 @@ export class GrpcTransport implements ClientTransport {
     for (const chunk of chunks) {
       this.pendingBytes += chunk.length;
       let rest = chunk;
-      for (; rest.length > MESSAGE_BYTES_MAX; rest = rest.subarray(MESSAGE_BYTES_MAX))
-        this.#queue.push(rest.subarray(0, MESSAGE_BYTES_MAX));
+      for (; rest.length > STREAM_CHUNK_BYTES_MAX; rest = rest.subarray(STREAM_CHUNK_BYTES_MAX))
+        this.#queue.push(rest.subarray(0, STREAM_CHUNK_BYTES_MAX));
       if (rest.length > 0) this.#queue.push(rest);
     }
     if (this.#writingBytes === 0 && this.pendingBytes > 0) this.#writeNext();
@@ -105,20 +99,13 @@ export class GrpcTransport implements ClientTransport {
   }
 
   #writeNext(): void {
-    const messages: Buffer[] = [];
-    let [start, count, messageBytes] = [0, 0, 0];
+    let count = 0;
     for (const { length } of this.#queue) {
       if (this.#writingBytes + length > STREAM_CHUNK_BYTES_MAX) break;
-      if (messageBytes + length > MESSAGE_BYTES_MAX) {
-        messages.push(encodeFrames(this.#queue.slice(start, count)));
-        [start, messageBytes] = [count, 0];
-      }
-      messageBytes += length;
       this.#writingBytes += length;
       count++;
     }
-    const last = encodeFrames(this.#queue.splice(0, count).slice(start));
-    this.#stream.call.write(start === 0 ? last : Buffer.concat([...messages, last]), this.#onWritten);
+    this.#stream.call.write(encodeFrames(this.#queue.splice(0, count)), this.#onWritten);
   }
 
   readonly #onWritten = (error?: Error | null): void => {
