@@ -28,7 +28,11 @@ const MIB = 1024 * 1024;
 const PIECE_BYTES = 1_000;
 
 /** Creates two peers. The older one is node 1; the younger one connects to it. */
-function pair(ofOlder: Partial<PeerConnectionDeps> = {}, ofYounger: Partial<PeerConnectionDeps> = {}) {
+function pair(
+  ofOlder: Partial<PeerConnectionDeps> = {},
+  ofYounger: Partial<PeerConnectionDeps> = {},
+  writesDelayReads = false,
+) {
   const received: string[] = [];
   const dropped: number[] = [];
   const transports: ClientTransport[] = [];
@@ -71,6 +75,7 @@ function pair(ofOlder: Partial<PeerConnectionDeps> = {}, ofYounger: Partial<Peer
         }
       else if (network !== 'one way') write(bytes);
     };
+    Object.assign(own, { writesDelayReads });
     Object.defineProperty(theirs, 'unsentBytes', { get: () => unsentBytes });
     for (const end of [own, theirs]) {
       const writeAll = end.writeAll.bind(end);
@@ -378,8 +383,8 @@ function heldPublisher() {
 }
 
 describe('A publisher that sends faster than a peer receives', () => {
-  const start = async () => {
-    const peers = pair();
+  const start = async (writesDelayReads = false) => {
+    const peers = pair({}, {}, writesDelayReads);
     for (let i = 0; i < 4; i++) {
       await settle();
       clock.advance(250);
@@ -455,6 +460,21 @@ describe('A publisher that sends faster than a peer receives', () => {
     clock.advance(1);
     await settle();
     expect(held).toEqual(['waits', 'goes on']);
+  });
+
+  it('waits for ten seconds without progress if writes delay reads', async () => {
+    const { network, publish, held } = await start(true);
+    network('one way');
+    for (let n = 0; n < 4; n++) publish();
+    const heldAfter = async (ms: number) => {
+      for (let passedMs = 0; passedMs < ms; passedMs += 250) {
+        clock.advance(250);
+        await settle();
+      }
+      return held;
+    };
+    expect(await heldAfter(8_000)).toEqual(['waits']);
+    expect(await heldAfter(3_000)).toEqual(['waits', 'goes on']);
   });
 
   it('stops waiting for an unreachable peer', async () => {

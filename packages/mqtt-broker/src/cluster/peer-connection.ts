@@ -42,6 +42,11 @@ export const REACHABLE_MS = 2_000;
  * count, because a heartbeat response can take longer than this if it is queued after a large message.
  */
 export const IDLE_MS_MAX = 6_000;
+/**
+ * How long publishers stay paused without a sign of progress if writes delay reads. On a slow network, the next
+ * confirmation may then come only with the handshake after an idle timeout.
+ */
+const DELAYED_PROGRESS_MS_MAX = IDLE_MS_MAX + 2 * REACHABLE_MS;
 /** Upper bound for transferring the largest message at 20 Mbit/s. */
 const TRANSIENT_MS_MAX = 120_000;
 const REDIAL_MS = 250;
@@ -144,6 +149,7 @@ export class PeerConnection {
    */
   #isConsuming = false;
   #lastConsumedMs = Number.NEGATIVE_INFINITY;
+  #progressMsMax = REACHABLE_MS;
   /** Unsent bytes at the previous heartbeat tick. */
   #unsentBytes = 0;
   /** Number of persistent sessions on the peer, as of its last heartbeat. */
@@ -308,6 +314,7 @@ export class PeerConnection {
     this.#dialTimer?.cancel();
     this.#port = 'open';
     this.#route.onConnected?.(frames.transport);
+    this.#progressMsMax = frames.transport.writesDelayReads ? DELAYED_PROGRESS_MS_MAX : REACHABLE_MS;
     this.#confirm(applied);
     this.#acknowledged = this.#applied; // confirmed in the handshake
     this.#frames = frames;
@@ -395,7 +402,7 @@ export class PeerConnection {
     const unsentBytes = this.#frames?.unsentBytes ?? this.#unsentBytes;
     if (unsentBytes < this.#unsentBytes) this.#lastConsumedMs = nowMs;
     this.#unsentBytes = unsentBytes;
-    const isConsuming = nowMs - Math.max(this.#lastAnswered.nowMs, this.#lastConsumedMs) < REACHABLE_MS;
+    const isConsuming = nowMs - Math.max(this.#lastAnswered.nowMs, this.#lastConsumedMs) < this.#progressMsMax;
     if (!isConsuming && this.#isConsuming) this.#backlog.releaseAll();
     this.#isConsuming = isConsuming;
   }

@@ -104,6 +104,8 @@ export interface ClientTransport {
   reportDrain?(): void;
   /** Like pendingBytes, but decreases during a large write instead of only at its end. */
   readonly unsentBytes: number;
+  /** @internal Whether nothing is read while a write is incomplete. */
+  readonly writesDelayReads?: boolean;
   /** Starts delivering events. Called once, immediately after creation. */
   open(receiver: TransportReceiver): void;
   /** Writes in one system call if possible. The caller must not modify the buffers while pendingBytes is above zero. */

@@ -125,7 +125,7 @@ export class BrokerLinks implements BrokerNetwork, AsyncDisposable {
   }
 
   #transportOver(stream: BrokerStream): GrpcTransport {
-    const transport = new GrpcTransport(stream, this.#node.tls ? 'tls' : 'tcp');
+    const transport = new GrpcTransport(stream, this.#node.tls ? 'tls' : 'tcp', this.#node.clock);
     this.#transports.add(transport);
     void transport.closed.then(() => this.#transports.delete(transport));
     if (this.#isClosed) transport.destroy(); // it was being dialed

@@ -6,26 +6,37 @@ import {
   type BrokerStream,
   decodeFrames,
   encodeFrames,
+  hasWriteDeadlock,
   STREAM_CHUNK_BYTES_MAX,
 } from '@robustmq/node-runtime/internal/broker-stream';
+import { KiB } from '@robustmq/stdx/byte-size';
+import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 
 const CLOSED = 'the gRPC stream is closed';
+/** Writes grow from this size while they are fast. A long one would hide the peer's progress, and may delay reads. */
+const WRITE_BYTES_MIN = 32 * KiB;
+const SLOW_WRITE_MS = 250;
 
 export class GrpcTransport implements ClientTransport {
   readonly kind: 'tcp' | 'tls';
   readonly peer: PeerAddress;
+  readonly writesDelayReads: boolean = hasWriteDeadlock(process.version.slice(1));
   /** Resolves with the cause. */
   readonly closed: Promise<string>;
   readonly #stream: BrokerStream;
+  readonly #clock: Clock;
   #onClosed: (cause: string) => void = () => {};
   #receiver: TransportReceiver | undefined;
   #queue: Buffer[] = [];
   #writingBytes = 0;
+  #writeStartedMs = 0;
+  #writeBytesMax = WRITE_BYTES_MIN;
   #state: 'open' | 'ending' | 'closed' = 'open';
   pendingBytes = 0;
 
-  constructor(stream: BrokerStream, kind: 'tcp' | 'tls') {
+  constructor(stream: BrokerStream, kind: 'tcp' | 'tls', clock: Clock) {
+    this.#clock = clock;
     this.#stream = stream;
     this.kind = kind;
     this.peer = { ...stream.peer, scope: 'remote' };
@@ -57,10 +68,7 @@ export class GrpcTransport implements ClientTransport {
     if (this.#state !== 'open') return;
     for (const chunk of chunks) {
       this.pendingBytes += chunk.length;
-      let rest = chunk;
-      for (; rest.length > STREAM_CHUNK_BYTES_MAX; rest = rest.subarray(STREAM_CHUNK_BYTES_MAX))
-        this.#queue.push(rest.subarray(0, STREAM_CHUNK_BYTES_MAX));
-      if (rest.length > 0) this.#queue.push(rest);
+      if (chunk.length > 0) this.#queue.push(chunk);
     }
     if (this.#writingBytes === 0 && this.pendingBytes > 0) this.#writeNext();
   }
@@ -100,17 +108,23 @@ export class GrpcTransport implements ClientTransport {
 
   #writeNext(): void {
     let count = 0;
-    for (const { length } of this.#queue) {
-      if (this.#writingBytes + length > STREAM_CHUNK_BYTES_MAX) break;
-      this.#writingBytes += length;
+    for (const chunk of this.#queue) {
+      const room = this.#writeBytesMax - this.#writingBytes;
+      if (chunk.length > room) this.#queue.splice(count, 1, chunk.subarray(0, room), chunk.subarray(room));
+      this.#writingBytes += Math.min(chunk.length, room);
       count++;
+      if (chunk.length >= room) break;
     }
+    this.#writeStartedMs = this.#clock.now();
     this.#stream.call.write(encodeFrames(this.#queue.splice(0, count)), this.#onWritten);
   }
 
   readonly #onWritten = (error?: Error | null): void => {
     if (error) this.#close(errorMessage(error));
     if (this.#state === 'closed') return;
+    if (this.#clock.now() - this.#writeStartedMs >= SLOW_WRITE_MS) this.#writeBytesMax = WRITE_BYTES_MIN;
+    else if (this.#writingBytes === this.#writeBytesMax)
+      this.#writeBytesMax = Math.min(this.#writeBytesMax + WRITE_BYTES_MIN, STREAM_CHUNK_BYTES_MAX);
     this.pendingBytes -= this.#writingBytes;
     this.#writingBytes = 0;
     if (this.pendingBytes > 0) this.#writeNext();
