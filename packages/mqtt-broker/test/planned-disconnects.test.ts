@@ -69,6 +69,14 @@ async function worker(options?: Partial<ConnectOptions>) {
   return { jobs, seen };
 }
 
+function cachingPassword(marginMs: number) {
+  let expiresAtMs = 0;
+  return () => {
+    if (test.clock.wallTime() >= expiresAtMs - marginMs) expiresAtMs = test.clock.wallTime() + 8000;
+    return JSON.stringify({ expiresAtMs });
+  };
+}
+
 function drain(delayMs = 0) {
   jest.spyOn(test.broker, 'cluster', 'get').mockReturnValue({ here: 1, nodes: [1, 2], silent: [], drained: [] });
   return test.broker.drain({ delayMs, durationMs: 10_000 });
@@ -295,6 +303,16 @@ describe("the renewal of a worker's token", () => {
     expect(seen()).toBe('A');
   });
 
+  it.each([
+    [-900, 1],
+    [2000, 0],
+  ])('with a token that is cached until %i ms before its expiry, warns %i times', async (marginMs, times) => {
+    await start();
+    await worker({ password: cachingPassword(marginMs) });
+    await pass(30_000);
+    expect(warn.mock.calls.filter(([text]) => /gained no time.*a minute before/.test(`${text}`))).toHaveLength(times);
+  });
+
   it('is not offered to a client whose session or will would keep the earlier permissions', async () => {
     await start();
     const properties = { ...WORKER, authenticationMethod: 'robustmq-password', sessionExpiryInterval: 60 };
@@ -329,6 +347,38 @@ describe('publish()', () => {
     await settled(test, client.close({ timeoutMs: 2000 }));
     expect([await failed, seen(), test.clock.now() - startMs]).toEqual(['CONNECTION_CLOSED', 'A', 2000]);
     release();
+  });
+
+  it('works in a handler for as long as close() allows, which replaces the default', async () => {
+    const { jobs, seen } = await worker();
+    await add('a');
+    const client = at(clients, 0);
+    const closed = client.close({ timeoutMs: 25_000 });
+    await pass(24_000);
+    await client.publish(job('b'));
+    expect(seen()).toBe('a');
+    at(jobs, 0).resolve();
+    await settled(test, closed);
+    expect(await test.broker.queues.get('q')).toMatchObject({ jobs: { waiting: 1, running: 0 } });
+  });
+
+  it('waits for a password function that returns its token beyond the expiry', async () => {
+    const client = await open({ password: cachingPassword(-900) });
+    const outcomes: Promise<unknown>[] = [];
+    for (let count = 0; count < 80; count++) {
+      outcomes.push(client.publish(job('a')).catch(({ code }) => code));
+      await pass(250);
+    }
+    expect(new Set(await settled(test, Promise.all(outcomes)))).toEqual(new Set([undefined]));
+  });
+
+  it('is rejected within 15 s if the login stays refused', async () => {
+    const password = jest.fn(() => '{"kind":"refused","why":"revoked"}').mockReturnValueOnce('{}');
+    const client = await open({ password });
+    await pass(5000);
+    const startMs = test.clock.now();
+    await expect(settled(test, client.publish(job('a')))).rejects.toMatchObject({ code: 'NOT_AUTHORIZED' });
+    expect(test.clock.now() - startMs).toBeLessThanOrEqual(15_000);
   });
 
   it('survives an event loop that is blocked for 45 s', async () => {

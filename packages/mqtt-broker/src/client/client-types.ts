@@ -7,7 +7,7 @@ export interface ConnectOptions {
   /** One address, or those of a cluster's brokers, which are tried in order: mqtt://, mqtts://, ws:// or wss://. */
   readonly url: string | readonly string[];
   readonly username?: string | undefined;
-  /** A function is called for each connection, and before a worker's token expires. */
+  /** A function is called for each connection, and before a worker's token expires. It should refresh early. */
   readonly password?: string | (() => string | Promise<string>) | undefined;
   /** The options of Node's `tls.connect()`, such as `ca`, `cert` and `key`. A function is called for each connection. */
   readonly tls?: ConnectionOptions | (() => ConnectionOptions | Promise<ConnectionOptions>) | undefined;
@@ -32,7 +32,10 @@ export interface Client extends AsyncDisposable {
    * PACKET_TOO_LARGE, REQUEST_REFUSED, ENGINE_CLOSED, TOPIC_NAME_INVALID, INVALID_OPTION.
    */
   publish(message: ApplicationMessage): Promise<void>;
-  /** Like close(), but aborts the handlers and rejects the pending publishes after `timeoutMs`. Errors: INVALID_ARGUMENT. */
+  /**
+   * Like close(), but gives the handlers `timeoutMs` instead of their `closeTimeoutMs`, and rejects the pending publishes
+   * after that time. Errors: INVALID_ARGUMENT.
+   */
   close(options: { readonly timeoutMs?: number | undefined }): Promise<void>;
   /** Closes the workers, waits for the pending publishes, and disconnects. Never rejects. */
   close(): Promise<void>;

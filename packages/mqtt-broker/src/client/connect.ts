@@ -52,7 +52,7 @@ export async function connectOver(network: Network, options: ConnectOptions): Pr
   let hasWarnedOfQoS = false;
   const close = async (given?: { readonly timeoutMs?: number | undefined }): Promise<void> => {
     const timeoutMs = optionalTimeout('timeoutMs', given?.timeoutMs);
-    closed ??= Promise.resolve(workers.close()).then(() => publisher.close()); // a handler may still publish
+    closed ??= Promise.resolve(workers.close(timeoutMs)).then(() => publisher.close()); // a handler may still publish
     if (timeoutMs !== undefined && (await waitAtMost(clock, timeoutMs, closed)) === 'late') {
       workers.abort();
       publisher.abort(`close() has waited for ${timeoutMs} ms`);

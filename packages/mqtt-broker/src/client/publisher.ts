@@ -23,6 +23,8 @@ const PENDING_MAX = { messages: 1_000_000, bytes: 512 * MiB };
 const PACKET_ID_MAX = 65_534;
 /** Outlasts the failover of a cluster. */
 const RECONNECT_MS_MAX = 30_000;
+/** A password function may return its cached token for some seconds after the server regards it as expired. */
+const REFUSED_MS_MAX = 10_000;
 /** Outlasts the longest delay by a quota, which is half the keep alive. */
 const STALL_MS_MAX = 40_000;
 
@@ -141,14 +143,21 @@ export class Publisher {
   }
 
   async #reconnect(): Promise<void> {
-    const { clock, delays } = this.#deps;
+    const { clock, connector, delays } = this.#deps;
     this.#link = 'connecting';
+    let refusedAtMs: number | undefined;
+    const isRetryable = (error: unknown): boolean => {
+      if (!(error instanceof MqttError)) return false;
+      if (error.code !== 'NOT_AUTHORIZED') return error.next !== 'never';
+      refusedAtMs ??= clock.now();
+      return connector.hasPasswordFunction && clock.now() - refusedAtMs < REFUSED_MS_MAX;
+    };
     const connected = retry(() => this.connect(), {
       clock,
       signal: this.#aborted.signal,
       delays: delays(),
       deadlineMs: clock.now() + RECONNECT_MS_MAX,
-      isRetryable: (error) => error instanceof MqttError && error.next !== 'never',
+      isRetryable,
     });
     await keepProcessAliveFor(clock, connected).then(
       () => this.#send(),

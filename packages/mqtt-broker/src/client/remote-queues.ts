@@ -23,10 +23,13 @@ import {
 } from '../protocol/worker-protocol.js';
 import type { JobRunner } from '../workers/job-runner.js';
 import type { Membership, QueueHost, QueueName } from '../workers/worker.js';
+import type { RenewalEvents } from './renew-login.js';
 import { refusal, type ServerConnection, type ServerConnector } from './server-connector.js';
 
 /** A broker that has vanished is noticed within 1.5 times this. */
 const PING_SECONDS = 12;
+const TOKEN_NOT_RENEWED =
+  "the renewal of a worker's token has gained no time, and its expiry aborts the running jobs: let the password function fetch a new token a minute before the cached one expires";
 
 interface RemoteQueuesDeps {
   readonly clock: Clock;
@@ -36,12 +39,15 @@ interface RemoteQueuesDeps {
 
 export class RemoteQueues implements QueueHost {
   readonly #connector: ServerConnector;
+  readonly #logger: Logger;
   readonly #log: RateLimitedLog;
+  #hasWarnedOfExpiry = false;
   /** A worker keeps its client id, so that it takes over a connection whose end the server has not noticed. */
   readonly #clientIds = new WeakMap<QueueName, string>();
 
   constructor({ clock, logger, connector }: RemoteQueuesDeps) {
     this.#connector = connector;
+    this.#logger = logger;
     this.#log = new RateLimitedLog(clock, logger, { level: 'warn' });
   }
 
@@ -62,11 +68,29 @@ export class RemoteQueues implements QueueHost {
     const clientId = this.#clientIds.get(queue) ?? `worker-${randomBytes(8).toString('hex')}`;
     this.#clientIds.set(queue, clientId);
     // A refused subscription leaves nothing to take over, and retries under one id would be banned for flapping.
-    return membership.join(this.#connector, clientId, () => this.#clientIds.delete(queue));
+    const onRefused = () => this.#clientIds.delete(queue);
+    return membership.join(this.#connector, { clientId, renewal: this.#renewalEventsOf(queue), onRefused });
+  }
+
+  #renewalEventsOf({ group }: QueueName): RenewalEvents {
+    return {
+      onFailure: (error) =>
+        this.#log.log({ queue: group }, `the worker's login was not renewed: ${errorMessage(error)}`),
+      onExpiring: () => {
+        if (!this.#hasWarnedOfExpiry) this.#logger.warn({ queue: group }, TOKEN_NOT_RENEWED);
+        this.#hasWarnedOfExpiry = true;
+      },
+    };
   }
 }
 
 const subscriptionOf = ({ group, filter }: QueueName): string => `$share/${group}/${filter}`;
+
+interface JoinOptions {
+  readonly clientId: string;
+  readonly renewal: RenewalEvents;
+  readonly onRefused: () => void;
+}
 
 class RemoteMembership implements Membership {
   #onEnded = (_reason: MqttError): void => {};
@@ -86,7 +110,7 @@ class RemoteMembership implements Membership {
     this.#log = log;
   }
 
-  async join(connector: ServerConnector, clientId: string, onRefused: () => void): Promise<void> {
+  async join(connector: ServerConnector, { clientId, renewal, onRefused }: JoinOptions): Promise<void> {
     const { concurrency } = this.#runner;
     const { connection } = await connector.open({
       clientId,
@@ -94,8 +118,7 @@ class RemoteMembership implements Membership {
       pingSeconds: PING_SECONDS,
       signal: this.#connecting.signal,
       checkConnack,
-      onRenewalFailure: (error) =>
-        this.#log.log({ queue: this.#queue.group }, `the worker's login was not renewed: ${errorMessage(error)}`),
+      renewal,
       events: {
         onPublish: (packet) => this.#onJob(packet),
         onPuback: () => {},

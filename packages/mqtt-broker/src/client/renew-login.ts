@@ -3,13 +3,21 @@ import { pause } from '@robustmq/stdx/pause';
 import type { Properties } from '../protocol/packets.js';
 import { EXPIRES_IN_MS, RENEWAL_INTERVAL_MS_MIN, userProperty } from '../protocol/worker-protocol.js';
 
-interface RenewalDeps {
+/** A password function may return its cached token for as long as this much time is left for another attempt. */
+const LAST_CHANCE_MS = 4 * RENEWAL_INTERVAL_MS_MIN;
+
+export interface RenewalEvents {
+  readonly onFailure: (error: unknown) => void;
+  /** Called when a renewal has gained no time, and the login is about to expire. */
+  readonly onExpiring: () => void;
+}
+
+interface RenewalDeps extends RenewalEvents {
   readonly clock: Clock;
   /** Aborts when the connection ends. */
   readonly signal: AbortSignal;
   /** Sends a new password, and resolves with the properties of the server's answer. */
   readonly renew: () => Promise<Properties | undefined>;
-  readonly onFailure: (error: unknown) => void;
 }
 
 /**
@@ -17,13 +25,14 @@ interface RenewalDeps {
  * function fails, or returns a cached token. Never rejects.
  */
 export async function keepLoginRenewed(granted: Properties | undefined, deps: RenewalDeps): Promise<void> {
-  const { clock, signal, renew, onFailure } = deps;
+  const { clock, signal, renew, onFailure, onExpiring } = deps;
   const expiryOf = (properties: Properties | undefined): number =>
     clock.now() + Number(userProperty(properties, EXPIRES_IN_MS));
   for (let expiresAtMs = expiryOf(granted); Number.isFinite(expiresAtMs) && !signal.aborted; ) {
     await pause(clock, Math.max(RENEWAL_INTERVAL_MS_MIN, Math.floor((expiresAtMs - clock.now()) / 2)), signal);
     try {
       if (!signal.aborted) expiresAtMs = expiryOf(await renew());
+      if (!signal.aborted && expiresAtMs - clock.now() <= LAST_CHANCE_MS) onExpiring();
     } catch (error) {
       if (!signal.aborted) onFailure(error);
     }

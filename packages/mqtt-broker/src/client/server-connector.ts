@@ -16,7 +16,7 @@ import { tryEachAddress } from './address-failover.js';
 import { ClientConnection, type ConnectionEvents, describeReason } from './client-connection.js';
 import type { ConnectOptions } from './client-types.js';
 import { type DialOptions, isMqttUrl } from './dial-socket.js';
-import { keepLoginRenewed } from './renew-login.js';
+import { keepLoginRenewed, type RenewalEvents } from './renew-login.js';
 
 export interface Network {
   readonly clock: Clock;
@@ -35,7 +35,7 @@ interface Request {
   /** Throws to move on to the next address. */
   readonly checkConnack?: (connack: ConnackPacket) => void;
   /** If set, a password function also renews the login of the open connection. */
-  readonly onRenewalFailure?: ((error: unknown) => void) | undefined;
+  readonly renewal?: RenewalEvents | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -93,6 +93,11 @@ export class ServerConnector {
     this.#network = network;
   }
 
+  /** Whether a refused password may be followed by another. */
+  get hasPasswordFunction(): boolean {
+    return typeof this.#options.password === 'function';
+  }
+
   open(request: Request): Promise<Opened> {
     setMaxListeners(0, request.signal); // a few for each address
     const attempt = (url: URL): Promise<Opened> =>
@@ -119,7 +124,7 @@ export class ServerConnector {
 
   async #openAt(url: URL, request: Request): Promise<Opened> {
     const { clientId, properties, events, signal } = request;
-    const onFailure = typeof this.#options.password === 'function' ? request.onRenewalFailure : undefined;
+    const renewal = this.hasPasswordFunction ? request.renewal : undefined;
     const { clock, dial } = this.#network;
     signal.throwIfAborted();
     const password = this.#options.password === undefined ? undefined : await this.#password(signal);
@@ -146,7 +151,7 @@ export class ServerConnector {
         will: undefined,
         username: this.#options.username,
         password,
-        properties: onFailure ? { ...properties, authenticationMethod: RENEWAL_METHOD } : properties,
+        properties: renewal ? { ...properties, authenticationMethod: RENEWAL_METHOD } : properties,
         bridge: false,
       });
       const { reasonCode, properties: granted } = connack;
@@ -157,14 +162,14 @@ export class ServerConnector {
       connection.keepAlive(Math.min(request.pingSeconds, granted?.serverKeepAlive || KEEP_ALIVE_SECONDS));
       isAccepted = true;
       const renew = async () => await connection.reauthenticate(RENEWAL_METHOD, await this.#password(closed.signal));
-      if (onFailure) void keepLoginRenewed(granted, { clock, signal: closed.signal, renew, onFailure });
+      if (renewal) void keepLoginRenewed(granted, { clock, signal: closed.signal, renew, ...renewal });
       return { connection, connack };
     } catch (error) {
       connection.close('it was not accepted');
       if (!(error instanceof MqttError)) throw error;
       // Release 0.8 cannot renew a login.
-      if (onFailure && error.reasonCode === ReasonCode.badAuthenticationMethod)
-        return await this.#openAt(url, { ...request, onRenewalFailure: undefined });
+      if (renewal && error.reasonCode === ReasonCode.badAuthenticationMethod)
+        return await this.#openAt(url, { ...request, renewal: undefined });
       if (error.code !== 'CONNECTION_CLOSED') throw error;
       throw toError(`${error.message}; check that this is an MQTT port, and whether it requires TLS (mqtts)`);
     }

@@ -14,7 +14,7 @@ export class WorkerSet {
   readonly #deps: WorkerDeps;
   readonly #owner: 'broker' | 'client';
   /** For each worker, the function that closes it with its owner. */
-  readonly #workers = new Map<Worker, () => Promise<void>>();
+  readonly #workers = new Map<Worker, (timeoutMs: number | undefined) => Promise<void>>();
   #isClosed = false;
 
   constructor(deps: WorkerDeps, owner: 'broker' | 'client' = 'broker') {
@@ -59,7 +59,10 @@ export class WorkerSet {
       },
       [Symbol.asyncDispose]: () => handle.close(),
     };
-    this.#workers.set(worker, () => timedClose ?? close(closeTimeoutMs ?? CLOSE_TIMEOUT_MS[this.#owner]));
+    this.#workers.set(
+      worker,
+      (timeoutMs) => timedClose ?? close(timeoutMs ?? closeTimeoutMs ?? CLOSE_TIMEOUT_MS[this.#owner]),
+    );
     await worker.start().catch(async (error: unknown) => {
       await handle.close({ timeoutMs: 0 });
       throw error;
@@ -67,11 +70,11 @@ export class WorkerSet {
     return handle;
   }
 
-  /** Returns undefined if there is no worker to wait for. Never rejects. */
-  close(): Promise<unknown> | undefined {
+  /** `timeoutMs` replaces each worker's `closeTimeoutMs`. Returns undefined if there is no worker. Never rejects. */
+  close(timeoutMs?: number): Promise<unknown> | undefined {
     this.#isClosed = true;
     if (this.#workers.size === 0) return undefined;
-    return Promise.all(Array.from(this.#workers.values(), (close) => close()));
+    return Promise.all(Array.from(this.#workers.values(), (close) => close(timeoutMs)));
   }
 
   /** Ends the wait of close() for the handlers. */
