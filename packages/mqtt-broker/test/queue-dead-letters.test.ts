@@ -8,6 +8,7 @@ import { PacketType } from '../src/protocol/packets.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
 import { JobStore } from '../src/shared-subscriptions/job-store.js';
 import { TestBroker, type TestBrokerOptions } from '../src/testing/test-broker.js';
+import { PermanentJobError } from '../src/workers/permanent-job-error.js';
 
 let test: TestBroker;
 let discards: Discard[];
@@ -218,6 +219,31 @@ it('keeps a job until its dead letter is stored, and publishes a copy with its i
   await test.advance('2s');
   const { value: copy } = await test.broker.consume('$refused/$share/q/#', { from: 'earliest' }).next();
   expect(copy?.properties?.userProperties?.at(-1)).toEqual(['job-id', await idOf(0)]);
+});
+
+it.each([
+  { strategy: 'round_robin', deliveriesMax: 1 },
+  { strategy: 'hash_topic', deliveriesMax: 1 },
+  { strategy: 'hash_topic', deliveriesMax: null },
+] as const)('runs the other jobs while more dead letters wait than fit into memory: %j', async (options) => {
+  await start();
+  await done(queues().add('q', { filter: 'jobs/+', retryDelayMs: 1000, ...options }));
+  const payloads = [...Array.from({ length: 40 }, (_, index) => Buffer.alloc(500_000, index)), 'good'];
+  for (const payload of payloads) await done(test.broker.publish({ topicName: 'jobs/0', payload, qos: 1 }));
+  test.failAppends('DISK_FULL');
+  const handler = jest.fn(({ payload }: { payload: Buffer }) => {
+    if (payload.length > 4) throw new PermanentJobError('bad');
+  });
+  const worker = await done(test.broker.work('q', 'jobs/+', handler));
+  await test.advance('70s');
+  expect(handler).toHaveBeenCalledTimes(41);
+  expect((await done(queues().get('q')))?.warnings).toEqual([expect.stringMatching(/keeps 40 failed jobs.*stored: ./)]);
+  test.failAppends(undefined);
+  await test.advance('2s');
+  expect(await done(queues().get('q'))).toMatchObject({ deadLetters: 40, jobs: { waiting: 0 }, warnings: [] });
+  const stored = (await letters()).map(({ payload }) => payload[0]);
+  expect([stored.length > 1, stored, handler.mock.calls.length]).toEqual([true, [...stored.keys()], 41]);
+  await done(worker.close());
 });
 
 it('refuses a selection that could be mistaken for all, and an unknown queue', async () => {

@@ -163,6 +163,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     policies: sharePolicies,
     strategyFor,
     deadLetter: (letter): Promise<void> => later.deadLetters().store(letter),
+    tryDeadLetter: (letter, progress): Promise<void> => later.deadLetters().storeOnce(letter, progress),
   });
   // Carries the state of jobs from one group coordinator to the next.
   const jobs = new JobRecovery({

@@ -60,19 +60,27 @@ export class DeadLetterStore {
    * in which case the group must keep the message.
    */
   async store(failed: FailedMessage): Promise<void> {
-    const { clock, events } = this.#deps;
+    const progress = { isAdded: false };
+    await retry(() => this.storeOnce(failed, progress), {
+      clock: this.#deps.clock,
+      delays: RETRY_MS,
+      signal: this.#closed.signal,
+      isRetryable: () => this.#hasLimit(failed),
+    });
+  }
+
+  /** Makes one attempt. All attempts must share `progress`, because a second append would undo a dismissal. */
+  async storeOnce(failed: FailedMessage, progress: { isAdded: boolean }): Promise<void> {
+    const { events } = this.#deps;
     const { name, message, reason, attempts } = failed;
     const fields = { group: name.group, topic: shortText(message.topicName), reason, attempts };
     // A dead letter is already stored. Another would return to the group that consumes them, without end.
     const isStored = isRefusedMessage(message.topicName);
     if (!isStored) {
-      const progress = { isAdded: false }; // a second append would undo a dismissal
-      await retry(() => this.#publish(failed, progress), {
-        clock,
-        delays: RETRY_MS,
-        signal: this.#closed.signal,
-        isRetryable: () => this.#hasLimit(failed),
-        onRetry: (error) => this.#log.log(fields, `a dead letter cannot be stored yet: ${errorMessage(error)}`),
+      this.#closed.signal.throwIfAborted();
+      await this.#publish(failed, progress).catch((error: unknown) => {
+        this.#log.log(fields, `a dead letter cannot be stored yet: ${errorMessage(error)}`);
+        throw error;
       });
       this.counts.set(name.group, 1 + (this.counts.get(name.group) ?? 0));
     }

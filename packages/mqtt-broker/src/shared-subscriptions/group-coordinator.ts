@@ -679,7 +679,7 @@ export class GroupCoordinator {
     const { shares, cursors } = this.#deps;
     const { consumer, name, group } = backlog;
     if (!backlog.isDurable || shares.needsCursor(group) || backlog.hasUnread || this.#taking.has(consumer)) return;
-    if (backlog.queue.hasDelayed) return; // their payloads are only in the log
+    if (backlog.queue.hasUnloaded) return; // their payloads are only in the log
     backlog.becomeVolatile();
     cursors.release(backlog);
     this.#deleteCursor(consumer, name);

@@ -37,7 +37,7 @@ export interface GroupOutcomes {
  *   - `available`: waits for a member.
  *   - `acquired`: a member has it, or it is on its way there.
  *   - `delayed`: waits for its retry, or behind a retry of its key. If it is stored, it is unloaded meanwhile.
- *   - `archiving`: its dead letter is being stored.
+ *   - `archiving`: its dead letter is being stored. If storage refuses that, it is unloaded until the next attempt.
  *   - `settled`: acknowledged, discarded or stored as a dead letter.
  */
 export type MessageState = 'available' | 'acquired' | 'delayed' | 'archiving' | 'settled';
@@ -104,8 +104,8 @@ export class GroupMessage implements AssignmentOwner {
 
   unload(): void {
     assert(
-      this.#state === 'delayed' && (this.at ?? this.letter) !== undefined,
-      'only a delayed message that is stored can be unloaded',
+      (this.#state === 'delayed' || this.#state === 'archiving') && (this.at ?? this.letter) !== undefined,
+      'only a waiting message that is stored can be unloaded',
     );
     this.#message = undefined;
   }

@@ -7,6 +7,7 @@
 //   - A failed message is retried or given up (delivery-failures.ts). With a delivery limit, it then becomes a dead
 //     letter. It holds back the cursor while it waits for either.
 //   - A retry waits outside the queue (retry-schedule.ts). Once due, it takes turns with new messages.
+//   - A dead letter that storage refuses waits outside the queue too (waiting-dead-letters.ts).
 //   - A message that is withheld from a member, or too large for it, goes to another (member-eligibility.ts).
 //   - The delegate of a declared queue makes only first attempts, and returns the other jobs to the coordinator.
 
@@ -14,8 +15,10 @@ import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { ageOf } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { StorageError } from '@robustmq/storage-adapter';
 import { isRefusedMessage } from '../access/reserved-topics.js';
 import type { ReturnedJob } from '../cluster/delegation-frames.js';
 import type { ConnectionLoss, Exclusion, Monitoring, Undelivered } from '../delivery/delivery-interfaces.js';
@@ -59,6 +62,7 @@ import { MemberEligibility } from './member-eligibility.js';
 import type { MemberInboxes } from './member-inboxes.js';
 import { RetrySchedule } from './retry-schedule.js';
 import type { GroupName } from './share-groups.js';
+import { type PendingLetter, WaitingDeadLetters } from './waiting-dead-letters.js';
 
 export interface GroupQueueDeps extends JobHistoryDeps {
   readonly logger: Logger;
@@ -67,15 +71,19 @@ export interface GroupQueueDeps extends JobHistoryDeps {
   readonly crashGuard: CrashGuard;
   readonly jobMemory: JobMemory;
   readonly inboxes: Pick<MemberInboxes, 'canTake' | 'offer'>;
-  /** Resolves when the dead letter is stored. If it rejects, the message is delivered again. */
-  readonly deadLetter: (letter: {
-    readonly name: GroupName;
-    readonly message: OutgoingMessage;
-    readonly reason: string;
-    readonly attempts: number;
-    /** Undefined for a QoS 2 message that a session owns. */
-    readonly jobId?: string;
-  }) => Promise<void>;
+  /** Retries until the dead letter is stored. If it rejects, the message is delivered again. */
+  readonly deadLetter: (letter: GivenUpMessage) => Promise<void>;
+  /** Makes one attempt to store a dead letter. */
+  readonly tryDeadLetter: (letter: GivenUpMessage, progress: PendingLetter['progress']) => Promise<void>;
+}
+
+interface GivenUpMessage {
+  readonly name: GroupName;
+  readonly message: OutgoingMessage;
+  readonly reason: string;
+  readonly attempts: number;
+  /** Undefined for a QoS 2 message that a session owns. */
+  readonly jobId?: string;
 }
 
 /** State that all groups of a broker share. */
@@ -84,7 +92,7 @@ export interface NodeQueueState {
   isPaused: boolean;
   /** The sum of the groups' held bytes. */
   heldBytes: number;
-  /** The number of messages in the groups' retry schedules. */
+  /** The number of messages in the groups' retry schedules, and of their waiting dead letters. */
   scheduled: number;
 }
 
@@ -171,9 +179,12 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   readonly #schedule: RetrySchedule;
   /** Those of them that keep their payload, because they cannot be read again. */
   readonly #delayedInMemory = new Set<GroupMessage>();
-  /** The number of `archiving` messages. */
+  /** The number of `archiving` messages whose dead letters are being stored. */
   #archiving = 0;
-  /** What counts towards HELD_MAX: the messages that wait in `#keys`, `#delayedInMemory`, and the archiving ones. */
+  /** The other `archiving` messages, and why storage last refused one. */
+  readonly #deadLetters: WaitingDeadLetters;
+  #letterRefusal = '';
+  /** What counts towards HELD_MAX: the messages that wait in `#keys`, `#delayedInMemory`, and those of `#archiving`. */
   readonly #held = { messages: 0, bytes: 0 };
   /** The resent dead letters in any state, each with the callback of its resend(). */
   #resends: Map<GroupMessage, (isSettled: boolean) => void> | undefined;
@@ -212,6 +223,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
       wake: () => source.wake(),
       wakeSoon: () => this.#wakeSoon(),
     });
+    this.#deadLetters = new WaitingDeadLetters({ clock, node, attempt: (letter) => this.#archiveAgain(letter) });
   }
 
   get hasWaiting(): boolean {
@@ -220,6 +232,11 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 
   get hasDelayed(): boolean {
     return this.#schedule.size > 0;
+  }
+
+  /** Whether messages wait for a retry or for their dead letter, so that their payloads may be only in the log. */
+  get hasUnloaded(): boolean {
+    return this.hasDelayed || this.#deadLetters.size > 0;
   }
 
   get awaitsOutcomes(): boolean {
@@ -258,8 +275,10 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   get warnings(): string[] {
     const { group } = this.#source.name;
     const dropped = `The queue ${group} cannot keep QoS 0 messages, and has dropped ${this.droppedAtQoS0}. Publish jobs at QoS 1.`;
+    const unstored = `The queue ${group} keeps ${this.#deadLetters.size} failed jobs in its backlog until their dead letters can be stored: ${this.#letterRefusal}.`;
     return [
       ...(this.droppedAtQoS0 > 0 ? [dropped] : []),
+      ...(this.#deadLetters.size > 0 ? [unstored] : []),
       ...(this.#isScheduleFull ? [describeFullSchedule(group)] : []),
       ...this.#concurrencyLimits().map(
         (why) => `The workers of the queue ${group} run fewer jobs than their concurrency, because ${why}.`,
@@ -335,7 +354,10 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   }
 
   get #isScheduleFull(): boolean {
-    return this.#node.scheduled >= SCHEDULED_MAX.node && this.#schedule.size >= SCHEDULED_MAX.reserved;
+    return (
+      this.#node.scheduled >= SCHEDULED_MAX.node &&
+      this.#schedule.size + this.#deadLetters.size >= SCHEDULED_MAX.reserved
+    );
   }
 
   /** Yields the messages that wait with their payload. */
@@ -345,15 +367,17 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     for (let i = 0, item = this.#returned.at(0); item !== undefined; item = this.#returned.at(++i)) yield item;
   }
 
-  /** Returns the positions of the delayed messages that are only in the log. */
+  /** Returns the positions of the assigned messages that are only in the log. */
   unloaded(): StoredAt[] {
-    return [...this.#schedule.items()].flatMap(({ at, isLoaded }) => (at === undefined || isLoaded ? [] : at));
+    return [...this.#schedule.items(), ...this.#deadLetters.items()].flatMap(({ at, isLoaded }) =>
+      at === undefined || isLoaded ? [] : at,
+    );
   }
 
   /** Settles those of them that the log has lost, which frees their keys. */
   dropUnloaded(isDeleted: (at: StoredAt) => boolean): void {
-    for (const item of this.#schedule.remove(({ at, isLoaded }) => at !== undefined && !isLoaded && isDeleted(at)))
-      this.#finish(item);
+    const isLost = ({ at, isLoaded }: GroupMessage) => at !== undefined && !isLoaded && isDeleted(at);
+    for (const item of [...this.#schedule.remove(isLost), ...this.#deadLetters.remove(isLost)]) this.#finish(item);
     this.#wakeSoon();
   }
 
@@ -646,6 +670,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   close(): void {
     this.#isClosed = true;
     this.#schedule.close();
+    this.#deadLetters.close();
     for (const item of this.#delayedInMemory) this.#hold(item, -1);
     this.#delayedInMemory.clear();
     this.#takeWaiting();
@@ -797,31 +822,70 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 
   async #deadLetter(item: GroupMessage, failure: Failure): Promise<void> {
     if (this.#isClosed && !item.isTransferred) return; // the cursor has not passed the message
-    const { message, history } = item;
     this.#move(item, 'archiving');
     this.history.save(item, { state: 'dead', failure });
     this.#schedule.onEnded(item);
     if (this.#keys?.settled(item)) this.#wakeSoon();
+    const letter = { item, failure, progress: { isAdded: false }, bytes: item.message.heldBytes };
+    // Dead letters are stored in order, so one waits behind the others.
+    const mustWait = this.#deadLetters.size > 0 && this.#canUnloadLetter(item) && failure.cause !== 'tooLarge';
+    if (!mustWait && (await this.#archive(letter)) === 'ended') return;
+    if (mustWait) await Promise.resolve(); // the message may still be being dispatched
+    if (this.#isClosed) return;
+    item.unload();
+    this.#deadLetters.add(letter);
+  }
+
+  /** A delegate's assigned message holds back the coordinator's cursor. */
+  #canUnloadLetter({ at, letter, isTransferred }: GroupMessage): boolean {
+    const { canReread, isDelegate } = this.#source;
+    return !isTransferred && (letter !== undefined || (at !== undefined && (canReread || isDelegate)));
+  }
+
+  /** Stores the dead letter of a loaded message. A message that cannot be read again waits here, with its payload. */
+  async #archive({ item, failure, progress }: PendingLetter): Promise<'ended' | 'refused'> {
+    const { message, history } = item;
+    const { deadLetter, tryDeadLetter } = this.#deps;
+    const mayWait = this.#canUnloadLetter(item);
+    const reason = describeFailure(failure);
+    const letter = {
+      name: this.#source.name,
+      message,
+      reason,
+      attempts: history.attempts,
+      jobId: this.history.idOf(item),
+    };
     this.#archiving++;
     this.#hold(item, 1);
     if (failure.cause === 'tooLarge') await Promise.resolve(); // the message may still be being dispatched
     try {
-      await this.#deps.deadLetter({
-        name: this.#source.name,
-        message,
-        reason: describeFailure(failure),
-        attempts: history.attempts,
-        jobId: this.history.idOf(item),
-      });
+      await (mayWait ? tryDeadLetter(letter, progress) : deadLetter(letter));
       this.#finish(item);
-    } catch {
+    } catch (error) {
+      // A handler's job needs no delivery limit to become a dead letter.
+      const isWanted =
+        this.#policy?.deliveriesMax !== undefined || (isOfHandler(failure) && error instanceof StorageError);
+      if (mayWait && isWanted) {
+        this.#letterRefusal = errorMessage(error);
+        return 'refused';
+      }
       if (this.#node.isPaused) this.#release(item);
       else if (isOfHandler(failure)) this.#retry(item, DEAD_LETTER_RETRY_MS);
       else this.#discardOrRelease(item, failure); // the limit was removed
+    } finally {
+      this.#archiving--;
+      this.#hold({ message }, -1);
+      this.#wakeSoon();
     }
-    this.#archiving--;
-    this.#hold(item, -1);
-    this.#wakeSoon();
+    return 'ended';
+  }
+
+  async #archiveAgain(letter: PendingLetter): Promise<'ended' | 'refused' | 'unreadable'> {
+    const found = await this.#reload(letter.item);
+    if (found !== 'loaded') return found === 'gone' ? 'ended' : 'unreadable';
+    const outcome = await this.#archive(letter);
+    if (outcome === 'refused') letter.item.unload();
+    return outcome;
   }
 
   #release(item: GroupMessage): void {
@@ -867,7 +931,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     return messages < HELD_MAX.messages && bytes < HELD_MAX.bytes && this.#node.heldBytes < HELD_MAX.nodeBytes;
   }
 
-  #hold({ message }: GroupMessage, change: 1 | -1): void {
+  #hold({ message }: Pick<GroupMessage, 'message'>, change: 1 | -1): void {
     message.own();
     if (message.publishedAtMs === 0) message.stamp(this.#deps.clock.wallTime());
     this.#held.messages += change;
@@ -986,4 +1050,4 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 }
 
 const describeFullSchedule = (group: string): string =>
-  `The queue ${group} starts no new jobs, because ${SCHEDULED_MAX.node} jobs of all queues wait for a retry or behind one. Fix the cause of the failures, or lower max_deliveries or retry_delay.`;
+  `The queue ${group} starts no new jobs, because ${SCHEDULED_MAX.node} jobs of all queues wait for a retry, behind one or for their dead letter. Fix the cause of the failures, or lower max_deliveries or retry_delay.`;

@@ -448,6 +448,7 @@ export class ShareBacklog implements CursorOwner {
 
   async reread(at: StoredAt): Promise<Reread> {
     const { reader } = this.#deps;
+    if (this.isDelegate && !this.holds(at.shard)) return 'absent'; // the coordinator has it again
     try {
       const page = await reader.read(at.shard, { from: at.offset, maxRecords: 1, consumer: this.consumer });
       const [first] = page.messages;
