@@ -11,7 +11,6 @@ import {
   shardKey,
   shardOfDeletingKey,
   shardOfKey,
-  shardRanges,
   VERSION_KEY,
 } from './level-keys.js';
 import { EMPTY_HEAD, type LevelShard } from './level-shard-state.js';
@@ -27,6 +26,8 @@ export class LevelCatalogue {
   readonly #shards = new Map<ShardId, LevelShard>();
   readonly #firstOffset: number;
   #nextNumber = 1;
+  /** The deleted shards whose data remains, by number, each with the offset below which its records are gone. */
+  readonly deleting = new Map<number, number>();
 
   constructor(database: LevelDatabase, firstOffset = 0) {
     this.#database = database;
@@ -41,7 +42,7 @@ export class LevelCatalogue {
     return this.#nextNumber;
   }
 
-  /** Loads all shards, and finishes interrupted deletions. Rejects with FAILED for an unknown format. */
+  /** Loads all shards and interrupted deletions. Rejects with FAILED for an unknown format. */
   async load(): Promise<void> {
     const version = await this.#database.get(VERSION_KEY);
     if (version && decodeNumber(version) !== VERSION) {
@@ -61,7 +62,7 @@ export class LevelCatalogue {
       // validated before it was stored
       this.#add(shardOfKey(key) as ShardId, { number, config }, head ? decodeHead(head) : EMPTY_HEAD);
     }
-    for (const key of await this.#database.keys(kindRange('D'), -1)) await this.#removeRest(shardOfDeletingKey(key));
+    for (const key of await this.#database.keys(kindRange('D'), -1)) this.deleting.set(shardOfDeletingKey(key), 0);
   }
 
   /** Creates or reconfigures a shard. Must run exclusively in the commit queue. */
@@ -90,7 +91,7 @@ export class LevelCatalogue {
 
   /**
    * Deletes a shard. Must run exclusively in the commit queue. One batch removes the name and the group offsets, and
-   * marks the shard as deleted. The shard's data is removed afterwards, at the latest when the database is next opened.
+   * marks the shard as deleted. The shard's data is removed afterwards, in steps (level-trimming.ts).
    */
   async delete(shard: LevelShard, offsetKeys: readonly Buffer[]): Promise<void> {
     if (shard.state === 'deleted') throw new StorageError('SHARD_NOT_FOUND', `shard ${shard.name} was deleted`);
@@ -103,12 +104,16 @@ export class LevelCatalogue {
     );
     shard.state = 'deleted';
     this.#shards.delete(shard.name);
-    await this.#removeRest(shard.number);
+    this.deleting.set(shard.number, shard.cleanFrom);
   }
 
-  async #removeRest(number: number): Promise<void> {
-    for (const range of shardRanges(number)) await this.#database.clear(range);
-    await this.#database.write([{ type: 'del', key: deletingKey(number) }], 'later');
+  /** Call it when the records and indexes of a deleted shard are gone. Must run exclusively in the commit queue. */
+  async finishDeletion(number: number): Promise<void> {
+    await this.#database.write(
+      [headKey(number), deletingKey(number)].map((key) => ({ type: 'del', key })),
+      'later',
+    );
+    this.deleting.delete(number);
   }
 
   #add(name: ShardId, entry: { number: number; config: ShardConfig }, head: LevelShard['head']): void {

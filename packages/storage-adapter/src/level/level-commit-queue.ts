@@ -162,15 +162,17 @@ export class LevelCommitQueue {
 
   /** Rejects the appends that would use the disk reserve, and returns the rest of the group. */
   async #admit(group: readonly (AppendWork | WriteWork)[]): Promise<readonly (AppendWork | WriteWork)[]> {
-    const growing = group.filter(needsSpace);
-    if (growing.length === 0) return group;
-    const refusal = await this.#space.refusalOf(growing.reduce((sum, { bytes }) => sum + bytes, 0));
+    const appends = group.filter((work) => work.kind === 'append');
+    const growing = appends.filter(({ freesSpace }) => !freesSpace);
+    const freeing = appends.filter(({ freesSpace }) => freesSpace);
+    const reserveRefusal = freeing.length > 0 ? await this.#space.reserveRefusalOf(bytesOf(freeing)) : undefined;
+    const refusal = reserveRefusal ?? (growing.length > 0 ? await this.#space.refusalOf(bytesOf(growing)) : undefined);
     if (refusal === undefined) return group;
     // No append may overtake a rejected one of its shard.
     const blocked = new Set<LevelShard>();
     const refused = new Set<Work>();
     for (const work of [...group, ...this.#queue]) {
-      if (work.kind !== 'append' || (work.freesSpace && !blocked.has(work.shard))) continue;
+      if (work.kind !== 'append' || (work.freesSpace && !reserveRefusal && !blocked.has(work.shard))) continue;
       blocked.add(work.shard);
       refused.add(work);
     }
@@ -269,8 +271,8 @@ export class LevelCommitQueue {
   }
 }
 
-function needsSpace(work: Work): boolean {
-  return work.kind === 'append' && !work.freesSpace;
+function bytesOf(group: readonly Work[]): number {
+  return group.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
 function isPlainAppend(work: Work): boolean {

@@ -3,9 +3,10 @@
 //
 // The ranges below each log start are measured in LevelDB's files, so what a crash has left behind is found too. They
 // hold no live record, so a compaction rewrites only the recent writes and the files at the two ends of its range.
-// Waiting for a minimum of garbage bounds that work per deleted byte.
+// Waiting for a minimum of garbage bounds that work per deleted byte. Other garbage lies between live entries, and is
+// estimated. After a restart, those estimates are missing, so a shortage of space makes it assume the worst once.
 
-import { MiB } from '@robustmq/stdx/byte-size';
+import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
@@ -14,13 +15,15 @@ import type { LevelCatalogue } from './level-catalogue.js';
 import type { LevelCommitQueue } from './level-commit-queue.js';
 import type { LevelDatabase } from './level-database.js';
 import type { LevelDiskSpace } from './level-disk-space.js';
-import { type KeyRange, keyAfter, middleOf, recordKey, recordRange } from './level-keys.js';
+import { type Extent, worthwhileRuns } from './level-garbage.js';
+import { INDEX_RANGES, type KeyRange, keyAfter, middleOf, recordKey, recordRange } from './level-keys.js';
 import type { LevelShard } from './level-shard-state.js';
 
-/** The least garbage that is worth a compaction, and the most live bytes that it may rewrite per byte of garbage. */
+/** By the level of free space. */
 const WORTHWHILE = {
-  routine: { bytesMin: 16 * MiB, liveRatioMax: 1 },
-  urgent: { bytesMin: MiB, liveRatioMax: 7 },
+  ample: { bytesMin: 16 * MiB, liveRatioMax: 1 },
+  short: { bytesMin: MiB, liveRatioMax: 7 },
+  critical: { bytesMin: 64 * KiB, liveRatioMax: 31 },
 } as const;
 /** A compaction cannot be interrupted, so this bounds the wait of close(). */
 const SLICE_BYTES_MAX = 128 * MiB;
@@ -28,6 +31,8 @@ const SLICE_BYTES_MAX = 128 * MiB;
 const PAUSE = { factor: 9, msMax: 10_000 } as const;
 /** A database that writes more between two passes soon flushes by itself. */
 const BUSY_BYTES = MiB;
+/** What deletions may write between two passes while space is short. */
+const DELETION_BYTES_MAX = MiB;
 
 interface LevelCompactionDeps {
   readonly database: LevelDatabase;
@@ -44,15 +49,35 @@ export class LevelCompaction {
   readonly #stopped = new AbortController();
   /** The range of each shard that compactNow() had no room for. */
   readonly #postponed = new WeakMap<LevelShard, KeyRange>();
-  /** The shards in which the previous process may have left such a range. */
+  /** The shards in which the previous process may have left garbage between live records. */
   readonly #inherited: WeakSet<LevelShard>;
   /** The pass that has not started yet. */
   #next: Promise<void> | undefined;
+  /** For each index, its deleted bytes when it was last compacted. */
+  readonly #indexes = new Map<KeyRange, number>();
   #writtenAtLastPass = 0;
+  #deletedAtLastPass = 0;
 
   constructor(deps: LevelCompactionDeps) {
     this.#deps = deps;
-    this.#inherited = new WeakSet([...deps.catalogue.shards.values()].filter(({ head }) => head.isReclaimed));
+    const shards = [...deps.catalogue.shards.values()];
+    this.#inherited = new WeakSet(
+      shards.filter(({ head, config }) => head.isReclaimed || config.cleanup === 'compact'),
+    );
+    if (deps.catalogue.nextNumber === 1) for (const range of INDEX_RANGES) this.#indexes.set(range, 0);
+  }
+
+  /** Whether further deletions must wait for a pass. */
+  get isBehind(): boolean {
+    return this.#deps.space.level !== 'ample' && this.#deletedBytes - this.#deletedAtLastPass > DELETION_BYTES_MAX;
+  }
+
+  get #deletedBytes(): number {
+    const { database } = this.#deps;
+    return INDEX_RANGES.reduce(
+      (sum, { gte }) => sum + database.deletedBytesOf(gte),
+      database.deletedBytesOf(recordKey(0, 0)),
+    );
   }
 
   /** Resolves after a pass over all shards that has started after this call. Never rejects. */
@@ -88,43 +113,81 @@ export class LevelCompaction {
     await this.#passes.settled();
   }
 
-  get #limits() {
-    return WORTHWHILE[this.#deps.space.isFull ? 'urgent' : 'routine'];
+  async #pass(): Promise<void> {
+    const { catalogue, space } = this.#deps;
+    if (this.#stopped.signal.aborted) return;
+    const deletedBytes = this.#deletedBytes;
+    await space.measure();
+    const { level } = space;
+    const shards = [...catalogue.shards.values()].map((shard) => ({ shard, head: shard.head }));
+    for (const run of worthwhileRuns(await this.#extents(), WORTHWHILE[level])) {
+      if (!(await this.#compact(run))) break;
+      for (const { shard, head } of shards) {
+        const { gte, lt } = recordRange(shard.number, head.logStart, head.end);
+        if (gte.compare(run.gte) < 0 || lt.compare(run.lt) > 0) continue;
+        shard.peakBytes = Math.max(head.payloadBytes, shard.head.payloadBytes);
+        this.#inherited.delete(shard);
+      }
+    }
+    for (const { shard } of shards) await this.#freePostponed(shard);
+    if (level !== 'ample') for (const range of INDEX_RANGES) await this.#freeIndex(range);
+    await this.#removeObsoleteFiles();
+    this.#deletedAtLastPass = deletedBytes;
   }
 
-  async #pass(): Promise<void> {
-    const { shards, nextNumber } = this.#deps.catalogue;
-    // Each range starts after the previous shard, and so includes the deleted shards in between.
+  /** Divides all records into the deleted ones at the start of each shard, and the rest of it. */
+  async #extents(): Promise<Extent[]> {
+    const { catalogue, database } = this.#deps;
+    const { nextNumber } = catalogue;
+    const starts = [
+      ...Array.from(catalogue.shards.values(), (shard) => ({ number: shard.number, offset: shard.cleanFrom, shard })),
+      ...Array.from(catalogue.deleting, ([number, offset]) => ({ number, offset, shard: undefined })),
+      { number: nextNumber, offset: 0, shard: undefined },
+    ].sort((a, b) => a.number - b.number);
+    const extents: Extent[] = [];
+    // Each deleted range starts after the previous shard, and so includes the deleted shards in between.
     let gte = recordKey(0, 0);
-    for (const shard of [...shards.values()].sort((a, b) => a.number - b.number)) {
-      await this.#freeDeleted({ gte, lt: recordKey(shard.number, shard.cleanFrom) });
-      if (shard.config.cleanup === 'compact') await this.#freeReplaced(shard);
-      await this.#freePostponed(shard);
-      await this.#freeInherited(shard);
-      gte = recordKey(shard.number + 1, 0);
+    for (const { number, offset, shard } of starts) {
+      if (this.#stopped.signal.aborted) return [];
+      const deleted = { gte, lt: recordKey(number, offset) };
+      if (!gte.equals(deleted.lt))
+        extents.push({ ...deleted, garbageBytes: await database.sizeOf(deleted), liveBytes: 0 });
+      gte = recordKey(number + 1, 0);
+      extents.push(await this.#restOf(shard, { gte: deleted.lt, lt: gte }));
     }
-    await this.#freeDeleted({ gte, lt: recordKey(nextNumber, 0) });
-    await this.#removeObsoleteFiles();
+    return extents;
+  }
+
+  /** Replaced records are estimated from how far the shard has shrunk. */
+  async #restOf(shard: LevelShard | undefined, range: KeyRange): Promise<Extent> {
+    const { database, space } = this.#deps;
+    if (shard === undefined) return { ...range, garbageBytes: 0, liveBytes: await database.sizeOf(range) };
+    const { payloadBytes } = shard.head;
+    const replacedBytes = shard.config.cleanup === 'compact' ? shard.peakBytes - payloadBytes : 0;
+    if (space.level === 'ample') return { ...range, garbageBytes: replacedBytes, liveBytes: payloadBytes };
+    const storedBytes = await database.sizeOf(range);
+    // The overhead of small records looks like garbage too, so this counts only once.
+    const garbageBytes = Math.max(replacedBytes, this.#inherited.has(shard) ? storedBytes - payloadBytes : 0);
+    return { ...range, garbageBytes, liveBytes: Math.max(0, storedBytes - garbageBytes) };
+  }
+
+  /** A deletion and the entry that it deletes have about the same size. */
+  async #freeIndex(range: KeyRange): Promise<void> {
+    const { database } = this.#deps;
+    const deletedBytes = database.deletedBytesOf(range.gte);
+    const storedBytes = await database.sizeOf(range);
+    const garbageBytes = Math.min(storedBytes, 2 * (deletedBytes - (this.#indexes.get(range) ?? -storedBytes)));
+    const extent = { ...range, garbageBytes, liveBytes: storedBytes - garbageBytes };
+    if (worthwhileRuns([extent], WORTHWHILE.short).length > 0 && (await this.#compact(range, 'index')))
+      this.#indexes.set(range, deletedBytes);
   }
 
   async #removeObsoleteFiles(): Promise<void> {
     const { database, space } = this.#deps;
     const isBusy = database.writtenBytes - this.#writtenAtLastPass > BUSY_BYTES;
     this.#writtenAtLastPass = database.writtenBytes;
-    if (this.#stopped.signal.aborted || (isBusy && !space.isFull)) return;
+    if (this.#stopped.signal.aborted || (isBusy && space.level === 'ample')) return;
     if (await space.canCompact()) await database.removeObsoleteFiles();
-  }
-
-  async #freeDeleted(range: KeyRange): Promise<void> {
-    if (this.#stopped.signal.aborted || range.gte.equals(range.lt)) return;
-    if ((await this.#deps.database.sizeOf(range)) >= this.#limits.bytesMin) await this.#compact(range);
-  }
-
-  /** Replaced records lie between live ones, so they are estimated from how far the shard has shrunk. */
-  async #freeReplaced(shard: LevelShard): Promise<void> {
-    const { payloadBytes, end } = shard.head;
-    if (!this.#isWorthwhile(shard.peakBytes, payloadBytes)) return;
-    if (await this.#compact(recordRange(shard.number, 0, end))) shard.peakBytes = shard.head.payloadBytes;
   }
 
   async #freePostponed(shard: LevelShard): Promise<void> {
@@ -132,31 +195,17 @@ export class LevelCompaction {
     if (range && (await this.#compact(range)) && this.#postponed.get(shard) === range) this.#postponed.delete(shard);
   }
 
-  /** The overhead of small records looks like garbage too, so this runs only once, and only on a full disk. */
-  async #freeInherited(shard: LevelShard): Promise<void> {
-    const { database, space } = this.#deps;
-    if (!space.isFull || !this.#inherited.has(shard)) return;
-    const { logStart, end, payloadBytes } = shard.head;
-    const range = recordRange(shard.number, logStart, end);
-    if (!this.#isWorthwhile(await database.sizeOf(range), payloadBytes)) return;
-    if (await this.#compact(range)) this.#inherited.delete(shard);
-  }
-
-  #isWorthwhile(storedBytes: number, liveBytes: number): boolean {
-    const { bytesMin, liveRatioMax } = this.#limits;
-    return storedBytes - liveBytes >= Math.max(bytesMin, liveBytes / liveRatioMax);
-  }
-
   /** Returns whether the whole range was compacted. */
-  async #compact(range: KeyRange): Promise<boolean> {
+  async #compact(range: KeyRange, of: 'records' | 'index' = 'records'): Promise<boolean> {
     const { database, queue, space, clock } = this.#deps;
     const { signal } = this.#stopped;
     for (let { gte } = range; !gte.equals(range.lt); ) {
       if (signal.aborted || !(await space.canCompact())) return false;
       const slice = await this.#firstSlice({ gte, lt: range.lt }, Math.min(SLICE_BYTES_MAX, space.sliceBytesMax));
       const beganMs = clock.now();
-      // LevelDB rewrites a file of its last level only if a newer file overlaps it. These keys are never used.
-      await queue.write([slice.gte, slice.lt].map((key) => ({ type: 'del', key: keyAfter(key) })));
+      // LevelDB rewrites a file of its last level only if a newer file overlaps it. No record has these keys.
+      if (of === 'records')
+        await queue.write([slice.gte, slice.lt].map((key) => ({ type: 'del', key: keyAfter(key) })));
       await database.compact(slice);
       const pauseMs = Math.min((clock.now() - beganMs) * PAUSE.factor, PAUSE.msMax);
       const usableBytes = (await space.usableBytes()) ?? Number.POSITIVE_INFINITY;

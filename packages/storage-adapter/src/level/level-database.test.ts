@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { nodeDisk } from '@robustmq/wal';
+import { Level } from 'level';
 import { LevelDatabase } from './level-database.js';
 
 const PUT = { type: 'put', key: Buffer.from('k'), value: Buffer.from('v') } as const;
@@ -31,6 +32,30 @@ it('creates a database again after a power loss in its first open, but never one
   await database.close();
   loseFirstManifest();
   await expect(open()).rejects.toMatchObject({ code: 'FAILED' });
+});
+
+it('deletes the output of an interrupted compaction if it cannot open for lack of space', async () => {
+  const tables = () => fs.readdirSync(directory).filter((name) => name.endsWith('.ldb'));
+  // Long keys make the records of the manifest span its blocks.
+  const keys = Array.from({ length: 30 }, (_, index) => Buffer.alloc(9000, index));
+  let database = await open();
+  for (const [index, key] of keys.entries()) {
+    await database.write([{ ...PUT, key }], 'later');
+    await (index % 7 === 6 ? database.compact({ gte: Buffer.of(0), lt: key }) : database.flush());
+  }
+  await database.close();
+  const live = tables();
+  fs.writeFileSync(join(directory, '009999.ldb'), 'unfinished');
+  let found: string[] = [];
+  const { open: openLevel } = Level.prototype;
+  jest.spyOn(Level.prototype, 'open').mockImplementation(async function (this: Level, ...args) {
+    found = tables();
+    if (found.includes('009999.ldb')) throw new Error('IO error: No space left on device');
+    await openLevel.apply(this, args);
+  });
+  database = await open();
+  expect([found, await database.getMany(keys)]).toEqual([live, keys.map(() => PUT.value)]);
+  await database.close();
 });
 
 it.each([

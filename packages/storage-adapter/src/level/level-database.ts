@@ -9,6 +9,7 @@
 
 import { readdir, readFile, realpath, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { DESCRIPTOR_ADVICE, isOutOfDescriptors, requireSpareDescriptors } from '@robustmq/stdx/file-descriptor-limit';
@@ -18,6 +19,7 @@ import { diskSpaceOf } from '@robustmq/wal/internal';
 import type { Level } from 'level';
 import { StorageError } from '../contract/errors.js';
 import { type KeyRange, kindRange } from './level-keys.js';
+import { liveTablesOf } from './level-manifest.js';
 import { tableBytesFor } from './level-reserve.js';
 
 export type LevelOperation =
@@ -43,8 +45,8 @@ interface NativeMethods {
 
 const LEVELS = [0, 1, 2, 3, 4, 5, 6];
 const NO_KEYS: KeyRange = { gte: Buffer.of(0), lt: Buffer.of(0) };
-/** LevelDB blocks writes at two write buffers in memory and twelve in level 0. */
-const UNMERGED_BUFFERS_MAX = 14;
+/** What a table adds to each key: its lengths, sequence number and type. */
+const ENTRY_BYTES = 12;
 /** The minimum interval between attempts to reopen the database. */
 export const REOPEN_EVERY_MS = 1000;
 /**
@@ -62,7 +64,10 @@ export class LevelDatabase {
   #level: Level<Buffer, Buffer>;
   #triedMs = 0;
   #writtenBytes = 0;
-  #mergedBytes = 0;
+  #flushedBytes = 0;
+  #lastBatchBytes = 0;
+  /** By the first byte of the key. */
+  readonly #deletedBytes = new Float64Array(256);
   #reopening: Promise<void> | undefined;
 
   /**
@@ -83,7 +88,7 @@ export class LevelDatabase {
       const tableBytes = tableBytesFor((await diskSpaceOf(directory))?.sizeBytes ?? Number.POSITIVE_INFINITY);
       requireSpareDescriptors();
       const database = new LevelDatabase({ ...options, directory, tableBytes }, clock, chosen, lock); // starts opening immediately
-      await database.#open();
+      await database.#openOrFreeSpace();
       return database;
     } catch (error) {
       await lock?.release();
@@ -99,14 +104,34 @@ export class LevelDatabase {
     this.#level = this.#create();
   }
 
-  /** The bytes of all keys and values written since the start. */
+  /** The bytes of all entries written since the start. */
   get writtenBytes(): number {
     return this.#writtenBytes;
   }
 
-  /** How many of them may still be in the write buffer or in level 0. */
-  get unmergedBytes(): number {
-    return Math.min(this.#writtenBytes - this.#mergedBytes, UNMERGED_BUFFERS_MAX * this.#options.writeBufferBytes);
+  /** How many of them may still be in LevelDB's two write buffers. */
+  get bufferedBytes(): number {
+    return Math.min(this.#writtenBytes - this.#flushedBytes, 2 * this.#options.writeBufferBytes + this.#lastBatchBytes);
+  }
+
+  /** The size of each level, rounded to MiB. */
+  get levelBytes(): number[] {
+    const sizes = LEVELS.map(() => 0);
+    for (const [, level, size] of this.#property('leveldb.stats').matchAll(/^ *(\d) +\d+ +(\d+) /gm))
+      sizes[Number(level)] = Number(size) * MiB;
+    return sizes;
+  }
+
+  /** The sizes of the tables below level 0. */
+  mergedTableSizes(): number[] {
+    const tables = this.#property('leveldb.sstables');
+    const merged = tables.slice(tables.indexOf('\n--- level 1 ---'));
+    return Array.from(merged.matchAll(/^ \d+:(\d+)\[/gm), ([, bytes]) => Number(bytes));
+  }
+
+  /** The bytes of all deletions since the start, of the keys with the same first byte as this one. */
+  deletedBytesOf(key: Buffer): number {
+    return this.#deletedBytes[key[0] ?? 0] ?? 0;
   }
 
   async get(key: Buffer): Promise<Buffer | undefined> {
@@ -146,12 +171,18 @@ export class LevelDatabase {
 
   /** Frees the space of deleted keys. LevelDB by itself may never revisit a range that gets no more writes. */
   async compact({ gte, lt }: KeyRange): Promise<void> {
+    const writtenBytes = this.#writtenBytes;
     await this.#reading((level) => this.#writing(async () => (level as NativeMethods).compactRange?.(gte, lt)));
+    this.#flushedBytes = Math.max(this.#flushedBytes, writtenBytes);
+  }
+
+  /** Flushes the write buffer, which also waits for the step of compaction that is running. */
+  async flush(): Promise<void> {
+    await this.compact(NO_KEYS);
   }
 
   /** Flushes the write buffer and merges level 0. Each of its files with records also has a head. */
   async mergeRecent(): Promise<void> {
-    this.#mergedBytes = this.#writtenBytes;
     await this.compact(kindRange('H'));
   }
 
@@ -164,7 +195,7 @@ export class LevelDatabase {
         0,
       ),
     );
-    if (tables.length > live) await this.compact(NO_KEYS); // only flushes
+    if (tables.length > live) await this.flush();
   }
 
   /** Estimates the space of a range in the table files, including that of deleted keys. */
@@ -172,16 +203,19 @@ export class LevelDatabase {
     return await this.#reading(async (level) => (await (level as NativeMethods).approximateSize?.(gte, lt)) ?? 0);
   }
 
-  async clear(range: KeyRange): Promise<void> {
-    await this.#writing(() => this.#level.clear(range));
-  }
-
   /**
    * Writes atomically. A `durable` write survives power loss once it resolves. After a rejection, call reopen() before
    * writing again.
    */
   async write(operations: readonly LevelOperation[], durability: 'durable' | 'later'): Promise<void> {
-    for (const one of operations) this.#writtenBytes += one.key.length + (one.type === 'put' ? one.value.length : 0);
+    let bytes = 0;
+    for (const one of operations) {
+      bytes += ENTRY_BYTES + one.key.length + (one.type === 'put' ? one.value.length : 0);
+      if (one.type === 'del')
+        this.#deletedBytes[one.key[0] ?? 0] = this.deletedBytesOf(one.key) + ENTRY_BYTES + one.key.length;
+    }
+    this.#writtenBytes += bytes;
+    this.#lastBatchBytes = bytes;
     await this.#writing(() =>
       durability === 'durable' ? this.#level.batch([...operations], SYNCED) : this.#level.batch([...operations]),
     );
@@ -227,8 +261,24 @@ export class LevelDatabase {
     }
     await this.#writing(() => {
       this.#level = this.#create();
-      return this.#open();
+      return this.#openOrFreeSpace();
     });
+  }
+
+  /** LevelDB deletes the output of an interrupted compaction only after it has replayed its log, which needs space. */
+  async #openOrFreeSpace(): Promise<void> {
+    try {
+      await this.#open();
+    } catch (error) {
+      if (!(error instanceof StorageError && error.code === 'DISK_FULL')) throw error;
+      if (!(await removeUnlistedTables(this.#options.directory).catch(() => false))) throw error;
+      this.#level = this.#create();
+      await this.#open();
+    }
+  }
+
+  #property(name: string): string {
+    return (this.#level.status === 'open' && (this.#level as NativeMethods).getProperty?.(name)) || '';
   }
 
   async #open(): Promise<void> {
@@ -262,6 +312,17 @@ async function undoInterruptedCreation(directory: string): Promise<void> {
   for (const name of await readdir(directory))
     if (/\.(log|ldb|sst)$/.test(name) && (await stat(join(directory, name))).size > 0) return;
   await rm(current);
+}
+
+/** Returns whether there were any. The database must be closed. */
+async function removeUnlistedTables(directory: string): Promise<boolean> {
+  const manifest = (await readFile(join(directory, 'CURRENT'), 'latin1')).trim();
+  const live = liveTablesOf(await readFile(join(directory, manifest)));
+  const tables = (await readdir(directory)).filter((name) => /^\d+\.ldb$/.test(name));
+  const unlisted = tables.filter((name) => !live.has(Number.parseInt(name, 10)));
+  if (tables.length - unlisted.length !== live.size) return false; // the manifest is damaged
+  for (const name of unlisted) await rm(join(directory, name));
+  return unlisted.length > 0;
 }
 
 /** Loads LevelDB lazily, because brokers with other storage do not need its native binding. */

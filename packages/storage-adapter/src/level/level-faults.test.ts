@@ -9,14 +9,14 @@ import { codeOf, record, texts } from '../suite/suite-context.js';
 import { LevelShardStorage } from './level-shard-storage.js';
 
 /** The faults for the next LevelDB calls, in order. */
-let faults: { call: 'batch' | 'open' | 'clear'; message: string; written?: 'whole'; skip?: number }[] = [];
+let faults: { call: 'batch' | 'open'; message: string; written?: 'whole'; skip?: number }[] = [];
 /** Awaited by each batch after LevelDB has accepted it. */
 let hold: Promise<void> | undefined;
 
 /** The options of each batch. */
 const batchOptions: unknown[] = [];
 
-function fault(call: 'batch' | 'open' | 'clear') {
+function fault(call: 'batch' | 'open') {
   const at = faults.findIndex((one) => one.call === call);
   const found = faults[at];
   if (found?.skip) {
@@ -29,7 +29,6 @@ function fault(call: 'batch' | 'open' | 'clear') {
 interface LooseLevel {
   batch(...args: unknown[]): Promise<void>;
   open(...args: unknown[]): Promise<void>;
-  clear(...args: unknown[]): Promise<void>;
 }
 
 // The real class with fewer types: its overloads cannot be overridden one by one.
@@ -49,12 +48,6 @@ class FailingLevel extends LooseLevel {
     const met = fault('open');
     if (met) throw levelError(met.message);
     await super.open(...args);
-  }
-
-  override async clear(...args: unknown[]): Promise<void> {
-    const met = fault('clear');
-    if (met) throw levelError(met.message);
-    await super.clear(...args);
   }
 }
 
@@ -260,7 +253,7 @@ describe('a failing LevelDB', () => {
   it('finishes the deletion of a shard when it is opened again', async () => {
     const shard = await storage.createShard('s', { cleanup: 'keep' });
     await storage.append(shard, [record('a', { key: 'k', tags: ['t'] })]);
-    faults.push({ call: 'clear', message: 'IO error: interrupted' });
+    faults.push({ call: 'batch', message: 'IO error: interrupted', skip: 1 }); // the first step
     expect(await codeOf(storage.deleteShard(shard))).toBe('UNAVAILABLE');
     const again = await storage.createShard('s', { cleanup: 'keep' });
     expect(await storage.read(again, everything)).toMatchObject({ records: [], end: 0 });
@@ -268,7 +261,7 @@ describe('a failing LevelDB', () => {
     await storage.close();
     await open();
     expect(await storage.listShards()).toEqual([]);
-    expect(await keysLeft()).toBe('NV');
+    await expectKeysInTime('NV');
   });
 
   it('leaves nothing readable below logStart, and sweeps it later', async () => {

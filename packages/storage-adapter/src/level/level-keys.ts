@@ -27,6 +27,8 @@ export interface KeyRange {
 
 const code = (letter: string): number => letter.charCodeAt(0);
 
+const INDEX_KINDS = ['K', 'T', 'X', 'P'];
+
 export const VERSION_KEY = Buffer.from('V');
 export const NEXT_SHARD_KEY = Buffer.from('N');
 
@@ -141,10 +143,16 @@ export function kindRange(kind: 'S' | 'D' | 'F' | 'G' | 'H'): KeyRange {
   return { gte: Buffer.from([code(kind)]), lt: Buffer.from([code(kind) + 1]) };
 }
 
-/** Returns the key ranges of all of a shard's data, except its name. */
+/** Returns the key ranges of a shard's records and of its indexes, in that order. */
 export function shardRanges(shard: number): KeyRange[] {
-  return ['H', 'R', 'K', 'T', 'X', 'P'].map((kind) => prefixRange(start(kind, shard).finish()));
+  return ['R', ...INDEX_KINDS].map((kind) => prefixRange(start(kind, shard).finish()));
 }
+
+/** The key range of each index of all shards. The bounds have one length, as middleOf() requires. */
+export const INDEX_RANGES: readonly KeyRange[] = INDEX_KINDS.map((kind) => ({
+  gte: start(kind, 0).u64(0).finish(),
+  lt: start(kind, 0xffff_ffff).u64(0).finish(),
+}));
 
 function prefixRange(prefix: Buffer): KeyRange {
   const lt = Buffer.from(prefix);

@@ -9,3 +9,6 @@ export const reserveFor = (sizeBytes: number): number => Math.min(RESERVE_BYTES_
 
 /** A step rewrites up to 25 table files. LevelDB's default size is 2 MiB, and its minimum is 1 MiB. */
 export const tableBytesFor = (sizeBytes: number): number => (reserveFor(sizeBytes) < RESERVE_BYTES_MAX ? MiB : 2 * MiB);
+
+/** A table is larger than that only because of one record. A step may rewrite three of them. */
+export const reserveForTable = (tableBytes: number): number => 3 * Math.max(0, tableBytes - 3 * MiB);

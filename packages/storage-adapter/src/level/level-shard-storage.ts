@@ -141,8 +141,9 @@ export class LevelShardStorage extends ShardStorage {
     this.#space = space;
     this.#queue = queue;
     this.#compaction = new LevelCompaction({ database, catalogue, queue, space, clock, logger });
+    space.onRefused = () => this.#freeSpace();
     this.#groups = new LevelConsumerGroups(database, this.#queue, generations);
-    this.#trimming = new LevelTrimming({ database, queue, space, compaction: this.#compaction, logger });
+    this.#trimming = new LevelTrimming({ catalogue, database, queue, space, compaction: this.#compaction, logger });
     this.#grace = new StartupGrace(deps.clock);
     this.#lastAppendAtStart = new WeakMap(
       [...shards()].filter(({ head }) => head.end > head.logStart).map((shard) => [shard, shard.head.lastTimestampMs]),
@@ -150,6 +151,7 @@ export class LevelShardStorage extends ShardStorage {
     const intervalMs = options.retentionIntervalMs;
     this.#retention = new PeriodicTask(() => this.#enforceRetention(), { clock: deps.clock, intervalMs });
     this.#retention.start();
+    void this.#resumeDeletions();
   }
 
   protected override async _createShard(shard: ShardId, config: ShardConfig): Promise<void> {
@@ -162,7 +164,7 @@ export class LevelShardStorage extends ShardStorage {
       const offsetKeys = options.keepOffsets ? [] : await this.#groups.keysOf(shard);
       await this.#catalogue.delete(target, offsetKeys);
     });
-    void this.#compaction.request();
+    await this.#trimming.purge(target.number);
   }
 
   protected override async _listShards(prefix: string): Promise<ShardId[]> {
@@ -277,7 +279,23 @@ export class LevelShardStorage extends ShardStorage {
     await this.#database.close();
   }
 
+  /** Does not wait for the next retention pass to finish what a crash has interrupted. */
+  #freeSpace(): void {
+    for (const shard of this.#catalogue.shards.values())
+      if (shard.cleanFrom < shard.head.logStart) this.#trimming.sweepLater(shard);
+    void this.#compaction.request();
+  }
+
+  async #resumeDeletions(): Promise<void> {
+    try {
+      for (const number of [...this.#catalogue.deleting.keys()]) await this.#trimming.purge(number);
+    } catch (error) {
+      this.#logger.warn({ err: error }, 'level storage: deleting the records of a shard failed; will retry');
+    }
+  }
+
   async #enforceRetention(): Promise<void> {
+    await this.#resumeDeletions();
     for (const shard of [...this.#catalogue.shards.values()]) {
       if (this.state !== 'open') return;
       try {

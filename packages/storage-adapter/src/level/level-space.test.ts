@@ -179,6 +179,24 @@ describe('the disk reserve', () => {
     expect(Math.max(...sizes)).toBeLessThan(15 * MiB);
   });
 
+  it('keeps its second half from all but a few tombstones', async () => {
+    report(200, 9);
+    const tombstones = Array.from({ length: 2000 }, (_, key) => ({ key: String(key), payload: '' }));
+    const outcomes = [
+      await codeOf(storage.append('keys', tombstones)),
+      await codeOf(storage.append('keys', tombstones)),
+    ];
+    expect(outcomes).toEqual(['resolved', 'DISK_FULL']);
+  });
+
+  it('grows while a huge record is stored, whose table a compaction must rewrite', async () => {
+    await storage.append('s', [{ payload: randomBytes(20 * MiB) }]);
+    report(300, 70);
+    await storage.trim('keys', 0); // merges level 0
+    clock.advance(1000);
+    expect(await codeOf(storage.append('s', SMALL))).toBe('DISK_FULL');
+  });
+
   it('does not apply to a disk of unknown size', async () => {
     report(0, 0);
     expect(await storage.append('s', SMALL)).toMatchObject({ firstOffset: 0 });

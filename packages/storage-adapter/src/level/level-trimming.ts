@@ -1,16 +1,19 @@
 import { firstWhere } from '@robustmq/stdx/binary-search';
 import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { advanceTimes, isFarAhead, olderBelow } from '../contract/append-time.js';
 import { ProducerExpiry } from '../contract/producer-expiry.js';
 import { countReclaimable, type ReclaimRequest, SizeRetentionDelay } from '../contract/reclaim.js';
 import { TOMBSTONE_MS } from '../contract/shard-storage.js';
+import type { LevelCatalogue } from './level-catalogue.js';
 import type { LevelCommitQueue } from './level-commit-queue.js';
 import type { LevelCompaction } from './level-compaction.js';
 import type { LevelDatabase, LevelEntry, LevelOperation } from './level-database.js';
 import type { LevelDiskSpace } from './level-disk-space.js';
 import {
   headKey,
+  type KeyRange,
   keyAfter,
   newestKey,
   offsetOfRecordKey,
@@ -19,6 +22,7 @@ import {
   producerRange,
   recordKey,
   recordRange,
+  shardRanges,
   tagKey,
   tombstoneRange,
 } from './level-keys.js';
@@ -27,10 +31,11 @@ import { decodeNewest, decodeProducer, decodeRecord, encodeHead, type ShardHead 
 
 /** The deletion limit per step. The queue runs other work between steps, so an append waits for at most one step. */
 const STEP = { limit: 256, bytesMax: 4 * 1024 * 1024 } as const;
-/** Deletions take space until they are compacted, so on a full disk they wait for that after this many steps. */
+/** Deletions take space until they are compacted, which starts after this many steps, or earlier if space is short. */
 const STEPS_PER_COMPACTION = 256;
 
 interface LevelTrimmingDeps {
+  readonly catalogue: LevelCatalogue;
   readonly database: LevelDatabase;
   readonly queue: LevelCommitQueue;
   readonly space: LevelDiskSpace;
@@ -39,21 +44,25 @@ interface LevelTrimmingDeps {
 }
 
 /**
- * Deletes records from the start of a shard, for trim() and for retention. logStart is made durable first. A crash
- * before the deletion leaves unreadable records, which the next retention pass removes.
+ * Deletes records in steps, for trim(), retention and deleteShard(). logStart or the shard's deletion is made durable
+ * first. A crash before the last step leaves unreadable records, which the next retention pass removes.
  */
 export class LevelTrimming {
+  readonly #catalogue: LevelCatalogue;
   readonly #database: LevelDatabase;
   readonly #queue: LevelCommitQueue;
   readonly #space: LevelDiskSpace;
   readonly #compaction: LevelCompaction;
   readonly #logger: Logger;
   readonly #sweeps = new Set<Promise<void>>();
+  readonly #sweeping = new Set<LevelShard>();
   readonly #producerExpiries = new WeakMap<LevelShard, ProducerExpiry>();
-  #sweptSteps = 0;
+  /** Shards take long turns, because a compaction needs contiguous garbage. */
+  readonly #turns = new SerialQueue();
   #state: 'running' | 'stopped' = 'running';
 
-  constructor({ database, queue, space, compaction, logger }: LevelTrimmingDeps) {
+  constructor({ catalogue, database, queue, space, compaction, logger }: LevelTrimmingDeps) {
+    this.#catalogue = catalogue;
     this.#space = space;
     this.#compaction = compaction;
     this.#database = database;
@@ -64,7 +73,7 @@ export class LevelTrimming {
   /** Resolves when the current step is done. The remaining records are deleted after the next startup. */
   async stop(): Promise<void> {
     this.#state = 'stopped';
-    await Promise.all(this.#sweeps);
+    await Promise.all([...this.#sweeps, this.#turns.settled()]);
   }
 
   /** Durably raises logStart. The records below it are deleted later. */
@@ -77,26 +86,63 @@ export class LevelTrimming {
 
   /** Deletes the records below logStart in the background. */
   sweepLater(shard: LevelShard): void {
-    const sweep = this.#sweep(shard).then(
-      () => void this.#compaction.request(),
-      (error: unknown) => {
-        this.#logger.warn(
-          { shard: shard.name, err: error },
-          'level storage: deleting trimmed records failed; will retry',
-        );
-      },
-    );
+    if (this.#sweeping.has(shard)) return; // that sweep follows logStart
+    this.#sweeping.add(shard);
+    const sweep = this.#sweep(shard)
+      .finally(() => this.#sweeping.delete(shard))
+      .then(
+        () => void this.#compaction.request(),
+        (error: unknown) => {
+          this.#logger.warn(
+            { shard: shard.name, err: error },
+            'level storage: deleting trimmed records failed; will retry',
+          );
+        },
+      );
     this.#sweeps.add(sweep);
     void sweep.then(() => this.#sweeps.delete(sweep));
   }
 
-  async #sweep(shard: LevelShard): Promise<void> {
-    while (this.#state === 'running' && shard.state === 'live' && shard.cleanFrom < shard.head.logStart) {
-      await this.#queue.runExclusive(() => this.#sweepStep(shard));
-      if (++this.#sweptSteps % STEPS_PER_COMPACTION !== 0) continue;
-      const compacted = this.#compaction.request();
-      if ((await this.#space.usableBytes()) === 0) await compacted;
-    }
+  #sweep(shard: LevelShard): Promise<void> {
+    return this.#inSteps(
+      () => shard.state === 'live' && shard.cleanFrom < shard.head.logStart,
+      () => this.#sweepStep(shard),
+    );
+  }
+
+  /** Deletes the data of a deleted shard. */
+  async purge(number: number): Promise<void> {
+    const { deleting } = this.#catalogue;
+    const ranges = shardRanges(number);
+    const step = async (range: KeyRange): Promise<void> => {
+      const keys = await this.#database.keys(range, STEP.limit);
+      const last = keys.at(-1);
+      const isRecords = range.gte[0] === recordKey(number, 0)[0];
+      // With a head, each file of level 0 is part of mergeRecent().
+      const operations = [headKey(number), ...keys].map((key): LevelOperation => ({ type: 'del', key }));
+      if (last !== undefined) await this.#database.write(operations, 'later');
+      if (last !== undefined && isRecords) deleting.set(number, offsetOfRecordKey(last) + 1);
+      if (last === undefined || keys.length < STEP.limit) ranges.shift();
+      else ranges[0] = { ...range, gte: keyAfter(last) };
+    };
+    await this.#inSteps(
+      () => deleting.has(number),
+      () => (ranges[0] ? step(ranges[0]) : this.#catalogue.finishDeletion(number)),
+    );
+    void this.#compaction.request();
+  }
+
+  /** Runs each step exclusively. Deletions take space, so they wait for compaction while that is short. */
+  async #inSteps(hasMore: () => boolean, step: () => Promise<void>): Promise<void> {
+    const isActive = () => this.#state === 'running' && hasMore();
+    while (isActive())
+      await this.#turns.run(async () => {
+        for (let steps = 1; steps <= STEPS_PER_COMPACTION && isActive(); steps++) {
+          await this.#queue.runExclusive(step);
+          if (this.#compaction.isBehind) await this.#compaction.request();
+          else if (steps === STEPS_PER_COMPACTION) void this.#compaction.request();
+        }
+      });
   }
 
   /** Deletes the requested records, in steps. */
@@ -196,8 +242,13 @@ export class LevelTrimming {
     }
     await this.#sweep(shard); // leftovers from a crash or an earlier failure
     const beforeMs = timeAgo(clock, shard.config.tombstoneMs ?? TOMBSTONE_MS);
-    while (cleanup === 'compact' && this.#state === 'running' && shard.state === 'live')
-      if (!(await this.#queue.runExclusive(() => this.#dropTombstones(shard, beforeMs)))) return;
+    let hasMore = cleanup === 'compact';
+    await this.#inSteps(
+      () => hasMore && shard.state === 'live',
+      async () => {
+        hasMore = await this.#dropTombstones(shard, beforeMs);
+      },
+    );
   }
 
   /** Deletes one step of expired tombstones. Returns whether there may be more. */
