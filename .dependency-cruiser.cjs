@@ -107,7 +107,7 @@ module.exports = {
           '^packages/stdx/src/[^/]+\\.ts$',
           '/src/index\\.ts$',
           '^packages/node-runtime/src/(rpc-nodes|internal|broker-stream/index)\\.ts$',
-          '^packages/wal/src/internal\\.ts$',
+          '^packages/(storage-adapter|wal)/src/internal\\.ts$',
           '^packages/kafka-wire/src/apis\\.ts$',
           '^packages/(meta-raft|mqtt-broker)/src/client/internal\\.ts$',
           '^packages/mqtt-broker/src/(aedes|internal)\\.ts$',

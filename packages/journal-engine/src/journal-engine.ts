@@ -33,6 +33,7 @@ import type { RecoveredShard } from './recovery/recover-shards.js';
 import type { JournalMetadataStore, LoadedRegistry, RegisteredShard } from './registry/journal-metadata-store.js';
 import { ShardMetadataUpdater } from './registry/shard-metadata-updater.js';
 import { Compactor } from './retention/compactor.js';
+import { FullDiskCleaner } from './retention/full-disk-cleaner.js';
 import { RetentionScheduler } from './retention/retention-scheduler.js';
 import type { ScrubRecord } from './retention/scrub-record.js';
 import { Scrubber } from './retention/scrubber.js';
@@ -119,6 +120,7 @@ export class JournalEngine {
   /** Undefined without an object store. */
   readonly tierer: TieringScheduler | undefined;
   readonly #reclaimer: SpaceReclaimer;
+  readonly #cleaner: FullDiskCleaner;
   readonly #deps: JournalEngineDeps;
   readonly #objects: AbortableStore | undefined;
 
@@ -155,6 +157,8 @@ export class JournalEngine {
     this.#reclaimer = this.#newReclaimer();
     const { roller, trimmer, compactor } = this;
     this.retentionRounds = new RetentionScheduler(options, { clock, logger, shards, roller, trimmer, compactor });
+    const { rounds } = this.retentionRounds;
+    this.#cleaner = new FullDiskCleaner({ clock, logger, shards, rounds, reclaimer: this.#reclaimer });
     this.tierer = this.#objects && this.#newTierer(this.#objects, indexes);
 
     // Corruption detection and repair.
@@ -182,7 +186,7 @@ export class JournalEngine {
     }
     const { all: disks } = this.disks;
     const onChecked = disks.length > 1 ? () => void this.mover.run() : undefined;
-    for (const disk of disks) await disk.start(onChecked);
+    for (const disk of disks) await disk.start(onChecked, () => this.#cleaner.request());
     this.retentionRounds.rounds.start();
     this.tierer?.rounds.start();
     this.segmentRepair.rounds.start();
@@ -273,10 +277,12 @@ export class JournalEngine {
       remote,
       directory,
       disks,
+      reader: this.reader,
       roller,
       trimmer,
       compactor,
       diskReserveBytes: options.diskReserveBytes,
+      isTiered: this.#deps.objects !== undefined,
       segmentBytesOf: ({ config }) => segmentBytesOf(config, options),
     });
   }

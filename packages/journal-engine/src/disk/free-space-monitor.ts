@@ -1,5 +1,8 @@
 // Monitors free disk space. Makes the disk read-only before it is full, and writable again when space is freed.
 //
+// A burst can write more than the reserve between two periodic checks. So each append claims its space first, which
+// brings the next check forward.
+//
 // Other processes can use up the disk reserve, but startup needs space to replay the WAL and write a checkpoint. Part
 // of the reserve is therefore allocated as a ballast file, which is deleted when the node starts on a full disk.
 
@@ -9,6 +12,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { StorageError } from '@robustmq/storage-adapter';
 import { type Disk, DiskSpaceReserve, nextSpaceLookMs } from '@robustmq/wal';
 import type { DiskState } from '../model/disk-state.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
@@ -20,6 +24,9 @@ const RESUME_FACTOR = 1.25;
  * unflushed.
  */
 const BALLAST_BYTES_MAX = 8 * MiB;
+
+/** The share of the reserve that must remain after an append. */
+const UNTOUCHED = { ordinary: 3 / 4, freesSpace: 1 / 2 } as const;
 
 export interface FreeSpaceOptions {
   readonly directory: string;
@@ -38,6 +45,11 @@ export class FreeSpaceMonitor {
   #freeSpace: (() => Promise<void>) | undefined;
   /** The most recent periodic check. */
   #checking: Promise<void> = Promise.resolve();
+  #earlyCheck: Promise<void> | undefined;
+  /** The space that appends have claimed since the start, and how much of it the last check reflects. */
+  readonly #claimed = { bytes: 0, checkedBytes: 0 };
+  /** Returns the claimed space that is not written yet. */
+  pendingBytes = (): number => 0;
   /** The free bytes at the last check. */
   freeBytes = Number.MAX_SAFE_INTEGER;
 
@@ -75,20 +87,51 @@ export class FreeSpaceMonitor {
     this.#stopped = true;
     this.#timer?.cancel();
     await this.#checking;
+    await this.#earlyCheck;
+  }
+
+  /** Claims the space for an append, or returns the error if it would take too much of the reserve. */
+  claim(bytes: number, kind: keyof typeof UNTOUCHED): StorageError | undefined {
+    const { directory, diskReserveBytes } = this.#options;
+    const fits = diskReserveBytes === 0 || this.#expectedFreeBytes - 2 * bytes >= diskReserveBytes * UNTOUCHED[kind];
+    this.noteAccepted(fits ? bytes : 0);
+    if (fits) return undefined;
+    const leftMiB = Math.max(0, Math.floor(this.#expectedFreeBytes / MiB));
+    const why = `${directory} has ${leftMiB} MiB left after the pending writes, and must keep its reserve`;
+    return new StorageError('DISK_FULL', `${why}. Retry later, or free space there`);
+  }
+
+  /** Counts bytes that go to the WAL and then to a segment. */
+  noteAccepted(bytes: number): void {
+    const { diskReserveBytes } = this.#options;
+    this.#claimed.bytes += 2 * bytes;
+    if (diskReserveBytes === 0 || this.#stopped || this.#expectedFreeBytes >= (this.freeBytes + diskReserveBytes) / 2)
+      return;
+    this.#earlyCheck ??= this.check().finally(() => {
+      this.#earlyCheck = undefined;
+    });
+  }
+
+  get #expectedFreeBytes(): number {
+    return this.freeBytes - (this.#claimed.bytes - this.#claimed.checkedBytes);
   }
 
   async check(): Promise<void> {
     const { disk, state } = this.#deps;
     const { directory, diskReserveBytes } = this.#options;
+    const writtenBytes = this.#claimed.bytes - this.pendingBytes();
     try {
       this.freeBytes = Math.min(await disk.freeBytes(directory), Number.MAX_SAFE_INTEGER);
     } catch (error) {
       this.#failures.log({}, `cannot determine the free space of ${directory}: ${errorMessage(error)}`);
       return;
     }
+    this.#claimed.checkedBytes = writtenBytes;
+    const hasReserve = diskReserveBytes > 0 && this.freeBytes >= diskReserveBytes * UNTOUCHED.freesSpace;
     const lackingBytes = diskReserveBytes * RESUME_FACTOR - this.freeBytes;
     if (lackingBytes <= 0) state.becomeWritable();
-    else if (this.freeBytes < diskReserveBytes || state.refusal()) state.becomeReadOnly(this.#shortage(lackingBytes));
+    else if (this.freeBytes < diskReserveBytes || state.refusal())
+      state.becomeReadOnly(this.#shortage(lackingBytes), { hasReserve });
   }
 
   #shortage(lackingBytes: number): string {

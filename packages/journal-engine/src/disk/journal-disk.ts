@@ -60,20 +60,25 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
   readonly #logger: Logger;
 
   constructor(options: JournalDiskOptions, opened: OpenDisk, deps: JournalDiskDeps) {
-    const { wal, files, state, replica } = opened;
+    const { wal, files, state, replica, guard } = opened;
     const { clock, logger, indexes, transport, shards: all, damaged } = deps;
     this.#opened = opened;
     this.#shards = all;
     this.#logger = logger;
     this.cache = new TailCache(options.tailCacheBytes);
     const memory = new BatchMemoryPool(options.tailCacheBytes);
-    this.writer = new WalBatchWriter(options, { clock, wal, state, cache: this.cache, memory });
+    const claimSpace = guard.claim.bind(guard);
+    this.writer = new WalBatchWriter(options, { clock, wal, state, claimSpace, cache: this.cache, memory });
     const { writer, cache } = this;
+    guard.pendingBytes = () => 2 * writer.budget.inflightBytes + writer.budget.unwrittenBytes;
     this.store = new ReplicaStore(options, {
       wal,
       state,
       logger,
-      stored: (segment, bytes) => writer.stored(segment, bytes),
+      stored: (segment, bytes) => {
+        guard.noteAccepted(bytes);
+        writer.stored(segment, bytes);
+      },
     });
     for (const copy of opened.copies) this.store.add(copy);
     const { store } = this;
@@ -141,9 +146,12 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
     for (const handle of this.#shards.all()) if (handle.disk === this) yield handle;
   }
 
-  /** Starts monitoring free space. Calls `looked` after each check. */
-  async start(onChecked: (() => void) | undefined): Promise<void> {
-    await this.#opened.guard.start(onChecked, () => this.flusher.shrinkWal());
+  /** Starts monitoring free space. Calls `onChecked` after each check, and `onFull` if that finds the disk full. */
+  async start(onChecked: (() => void) | undefined, onFull: () => void): Promise<void> {
+    await this.#opened.guard.start(onChecked, () => {
+      onFull();
+      return this.flusher.shrinkWal();
+    });
   }
 
   /**

@@ -2,7 +2,8 @@
 //
 // Invariants:
 //   - `failed` is permanent. No append is acknowledged after a sync error.
-//   - A disk that is low on space is `read-only`. It rejects only appends, until space is freed.
+//   - A disk that is low on space is `read-only`. It rejects only appends, until space is freed. Those that free
+//     space may still use a part of its reserve.
 //   - A hung disk also reports `read-only`, so that placement avoids it. But it does not reject appends. Its pending
 //     writes have no outcome yet, and other replicas may still acknowledge the appends.
 
@@ -21,6 +22,8 @@ export class DiskState {
   #status: DiskStatus = { kind: 'writable' };
   /** The reason for the hang, or undefined if the disk is not hung. */
   #hanging: string | undefined;
+  /** Whether a read-only disk accepts the appends that free space. */
+  #hasReserve = false;
 
   constructor(directory: string, logger: Logger) {
     this.#directory = directory;
@@ -52,6 +55,11 @@ export class DiskState {
     }
   }
 
+  /** Like refusal(), for an append that may use the reserve. */
+  reserveRefusal(): StorageError | undefined {
+    return this.#hasReserve && !this.failed ? undefined : this.refusal();
+  }
+
   /** Marks the disk as failed and returns the error for all later appends. */
   fail(cause: unknown): StorageError {
     const error = this.#failure(this.#status.kind === 'failed' ? this.#status.cause : cause);
@@ -62,7 +70,8 @@ export class DiskState {
   }
 
   /** Makes the disk read-only. Later calls update the reason without logging it. */
-  becomeReadOnly(reason: string): void {
+  becomeReadOnly(reason: string, { hasReserve = false } = {}): void {
+    this.#hasReserve = hasReserve;
     if (this.failed) return; // failure is permanent
     const isNew = this.#status.kind === 'writable';
     this.#status = { kind: 'read-only', reason };

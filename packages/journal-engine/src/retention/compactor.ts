@@ -87,6 +87,10 @@ export class Compactor {
     await running;
   }
 
+  isCompacting({ uid }: ShardLog): boolean {
+    return this.#running.has(uid);
+  }
+
   get isStopped(): boolean {
     return this.#stopped;
   }

@@ -73,6 +73,14 @@ export class ShardTrimmer {
     await this.#trim(handle, { before, by });
   }
 
+  /** Deletes the segments that were still open when the log start passed them. Throws like trim(). */
+  async removeTrimmed(handle: ShardHandle): Promise<void> {
+    const { log } = handle;
+    const before = log.logStart;
+    while (this.#leadingClosed(log, ({ endOffset }) => endOffset <= before).length > 0)
+      await this.#trimSome(handle, { before, by: undefined });
+  }
+
   async #trim(handle: ShardHandle, trim: Trim): Promise<void> {
     const { log } = handle;
     this.#unconfirmed.delete(log);

@@ -1,14 +1,21 @@
 // Deletes the records that a shard's user has declared unneeded, by merging the segments that mostly consist of them.
 //
 // Invariants:
-//   - Only requested records and those below the log start are deleted.
+//   - Only requested records, those below the log start, and those that a newer one of their key replaces are deleted.
 //   - A merged segment keeps its last record. A search by time, also that of earlier releases, expects a record at a
 //     segment's last timestamp. Without one it would skip the later segments, and retention would delete them.
 //   - A merge takes at most half of the free space of the fullest disk.
 
+import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import { countReclaimable, type ReclaimRequest, type ShardSpace, StorageError } from '@robustmq/storage-adapter';
+import {
+  countReclaimable,
+  parseOffset,
+  type ReclaimRequest,
+  type ShardSpace,
+  StorageError,
+} from '@robustmq/storage-adapter';
 import { BatchCursor } from '../batch/batch-decoder.js';
 import { BATCH_HEADER_BYTES } from '../batch/batch-format.js';
 import type { NodeDiskSet } from '../disk/node-disk-set.js';
@@ -21,6 +28,7 @@ import type { Segment } from '../segment/segment.js';
 import type { ShardHandle } from '../shard/open-shard-handles.js';
 import type { SegmentRoller } from '../shard/segment-roller.js';
 import type { ShardLog } from '../shard/shard-log.js';
+import type { ShardReader } from '../shard/shard-reader.js';
 import type { Compactor } from './compactor.js';
 import { reclaimRuns, type SurveyedSegment } from './reclaim-plan.js';
 import type { ShardTrimmer } from './shard-trimmer.js';
@@ -29,10 +37,13 @@ interface SpaceReclaimerDeps extends WholeSegmentDeps {
   readonly clock: Clock;
   readonly disks: NodeDiskSet;
   readonly directory: Pick<NodeListCache, 'known' | 'copiesFor'>;
+  readonly reader: ShardReader;
   readonly roller: SegmentRoller;
   readonly trimmer: ShardTrimmer;
   readonly compactor: Compactor;
   readonly diskReserveBytes: number;
+  /** With an object store, tiering frees the local disk instead of merges. */
+  readonly isTiered: boolean;
   readonly segmentBytesOf: (log: ShardLog) => number;
 }
 
@@ -43,6 +54,7 @@ const LIVE_RATIO_MAX = { routine: 1 / 2, urgent: 7 / 8 } as const;
 const ACTIVE_RATIO_MIN = 1 / 64;
 /** The wait for a rolled segment to be closed in the metadata. A later request gets a segment that takes longer. */
 const CLOSE_WAIT = { attempts: 100, pauseMs: 20 } as const;
+const SCAN_PAGE = { maxRecords: 4096, maxBytes: MiB } as const;
 
 export class SpaceReclaimer {
   readonly #deps: SpaceReclaimerDeps;
@@ -77,6 +89,50 @@ export class SpaceReclaimer {
       const examinedBytes = sizeOf(log.segments.filter(({ endOffset }) => endOffset <= examinedTo));
       this.#deps.trimmer.sizeDelayOf(log).onReclaimed(examinedTo, examinedBytes - retentionBytes);
     });
+  }
+
+  /** If appends are rejected, frees the records that the shard has trimmed or replaced. Throws like reclaim(). */
+  async freeDeleted(handle: ShardHandle): Promise<'done' | 'later'> {
+    const { log } = handle;
+    const { compactor, disks, trimmer, isTiered } = this.#deps;
+    const isCompacted = log.config.cleanup === 'compact';
+    if (!this.#isFull(handle) || compactor.isCompacting(log)) return 'later';
+    if (!isCompacted && (log.segments[0]?.baseOffset ?? 0) >= log.logStart) return 'done';
+    const errors: unknown[] = [];
+    await compactor.exclusively(log, async () => {
+      const request = { bounds: [], examinedTo: log.logStart, urgency: 'urgent' } as const;
+      await disks.flush();
+      const replaced = { ...request, bounds: isCompacted ? await this.#replacedIn(log) : [] };
+      await this.#closeActive(log, replaced);
+      await disks.flush();
+      await trimmer.removeTrimmed(handle);
+      if (isCompacted || !isTiered) await this.#mergeSparse(handle, replaced, (error) => errors.push(error));
+    });
+    if (errors.length > 0) throw errors[0];
+    return 'done';
+  }
+
+  /** Returns the bounds of the records whose key has a newer record. */
+  async #replacedIn(log: ShardLog): Promise<number[]> {
+    const { reader, compactor } = this.#deps;
+    const newest = new Map<string, number>();
+    const replaced: number[] = [];
+    const end = log.committedEnd;
+    for (let from = log.logStart; from < end; ) {
+      if (compactor.isStopped) throw new StorageError('UNAVAILABLE', 'the journal is closing');
+      const { records, next } = await reader.read(log, { from: parseOffset(from), ...SCAN_PAGE });
+      for (const { key, offset } of records) {
+        const older = key === undefined ? undefined : newest.get(key);
+        if (older !== undefined) replaced.push(older);
+        if (key !== undefined) newest.set(key, offset);
+      }
+      from = next;
+    }
+    const bounds: number[] = [];
+    for (const offset of Float64Array.from(replaced).sort())
+      if (bounds.at(-1) === offset) bounds[bounds.length - 1] = offset + 1;
+      else bounds.push(offset, offset + 1);
+    return bounds;
   }
 
   async #closeActive(log: ShardLog, request: ReclaimRequest): Promise<void> {

@@ -29,6 +29,7 @@ import type {
   ShardId,
 } from '@robustmq/storage-adapter';
 import { StorageError } from '@robustmq/storage-adapter';
+import { freesSpace } from '@robustmq/storage-adapter/internal';
 import { encodeBody, producerBytes, recordBytes } from '../batch/batch-encoder.js';
 import { BATCH_HEADER_BYTES } from '../batch/batch-format.js';
 import { assertProducer } from '../batch/producer-codec.js';
@@ -158,10 +159,12 @@ export class ShardLog implements BatchSource {
   }
 
   /** The hot path. Never throws; rejects with a StorageError. */
-  append(records: readonly AppendRecord[], { producer, ifEnd }: AppendOptions = {}): Promise<AppendResult> {
+  append(records: readonly AppendRecord[], { producer, ifEnd, priority }: AppendOptions = {}): Promise<AppendResult> {
     try {
       const bytes = recordBytes(records);
-      const refusal = this.#refusal() ?? this.#writer.refusal(bytes);
+      // Followers keep their reserve.
+      const kind = !this.isReplicated && freesSpace({ priority, records }) ? 'freesSpace' : 'ordinary';
+      const refusal = this.#refusal() ?? this.#writer.admit(bytes, kind);
       if (refusal) return Promise.reject(refusal);
       if (producer || ifEnd !== undefined) return this.#appendAlone(records, { producer, ifEnd }, bytes);
       const accepted = this.#accept(records, bytes);

@@ -22,6 +22,8 @@ export interface BatchWriterDeps {
   readonly clock: Clock;
   readonly wal: Wal;
   readonly state: DiskState;
+  /** Claims disk space for an append, or returns the error. */
+  readonly claimSpace: (bytes: number, kind: 'ordinary' | 'freesSpace') => StorageError | undefined;
   readonly cache: TailCache;
   readonly memory: BatchMemoryPool;
 }
@@ -73,9 +75,11 @@ export class WalBatchWriter<Log extends BatchSource> {
     this.#listener = listener;
   }
 
-  /** Returns the error with which an append of this size is currently rejected, if any. */
-  refusal(bytes: number): StorageError | undefined {
-    return this.#deps.state.refusal() ?? this.budget.refusal(bytes);
+  /** Returns the error with which an append of this size is rejected. Otherwise it claims its disk space. */
+  admit(bytes: number, kind: 'ordinary' | 'freesSpace'): StorageError | undefined {
+    const { state, claimSpace } = this.#deps;
+    const refusal = kind === 'freesSpace' ? state.reserveRefusal() : state.refusal();
+    return refusal ?? this.budget.refusal(bytes) ?? claimSpace(bytes, kind);
   }
 
   /** Schedules the shard's batch for the end of this event-loop iteration. */
@@ -98,7 +102,7 @@ export class WalBatchWriter<Log extends BatchSource> {
     this.#outstanding++;
     try {
       // After a rejected batch, reject all further batches until its shard has been notified and has rolled back.
-      const refused = this.#deps.state.refusal() ?? this.#refusing;
+      const refused = this.#deps.state.reserveRefusal() ?? this.#refusing;
       if (refused) throw refused;
       const { parts, lastCrc } = walParts(batch.buffer);
       const onDurable = (error?: WalError) => {

@@ -1,0 +1,3 @@
+// Helpers for the other RobustMQ packages. They are not public API.
+
+export { freesSpace } from './contract/reclaim.js';
