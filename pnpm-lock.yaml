@@ -1040,6 +1040,9 @@ importers:
       '@robustmq/meta-raft':
         specifier: workspace:*
         version: link:../../packages/meta-raft
+      '@robustmq/mqtt-broker':
+        specifier: workspace:*
+        version: link:../../packages/mqtt-broker
       '@robustmq/node-runtime':
         specifier: workspace:*
         version: link:../../packages/node-runtime
