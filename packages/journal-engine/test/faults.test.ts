@@ -65,6 +65,51 @@ describe('a full disk', () => {
     await journal.close();
   });
 
+  it('is anticipated in a burst between two checks', async () => {
+    const world = new SimulatedJournal({ diskReserveBytes: 1 << 20, diskCheckIntervalMs: 1000 });
+    world.disk.capacityBytes = 4 << 20;
+    const journal = await world.start();
+    const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
+    await Promise.allSettled(
+      Array.from({ length: 100 }, () => journal.storage.append(shard, texts('x'.repeat(50_000)))),
+    );
+    await journal.checkpoint();
+    expect(world.disk.capacityBytes - world.disk.usedBytes).toBeGreaterThan(1 << 19);
+    await journal.close();
+  });
+
+  it.each(['delete', 'compact'] as const)('returns the deleted records of an open segment (%s)', async (cleanup) => {
+    const options = { diskReserveBytes: 1 << 20, diskCheckIntervalMs: 1000, walFileBytes: 1 << 16 };
+    const world = new SimulatedJournal(options);
+    world.disk.capacityBytes = 4 << 20;
+    const journal = await world.start();
+    const { storage } = journal;
+    const shard = await storage.createShard('s', { cleanup });
+    const keys: string[] = [];
+    const append = (key: string) => storage.append(shard, [{ key, payload: 'x'.repeat(20_000) }]);
+    for (let count = 0; count < 500 && journal.status.kind === 'writable'; count++) {
+      await append(String(count)).then(
+        () => keys.push(String(count)),
+        () => {},
+      );
+      await journal.checkpoint();
+    }
+    await world.clock.advanceAndSettle(1000);
+    await expect(append('next')).rejects.toMatchObject({ code: 'DISK_FULL' });
+    const last = keys.pop() ?? '';
+    if (cleanup === 'delete') await storage.trim(shard, keys.length);
+    else
+      await storage.append(
+        shard,
+        keys.map((key) => ({ key, payload: '' })),
+      );
+    for (let count = 0; count < 100; count++) await world.clock.advanceAndSettle(100);
+    expect(world.disk.usedBytes).toBeLessThan(3 << 19);
+    await append('next');
+    expect((await storage.readByKey(shard, { key: last }))?.payload).toHaveLength(20_000);
+    await journal.close();
+  });
+
   it('that is detected while a batch is being synced does not displace that batch', async () => {
     const { disk, clock, meta } = new SimulatedJournal();
     const options = { directory: '/data', diskReserveBytes: 0, walFileBytes: 64 * 1024 };

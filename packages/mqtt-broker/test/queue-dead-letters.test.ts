@@ -2,6 +2,7 @@
 
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
+import { StorageError } from '@robustmq/storage-adapter';
 import { QueueDeadLetters } from '../src/dead-letters/queue-dead-letters.js';
 import type { Discard } from '../src/losses/discard.js';
 import { PacketType } from '../src/protocol/packets.js';
@@ -244,6 +245,20 @@ it.each([
   const stored = (await letters()).map(({ payload }) => payload[0]);
   expect([stored.length > 1, stored, handler.mock.calls.length]).toEqual([true, [...stored.keys()], 41]);
   await done(worker.close());
+});
+
+it('does not run a job again after a crash on a full disk, although its dead letter was not stored', async () => {
+  await start();
+  await done(test.broker.publish({ topicName: 'jobs/0', payload: '', qos: 1 }));
+  const append = test.storage.append.bind(test.storage);
+  const full = jest.spyOn(test.storage, 'append').mockImplementation(async (shard, records, options) => {
+    if (options?.priority !== 'reclaim') throw new StorageError('DISK_FULL', 'the disk is full');
+    return await append(shard, records, options);
+  });
+  expect(await fail()).toEqual(['jobs/0']);
+  await test.kill();
+  full.mockRestore();
+  expect([await work(ReasonCode.success), await deadTopics()]).toEqual([[], ['jobs/0']]);
 });
 
 it('refuses a selection that could be mistaken for all, and an unknown queue', async () => {

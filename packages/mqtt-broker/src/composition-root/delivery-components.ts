@@ -162,7 +162,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
     jobMemory,
     policies: sharePolicies,
     strategyFor,
-    deadLetter: (letter): Promise<void> => later.deadLetters().store(letter),
+    deadLetter: (letter, progress): Promise<void> => later.deadLetters().store(letter, progress),
     tryDeadLetter: (letter, progress): Promise<void> => later.deadLetters().storeOnce(letter, progress),
   });
   // Carries the state of jobs from one group coordinator to the next.

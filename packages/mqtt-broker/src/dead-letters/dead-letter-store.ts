@@ -59,8 +59,7 @@ export class DeadLetterStore {
    * Retries until the dead letter is stored. Rejects if the broker closes or the group loses its delivery limit first,
    * in which case the group must keep the message.
    */
-  async store(failed: FailedMessage): Promise<void> {
-    const progress = { isAdded: false };
+  async store(failed: FailedMessage, progress = { isAdded: false }): Promise<void> {
     await retry(() => this.storeOnce(failed, progress), {
       clock: this.#deps.clock,
       delays: RETRY_MS,

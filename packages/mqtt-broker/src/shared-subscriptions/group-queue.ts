@@ -72,7 +72,7 @@ export interface GroupQueueDeps extends JobHistoryDeps {
   readonly jobMemory: JobMemory;
   readonly inboxes: Pick<MemberInboxes, 'canTake' | 'offer'>;
   /** Retries until the dead letter is stored. If it rejects, the message is delivered again. */
-  readonly deadLetter: (letter: GivenUpMessage) => Promise<void>;
+  readonly deadLetter: (letter: GivenUpMessage, progress?: PendingLetter['progress']) => Promise<void>;
   /** Makes one attempt to store a dead letter. */
   readonly tryDeadLetter: (letter: GivenUpMessage, progress: PendingLetter['progress']) => Promise<void>;
 }
@@ -670,7 +670,7 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
   close(): void {
     this.#isClosed = true;
     this.#schedule.close();
-    this.#deadLetters.close();
+    void this.#archiveAfterEnd(this.#deadLetters.close());
     for (const item of this.#delayedInMemory) this.#hold(item, -1);
     this.#delayedInMemory.clear();
     this.#takeWaiting();
@@ -831,9 +831,9 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
     const mustWait = this.#deadLetters.size > 0 && this.#canUnloadLetter(item) && failure.cause !== 'tooLarge';
     if (!mustWait && (await this.#archive(letter)) === 'ended') return;
     if (mustWait) await Promise.resolve(); // the message may still be being dispatched
-    if (this.#isClosed) return;
     item.unload();
-    this.#deadLetters.add(letter);
+    if (this.#isClosed) await this.#archiveAfterEnd([letter]);
+    else this.#deadLetters.add(letter);
   }
 
   /** A delegate's assigned message holds back the coordinator's cursor. */
@@ -844,22 +844,15 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
 
   /** Stores the dead letter of a loaded message. A message that cannot be read again waits here, with its payload. */
   async #archive({ item, failure, progress }: PendingLetter): Promise<'ended' | 'refused'> {
-    const { message, history } = item;
+    const { message } = item;
     const { deadLetter, tryDeadLetter } = this.#deps;
     const mayWait = this.#canUnloadLetter(item);
-    const reason = describeFailure(failure);
-    const letter = {
-      name: this.#source.name,
-      message,
-      reason,
-      attempts: history.attempts,
-      jobId: this.history.idOf(item),
-    };
+    const letter = this.#givenUp(item, message, failure);
     this.#archiving++;
     this.#hold(item, 1);
     if (failure.cause === 'tooLarge') await Promise.resolve(); // the message may still be being dispatched
     try {
-      await (mayWait ? tryDeadLetter(letter, progress) : deadLetter(letter));
+      await (mayWait ? tryDeadLetter(letter, progress) : deadLetter(letter, progress));
       this.#finish(item);
     } catch (error) {
       // A handler's job needs no delivery limit to become a dead letter.
@@ -878,6 +871,24 @@ export class GroupQueue implements GroupOutcomes, GuardedQueue {
       this.#wakeSoon();
     }
     return 'ended';
+  }
+
+  #givenUp(item: GroupMessage, message: OutgoingMessage, failure: Failure): GivenUpMessage {
+    const { attempts } = item.history;
+    const jobId = item.id ?? this.#deps.jobIds.of(message, item.at);
+    return { name: this.#source.name, message, reason: describeFailure(failure), attempts, jobId };
+  }
+
+  /** The backlog ends with its group, so as many waiting dead letters as fit into memory move there. */
+  async #archiveAfterEnd(letters: readonly PendingLetter[]): Promise<void> {
+    for (const { item, failure, progress } of letters.slice(0, HELD_MAX.messages)) {
+      if (this.#node.isPaused || !this.#isWithinHeldMax) return;
+      const message = item.at === undefined || item.isLoaded ? 'absent' : await this.#source.reread(item.at);
+      if (typeof message === 'string') continue;
+      this.#hold({ message }, 1);
+      const release = () => this.#hold({ message }, -1);
+      void this.#deps.deadLetter(this.#givenUp(item, message, failure), progress).then(release, release);
+    }
   }
 
   async #archiveAgain(letter: PendingLetter): Promise<'ended' | 'refused' | 'unreadable'> {

@@ -8,7 +8,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
-import type { AppendRecord, ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import { type AppendRecord, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { DataLossReporter } from '../losses/data-loss-reporter.js';
 import { readRecords } from '../losses/read-skipping-lost-records.js';
 import { decodeJobRecord, encodeJobRecord, type JobRecord } from './job-record.js';
@@ -131,16 +131,13 @@ export class JobStore {
 
   /** Returns whether it has succeeded. */
   async #write(): Promise<boolean> {
-    const { storage } = this.#deps;
     const keys = this.#dirty;
     this.#dirty = new Set();
     try {
-      for (const batch of this.#batchesOf(keys)) {
-        this.#shard ??= await storage.createShard(this.#shardName, SHARD_CONFIG);
-        await storage.append(this.#shard, batch);
-      }
+      await this.#append(keys);
       return true;
     } catch (error) {
+      if (error instanceof StorageError && error.code === 'DISK_FULL') await this.#writeDead(keys);
       for (const key of this.#dirty) keys.add(key);
       this.#dirty = keys;
       this.#log.log(
@@ -148,6 +145,25 @@ export class JobStore {
         'the attempts of jobs cannot be stored, so a restart may repeat some',
       );
       return false;
+    }
+  }
+
+  /** These use the disk reserve. Otherwise a restart would run a job again after the later jobs of its key. */
+  async #writeDead(keys: Set<string>): Promise<void> {
+    const dead = [...keys].filter((key) => key !== MARKER_KEY && this.#recordOf(key)?.status.state === 'dead');
+    try {
+      await this.#append(dead, 'reclaim');
+      for (const key of dead) keys.delete(key);
+    } catch {
+      // They stay among the keys.
+    }
+  }
+
+  async #append(keys: Iterable<string>, priority?: 'reclaim'): Promise<void> {
+    const { storage } = this.#deps;
+    for (const batch of this.#batchesOf(keys)) {
+      this.#shard ??= await storage.createShard(this.#shardName, SHARD_CONFIG);
+      await storage.append(this.#shard, batch, { priority });
     }
   }
 
@@ -166,9 +182,13 @@ export class JobStore {
 
   #payloadOf(key: string): Buffer {
     if (key === MARKER_KEY) return this.#hasMarker ? Buffer.from('1') : TOMBSTONE;
-    const [queue, jobId] = splitKey(key);
-    const record = this.#queues.get(queue)?.get(jobId);
+    const record = this.#recordOf(key);
     return record === undefined ? TOMBSTONE : encodeJobRecord(record);
+  }
+
+  #recordOf(key: string): JobRecord | undefined {
+    const [queue, jobId] = splitKey(key);
+    return this.#queues.get(queue)?.get(jobId);
   }
 }
 

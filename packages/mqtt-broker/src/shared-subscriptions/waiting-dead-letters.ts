@@ -62,8 +62,11 @@ export class WaitingDeadLetters {
     return removed.map(({ item }) => item);
   }
 
-  close(): void {
-    for (const letter of this.#letters) this.#delete(letter);
+  /** Removes and returns all. */
+  close(): PendingLetter[] {
+    const letters = [...this.#letters];
+    for (const letter of letters) this.#delete(letter);
+    return letters;
   }
 
   #delete(letter: PendingLetter): void {
