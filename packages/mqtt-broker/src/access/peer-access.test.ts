@@ -42,9 +42,32 @@ it.each([
   expect(access(own, withRules(...peer)).contests(filter)).toBe(isContested);
 });
 
-it('with other logins, contests every denial, but no subscription that is partly readable by the same rules', () => {
+it('with unknown differences, contests every denial, but no subscription that is partly readable by the same rules', () => {
   const { contests } = access([RED], { rules: [], hasOthers: true });
   expect(['blue/#', '#', 'red/#'].map(contests)).toEqual([true, false, false]);
+});
+
+const DENY_BLUE = 'deny all blue/#';
+it.each([
+  [[], [RED], 'blue/#', false],
+  [['logins'], [RED], 'blue/#', false],
+  [['names'], [RED], 'blue/#', true],
+  [['loginRules'], [RED], 'blue/#', true],
+  [['loginRules'], [DENY_BLUE, RED], 'blue/#', false],
+  [['parts'], [RED], 'blue/#', true],
+  [['parts'], [RED], 'blue/a', false],
+  [['unknown'], [DENY_BLUE, RED], 'blue/#', true],
+] as const)('with differences in %j, a denial by the shared rules %j of %s is contested: %s', (...row) => {
+  const [ruleInputs, rules, filter, isContested] = row;
+  expect(access([...rules], { rules: [], hasOthers: true, ruleInputs }).contests(filter)).toBe(isContested);
+});
+
+it('with other logins, contests the denial of an anonymous client, of an authorizer, and of rules that differ', () => {
+  const differences = { rules: [], hasOthers: true, ruleInputs: ['logins'] } as const;
+  const anonymous = identityOf({ clientId: 'billing', username: undefined });
+  expect(access([RED], differences, anonymous).contests('blue/#')).toBe(true);
+  expect(access([RED], differences).peers.contests(ann, 'red/a', { topicFilter: 'red/a' }, true)).toBe(true);
+  expect(access([RED], { ...differences, rules: withRules(RED, BLUE).rules }).contests('blue/#')).toBe(true);
 });
 
 it('publishes a due message that a peer would publish', () => {

@@ -1,8 +1,9 @@
 // Tells whether another broker would keep what the access settings of this one deny. Each broker of a server may read
 // its own file. While those differ, a denial refuses the client, and deletes nothing. The same holds for an
-// anonymous client that this broker may know by name after its restart.
+// anonymous client that this broker may know by name after its restart. A denial by rules that all brokers share is final,
+// unless a differing setting changes what those rules decide.
 
-import { overlaps } from '../protocol/topic-filter.js';
+import { covers, overlaps } from '../protocol/topic-filter.js';
 import { type Acl, type AclDefault, plainNamesOf } from './acl.js';
 import { type AclRule, filtersFor, parseConfiguredRule, widenRule } from './acl-rule.js';
 import type { ClientIdentity } from './authorizer.js';
@@ -12,11 +13,23 @@ export interface ConfiguredRules {
   readonly default: AclDefault;
 }
 
+/**
+ * @internal A difference because of which a broker with the same rules may allow more:
+ *   - `names`: it may know a client by another name.
+ *   - `logins`: it may know an anonymous client by name, or get other rules and claims for a login that has some.
+ *   - `loginRules`: it may take rules from a login that has none here.
+ *   - `parts`: it may grant a subscription that is partly readable.
+ *   - `unknown`: its rules are not known, or may use other claims.
+ */
+export type RuleInput = 'names' | 'logins' | 'loginRules' | 'parts' | 'unknown';
+
 /** @internal How the other brokers differ from this one. */
 export interface AccessDifferences {
   readonly rules: readonly ConfiguredRules[];
   /** Whether logins or authorizers differ. Their verdicts on another broker are unknown. */
   readonly hasOthers: boolean;
+  /** How those differences affect the verdicts of the rules. Default: `unknown`. */
+  readonly ruleInputs?: readonly RuleInput[];
   /** This broker's earlier and current rules, while its first login awaits a restart. */
   readonly pendingLogin?: { readonly before: ConfiguredRules; readonly after: ConfiguredRules } | undefined;
 }
@@ -63,7 +76,8 @@ export class PeerAccess {
     const aroundLogin = client.username === undefined ? this.#aroundLogin : undefined;
     if (!hasOthers && this.#peers.length === 0 && aroundLogin === undefined) return false;
     if (!isDenied && this.#own.mayRead(client, filter) === 'allow') return false;
-    if (hasOthers && (isDenied || client.loginPermissions !== undefined)) return true;
+    const isDoubtful = hasOthers && (isDenied || client.loginPermissions !== undefined);
+    if (isDoubtful && !this.#followsFromRules(client, filter, request, { isDenied })) return true;
     const mayApply = (own: string): boolean => overlaps(own, filter) || filter.startsWith('$');
     const keepsMore = ({ acl, widening }: PeerAcl): boolean => {
       if (acl.maySubscribe(client, filter, request) === 'deny') return false;
@@ -71,6 +85,29 @@ export class PeerAccess {
       return widening.some((rule) => filtersFor(rule, plainNamesOf(client)).some(mayApply));
     };
     return this.#peers.some(keepsMore) || aroundLogin?.every(keepsMore) === true;
+  }
+
+  /** Whether the same rules give the same verdict on every broker, whatever else differs. */
+  #followsFromRules(
+    client: ClientIdentity,
+    filter: string,
+    request: { topicFilter: string },
+    { isDenied }: { readonly isDenied: boolean },
+  ): boolean {
+    const { ruleInputs = ['unknown'] } = this.#differences;
+    // An authorizer's verdict is unknown elsewhere, and so are the share rules and consumers.
+    if (request.topicFilter.startsWith('$share/')) return false;
+    if (isDenied && this.#own.maySubscribe(client, filter, request) !== 'deny') return false;
+    const [verdict, denied = ''] = this.#own.readRules(client, filter).server[0] ?? [];
+    const isDeniedByRule = verdict === 'deny' && covers(denied, filter);
+    const matters: Record<RuleInput, boolean> = {
+      names: true,
+      logins: client.username === undefined || client.loginPermissions !== undefined,
+      loginRules: !isDeniedByRule,
+      parts: !isDeniedByRule && /[+#]/.test(filter),
+      unknown: true,
+    };
+    return !ruleInputs.some((input) => matters[input]);
   }
 
   /** Whether the rules of another broker allow a will or a delayed message that those of this one deny. */

@@ -61,14 +61,32 @@ export const suppliedBy = (keys: readonly string[]): string[] =>
 
 const ALLOW_ALL = { rules: ['allow all #'], default: 'allow' } as const;
 
+type RuleInput = NonNullable<AccessDifferences['ruleInputs']>[number];
+
+/** The first pattern that matches a key applies. Other settings can only deny more than the rules do. */
+const RULE_INPUTS: readonly (readonly [RegExp, RuleInput | undefined])[] = [
+  [/^mqtt\.auth\.(session_takeover|client_ids|http\.(timeout|cache|deny_statuses))/, undefined],
+  [/^mqtt\.auth\.(jwt|http)\.(list_)?claims$/, 'unknown'],
+  [/^mqtt\.auth\.(jwt\.acl_claim|http\.acl_field|order)$/, 'loginRules'],
+  [/^mqtt\.auth\.(certificate_username|psk_username|jwt\.username_claim)$/, 'names'],
+  [/^mqtt\.(auth\.|plugins$)/, 'logins'],
+  [/^mqtt\.acl\.subscriptions$/, 'parts'],
+];
+
+const ruleInputOf = (key: string): RuleInput[] | RuleInput =>
+  RULE_INPUTS.find(([pattern]) => pattern.test(key))?.[1] ?? [];
+
 export function accessDifferences(config: Config, differences: readonly Difference[]): AccessDifferences {
   const ofRules = differences.filter(({ keys }) => keys.some((key) => RULE_KEYS.includes(key)));
   const lists = new Map(ofRules.map(({ broker: { acl } }) => [JSON.stringify(acl), acl ?? ALLOW_ALL]));
   const isOther = (key: string) =>
     /^(mqtt\.(acl\.|auth\.|plugins$)|queues\..*\.consumers$)/.test(key) && !RULE_KEYS.includes(key);
+  const hasUnknownRules = ofRules.some(({ broker }) => !broker.acl);
+  const otherKeys = differences.flatMap(({ keys }) => keys.filter(isOther));
   return {
     rules: [...lists.values()],
-    hasOthers: ofRules.some(({ broker }) => !broker.acl) || differences.some(({ keys }) => keys.some(isOther)),
+    hasOthers: hasUnknownRules || otherKeys.length > 0,
+    ruleInputs: hasUnknownRules ? ['unknown'] : [...new Set(otherKeys.flatMap(ruleInputOf))],
     pendingLogin: config.rulesBeforeLogin && { before: config.rulesBeforeLogin, after: enforcedRules(config) },
   };
 }

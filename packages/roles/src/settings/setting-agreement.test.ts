@@ -48,6 +48,17 @@ it('keeps messages for as long as any broker would, also one that is stopped, un
   ]);
 });
 
+it.each([
+  ['mqtt.auth.session_takeover=same-user', []],
+  ['mqtt.auth.anonymous=everywhere', ['logins']],
+  ['mqtt.acl.subscriptions=whole', ['parts']],
+])('tells how a peer with %s may apply the same rules', (setting, ruleInputs) => {
+  expect(broker([], [peer([setting])]).agreement.initial.accessDifferences).toMatchObject({
+    hasOthers: true,
+    ruleInputs,
+  });
+});
+
 it('with stored settings, counts neither a stopped broker nor one with an older revision', () => {
   const rules = ['mqtt.acl.rules=allow all #'];
   const keysBeside = (row: NodeRow) => broker([], [row], { revision: 5 }).keys();
