@@ -59,6 +59,23 @@ it.each(['t/1', '$replay/earliest/s/1'])('%s keeps its order if the resends are 
   }
 });
 
+it.each(Object.keys(CHANGES))('resends an expired message after a %s only at QoS 2', async (change) => {
+  const [cluster, a, b, c] = await threeBrokers();
+  running = cluster;
+  const device = await cluster.connect(b, durable('device', { acks: 'manual' }));
+  device.subscribe('t/1', { qos: 2 });
+  const publisher = await cluster.connect(a, { clientId: 'publisher' });
+  await cluster.pass(50);
+  for (const qos of [1, 2] as const)
+    publisher.publish('t/1', `${qos}`, { qos, properties: { messageExpiryInterval: 1 } });
+  await cluster.pass(1500);
+  expect(device.payloads).toEqual(['1', '2']);
+  await CHANGES[change]?.(cluster, b);
+  const resumed = await cluster.connect(c, durable('device'));
+  await cluster.pass(200);
+  expect(resumed.payloads).toEqual(['2']);
+});
+
 it('resends a QoS 2 message whose subscription has ended [MQTT-4.4.0-1]', async () => {
   const { cluster, b, c, device } = await withUnacknowledged('t/1');
   device.unsubscribe('t/1');

@@ -162,7 +162,8 @@ it.each(['idle', 'kill'] as const)('a narrower login loses the queued messages t
   await publish(await logIn(test, ALL), 'a/secret', 'b/2', 'a/2');
   expect(await received(test, second)).toEqual(['a/1', 'a/2']);
   await test.advance(2000);
-  expect((await new DeletionStore(test.meta).list()).reduce((sum, { messages }) => sum + messages, 0)).toBe(2);
+  // Two were queued, and the suspended subscription has missed `b/2`.
+  expect((await new DeletionStore(test.meta).list()).reduce((sum, { messages }) => sum + messages, 0)).toBe(3);
 });
 
 it('a takeover with narrower rules resends nothing that they deny, and stores them', async () => {

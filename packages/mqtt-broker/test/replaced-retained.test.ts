@@ -165,3 +165,19 @@ it('A QoS 0 message that waits for the session log is discarded with its connect
   await settle();
   expect(back.payloads).toEqual(['off', 'dim']);
 });
+
+it('Retained messages get a turn on a socket that other messages fill whenever it has drained', async () => {
+  const payload = Buffer.alloc(1024);
+  for (const topicName of TOPICS) void run.engine.publish({ topicName, payload, qos: 0, retain: true });
+  await settle();
+  const reader = await run.connect({ clientId: 'r' });
+  reader.congested = true;
+  reader.subscribe('r/+');
+  await settle();
+  expect(reader.received).toEqual([]);
+  reader.congested = false;
+  reader.link.onWritable();
+  reader.congested = true;
+  await settle();
+  expect(reader.received).toHaveLength(16);
+});

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { AccessStore } from '../src/index.js';
-import { encodeSubscribe } from '../src/protocol/encode.js';
+import { encodeSubscribe, encodeUnsubscribe } from '../src/protocol/encode.js';
 import type { QoS } from '../src/protocol/packets.js';
 import { TestBroker, type TestBrokerOptions, type TestClient } from '../src/testing/index.js';
 
@@ -31,9 +31,17 @@ async function start(options?: TestBrokerOptions) {
   return Object.assign(test, { publish, read });
 }
 
-function sendSubscribe(client: TestClient, topicFilter: string, qos: QoS = 1): void {
-  const request = { topicFilter, qos, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
+function sendSubscribe(client: TestClient, topicFilter: string, qos: QoS = 1, retainHandling: 0 | 2 = 0): void {
+  const request = { topicFilter, qos, noLocal: false, retainAsPublished: false, retainHandling };
   client.send(encodeSubscribe({ packetId: client.nextPacketId(), subscriptions: [request], properties: undefined }, 5));
+}
+
+function sendUnsubscribe(client: TestClient, filter: string): void {
+  client.send(encodeUnsubscribe({ packetId: client.nextPacketId(), topicFilters: [filter], properties: undefined }, 5));
+}
+
+function acknowledge(client: TestClient): void {
+  for (const one of client.take()) if (one.type === 'publish' && one.qos > 0) client.puback(one.packetId);
 }
 
 const arrived = (client: TestClient) => client.pending.flatMap((one) => (one.type === 'publish' ? one.topicName : []));
@@ -114,7 +122,8 @@ describe.each(['clean', 'persistent'] as const)('The retained messages of a %s s
     const client = await stalled(test);
     await test.publish('a/2', 'new', qos, false);
     await test.advance(2000);
-    expect(await test.read(client)).toEqual([STATE[0], STATE[2], 'a/2 new', STATE[1]]);
+    const rest = qos === 0 ? ['a/2 new', STATE[1]] : [STATE[1], 'a/2 new'];
+    expect(await test.read(client)).toEqual([STATE[0], STATE[2], ...rest]);
   });
 
   it('end with a deletion that has overtaken a value that waited', async () => {
@@ -213,7 +222,103 @@ describe.each(['clean', 'persistent'] as const)('The retained messages of a %s s
     const client = await stalled(test);
     const live = Array.from({ length: 30 }, (_, n) => `${n}`);
     for (const payload of live) await test.publish('a/live', payload, qos, false);
-    expect(await test.read(client)).toEqual([STATE[0], ...live.map((n) => `a/live ${n}`), ...STATE.slice(1)]);
+    const received = await test.read(client);
+    expect(received.filter((text) => !STATE.includes(text))).toEqual(live.map((n) => `a/live ${n}`));
+    expect(received.filter((text) => STATE.includes(text))).toEqual(STATE);
+    expect(received.indexOf('a/live 0')).toBeLessThan(received.indexOf('a/2 old retained'));
+  });
+
+  /** The client has not acknowledged the first of three jobs. */
+  async function behind(test: Awaited<ReturnType<typeof start>>, filter = 'jobs'): Promise<TestClient> {
+    const client = await test.connect(LOGINS[kind]);
+    await client.subscribe(filter, { qos: 1, retainHandling: 2 });
+    for (const job of ['1', '2', '3']) await test.publish('jobs', job, 1, false);
+    return client;
+  }
+
+  it('at QoS 0 pass a full send window, a queue of other topics, and reads that wait', async () => {
+    await using test = await start();
+    for (const topicName of ['jobs', 'config']) await test.publish(topicName, 'old', 1);
+    const client = await behind(test);
+    for (const filter of ['jobs', 'a/#']) sendSubscribe(client, filter, 1);
+    await test.idle();
+    await test.publish('jobs', '4', 1, false);
+    for (let times = 0; times < 2; times++) {
+      sendSubscribe(client, 'config', 0);
+      await test.idle();
+    }
+    expect(arrived(client)).toEqual(['jobs', 'config', 'config']);
+  });
+
+  it('at QoS 1 pass a queue of other topics, within Receive Maximum', async () => {
+    await using test = await start();
+    const client = await behind(test);
+    sendSubscribe(client, 'a/0', 1);
+    await test.idle();
+    expect(arrived(client)).toEqual(['jobs']);
+    expect(await test.read(client)).toEqual(['jobs 1', STATE[0], 'jobs 2', 'jobs 3']);
+  });
+
+  it.each(['kept', 'ended'])('follow the queued message of another subscription that is %s', async (other) => {
+    await using test = await start();
+    const client = await behind(test, '#');
+    await test.publish('a/0', 'offline', 1);
+    await test.publish('a/0', 'online', 0);
+    sendSubscribe(client, 'a/+', 1, 2);
+    if (other === 'ended') sendUnsubscribe(client, '#');
+    sendSubscribe(client, 'a/0', 0);
+    await test.idle();
+    const received = await test.read(client);
+    expect(received.filter((text) => text.startsWith('a/0')).slice(-2)).toEqual(['a/0 offline', 'a/0 online retained']);
+  });
+
+  it.each([0, 1] as const)('at QoS %d are not postponed by later messages and subscriptions', async (qos) => {
+    await using test = await start();
+    const client = await behind(test, '#');
+    await test.publish('a/1', 'queued', 1, false);
+    for (const job of ['4', '5']) {
+      sendSubscribe(client, 'a/#', qos);
+      await test.idle();
+      for (let n = 0; n < 9; n++) await test.publish('jobs', job, 1, false);
+      await test.advance(3000);
+    }
+    const received = await test.read(client);
+    expect(received.slice(0, 4)).toEqual(['jobs 1', 'jobs 2', 'jobs 3', 'a/1 queued']);
+    expect(received.slice(4, 11).filter((text) => STATE.includes(text))).toEqual(STATE);
+    expect(received.filter((text) => STATE.includes(text))).toEqual([...STATE, ...STATE]);
+  });
+
+  it('are finished although the client keeps subscribing again', async () => {
+    await using test = await start();
+    const client = await test.connect(LOGINS[kind]);
+    const topics: string[] = [];
+    for (let times = 0; times < 3; times++) {
+      sendSubscribe(client, 'a/#', 1);
+      await test.idle();
+      topics.push(...arrived(client));
+      acknowledge(client);
+    }
+    expect(topics).toEqual(['a/0', 'a/1', 'a/2']);
+    expect((await test.read(client)).slice(-3)).toEqual(STATE);
+  });
+
+  it('never follow a newer message that was published long after they began', async () => {
+    await using test = await start();
+    const client = await stalled(test);
+    await test.publish('a/live', 'x', 0, false);
+    await test.advance(3000);
+    await test.publish('a/2', 'new', 0, false);
+    expect((await test.read(client)).filter((text) => text.startsWith('a/2'))).toEqual([STATE[2], 'a/2 new']);
+  });
+
+  it('leave the queue its part of the send window if they are cancelled', async () => {
+    await using test = await start();
+    const client = await behind(test);
+    sendSubscribe(client, 'a/#', 1);
+    await test.idle();
+    acknowledge(client);
+    sendUnsubscribe(client, 'a/#');
+    expect((await test.read(client)).filter((text) => text.startsWith('jobs'))).toEqual(['jobs 2', 'jobs 3']);
   });
 
   it('let a message pass that would expire', async () => {
@@ -247,4 +352,21 @@ it.each(['reconnect', 'restart', 'kill'] as const)('After a %s, the rest follows
   if (event !== 'reconnect') await test[event]();
   const received = await test.read(await test.connect(LOGINS.persistent));
   expect(received.filter((text) => text.startsWith('a/2'))).toEqual(['a/2 offline', 'a/2 online retained']);
+});
+
+it('Retained messages pass the resends of other topics, and follow those of an ended subscription', async () => {
+  await using test = await start();
+  const first = await test.connect({ ...LOGINS.persistent, properties: { sessionExpiryInterval: 600 } });
+  await first.subscribe(['jobs', 'b'], { qos: 1 });
+  await test.publish('jobs', '1', 1, false);
+  await test.publish('b', 'offline', 1);
+  sendUnsubscribe(first, 'b');
+  await test.idle();
+  await test.publish('b', 'online', 0);
+  first.link.cut();
+  const client = await test.connect(LOGINS.persistent);
+  for (const filter of ['b', 'a/0']) sendSubscribe(client, filter, 0);
+  await test.idle();
+  expect(arrived(client)).toEqual(['jobs', 'a/0']);
+  expect((await test.read(client)).slice(2)).toEqual(['b offline', 'b online retained']);
 });

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { AccessStore, type Authorizer, type BrokerHooks } from '../src/index.js';
+import { DeletionStore } from '../src/losses/deletion-store.js';
 import { TestBroker, type TestClient } from '../src/testing/index.js';
 
 const PERSISTENT = { clientId: 'reader', cleanStart: false, properties: { sessionExpiryInterval: 3600 } } as const;
@@ -44,7 +45,43 @@ describe('A subscription that the access rules deny', () => {
     await test.publish('denied');
     expect(await test.read(client)).toEqual([]);
     await test.advance(5000);
-    expect(test.discards['revoked']).toBe(2);
+    expect(test.discards['revoked']).toBe(3);
+  });
+
+  it.each(['online', 'offline'])('has one record of all that it misses while its client is %s', async (state) => {
+    await using test = await start();
+    const client = await test.connect(PERSISTENT);
+    await client.subscribe('a/#', { qos: 1 });
+    await test.setRule('deny');
+    if (state === 'offline') client.disconnect();
+    for (let n = 0; n < 3; n++) {
+      await test.publish('missed');
+      await test.advance(2000);
+    }
+    await test.broker.publish({ topicName: 'a/1', payload: 'never owed', qos: 0 });
+    await test.connect(PERSISTENT);
+    await test.advance(2000);
+    await test.restart();
+    await test.connect(PERSISTENT);
+    await test.advance(2000);
+    expect(test.discards).toEqual({ revoked: 3 });
+    expect(await new DeletionStore(test.meta).list()).toMatchObject([
+      { code: 'revoked', isRoutine: false, isExact: true, queues: [{ name: 'reader', messages: 3 }] },
+    ]);
+  });
+
+  it('counts what was queued for an offline client between two changes that both deny it', async () => {
+    await using test = await start();
+    const client = await test.connect(PERSISTENT);
+    await client.subscribe('a/#', { qos: 1 });
+    client.disconnect();
+    await test.setRule('deny');
+    await test.publish('missed');
+    await new AccessStore(test.meta).setRules('20', ['allow all b']);
+    await test.idle();
+    await test.connect(PERSISTENT);
+    await test.advance(2000);
+    expect(test.discards).toEqual({ revoked: 1 });
   });
 
   it('stays denied after a restart, and queues messages once it is allowed', async () => {

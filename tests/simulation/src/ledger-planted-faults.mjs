@@ -99,4 +99,11 @@ export const LEDGER_PLANTED_FAULTS = [
     file: `${BROKER}/session-lifecycle/session-registry.ts`,
     changes: [['this.#quotas?.forgetSession(session);', '']],
   },
+  {
+    name: 'suspension-hides-discards',
+    from: 1,
+    what: 'the messages that a suspended subscription misses are not recorded',
+    file: `${BROKER}/delivery/send-publish.ts`,
+    changes: [['isOwed && port.isSuspended?.(message.topicName)', 'false']],
+  },
 ];

@@ -293,7 +293,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     from: 4,
     seconds: 1,
     file: `${BROKER}/retained/session-order.ts`,
-    changes: [['if (!this.isHolding) return false;\n    const', 'if (live) return false;\n    const']],
+    changes: [['if (this.held.add(live)) return true;', '']],
   },
   {
     name: 'both-give-up',

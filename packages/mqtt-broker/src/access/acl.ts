@@ -134,7 +134,7 @@ export class Acl implements Authorizer {
   }
 
   /** Returns the current read permissions, which later changes do not affect. */
-  snapshot(): Pick<Acl, 'mayRead'> {
+  snapshot(): Pick<Acl, 'mayRead' | 'maySubscribe'> {
     return this.with(new Map());
   }
 

@@ -77,7 +77,7 @@ export interface CurrentPermissions {
   /** Returns whether the client has a partly readable subscription. If so, mayRead() must check each message. */
   readsPart(client: ClientIdentity): boolean;
   /** Returns the current access rules for reading, which later changes do not affect. */
-  snapshot?(): Pick<CurrentPermissions, 'mayRead'>;
+  snapshot?(): Pick<Acl, 'mayRead' | 'maySubscribe'>;
 }
 
 export class PolicyPermissions implements CurrentPermissions {
@@ -128,7 +128,7 @@ export class PolicyPermissions implements CurrentPermissions {
     return this.#acl.whyDenied(client, action, topic);
   }
 
-  snapshot(): Pick<CurrentPermissions, 'mayRead'> {
+  snapshot(): Pick<Acl, 'mayRead' | 'maySubscribe'> {
     return this.#acl.snapshot();
   }
 

@@ -161,7 +161,7 @@ class QueueScan {
     return undefined;
   }
 
-  /** An in-flight message is resent even if it has expired. [MQTT-4.3.3-7] */
+  /** An expired message stays in flight until the client acknowledges it or reconnects. */
   #add(message: OutgoingMessage, state: Delivery['state'], terms: SubscriptionGrant | undefined, qos: QoS): void {
     const { clock, permissions } = this.#deps;
     if (state === 'queued' && message.isExpiredAt(expiryNow(clock, message))) return;

@@ -5,6 +5,7 @@ import { at } from '@robustmq/stdx/at';
 import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
+import type { Acl } from '../access/acl.js';
 import type { ClientIdentity } from '../access/authorizer.js';
 import { isBridge } from '../access/bridge-client-id.js';
 import { type CurrentPermissions, identityOf } from '../access/policy-permissions.js';
@@ -13,6 +14,7 @@ import { shareName } from '../delivery/subscriber-queue.js';
 import type { StoredAt } from '../log/message-position.js';
 import { DISCARD_CAUSES, type DiscardCause, isDiscardCause } from '../losses/discard.js';
 import type { DiscardRecorder } from '../losses/discard-recorder.js';
+import { topicMatches } from '../protocol/topic-filter.js';
 import { TopicTrie } from '../routing/topic-trie.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
@@ -37,7 +39,7 @@ interface DeletionRecorderDeps {
   readonly permissions: Pick<CurrentPermissions, 'snapshot'>;
 }
 
-type ReadRules = Pick<CurrentPermissions, 'mayRead'>;
+type ReadRules = Pick<Acl, 'mayRead' | 'maySubscribe'>;
 
 /** A cause, or the description of an operator's change. Brokers send it to the group coordinator as text. */
 type Reason = DiscardCause | (string & {});
@@ -148,11 +150,19 @@ export class DeletionRecorder {
     if (session.lifetime === 'transient' && cause === 'unsubscribed') return;
     if (session.inflightCount > 0) this.#endedInFlight.set(session, cause);
     const [client, topicFilters] = [identityOf(session), ended.map(({ record }) => record.topicFilter)];
-    const wasReadable = (topic: string, at?: StoredAt): boolean =>
-      !at || at.offset < (this.#rulesKnownFrom[at.shard] ?? 0) || (this.#wasReadable(client, topic, at) ?? true);
+    // A partly readable subscription is not owed its other topics. One that was denied as a whole misses all of them.
+    const wasOwed = (topic: string, at?: StoredAt): boolean => {
+      if (!at || at.offset < (this.#rulesKnownFrom[at.shard] ?? 0)) return true;
+      if (this.#wasReadable(client, topic, at) ?? true) return true;
+      const rules = this.#earlierRules.find(({ ends }) => at.offset < (ends[at.shard] ?? 0))?.rules;
+      return ended.some(
+        ({ target: { kind, filter }, record }) =>
+          kind === 'plain' && topicMatches(filter, topic) && rules?.maySubscribe(client, filter, record) === 'deny',
+      );
+    };
     for (const part of owedOnlyBy(session, topicFilters, this.#deps.log)) {
       const owed = { ...part, unlogged: [] };
-      this.#add(cause, session.clientId, cause === 'revoked' ? narrowed(owed, wasReadable) : owed);
+      this.#add(cause, session.clientId, cause === 'revoked' ? narrowed(owed, wasOwed) : owed);
     }
   }
 

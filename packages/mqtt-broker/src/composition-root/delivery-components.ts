@@ -261,7 +261,7 @@ export function createDeliveryComponents(deps: EngineContext, later: LaterCompon
   // Asks storage where the log ends at the time of a SUBSCRIBE.
   const pendingStarts = new PendingStarts({ clock, storage, cluster, shards, dispatched });
   // Decides when a new subscription gets its retained messages.
-  const retainedOnSubscribe = new RetainedOnSubscribe({ retained, retainedReader, orders, pendingStarts, logger });
+  const retainedOnSubscribe = new RetainedOnSubscribe({ retained, orders, pendingStarts, logger });
 
   return {
     sharePolicies,

@@ -33,6 +33,9 @@ export interface CleanSessionDeliveryDeps<Session> extends SubscriberQueueDeps {
   readonly onCapacity: (session: Session) => void;
 }
 
+/** From this share of its limit on, a queue gets all but one in `period` turns, so that it does not overflow. */
+const LONG_QUEUE = { usage: 0.5, period: 16 } as const;
+
 interface Waiting extends Sending {
   /** The share group assignment. Undefined for a non-shared subscription. */
   readonly assignment: Assignment | undefined;
@@ -138,7 +141,28 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     if (link === undefined || link.port.isLeaving) return;
     const sending = { message, terms, assignment: undefined };
     if (this.#window.quota === 0 || this.#waiting > 0 || link.port.congested) this.#wait(sending);
-    else if (link.port.writeBuffer.acceptsVolatile(message)) sendPublish(link.port, sending, this.#deps.stats, this);
+    else this.#sendNow(link, sending);
+  }
+
+  deliverRetained(message: OutgoingMessage, terms: SubscriptionGrant): 'taken' | 'refused' {
+    const link = this.#link;
+    if (link === undefined || link.port.isLeaving) return 'refused';
+    const send = () => this.#sendNow(link, { message, terms, assignment: undefined });
+    if (this.#window.useReserved(send)) return 'taken';
+    if (this.capacity === 0) return 'refused';
+    send();
+    return 'taken';
+  }
+
+  setRetainedWaiting(isWaiting: boolean): void {
+    if (isWaiting)
+      this.#window.reserveForRetained(this.usageWith(0, 0) >= LONG_QUEUE.usage ? LONG_QUEUE.period : undefined);
+    else if (this.#window.endReservation()) this.onWritable();
+  }
+
+  #sendNow(link: DeliveryLink, sending: Waiting): void {
+    const { message } = sending;
+    if (link.port.writeBuffer.acceptsVolatile(message)) sendPublish(link.port, sending, this.#deps.stats, this);
     else {
       const [{ clientId }, topic] = [this.#session, message.topicName];
       this.#deps.stats.onQueueFull('node_queue', { client: clientId, topic }, () => ({ clientId, topic }));
@@ -177,6 +201,10 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     return this.#queued - this.#waiting >= end;
   }
 
+  unsentTopics(): { queued: string[] } {
+    return { queued: Array.from({ length: this.#waiting }, (_, i) => this.#queue?.at(i)?.message.topicName ?? '') };
+  }
+
   usageWith(messages: number, bytes: number): number {
     const { queuedMessagesMax, queuedBytesMax } = this.#deps.options;
     return Math.max(
@@ -210,8 +238,9 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   }
 
   onWritable(): void {
+    if (this.#waiting > 0) this.#deps.onCapacity(this.#session); // before the queue fills the socket again
     this.#drain();
-    if (this.capacity > 0) this.#deps.onCapacity(this.#session);
+    this.#deps.onCapacity(this.#session); // retained messages may be due although the send window is full
   }
 
   #settled(packetId: number, reason: ReasonCode = ReasonCode.success, text?: string): void {

@@ -165,11 +165,17 @@ export interface SessionDelivery {
   /** Delivers a message of QoS 1 or 2 that was not stored. */
   deliver(message: OutgoingMessage, terms: SubscriptionGrant): void;
   deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, at: StoredAt): void;
+  /** Sends a subscription's retained message at QoS 1 or 2, which is never queued. In its turn, it passes congestion. */
+  deliverRetained(message: OutgoingMessage, terms: SubscriptionGrant): 'taken' | 'refused';
+  /** While retained messages wait, they take turns with the other messages in the send window. */
+  setRetainedWaiting(isWaiting: boolean): void;
   /** Returns `refused` if the client has no capacity. The group then tries another member. */
   deliverAssigned(assignment: Assignment): OfferOutcome;
   queueEnd(): QueueEnd;
   /** Returns whether every message before an earlier queueEnd() has been sent or discarded. */
   hasSent(end: QueueEnd): boolean;
+  /** Returns the topics of the messages in memory that this connection has yet to send. Undefined is an unknown topic. */
+  unsentTopics(): Partial<Record<'resends' | 'queued', Iterable<string | undefined>>>;
   /** For a queue in memory, returns the share of its limit that it would use with these messages too. */
   usageWith?(messages: number, bytes: number): number;
   /** Drops messages queued in memory that the client may no longer read. Called after an ACL change. */

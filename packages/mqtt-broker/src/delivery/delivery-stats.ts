@@ -82,6 +82,13 @@ export class DeliveryStats {
     this.discards.record({ queue, cause: 'revoked', messages: count });
   }
 
+  /** Counts a QoS 1 or 2 message that a suspended subscription misses. */
+  onSuspended(client: string, topic: string): void {
+    const details = 'an access rule has suspended the subscription';
+    this.drop('revoked', { client, topic });
+    this.discards.record({ queue: client, cause: 'revoked', details, isOngoing: true });
+  }
+
   /**
    * Counts a QoS 0 message dropped for a slow client. `limit` is undefined if no single limit is known to be the cause.
    */

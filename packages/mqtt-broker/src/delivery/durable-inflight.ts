@@ -50,6 +50,8 @@ export interface Inflight {
    */
   readonly at: StoredAt | undefined;
   message: OutgoingMessage | undefined;
+  /** Undefined for an entry restored after a restart. */
+  readonly topicName?: string;
   /**
    * Delivery options for a resend. Undefined for an entry restored after a restart, whose options are looked up again.
    */

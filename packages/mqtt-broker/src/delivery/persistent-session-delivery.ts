@@ -50,6 +50,7 @@ import {
   type DurableInflightDeps,
   type Inflight,
 } from './durable-inflight.js';
+import { lowerQoS } from './effective-qos.js';
 import { recordExpiry } from './message-expiry.js';
 import { oldestPublishTime } from './oldest-queued-message.js';
 import { nextRangeStart, rangeSizeFor } from './packet-id-allocator.js';
@@ -520,6 +521,28 @@ export class PersistentSessionDelivery
     this.#send(link, { message, terms, at: undefined, assignment: undefined });
   }
 
+  deliverRetained(message: OutgoingMessage, terms: SubscriptionGrant): 'taken' | 'refused' {
+    const link = this.#link;
+    if (link === undefined || link.port.isLeaving || this.#resend.length > 0) return 'refused';
+    const send = () => {
+      message.own();
+      this.#send(link, { message, terms, at: undefined, assignment: undefined });
+    };
+    if (this.#window.useReserved(send)) return 'taken';
+    // The rest of the quota is the turn of the messages that are being read.
+    const isReading = this.#start === 'scheduled' || this.#reader?.isReading === true;
+    if (this.capacity === 0 || (isReading && this.#window.isReserving)) return 'refused';
+    send();
+    return 'taken';
+  }
+
+  setRetainedWaiting(isWaiting: boolean): void {
+    if (this.#link === undefined) return;
+    // Resends precede retained messages, so they need the whole window.
+    if (isWaiting && this.#resend.length === 0) this.#window.reserveForRetained();
+    else if (this.#flight?.window.endReservation()) this.onWritable();
+  }
+
   deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, at: StoredAt): void {
     const link = this.#link;
     if (message.qos === 0 || terms.qos === 0) return;
@@ -535,7 +558,11 @@ export class PersistentSessionDelivery
       !link.port.writeBuffer.admitsStored(message, at)
     )
       this.#positions.markUnread(at);
-    else if (this.#send(link, { message, terms, at, assignment: undefined }) === 'tooLarge') this.#discard(at);
+    else {
+      const outcome = this.#send(link, { message, terms, at, assignment: undefined });
+      if (outcome === 'tooLarge' || (outcome === 'withheld' && link.port.isSuspended?.(message.topicName)))
+        this.#discard(at);
+    }
   }
 
   deliverAssigned(assignment: Assignment): OfferOutcome {
@@ -554,6 +581,10 @@ export class PersistentSessionDelivery
 
   hasSent(end: QueueEnd): boolean {
     return this.#resend.length === 0 && !this.#positions.isOffline && this.#positions.nextBelow(end) === undefined;
+  }
+
+  unsentTopics(): { resends: (string | undefined)[] } {
+    return { resends: this.#resend.map(({ topicName }) => topicName) };
   }
 
   /** Sets or lifts the limit. `next` is a message below it that is still in memory, and so need not be read. */
@@ -665,8 +696,9 @@ export class PersistentSessionDelivery
     this.#offerCapacity();
   }
 
+  /** Retained messages may be due although the send window is full. */
   #offerCapacity(): void {
-    if (this.capacity > 0 || this.#limit !== undefined || this.#awaitedResend('group')) this.#deps.onCapacity();
+    if (this.#link !== undefined) this.#deps.onCapacity();
   }
 
   #onPacketIdStored(): void {
@@ -711,7 +743,20 @@ export class PersistentSessionDelivery
     const source = sourceOf(at, assignment);
     const stage = qos === 1 ? 'sent' : 'unsent';
     const attempt = this.#attemptOf({ at, assignment }, qos);
-    const entry: Inflight = { packetId, qos, source, at, message, terms, assignment, stage, attempt, step: 'fine' };
+    const { topicName } = message;
+    const entry: Inflight = {
+      packetId,
+      qos,
+      source,
+      at,
+      message,
+      topicName,
+      terms,
+      assignment,
+      stage,
+      attempt,
+      step: 'fine',
+    };
     if (source === 'own') entry.message = undefined; // can be reread from the log
     this.#inflight.add(entry);
     const link = this.#link;
@@ -748,6 +793,7 @@ export class PersistentSessionDelivery
     this.#deps.clock.setImmediate(() => {
       this.#start = 'none';
       if (this.#canRead()) this.#read();
+      else if (this.#flight?.window.isReserving) this.#offerCapacity();
     });
   }
 
@@ -828,6 +874,12 @@ export class PersistentSessionDelivery
       this.#abandon(entry); // deleted by retention, or the permission was revoked
       return;
     }
+    if (qos === 1 && found.isExpiredAt(expiryNow(this.#deps.clock, found))) {
+      // The count is an upper bound, because the client may have received the message.
+      if (!entry.isDropped) recordExpiry(found, this.#deps.stats, { client: this.queue, isExact: false });
+      this.#abandon(entry);
+      return;
+    }
     const { message: asPublished, terms } = this.#asSent(found, entry, link);
     const resent: Assignment = {
       owner: NO_OWNER,
@@ -862,7 +914,7 @@ export class PersistentSessionDelivery
 
   /**
    * Rebuilds a message that was sent before a restart, using the current subscriptions. An in-flight message is resent
-   * even if its subscription was removed [MQTT-3.10.4-3] or the message has expired. [MQTT-4.3.3-7]
+   * even if its subscription was removed [MQTT-3.10.4-3], and at QoS 2 even if it has expired. [MQTT-4.3.3-7]
    */
   #asSent(
     found: OutgoingMessage,
@@ -913,7 +965,9 @@ export class PersistentSessionDelivery
     const terms = this.#queuedGrant(message, at);
     if (terms === undefined) return 'taken';
     if (message.isExpiredAt(nowMs)) {
-      recordExpiry(message, this.#deps.stats, { client: this.queue, isExact: this.#discard(at) });
+      const isFinal = this.#discard(at);
+      const mayBeReceived = lowerQoS(message.qos, terms.qos) === 1 && this.#deps.mayHaveBeenSent(at);
+      recordExpiry(message, this.#deps.stats, { client: this.queue, isExact: isFinal && !mayBeReceived });
       return 'taken';
     }
     message.ageTo(nowMs);
@@ -922,8 +976,10 @@ export class PersistentSessionDelivery
     if (this.#isImported(at) && !this.#mayRead(link, message)) return 'taken';
     const outcome = this.#send(link, { message, terms, at, assignment: undefined });
     if (outcome !== 'sent') this.#discard(at);
-    if (outcome === 'withheld' && link.port.mayRead?.(message.topicName) === false)
-      this.#deps.stats.onUnreadable(link.port, message.topicName, at);
+    const { port } = link;
+    // sendPublish() has recorded the message of a suspended subscription.
+    if (outcome === 'withheld' && port.mayRead?.(message.topicName) === false && !port.isSuspended?.(message.topicName))
+      this.#deps.stats.onUnreadable(port, message.topicName, at);
     return 'taken';
   }
 

@@ -98,7 +98,12 @@ export function hasDeliveryChecks({ maySend, mayRead }: SessionPort): boolean {
 /** Applies the delivery hook and the permission check. Returns undefined if either blocks the message. */
 function applyDeliveryChecks(port: SessionPort, sending: Sending, stats: DeliveryStats): OutgoingMessage | undefined {
   const changed = applyDeliveryHook(port, sending, stats);
-  if (port.mayRead?.(sending.message.topicName) === false) return undefined;
+  const { message, terms, assignment } = sending;
+  if (port.mayRead?.(message.topicName) === false) {
+    const isOwed = assignment === undefined && lowerQoS(message.qos, terms.qos) > 0;
+    if (isOwed && port.isSuspended?.(message.topicName)) stats.onSuspended(port.clientId, message.topicName);
+    return undefined;
+  }
   if (changed === undefined) recordDiscard(port, sending, 'hook', stats);
   return changed;
 }

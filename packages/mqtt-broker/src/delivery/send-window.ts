@@ -4,6 +4,8 @@
 //   - The quota starts at the lower of the client's Receive Maximum and `inflightMax`. Each PUBLISH decrements it.
 //     PUBACK, PUBCOMP and a failure PUBREC increment it, up to the initial value (MQTT5 §4.9). A handshake resumed from
 //     an earlier connection also uses quota. Otherwise its PUBCOMP would free quota that was never taken.
+//   - While retained messages wait, a share of the freed quota is reserved for them, so that neither they nor the other
+//     messages starve.
 //   - A packet id stays in use until its handshake completes, across connections.
 //   - An ack of the wrong type for the message's QoS is a protocol error. Ignoring it would leave the message in flight
 //     forever. If the violation is tolerated, the message counts as acknowledged. Otherwise the connection is closed.
@@ -30,12 +32,20 @@ const PUBREL_FIRST_BYTE = ackFirstByte(PacketType.pubrel);
  */
 export type AckEffect = 'settled' | 'cut-short' | 'released' | 'repeated' | 'unknown' | 'unanswered';
 
+/** Every `period`-th unit of freed quota is reserved, starting with the first. */
+interface Reservation {
+  period: number;
+  freed: number;
+  quota: number;
+}
+
 export class SendWindow<Ids extends PacketIds = PacketIds> {
   readonly ids: Ids;
   readonly #stats: DeliveryStats;
   readonly #inflightMax: number;
   #initialQuota = 0;
   #quota = 0;
+  #forRetained: Reservation | undefined;
 
   constructor(ids: Ids, inflightMax: number, stats: DeliveryStats) {
     this.ids = ids;
@@ -43,9 +53,9 @@ export class SendWindow<Ids extends PacketIds = PacketIds> {
     this.#stats = stats;
   }
 
-  /** Number of further messages that may be sent. */
+  /** Number of further messages that may be sent, besides those for which quota is reserved. */
   get quota(): number {
-    return Math.max(0, this.#quota); // negative after a reconnect with a smaller Receive Maximum
+    return Math.max(0, this.#quota - (this.#forRetained?.quota ?? 0)); // negative after a reconnect with a smaller Receive Maximum
   }
 
   /** Resets the quota for a new connection. Packet ids stay in use. */
@@ -53,6 +63,34 @@ export class SendWindow<Ids extends PacketIds = PacketIds> {
     assert(receiveMaximum >= 0, 'receive maximum must not be negative');
     this.#initialQuota = Math.min(receiveMaximum, this.#inflightMax);
     this.#quota = this.#initialQuota;
+    this.#forRetained = undefined;
+  }
+
+  /** Reserves one in `period` units of the quota that is freed from now on for retained messages. */
+  reserveForRetained(period = 2): void {
+    this.#forRetained ??= { period, freed: 0, quota: 0 };
+    this.#forRetained.period = period;
+  }
+
+  get isReserving(): boolean {
+    return this.#forRetained !== undefined;
+  }
+
+  /** Returns whether quota was reserved, which other messages may use now. */
+  endReservation(): boolean {
+    const wasReserved = (this.#forRetained?.quota ?? 0) > 0;
+    this.#forRetained = undefined;
+    return wasReserved;
+  }
+
+  /** Lets `send` begin one handshake with reserved quota. Returns false if there is none. */
+  useReserved(send: () => unknown): boolean {
+    const reservation = this.#forRetained;
+    if (reservation === undefined || reservation.quota === 0 || this.#quota <= 0) return false;
+    const before = this.#quota;
+    send();
+    if (this.#quota < before) reservation.quota--; // a hook may have withheld the message
+    return true;
   }
 
   /** Uses one unit of quota for a resumed handshake. */
@@ -107,7 +145,11 @@ export class SendWindow<Ids extends PacketIds = PacketIds> {
   #settle(packetId: number): void {
     this.ids.release?.(packetId);
     assert(this.#quota <= this.#initialQuota, 'the quota must not exceed its initial value');
-    if (this.#quota < this.#initialQuota) this.#quota++; // an earlier connection may have spent more
+    if (this.#quota === this.#initialQuota) return; // an earlier connection has spent more
+    this.#quota++;
+    const reservation = this.#forRetained;
+    if (reservation !== undefined && this.#quota > 0 && reservation.freed++ % reservation.period === 0)
+      reservation.quota++;
   }
 
   #stray(packetId: number, port: SessionPort): 'unknown' | 'cut-short' | 'unanswered' {

@@ -68,6 +68,8 @@ export interface SessionPort extends ClientIdentity {
    * while the client may read only some of the topics of a subscription.
    */
   mayRead?: ((topicName: string) => boolean) | undefined;
+  /** Tells whether a topic matches a suspended subscription at QoS 1 or 2. Set once the client has had a suspended one. */
+  isSuspended?: (topicName: string) => boolean;
   /** One-shot callback, invoked when the socket has drained or the client has disconnected. */
   onceWritable?: (() => void) | undefined;
   /**

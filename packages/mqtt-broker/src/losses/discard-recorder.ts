@@ -30,10 +30,14 @@ export type DiscardReport = Pick<Discard, 'queue' | 'cause'> &
   Partial<Omit<Discard, 'isRoutine'>> & {
     /** Whether the queue was persistent. Its client id may have a clean session by now. */
     readonly isPersistent?: boolean;
+    /** Whether an operator's change keeps discarding messages. Those share an entry per queue, like those of a limit. */
+    readonly isOngoing?: boolean;
   };
 
 /** The unwritten discards of one cause. `total` includes the queues that are not named. */
 interface Batch {
+  /** Whether it is the effect of one change by an operator, which gets a record of its own. */
+  readonly isChange: boolean;
   total: Discard;
   queues: Map<string, Discard>;
 }
@@ -78,7 +82,7 @@ export class DiscardRecorder {
     this.counts[cause] += messages;
     if (onDiscard !== undefined) this.#announce(discard);
     if (this.#closed.signal.aborted || (discard.isRoutine && !report.isPersistent && isCleanSession(queue))) return;
-    this.#addToBatch(discard);
+    this.#addToBatch(discard, { isChange: DISCARD_CAUSES[cause].kind === 'change' && !report.isOngoing });
     this.#timer ??= clock.setTimer(
       Math.max(GATHER_MS, this.#writtenAtMs + WRITE_INTERVAL_MS - clock.now()),
       () => void this.flush(),
@@ -110,9 +114,13 @@ export class DiscardRecorder {
     for (const discard of discards) this.#deps.onDiscard?.(discard);
   }
 
-  #addToBatch(discard: Discard): void {
+  #addToBatch(discard: Discard, { isChange }: Pick<Batch, 'isChange'>): void {
     const key = discard.isRoutine ? `routine ${discard.details}` : discard.details;
-    const batch = this.#batches.get(key) ?? { total: { ...discard, messages: 0 }, queues: new Map<string, Discard>() };
+    const batch = this.#batches.get(key) ?? {
+      isChange,
+      total: { ...discard, messages: 0 },
+      queues: new Map<string, Discard>(),
+    };
     this.#batches.set(key, batch);
     batch.total = sum(batch.total, discard);
     batch.queues.set(discard.queue, sum(batch.queues.get(discard.queue), discard));
@@ -133,7 +141,7 @@ export class DiscardRecorder {
   async #write(key: string, batch: Batch): Promise<void> {
     const { store, clock, logger, epoch } = this.#deps;
     const { messages, details, cause } = batch.total;
-    const isChange = DISCARD_CAUSES[cause].kind === 'change';
+    const { isChange } = batch;
     const summary = summaryOf(batch);
     const warning = [{ messages, queues: summary.queues }, `messages were deleted: ${details}`] as const;
     if (isChange) logger.warn(...warning);

@@ -8,10 +8,12 @@
 //     live message, so it gets the topic's current message.
 //   - A message whose replacement is being stored is deferred, because the subscriber may already have the replacement.
 //     It is sent if the replacement fails.
-//   - While live messages wait for the read (session-order.ts), the subscriber has no replacement yet. It gets the
+//   - While live messages wait for the read (held-messages.ts), the subscriber has no replacement yet. It gets the
 //     topic's oldest known value since the SUBSCRIBE, so that no topic is missing and no value goes back.
 //   - If a live message without the RETAIN flag stops waiting, its topic is sent ahead of it, and the read skips it.
 //   - A session has at most one read in progress per filter, so the number of reads is bounded by its subscriptions.
+//     If the client subscribes again, the read is finished and then repeated. A restart might never reach its end.
+//   - A session's reads run in order, except that those at QoS 0 pass one that is blocked.
 //   - All reads share one budget per event-loop iteration, which limits messages, bytes, visited nodes and time.
 //     Sessions are served round-robin.
 
@@ -21,13 +23,14 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { SubscriptionGrant } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
-import { sendPublish, sendQoS0 } from '../delivery/send-publish.js';
+import { sendPublish } from '../delivery/send-publish.js';
 import { StoredMessage } from '../log/stored-message.js';
 import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { RetainedStore } from './retained-store.js';
 import type { RetainedMatch } from './retained-trie.js';
 import type { SessionOrders } from './session-orders.js';
+import type { WaitingFor } from './waiting-reads.js';
 
 /** Trie nodes visited per event-loop iteration, whether they match or not. Takes about a millisecond. */
 const VISITS_PER_ITERATION = 8192;
@@ -44,6 +47,9 @@ const ITERATION_MS = 2;
 
 /** Messages sent to one session before the next session is served. */
 const PAGE_MESSAGES = 64;
+
+/** What a read may add to a socket that other messages have filled since it had room. They would otherwise starve it. */
+const TURN_BYTES = 16 * 1024;
 
 /** The memory in which a read records the topics that were sent ahead. Further topics are sent in their turn. */
 const AHEAD = { bytesMax: 1024 * 1024, entryBytes: 64 } as const;
@@ -75,10 +81,11 @@ interface Reading {
   /** The topic filter without a prefix such as `$share/`. */
   readonly topicFilter: string;
   readonly subscription: ActiveSubscription;
-  /** Set if the read only repeats these topics. */
-  readonly topics: Set<string> | undefined;
+  /** A later subscription to the filter, whose read follows this one. */
+  next: ActiveSubscription | undefined;
+  /** Set from a reconnect until the messages that were queued meanwhile are sent. */
+  isPaused: boolean;
   readonly match: RetainedMatch<Buffer>;
-  readonly terms: SubscriptionGrant;
   /** The current page of matches. `at` is the index of the next message to send. */
   page: readonly Buffer[];
   at: number;
@@ -95,11 +102,15 @@ interface Reading {
 /** The reads of one session, by topic filter. */
 class Readings {
   readonly #ready = new Map<string, Reading>();
-  /** Those whose `rest` is `later`. */
+  /** The ready ones whose subscriptions have QoS 0. */
+  readonly #atQoS0 = new Map<string, Reading>();
+  /** Those that are paused, or whose `rest` is `later`. */
   readonly #deferred = new Map<string, Reading>();
   /** A new iterator would have to skip all deleted entries again. */
   readonly #filters = this.#ready.keys();
   #firstFilter = '';
+  /** Whether the socket has had room since the last page. */
+  hadRoom = false;
 
   get isEmpty(): boolean {
     return this.#ready.size + this.#deferred.size === 0;
@@ -112,8 +123,12 @@ class Readings {
     return this.#ready.get(this.#firstFilter);
   }
 
-  ready(topicFilter: string): Reading | undefined {
-    return this.#ready.get(topicFilter);
+  get firstAtQoS0(): Reading | undefined {
+    return this.#atQoS0.values().next().value;
+  }
+
+  all(): Reading[] {
+    return [...this.#ready.values(), ...this.#deferred.values()];
   }
 
   get(topicFilter: string): Reading | undefined {
@@ -124,15 +139,19 @@ class Readings {
     return this.#deferred.get(reading.topicFilter) === reading;
   }
 
-  /** Must be called again when `rest` changes to or from `later`. */
+  /** Must be called again when `rest` changes to or from `later`, or `isPaused` changes. */
   set(reading: Reading): void {
-    const [from, to] = reading.rest === 'later' ? [this.#ready, this.#deferred] : [this.#deferred, this.#ready];
-    from.delete(reading.topicFilter);
-    to.set(reading.topicFilter, reading);
+    const { topicFilter, subscription, rest, isPaused } = reading;
+    const isReady = rest !== 'later' && !isPaused;
+    this.delete(topicFilter);
+    (isReady ? this.#ready : this.#deferred).set(topicFilter, reading);
+    if (isReady && subscription.record.qos === 0) this.#atQoS0.set(topicFilter, reading);
   }
 
   delete(topicFilter: string): void {
     this.#ready.delete(topicFilter);
+    this.#atQoS0.delete(topicFilter);
+    if (this.#firstFilter === topicFilter) this.#firstFilter = ''; // a repeated read waits behind the others
     this.#deferred.delete(topicFilter);
   }
 }
@@ -154,6 +173,8 @@ export class PagedRetainedDelivery {
   readonly #due = new Set<Session>();
   readonly #ahead = new WeakMap<ActiveSubscription, SentAhead>();
   #turns: 'none' | 'coming' = 'none';
+  /** What is left of TURN_BYTES for the current page. */
+  #turnBytes = 0;
 
   constructor(deps: PagedRetainedDeliveryDeps) {
     assert(deps.options.retainedPageMessages > 0, 'the page size must be positive');
@@ -161,14 +182,27 @@ export class PagedRetainedDelivery {
   }
 
   /** Starts sending the retained messages that match the subscription. SUBACK must already be in the write buffer. */
-  begin(session: Session, subscription: ActiveSubscription, topics?: Set<string>): void {
+  begin(session: Session, subscription: ActiveSubscription): void {
+    const readings = this.#readings.get(session) ?? new Readings();
+    const unfinished = readings.get(subscription.target.filter);
+    this.#readings.set(session, readings);
+    if (unfinished === undefined || unfinished.rest === 'later') readings.set(this.#newReading(subscription));
+    else if (unfinished.isPaused) {
+      unfinished.isPaused = false;
+      if (subscription !== unfinished.subscription) unfinished.next = subscription;
+      readings.set(unfinished);
+    } else unfinished.next = subscription;
+    this.resume(session);
+  }
+
+  #newReading(subscription: ActiveSubscription): Reading {
     const { filter: topicFilter } = subscription.target;
-    const reading: Reading = {
+    return {
       topicFilter,
       subscription,
-      topics,
+      next: undefined,
+      isPaused: false,
       match: this.#deps.retained.match(topicFilter),
-      terms: termsOf(subscription),
       page: [],
       at: 0,
       rest: 'more',
@@ -176,34 +210,49 @@ export class PagedRetainedDelivery {
       waited: false,
       room: 'there',
     };
-    const readings = this.#readings.get(session) ?? new Readings();
-    this.#readings.set(session, readings);
-    readings.set(reading); // subscribing again during a read restarts that read
-    this.resume(session);
   }
 
-  /**
-   * Sends a topic's retained message again. The client may have newer live values of the other topics, so an unfinished
-   * read restarts with its record of those that were sent ahead.
-   */
-  repeat(session: Session, subscription: ActiveSubscription, topicName: string): void {
-    const unfinished = this.#readings.get(session)?.get(subscription.target.filter);
-    if (unfinished === undefined) this.begin(session, subscription, new Set([topicName]));
-    else this.begin(session, unfinished.subscription, unfinished.topics?.add(topicName));
+  /** Returns the subscriptions of the session's reads, which continue when they are passed to begin(). */
+  pause(session: Session): ActiveSubscription[] {
+    const readings = this.#readings.get(session);
+    const paused = readings?.all() ?? [];
+    for (const reading of paused) {
+      reading.isPaused = true;
+      readings?.set(reading);
+    }
+    return paused.map(({ subscription }) => subscription);
   }
 
   /** Sends the retained message of a live message's topic now, if an unfinished read could send it afterwards. */
-  sendAhead(session: Session, live: OutgoingMessage, unread: ReadonlyMap<string, ActiveSubscription>): void {
-    const readings = this.#readings.get(session);
-    if (unread.size === 0 && readings === undefined) return;
-    for (const { target } of [...session.matching(live.topicName)]) {
-      const reading = readings?.ready(target.filter);
-      const isExcluded = reading?.topics?.has(live.topicName) === false;
-      const subscription = unread.get(target.filter) ?? (isExcluded ? undefined : reading?.subscription);
-      if (subscription === undefined) continue;
+  sendAhead(session: Session, live: OutgoingMessage, waitingFor: WaitingFor): void {
+    for (const subscription of this.#unfinishedFor(session, live.topicName, waitingFor))
       if (live.retain) this.#ahead.get(subscription)?.topics.delete(live.topicName);
       else this.#sendAheadFor(session, subscription, live);
-    }
+  }
+
+  /** Keeps the unfinished reads from repeating a retained message that the client has just been sent. */
+  skip(session: Session, { topicName, publishedAtMs }: OutgoingMessage, waitingFor: WaitingFor): void {
+    for (const subscription of this.#unfinishedFor(session, topicName, waitingFor))
+      this.#markSentAhead(session, subscription, topicName, publishedAtMs);
+  }
+
+  #unfinishedFor(session: Session, topicName: string, waitingFor: WaitingFor): ActiveSubscription[] {
+    const readings = this.#readings.get(session);
+    return [...session.matching(topicName)].flatMap(({ target: { filter } }) => {
+      const reading = readings?.get(filter);
+      const running = reading?.rest === 'later' ? undefined : reading?.subscription;
+      return [running, reading?.next, ...waitingFor(filter)].filter((one) => one !== undefined);
+    });
+  }
+
+  /** Returns false if the topic is marked already, or there is no memory for it. */
+  #markSentAhead(session: Session, subscription: ActiveSubscription, topicName: string, outdatedMs: number): boolean {
+    const ahead = this.#sentAhead(session, subscription) ?? { epoch: session.epoch, topics: new Map(), bytes: 0 };
+    if (ahead.topics.has(topicName) || ahead.bytes >= AHEAD.bytesMax) return false;
+    this.#ahead.set(subscription, ahead);
+    ahead.topics.set(topicName, outdatedMs);
+    ahead.bytes += topicName.length + AHEAD.entryBytes;
+    return true;
   }
 
   #sendAheadFor(
@@ -212,18 +261,17 @@ export class PagedRetainedDelivery {
     { topicName, publishedAtMs }: OutgoingMessage,
   ): void {
     const { retained, clock, stats } = this.#deps;
-    const { openPort: port, epoch, clientId } = session;
-    const [stored, isReplaced] = [retained.get(topicName), retained.isBeingReplaced(topicName)];
+    const { openPort: port, clientId } = session;
+    const stored = retained.get(topicName);
+    const isReplaced = retained.isBeingReplaced(topicName);
     if (port?.isLeaving !== false || (stored === undefined && !isReplaced)) return;
-    const ahead = this.#sentAhead(session, subscription) ?? { epoch, topics: new Map<string, number>(), bytes: 0 };
-    if (ahead.topics.has(topicName) || ahead.bytes >= AHEAD.bytesMax) return;
     if (port.congested && !port.writeBuffer.admitsBurst(stored?.bytes.length ?? 0)) return;
-    this.#ahead.set(subscription, ahead);
-    ahead.topics.set(topicName, Math.max(publishedAtMs, stored?.publishedAtMs ?? 0));
-    ahead.bytes += topicName.length + AHEAD.entryBytes;
+    const outdatedMs = Math.max(publishedAtMs, stored?.publishedAtMs ?? 0);
+    if (!this.#markSentAhead(session, subscription, topicName, outdatedMs)) return;
     if (stored === undefined || isReplaced || retained.expiryOf(stored) <= clock.wallTime()) return;
     if (subscription.record.noLocal && stored.publisherId === clientId) return;
-    const [message, terms] = [new OutgoingMessage(stored, expiryNow(clock, stored), 'own'), termsOf(subscription)];
+    const message = new OutgoingMessage(stored, expiryNow(clock, stored), 'own');
+    const terms = termsOf(subscription);
     // Only QoS 0 can pass a full send window.
     if (this.#send(session, terms, message) === 'blocked')
       sendPublish(port, { message, terms: { ...terms, qos: 0 } }, stats);
@@ -239,9 +287,15 @@ export class PagedRetainedDelivery {
     return this.#readings.get(session)?.first !== undefined;
   }
 
+  hasReads(session: Session): boolean {
+    return this.#readings.has(session);
+  }
+
   /** Resumes a session that has free capacity again or has reconnected. */
   resume(session: Session): void {
-    if (this.#readings.size === 0 || !this.isReading(session) || this.#due.has(session)) return;
+    const readings = this.#readings.size === 0 ? undefined : this.#readings.get(session);
+    if (readings?.first === undefined) return;
+    readings.hadRoom ||= session.openPort?.congested === false;
     this.#due.add(session);
     this.#next();
   }
@@ -252,9 +306,9 @@ export class PagedRetainedDelivery {
     readings?.delete(topicFilter);
     if (readings?.isEmpty) this.#readings.delete(session);
     const order = this.#deps.orders.of(session);
-    if (order === undefined) return;
-    order.cancelRead(topicFilter);
-    this.#due.add(session); // live messages may wait for this read
+    if (order === undefined && readings === undefined) return;
+    order?.cancelRead(topicFilter);
+    this.#due.add(session); // live messages may wait for this read, or for its part of the send window
     this.#next();
   }
 
@@ -287,6 +341,8 @@ export class PagedRetainedDelivery {
       this.#due.delete(session);
       if (this.#reading(session, budget) === 'more') this.#due.add(session);
       else if (!this.isReading(session)) this.#deps.orders.of(session)?.advance();
+      const first = this.#readings.get(session)?.first;
+      session.delivery.setRetainedWaiting(first !== undefined && first.subscription.record.qos > 0);
       if (this.#isSpent(budget)) return; // all sessions share the budget
     }
   }
@@ -300,10 +356,20 @@ export class PagedRetainedDelivery {
    */
   #reading(session: Session, budget: Budget): 'more' | 'idle' {
     const readings = this.#readings.get(session);
-    const reading = readings?.first;
-    if (readings === undefined || reading === undefined) return 'idle';
-    const order = this.#deps.orders.of(session);
-    if (order !== undefined && order.current === undefined) return 'idle';
+    const first = readings?.first;
+    if (readings === undefined || first === undefined) return 'idle';
+    this.#turnBytes = readings.hadRoom && session.openPort?.congested ? TURN_BYTES : 0;
+    readings.hadRoom = false;
+    let outcome = this.#readPage(session, readings, first, budget);
+    const passing = outcome === 'blocked' ? readings.firstAtQoS0 : undefined;
+    if (passing !== undefined && passing !== first)
+      outcome = this.#isSpent(budget) ? 'through' : this.#readPage(session, readings, passing, budget);
+    this.#turnBytes = 0;
+    // resume() is called when the client is unblocked.
+    return outcome === 'blocked' || readings.first === undefined ? 'idle' : 'more';
+  }
+
+  #readPage(session: Session, readings: Readings, reading: Reading, budget: Budget): 'through' | 'blocked' {
     if (reading.at === reading.page.length && reading.rest === 'more') {
       const limits = {
         valuesMax: Math.min(PAGE_MESSAGES, budget.messages),
@@ -322,18 +388,19 @@ export class PagedRetainedDelivery {
     if (reading.at < reading.page.length) reading.waited = true;
     if (outcome === 'blocked') {
       reading.room = 'missing';
-      return 'idle'; // resume() is called when the client is unblocked
+      return 'blocked';
     }
     if (reading.at === reading.page.length && reading.rest === 'done') {
-      if (reading.replaced.length > 0) void this.#scheduleCheck(session, readings, reading);
+      if (reading.next !== undefined) readings.set(this.#newReading(reading.next));
+      else if (reading.replaced.length > 0) void this.#scheduleCheck(session, readings, reading);
       else {
         readings.delete(reading.topicFilter);
         if (readings.isEmpty) this.#readings.delete(session);
         this.#ahead.delete(reading.subscription);
-        if (reading.topics === undefined) this.#deps.onComplete(session, reading.subscription);
+        this.#deps.onComplete(session, reading.subscription);
       }
     }
-    return readings.first === undefined ? 'idle' : 'more';
+    return 'through';
   }
 
   async #scheduleCheck(session: Session, readings: Readings, reading: Reading): Promise<void> {
@@ -352,10 +419,12 @@ export class PagedRetainedDelivery {
 
   #sendPage(session: Session, reading: Reading, budget: Budget): 'through' | 'blocked' {
     const nowMs = this.#deps.clock.wallTime();
+    // The client may have subscribed again, with other options.
+    const terms = termsOf(session.subscriptionTo(reading.subscription.record.topicFilter) ?? reading.subscription);
     while (reading.at < reading.page.length) {
       const stored = this.#stillDue(session, reading);
       if (stored !== undefined) {
-        if (this.#sendNext(session, reading, { stored, nowMs }) === 'blocked') return 'blocked';
+        if (this.#sendNext(session, reading, { stored, terms, nowMs }) === 'blocked') return 'blocked';
         budget.bytes -= stored.bytes.length;
       }
       reading.at++;
@@ -374,27 +443,30 @@ export class PagedRetainedDelivery {
     if (!waited) return found;
     const current = this.#deps.retained.bytesOf(found.topicName);
     if (current === found.bytes) return found;
-    const mayLackIt = room === 'missing' || this.#deps.orders.of(session) !== undefined;
+    const mayLackIt = room === 'missing' || this.#deps.orders.of(session)?.held.isEmpty === false;
     return current !== undefined && mayLackIt ? new StoredMessage(current) : undefined;
   }
 
   #sendNext(
     session: Session,
-    { terms, replaced, subscription, topics }: Reading,
-    { stored, nowMs }: { readonly stored: StoredMessage; readonly nowMs: number },
+    { replaced, subscription }: Reading,
+    {
+      stored,
+      terms,
+      nowMs,
+    }: { readonly stored: StoredMessage; readonly terms: SubscriptionGrant; readonly nowMs: number },
   ): 'done' | 'blocked' {
     const { retained, orders } = this.#deps;
     const { topicName, publisherId } = stored;
-    if (topics?.has(topicName) === false) return 'done';
     const outdatedMs = this.#sentAhead(session, subscription)?.topics.get(topicName);
     if (outdatedMs !== undefined && stored.publishedAtMs <= outdatedMs) return 'done';
-    const order = orders.of(session);
-    const change = order?.firstChangeOf(topicName);
+    const held = orders.of(session)?.held;
+    const change = held?.firstChangeOf(topicName);
     if (change !== undefined && change.publishedAtMs <= stored.publishedAtMs) {
       const isOwn = subscription.record.noLocal && change.publisherId === session.clientId;
       return isOwn || change.payload.length === 0 ? 'done' : this.#send(session, terms, change);
     }
-    if (retained.isBeingReplaced(topicName) && order?.current?.isSettled !== true) replaced.push(stored.bytes);
+    if (retained.isBeingReplaced(topicName) && held?.holdsAllChanges !== true) replaced.push(stored.bytes);
     else if (retained.expiryOf(stored) <= nowMs)
       retained.expire(stored); // [MQTT-3.3.2-5]
     else if (subscription.record.noLocal && publisherId === session.clientId)
@@ -404,13 +476,14 @@ export class PagedRetainedDelivery {
   }
 
   #send(session: Session, terms: SubscriptionGrant, message: OutgoingMessage): 'done' | 'blocked' {
-    const port = session.link?.port;
-    if (port?.congested === false && !port.writeBuffer.admitsStored(message, undefined)) return 'blocked';
+    const port = session.openPort;
+    if (port === undefined || (port.congested && this.#turnBytes <= 0)) return 'blocked';
+    if (!port.writeBuffer.admitsStored(message, undefined)) return 'blocked';
+    this.#turnBytes -= message.heldBytes + message.topicName.length;
     if (lowerQoS(message.qos, terms.qos) === 0) {
-      return sendQoS0(port, { message, terms }, this.#deps.stats) === 'refused' ? 'blocked' : 'done';
+      sendPublish(port, { message, terms }, this.#deps.stats);
+      return 'done';
     }
-    if (session.delivery.capacity === 0) return 'blocked';
-    session.delivery.deliver(message, terms);
-    return 'done';
+    return session.delivery.deliverRetained(message, terms) === 'refused' ? 'blocked' : 'done';
   }
 }

@@ -4,7 +4,9 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { isBridge } from '../access/bridge-client-id.js';
 import type { Session } from '../session/session.js';
 import type { SessionMatch } from '../session/subscription-index-types.js';
-import { type Position, type Resolution, SessionOrder, type SessionOrderDeps } from './session-order.js';
+import type { Position } from './held-messages.js';
+import type { Subscribing } from './read-waits.js';
+import { type Resolution, SessionOrder, type SessionOrderDeps } from './session-order.js';
 
 /** The waiting messages of all sessions may move to the node's queues at once, so they get a small part of that limit. */
 const NODE_LIMIT = { bytes: 48 * MiB, queueShare: 1 / 8 } as const;
@@ -29,7 +31,7 @@ export class SessionOrders {
     const isRetained = this.#deps.retained.get(topicName) !== undefined;
     for (const [session, order] of this.#orders)
       if (
-        (order.isHolding || (isRetained && session.openPort !== undefined)) &&
+        (!order.held.isEmpty || (isRetained && session.openPort !== undefined)) &&
         subscribers.some((ofFilter) => ofFilter.of(session) !== undefined)
       )
         return true;
@@ -37,10 +39,15 @@ export class SessionOrders {
   }
 
   /** The caller must call resolve(). A bridge gets no position, because it orders its backlogs and its state itself. */
-  reserve(session: Session): Position | undefined {
+  reserve(session: Session, subscribing: Subscribing): Position | undefined {
     return session.openPort?.isLeaving !== false || isBridge(session.clientId)
       ? undefined
-      : this.#open(session).reserve();
+      : this.#open(session).reserve(subscribing);
+  }
+
+  onReconnected(session: Session): void {
+    const isUnfinished = this.of(session) !== undefined || this.#deps.reader().hasReads(session);
+    if (isUnfinished && !isBridge(session.clientId)) this.#open(session).onReconnected();
   }
 
   /** Sends the retained messages of these subscriptions at the position, or else after the session's queue. */
@@ -48,7 +55,8 @@ export class SessionOrders {
     const { subscriptions } = resolution;
     if (session.phase === 'ended') return;
     if (isBridge(session.clientId)) for (const one of subscriptions) this.#deps.reader().begin(session, one);
-    else (subscriptions.length > 0 ? this.#open(session) : this.of(session))?.resolve(position, resolution);
+    else if (subscriptions.length > 0) this.#open(session).resolve(position, resolution);
+    else if (position !== undefined) this.of(session)?.resolve(position, resolution);
   }
 
   forget(session: Session): void {

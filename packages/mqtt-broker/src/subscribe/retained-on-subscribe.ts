@@ -12,9 +12,8 @@
 
 import type { Logger } from '@robustmq/stdx/logger';
 import type { BarrierOutcome } from '../cluster/retained-write-barrier.js';
-import type { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
+import type { Position } from '../retained/held-messages.js';
 import type { RetainedStore } from '../retained/retained-store.js';
-import type { Position } from '../retained/session-order.js';
 import type { SessionOrders } from '../retained/session-orders.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
@@ -23,7 +22,6 @@ import type { PendingStarts } from './pending-starts.js';
 
 export interface RetainedOnSubscribeDeps {
   readonly retained: RetainedStore;
-  readonly retainedReader: PagedRetainedDelivery;
   readonly orders: SessionOrders;
   readonly pendingStarts: PendingStarts;
   readonly logger: Logger;
@@ -34,6 +32,15 @@ export interface Reservation {
   readonly position?: Position | undefined;
   readonly catchUp?: Promise<BarrierOutcome> | undefined;
   readonly logEnds?: Promise<readonly number[]> | undefined;
+}
+
+interface Granting {
+  /** Resolves when the subscriptions have taken effect. */
+  readonly started: Promise<unknown> | undefined;
+  /** Whether messages may be stored for the session's earlier subscriptions. */
+  readonly hasQueue: boolean;
+  /** The subscriptions of the packet that replace no other. */
+  readonly added: readonly ActiveSubscription[];
 }
 
 export class RetainedOnSubscribe {
@@ -47,30 +54,30 @@ export class RetainedOnSubscribe {
     this.#deps = deps;
   }
 
-  /** Must be called when the subscriptions are granted, and be followed by send(). `started` is their start. */
+  /** Must be called when the subscriptions are granted, and be followed by send(). */
   reserve(
     session: Session,
     subscriptions: readonly ActiveSubscription[],
-    { started, hasQueue }: { readonly started: Promise<unknown> | undefined; readonly hasQueue: boolean },
+    { started, hasQueue, added }: Granting,
   ): Reservation {
     const { retained, orders, pendingStarts } = this.#deps;
     if (subscriptions.length === 0) return {};
     const catchUp = retained.beginCatchUp(started);
     const filters = subscriptions.map(({ target }) => target.filter);
     if (catchUp === undefined && !filters.some((filter) => retained.mayMatch(filter))) return {};
-    return {
-      position: orders.reserve(session),
-      catchUp,
-      logEnds: hasQueue ? pendingStarts.logEnds(filters) : undefined,
-    };
+    const logEnds = hasQueue ? pendingStarts.logEnds(filters) : undefined;
+    const position = orders.reserve(session, { subscriptions, added, mayLag: logEnds !== undefined });
+    return { position, catchUp, logEnds };
   }
 
   /** Sends a reconnected client its queue, and then the `pending` and the interrupted retained messages. */
   onStarted(session: Session, pending: readonly ActiveSubscription[]): void {
-    const { retainedReader, orders, pendingStarts } = this.#deps;
-    if (pending.length === 0 && !retainedReader.isReading(session) && orders.of(session) === undefined) return;
-    const logEnds = pending.length > 0 ? pendingStarts.logEnds(pending.map(({ target }) => target.filter)) : undefined;
-    void this.send(session, pending, { position: orders.reserve(session), logEnds });
+    const { orders, pendingStarts } = this.#deps;
+    orders.onReconnected(session);
+    if (pending.length === 0) return;
+    const logEnds = pendingStarts.logEnds(pending.map(({ target }) => target.filter));
+    const position = orders.reserve(session, { subscriptions: pending, mayLag: logEnds !== undefined });
+    void this.send(session, pending, { position, logEnds });
   }
 
   /** Sends retained messages after SUBACK. Never rejects. */

@@ -220,7 +220,12 @@ export class SubscribeHandler {
     const { codes, granted, reasonString } = this.#grantAll(session, packet, refusals);
     // The barrier follows the new filters on each peer connection, so it need not wait for their confirmation.
     const started = this.started(session);
-    const reservation = retainedOnSubscribe.reserve(session, granted.filter(sendsRetained), { started, hasQueue });
+    const added = granted.filter(({ before }) => before === undefined);
+    const reservation = retainedOnSubscribe.reserve(session, granted.filter(sendsRetained), {
+      started,
+      hasQueue,
+      added,
+    });
     const kept = granted.length === 0 || (await this.#persist(session, 'a subscription', granted)) === 'kept';
     const isTimedOut = started !== undefined && (await started) === 'timedOut';
     if (!kept || isTimedOut) for (const one of granted.reverse()) await this.#rollBack(session, one);
@@ -326,7 +331,7 @@ export class SubscribeHandler {
     const end = (some: readonly string[]) => {
       const ending = new Set(some);
       const isEnding = ({ record }: ActiveSubscription) => ending.has(record.topicFilter);
-      this.#deps.orders.of(session)?.releaseIf((topicName) => [...session.matching(topicName)].some(isEnding));
+      this.#deps.orders.of(session)?.held.releaseIf((topicName) => [...session.matching(topicName)].some(isEnding));
       this.#passOnBacklog(session, ending);
       this.#beforeEnd(session, some, 'unsubscribed');
       for (const topicFilter of some)

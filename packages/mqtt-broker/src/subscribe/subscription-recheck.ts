@@ -7,8 +7,9 @@
 //     batches before it is attached. If permissions change meanwhile, the check is repeated.
 //   - The access rules never wait for an asynchronous authorizer, which is asked about a few clients at a time.
 //   - An ordinary subscription that the access rules deny is suspended: it loses its queue, and each of its messages is
-//     denied until the rules and all authorizers allow it. MQTT cannot tell a client that a subscription has ended, so
-//     the client would not subscribe again. The suspension is not stored, because every reconnect is checked.
+//     denied and recorded until the rules and all authorizers allow it. MQTT cannot tell a client that a subscription
+//     has ended, so the client would not subscribe again. The suspension is not stored, because every reconnect is
+//     checked.
 //   - Only a denial removes a subscription. If the application's authorizer fails, the client is disconnected and keeps
 //     its queue. If the HTTP authorizer fails, its earlier verdict stands.
 //   - If another broker would keep what this one denies, the client is also disconnected and keeps its queue.
@@ -311,7 +312,14 @@ export class SubscriptionRecheck {
     const wasChecked = port.mayRead !== undefined;
     const isChecked = permissions.readsPart(port) || subscriptions.suspendedOf(session) !== undefined;
     port.mayRead = isChecked ? (topicName) => this.#mayRead(session, port, topicName) : undefined;
+    if (subscriptions.suspendedOf(session)) port.isSuspended ??= (topicName) => this.#isSuspended(session, topicName);
     if (isChecked !== wasChecked) dispatcher.receiversChanged();
+  }
+
+  #isSuspended(session: Session, topicName: string): boolean {
+    const suspended = this.#deps.subscriptions.suspendedOf(session);
+    if (suspended === undefined) return false;
+    return [...session.matching(topicName)].some(({ record }) => record.qos > 0 && suspended.has(record.topicFilter));
   }
 
   /** The rules may allow a topic of a suspended subscription: if they need whole filters, or have just been corrected. */

@@ -1,0 +1,380 @@
+// Holds a session's live messages behind the retained messages of an earlier SUBSCRIBE. The messages and the positions
+// of the SUBSCRIBE packets form one list.
+//
+//   - Held messages keep their order across QoS levels. A stored one is also unread in its session, so that a
+//     disconnect or a crash loses nothing.
+//   - At PASS_AT of a limit, the positions stop blocking. The held messages still leave in order, behind the queue.
+//   - At the limit itself, the client is simply behind: all messages take their usual path, on which QoS 0 can overtake.
+
+import { MiB } from '@robustmq/stdx/byte-size';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { QueueEnd } from '../delivery/delivery-interfaces.js';
+import type { DeliveryStats } from '../delivery/delivery-stats.js';
+import { sendPublish } from '../delivery/send-publish.js';
+import type { StoredAt } from '../log/message-position.js';
+import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
+import type { ActiveSubscription, Session } from '../session/session.js';
+import { isQoS0, type LiveMessage, needsQueue } from './live-message.js';
+import type { ReadWait } from './read-waits.js';
+
+/** `queueShare` leaves a clean session's queue enough space to pause publishers before it drops a message. */
+const LIMITS = { waitMs: 3000, bytes: 6 * MiB, queueShare: 0.75 } as const;
+const PASS_AT = 2 / 3;
+/** The memory of a held message, besides its content. */
+const ENTRY_BYTES = 384;
+
+interface Read {
+  readonly subscription: ActiveSubscription;
+  readonly wait: ReadWait;
+}
+
+/** The position of consecutive SUBSCRIBE packets. */
+export class Position {
+  /** The packets whose retained messages are not known yet. */
+  pending = 0;
+  /** By filter, as of its SUBSCRIBE. */
+  readonly waits = new Map<string, ReadWait>();
+  /** By filter, the reads that wait for the messages before this position. */
+  readonly reads = new Map<string, Read>();
+  /** Whether the retained store has every change from before the position. */
+  isSettled: boolean | undefined;
+}
+
+interface Held extends LiveMessage {
+  readonly sinceMs: number;
+  readonly bytes: number;
+}
+
+export interface HeldMessagesDeps {
+  readonly clock: Clock;
+  readonly stats: DeliveryStats;
+  /** The held messages of all sessions. */
+  readonly memory: { bytes: number; readonly bytesMax: number };
+}
+
+interface HeldMessagesOwner {
+  /** Called when no held message precedes a read. `end` is the part of the session's queue that does. */
+  onReached(read: Read, end: QueueEnd): void;
+  hasUnsentRetained(): boolean;
+  /** May be called more than once for a message. */
+  beforeSending(live: LiveMessage): void;
+  /** Called when a QoS 1 or 2 message has left at the limit, so that QoS 0 may overtake it. */
+  onQueued(live: LiveMessage): void;
+  /** Must call advance(). */
+  onLimitReached(): void;
+}
+
+const isHeld = (entry: Held | Position): entry is Held => !(entry instanceof Position);
+
+export class HeldMessages {
+  readonly #session: Session;
+  readonly #deps: HeldMessagesDeps;
+  readonly #owner: HeldMessagesOwner;
+  #entries: (Held | Position)[] = [];
+  /** The positions that no message may pass yet. */
+  readonly #blocking = new Set<Position>();
+  /** The part of the session's queue that precedes the first entry. */
+  #queueEnd: QueueEnd = [];
+  /** The held messages that have the RETAIN flag, by topic. */
+  readonly #changes = new Map<string, OutgoingMessage[]>();
+  #bytes = 0;
+  /** What the held messages would add to the queue of a clean session. */
+  readonly #toQueue = { messages: 0, bytes: 0 };
+  #timer: Timer | undefined;
+  /** A delivery hook may publish, subscribe or disconnect. */
+  #isSending = false;
+
+  constructor(session: Session, deps: HeldMessagesDeps, owner: HeldMessagesOwner) {
+    this.#session = session;
+    this.#deps = deps;
+    this.#owner = owner;
+  }
+
+  get isEmpty(): boolean {
+    return this.#entries.length === 0;
+  }
+
+  /** Whether every change that the retained store is still writing is held, so that the client cannot have it. */
+  get holdsAllChanges(): boolean {
+    const [first] = this.#entries;
+    return first instanceof Position && first.isSettled === true;
+  }
+
+  messages(): LiveMessage[] {
+    return this.#entries.filter(isHeld);
+  }
+
+  firstChangeOf(topicName: string): OutgoingMessage | undefined {
+    return this.#changes.get(topicName)?.[0];
+  }
+
+  has(position: Position): boolean {
+    return this.#entries.includes(position);
+  }
+
+  /** Returns a position behind all held messages, without making it block later ones. */
+  append(): Position {
+    const last = this.#entries.at(-1);
+    if (last instanceof Position) return last;
+    if (last === undefined) this.#limitQueue(this.#session.delivery.queueEnd());
+    const position = new Position();
+    this.#entries.push(position);
+    return position;
+  }
+
+  /** The caller must call resolve(). */
+  reserve(waits: ReadonlyMap<string, ReadWait>): Position {
+    const position = this.append();
+    for (const [filter, wait] of waits) position.waits.set(filter, wait);
+    position.pending++;
+    this.#blocking.add(position);
+    return position;
+  }
+
+  resolve(position: Position, known: { isSettled: boolean | undefined; logEnds: QueueEnd | undefined }): void {
+    position.pending--;
+    if (known.isSettled !== undefined && position.isSettled !== false) position.isSettled = known.isSettled;
+    if (known.logEnds !== undefined) this.#moveBehind(position, known.logEnds);
+  }
+
+  /** Peers may have stored messages before the SUBSCRIBE that this broker has dispatched after it. */
+  #moveBehind(position: Position, logEnds: QueueEnd): void {
+    const from = this.#entries.indexOf(position);
+    const rest = this.#entries.slice(from);
+    const earlier: ReadonlySet<unknown> = storedBefore(logEnds, rest.filter(isHeld), this.#session.clientId);
+    if (earlier.size === 0) return;
+    const moved = rest.filter((one) => earlier.has(one));
+    const others = rest.filter((one) => !earlier.has(one));
+    this.#entries = [...this.#entries.slice(0, from), ...moved, ...others];
+    position.isSettled = false; // the store may still lack what the client now gets first
+  }
+
+  addRead(position: Position, read: Read): void {
+    if (position === this.#entries[0]) this.#owner.onReached(read, this.#queueEnd);
+    else position.reads.set(read.subscription.target.filter, read);
+  }
+
+  cancelRead(filter: string): void {
+    for (const entry of this.#entries) {
+      if (isHeld(entry)) continue;
+      entry.waits.delete(filter);
+      entry.reads.delete(filter);
+    }
+  }
+
+  /** Returns false if the message is not held. */
+  add(live: LiveMessage): boolean {
+    if (this.isEmpty) return false;
+    const { message, terms, at } = live;
+    const entry = { ...live, sinceMs: this.#deps.clock.now(), bytes: message.heldBytes + ENTRY_BYTES };
+    this.#enforce(() => this.#usageWith(entry));
+    if (this.isEmpty) return false;
+    message.own();
+    if (at !== undefined) this.#session.delivery.deliverStored(message, terms, at);
+    this.#entries.push(entry);
+    this.#count(entry, 1);
+    this.#timer ??= this.#deps.clock.setTimer(LIMITS.waitMs * PASS_AT, () => this.#onTimer());
+    return true;
+  }
+
+  /** Returns the highest share of a limit. A message that could expire or be dropped while it is held reaches it. */
+  #usageWith(entry: Held): number {
+    const { clock, memory } = this.#deps;
+    const { openPort: port, delivery } = this.#session;
+    const { message, bytes } = entry;
+    if (port === undefined || port.writeBuffer.burstRefusal !== undefined) return 1;
+    if (message.isExpiredAt(expiryNow(clock, message) + LIMITS.waitMs)) return 1;
+    const queue = this.#toQueue;
+    const ofQueue = needsQueue(entry) ? delivery.usageWith?.(queue.messages + 1, queue.bytes + message.heldBytes) : 0;
+    return Math.max(
+      (this.#bytes + bytes) / Math.min(LIMITS.bytes, port.writeBuffer.burstBytes / 2),
+      (memory.bytes + bytes) / memory.bytesMax,
+      (ofQueue ?? 0) / LIMITS.queueShare,
+    );
+  }
+
+  #onTimer(): void {
+    const { clock } = this.#deps;
+    const waitedMs = () => clock.now() - (this.#entries.find(isHeld)?.sinceMs ?? clock.now());
+    this.#timer = undefined;
+    this.#enforce(() => waitedMs() / LIMITS.waitMs);
+    const leftMs = LIMITS.waitMs * (this.#blocking.size > 0 ? PASS_AT : 1) - waitedMs();
+    if (this.#bytes > 0) this.#timer ??= clock.setTimer(Math.max(1, leftMs), () => this.#onTimer());
+  }
+
+  #enforce(usage: () => number): void {
+    if (this.#isSending || usage() < PASS_AT) return;
+    this.#blocking.clear();
+    this.#owner.onLimitReached();
+    if (this.isEmpty || usage() < 1) return;
+    this.releaseAll();
+    this.#owner.onLimitReached();
+  }
+
+  /** Releases all messages if one has such a topic. */
+  releaseIf(matches: (topicName: string) => boolean): void {
+    if (this.#entries.some((entry) => isHeld(entry) && matches(entry.message.topicName))) this.#enforce(() => 1);
+  }
+
+  releaseAll(): void {
+    const { delivery, durable } = this.#session;
+    const logEnd = [...this.#queueEnd];
+    this.#whileSending(() => {
+      for (let entry = this.#shift(); entry !== undefined; entry = this.#shift()) {
+        if (!isHeld(entry)) {
+          this.#passOnReads(entry, durable ? [...logEnd] : delivery.queueEnd());
+          continue;
+        }
+        if (entry.at !== undefined) logEnd[entry.at.shard] = Math.max(logEnd[entry.at.shard] ?? 0, entry.at.offset + 1);
+        this.#owner.beforeSending(entry);
+        this.#send(entry);
+        if (!isQoS0(entry)) this.#owner.onQueued(entry);
+      }
+    });
+  }
+
+  revoke(mayRead: (topicName: string) => boolean): void {
+    const { clientId } = this.#session;
+    this.#entries = this.#entries.filter((entry) => {
+      if (!isHeld(entry) || mayRead(entry.message.topicName)) return true;
+      this.#count(entry, -1);
+      if (needsQueue(entry)) this.#deps.stats.onRevoked(clientId, { client: clientId, topic: entry.message.topicName });
+      return false;
+    });
+    if (this.isEmpty) this.#session.durable?.sendOnlyBelow(undefined);
+  }
+
+  /** Sends what may be sent now. */
+  advance(): void {
+    if (this.#isSending) return;
+    this.#whileSending(() => {
+      while (this.#step());
+    });
+  }
+
+  #whileSending(send: () => void): void {
+    const wasSending = this.#isSending;
+    this.#isSending = true;
+    try {
+      send();
+    } finally {
+      this.#isSending = wasSending;
+    }
+  }
+
+  /** Handles the first entry. Returns false if there is none, or it must wait. */
+  #step(): boolean {
+    const [entry] = this.#entries;
+    if (entry === undefined) return false;
+    return isHeld(entry) ? this.#stepMessage(entry) : this.#stepPosition(entry);
+  }
+
+  #stepPosition(position: Position): boolean {
+    // Positions can become adjacent, if the messages between them are revoked or moved.
+    for (const entry of this.#entries) {
+      if (isHeld(entry)) break;
+      this.#passOnReads(entry, this.#queueEnd);
+    }
+    if (this.#blocking.has(position) && (position.pending > 0 || this.#owner.hasUnsentRetained())) return false;
+    this.#shift();
+    return true;
+  }
+
+  #stepMessage(entry: Held): boolean {
+    const { delivery } = this.#session;
+    if (!delivery.hasSent(this.#queueEnd)) return false;
+    this.#owner.beforeSending(entry);
+    if (entry !== this.#entries[0]) return true; // a delivery hook has released it
+    if (entry.at !== undefined) this.#stepInLog(entry.message, entry.at);
+    else if (needsQueue(entry) && delivery.capacity === 0) return false;
+    else {
+      this.#shift();
+      this.#send(entry);
+    }
+    return true;
+  }
+
+  /** Extends the queue by a stored message, which stays first until the session has sent it. */
+  #stepInLog(message: OutgoingMessage, at: StoredAt): void {
+    const end = [...this.#queueEnd];
+    if (at.offset < (end[at.shard] ?? 0)) this.#shift();
+    else {
+      end[at.shard] = at.offset + 1;
+      this.#limitQueue(end, { message, at });
+    }
+  }
+
+  #passOnReads({ reads }: Position, end: QueueEnd): void {
+    for (const read of reads.values()) this.#owner.onReached(read, end);
+    reads.clear();
+  }
+
+  /** A QoS 0 message is written even to a congested socket, because it was admitted when it arrived. */
+  #send(entry: LiveMessage): void {
+    const { clock, stats } = this.#deps;
+    const { openPort: port, delivery, clientId } = this.#session;
+    const { message, terms } = entry;
+    message.ageTo(expiryNow(clock, message));
+    if (port === undefined || port.isLeaving) {
+      if (needsQueue(entry)) stats.discards.record({ queue: clientId, cause: 'sessionEnded' });
+    } else if (isQoS0(entry)) sendPublish(port, { message, terms }, stats);
+    else if (needsQueue(entry)) delivery.deliver(message, terms);
+  }
+
+  #shift(): Held | Position | undefined {
+    const entry = this.#entries.shift();
+    if (entry === undefined) return undefined;
+    if (isHeld(entry)) this.#count(entry, -1);
+    else this.#blocking.delete(entry);
+    if (this.isEmpty) this.#session.durable?.sendOnlyBelow(undefined);
+    return entry;
+  }
+
+  #limitQueue(end: QueueEnd, next?: { readonly message: OutgoingMessage; readonly at: StoredAt }): void {
+    this.#queueEnd = end;
+    this.#session.durable?.sendOnlyBelow(end, next);
+  }
+
+  #count(entry: Held, sign: 1 | -1): void {
+    const { message, bytes } = entry;
+    this.#bytes += sign * bytes;
+    this.#deps.memory.bytes += sign * bytes;
+    if (this.#bytes === 0) {
+      this.#timer?.cancel();
+      this.#timer = undefined;
+    }
+    if (needsQueue(entry)) {
+      this.#toQueue.messages += sign;
+      this.#toQueue.bytes += sign * (bytes - ENTRY_BYTES);
+    }
+    if (!message.retain) return;
+    const changes = this.#changes.get(message.topicName) ?? [];
+    if (sign === 1) changes.push(message);
+    else changes.shift();
+    if (changes.length > 0) this.#changes.set(message.topicName, changes);
+    else this.#changes.delete(message.topicName);
+  }
+}
+
+/**
+ * Returns the messages below `logEnds`, and those that must precede them in a shard, on a topic or from a publisher.
+ * The ends are read just after the SUBSCRIBE, so they may include the subscriber's own end marker, which is left out.
+ */
+function storedBefore(logEnds: QueueEnd, held: readonly Held[], subscriberId: string): Set<Held> {
+  const ends = [...logEnds];
+  for (const { at, message } of held)
+    if (at && message.publisherId === subscriberId) ends[at.shard] = Math.min(ends[at.shard] ?? 0, at.offset);
+  const found = new Set<Held>();
+  const topics = new Set<string>();
+  const publishers = new Set<string>();
+  for (const entry of held.toReversed()) {
+    const { at, message } = entry;
+    const isBelow = at !== undefined && at.offset < (ends[at.shard] ?? 0);
+    if (!isBelow && !topics.has(message.topicName) && !publishers.has(message.publisherId)) continue;
+    if (at !== undefined && !isBelow) ends[at.shard] = at.offset;
+    found.add(entry);
+    topics.add(message.topicName);
+    publishers.add(message.publisherId);
+  }
+  return found;
+}

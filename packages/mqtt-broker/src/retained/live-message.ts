@@ -1,0 +1,17 @@
+import type { SubscriptionGrant } from '../delivery/delivery-interfaces.js';
+import { lowerQoS } from '../delivery/effective-qos.js';
+import type { StoredAt } from '../log/message-position.js';
+import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+
+/** A message that is dispatched to a session, as opposed to one that a subscription reads from the retained store. */
+export interface LiveMessage {
+  readonly message: OutgoingMessage;
+  readonly terms: SubscriptionGrant;
+  /** Set if the session reads it from the log. */
+  readonly at?: StoredAt | undefined;
+}
+
+export const isQoS0 = ({ message, terms }: LiveMessage): boolean => lowerQoS(message.qos, terms.qos) === 0;
+
+/** Whether it waits in the memory of a clean session if the send window is full. */
+export const needsQueue = (live: LiveMessage): boolean => live.at === undefined && !isQoS0(live);
