@@ -15,6 +15,9 @@ const EXERCISED = [
   'retained positions on one broker',
   'retained positions in a cluster',
   'interrupted retained reads',
+  'workers that need retained messages',
+  'subscriptions behind a backlog',
+  'repeated subscriptions behind a backlog',
   'dead letter ids',
   'resends',
 ];

@@ -45,6 +45,7 @@ export interface ToldConnect {
   readonly receiveMaximum?: number;
   /** Takes over the acknowledgement of QoS 1 and 2 messages. */
   readonly onMessage?: (payload: string, acknowledge: (reason: ReasonCode) => void, packet: PublishPacket) => void;
+  readonly onQoS0?: (payload: string) => void;
 }
 
 export interface ToldMessage {
@@ -68,6 +69,7 @@ export class ToldClient {
   readonly #pings: ((reason: ReasonCode) => void)[] = [];
   #packetId = 0;
   #onMessage: ToldConnect['onMessage'];
+  #onQoS0: ToldConnect['onQoS0'];
   #onConnack: (reason: ReasonCode | 'closed') => void = () => {};
   /** The received messages, in order. */
   readonly got: string[] = [];
@@ -88,6 +90,7 @@ export class ToldClient {
       client.#onConnack = resolve;
     });
     client.#onMessage = connect.onMessage;
+    client.#onQoS0 = connect.onQoS0;
     client.#listen();
     socket.write(
       encodeConnect({
@@ -227,7 +230,10 @@ export class ToldClient {
     const { payload, qos, packetId } = packet;
     this.#deps.say(this.clientId, `gets ${String(payload).trimEnd()}, packet ${packetId}`);
     this.got.push(payload.toString());
-    if (qos === 0) return;
+    if (qos === 0) {
+      this.#onQoS0?.(payload.toString());
+      return;
+    }
     const type = qos === 1 ? PacketType.puback : PacketType.pubrec;
     if (this.#onMessage)
       this.#onMessage(payload.toString(), (reason) => this.#acknowledge(type, packetId, reason), packet);

@@ -87,6 +87,22 @@ const OF_SESSIONS: readonly QueueAction[] = [
   { name: 'deny', needs: ['rule reloads'], run: (queue) => queue.end(DENIED, () => denyTemporarily(queue)) },
 ];
 
+/** An ordinary subscription outlasts its denial, so the messages that it misses stay owed. */
+const SUSPEND: QueueAction = {
+  name: 'suspend',
+  needs: ['rule reloads'],
+  run: (queue) =>
+    queue.event(DENIED, async () => {
+      const { deployment, prng } = queue.deps;
+      deployment.settings.deniedFilters.add(queue.filter);
+      await deployment.reload();
+      if (prng.chance(0.5)) await queue.publish();
+      await queue.visit({ accepts: ALL, during: () => queue.publish() });
+      deployment.settings.deniedFilters.delete(queue.filter);
+      await deployment.reload();
+    }),
+};
+
 const REWIND: QueueAction = {
   name: 'rewind',
   needs: ['commands', 'streams'],
@@ -117,7 +133,7 @@ const OF_QUEUES: readonly QueueAction[] = [
 ];
 
 export const QUEUE_KINDS: readonly QueueKind[] = [
-  { name: 'session', needs: [], establish: subscribe, actions: [...OF_SESSIONS, REWIND] },
+  { name: 'session', needs: [], establish: subscribe, actions: [...OF_SESSIONS, REWIND, SUSPEND] },
   {
     name: 'memory session',
     needs: ['memory stream'],

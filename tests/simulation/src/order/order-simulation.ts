@@ -14,6 +14,7 @@ import { checkNewSubscriptions } from './new-subscriptions.js';
 import { checkRefusedBursts } from './refused-bursts.js';
 import { checkReplacedFilters } from './replaced-filters.js';
 import { checkRetainedPositions } from './retained-positions.js';
+import { checkRetainedProgress } from './retained-progress.js';
 
 const FEATURES: readonly Feature[] = [
   'journal',
@@ -60,6 +61,7 @@ async function play(deps: Omit<QueueDeps, 'prng'>, prng: Prng, seconds: number):
     checkReplacedFilters({ ...deps, prng: prng.fork('filters') }, isOver),
     checkLateAcknowledgements({ ...deps, prng: prng.fork('late') }, isOver),
     checkRetainedPositions({ ...deps, prng: prng.fork('retained') }, isOver),
+    checkRetainedProgress({ ...deps, prng: prng.fork('progress') }, isOver),
     checkDeadLetterIds({ ...deps, prng: prng.fork('ids') }, isOver),
     checkRefusedBursts({ ...deps, prng: prng.fork('bursts') }, isOver),
   ]);

@@ -9,6 +9,7 @@ import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { ToldConnect } from '../brokers/told-client.js';
 import { type Connection, connectToAny, type QueueDeps } from '../ledger/queue-clients.js';
 import { STREAM_ROOT } from '../ledger/settings.js';
+import { Disturbance } from './disturbance.js';
 
 /** A broker waits this long for its peers, and then sends the retained messages that it knows. */
 const ORDERED_MS = 1_000;
@@ -25,24 +26,18 @@ class Round {
   readonly #deps: QueueDeps;
   readonly #root: string;
   readonly #devices: readonly string[];
-  readonly #brokers: QueueDeps['deployment']['serving'];
-  #hasFailed = false;
+  readonly #disturbance: Disturbance;
 
   constructor(round: number, deps: QueueDeps) {
     this.#deps = deps;
     this.#root = `${deps.prng.pick(['home', STREAM_ROOT])}/hub${round}`;
     this.#devices = Array.from({ length: deps.prng.between(1, 4) }, (_, n) => `d${n}`);
-    this.#brokers = [...deps.deployment.serving];
-  }
-
-  get #isDisturbed(): boolean {
-    this.#hasFailed ||= this.#deps.deployment.isImpaired || this.#brokers.some(({ hasEnded }) => hasEnded);
-    return this.#hasFailed;
+    this.#disturbance = new Disturbance(deps.deployment);
   }
 
   async play(): Promise<void> {
     const { prng, world, pause, count } = this.#deps;
-    if (this.#brokers.length === 0 || this.#isDisturbed) return await pause(STAY_MS);
+    if (this.#disturbance.hasOccurred) return await pause(STAY_MS);
     const [isPersistent, filter] = [prng.chance(0.8), `${this.#root}/#`];
     const onMessage: ToldConnect['onMessage'] = (_, acknowledge) =>
       void pause(5).then(() => acknowledge(ReasonCode.success));
@@ -51,7 +46,7 @@ class Round {
     const devices = await connectToAny(this.#deps, { clientId: `devices of ${this.#root}` });
     await this.#retain(devices, 'c0', 'config', 1);
     const first = await connect();
-    await this.#await(first, first.client.subscribe(filter, 1, { retainHandling: 2 }));
+    await this.#disturbance.await(first, first.client.subscribe(filter, 1, { retainHandling: 2 }));
     first.client.leave();
     for (const name of this.#devices) {
       await this.#retain(devices, name, 'offline', 1);
@@ -60,7 +55,7 @@ class Round {
     await this.#retain(devices, 'c1', 'config', 1); // its acknowledgement also covers QoS 0
     const hub = await connect();
     const startMs = world.nowMs;
-    const subscribed = this.#await(hub, hub.client.subscribe(filter, 1));
+    const subscribed = this.#disturbance.await(hub, hub.client.subscribe(filter, 1));
     void hub.client.publish({ topic: `${this.#root}/marker`, payload: 'marker', qos: prng.pick([0, 1] as const) });
     await subscribed;
     const moves = isPersistent && prng.chance(0.3);
@@ -68,12 +63,12 @@ class Round {
     for (const value of ['offline', 'online']) await this.#retain(devices, 'late', value, 1);
     const seen = () => (moves ? [...hub.client.got, ...last.client.got] : hub.client.got);
     const isComplete = () => this.#stale(seen()).length === 0 && (moves || seen().includes('marker'));
-    while (!isComplete() && !this.#isDisturbed && world.nowMs < startMs + COMPLETE_MS) await pause(POLL_MS);
+    while (!isComplete() && !this.#disturbance.hasOccurred && world.nowMs < startMs + COMPLETE_MS) await pause(POLL_MS);
     const isOrdered = !moves && world.nowMs - startMs < ORDERED_MS;
     await pause(STAY_MS);
-    await this.#await(last, last.client.ping());
+    await this.#disturbance.await(last, last.client.ping());
     for (const { client } of [devices, hub, last]) client.leave();
-    if (this.#isDisturbed) return;
+    if (this.#disturbance.hasOccurred) return;
     if (!isComplete()) this.#deps.violate(`${this.#root} lacks a last value or its marker: [${seen()}]`);
     if (moves) count('interrupted retained reads');
     if (isOrdered) this.#checkOrder(seen());
@@ -97,10 +92,6 @@ class Round {
 
   #retain(from: Connection, name: string, value: string, qos: 0 | 1): Promise<void> {
     const message = { topic: `${this.#root}/${name}`, payload: `${name} ${value}`, qos, retain: true };
-    return this.#await(from, from.client.publish(message));
-  }
-
-  async #await({ succeeds }: Connection, request: Promise<ReasonCode>): Promise<void> {
-    this.#hasFailed = !(await succeeds(request)) || this.#isDisturbed;
+    return this.#disturbance.await(from, from.client.publish(message));
   }
 }
