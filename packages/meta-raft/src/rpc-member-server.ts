@@ -11,6 +11,7 @@ import { waitAtMost } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { loggerForMistakes } from '@robustmq/stdx/unknown-options';
 import { trackAcceptedSockets } from './client/accepted-sockets.js';
+import { acceptBulkTransfers } from './client/bulk-connections.js';
 import { useExclusivePorts } from './client/exclusive-ports.js';
 import { requireSecret } from './client/rpc-secret.js';
 import { ServiceRouter } from './client/service-router.js';
@@ -93,6 +94,7 @@ async function listen(
     const message = `Node ${node} cannot listen on ${address}: ${cause.message}. ${advice}.`;
     throw new MetaError('ADDRESS_IN_USE', message, { cause });
   }
+  acceptBulkTransfers(server, clock);
   const destroySockets = trackAcceptedSockets(host, Number(port));
   return {
     mount: (definition, implementation) => router.mount(definition, implementation),

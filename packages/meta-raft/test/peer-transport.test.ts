@@ -473,6 +473,25 @@ describe('GrpcPeerTransport over real sockets', () => {
     expect(two.snapshots).toEqual([]);
   });
 
+  it('abandons a snapshot when the message stream to its receiver breaks', async () => {
+    const [one, two] = [node(1), node(2)];
+    let messages: { emit(event: 'error', failure: object): unknown } | undefined;
+    const { deliver } = two.transport.service;
+    const installing = new Promise((installSnapshot) => {
+      const onDeliver: typeof deliver = (call) => {
+        messages = call;
+        deliver(call);
+      };
+      Object.assign(two.transport.service, { deliver: onDeliver, installSnapshot }); // which never responds
+    });
+    one.transport.setPeers(new Map([[2, await two.listen()]]));
+    await until(() => one.transport.addressOf(2) !== undefined);
+    const sent = one.transport.sendSnapshot(1, install, snapshotOf([Buffer.alloc(1000)]));
+    await installing;
+    messages?.emit('error', { code: 14, details: 'the connection is lost' });
+    await expect(sent).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+  });
+
   it('streams a snapshot alongside the messages, atomically', async () => {
     const [one, two] = [node(1), node(2)];
     one.transport.setPeers(new Map([[2, await two.listen()]]));

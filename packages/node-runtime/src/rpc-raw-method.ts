@@ -1,9 +1,9 @@
 // Serves a gRPC method on the HTTP/2 stream itself. For the link between brokers, that halves the overhead of gRPC, and
 // lets the handler reset a stream.
 
-import type { Http2Server, Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import type { Server, ServiceDefinition } from '@grpc/grpc-js';
-import { bearerCheck } from '@robustmq/meta-raft/internal';
+import { bearerCheck, http2ServersOf } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
 
 /** @internal */
@@ -12,12 +12,6 @@ export interface RawMethod {
   readonly service: ServiceDefinition;
   /** Must itself notice a dead caller, and then end or reset the call. */
   handle(call: ServerHttp2Stream, headers: IncomingHttpHeaders): void;
-}
-
-/** grpc-js does not expose them. */
-export function http2ServersOf(server: Server): Http2Server[] {
-  const listeners: Map<Http2Server, unknown> | undefined = Reflect.get(server, 'http2Servers');
-  return [...(listeners?.keys() ?? [])];
 }
 
 /** A call without one of the `secrets` goes on to grpc-js, which refuses it like any other. */

@@ -14,6 +14,7 @@ import {
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import { requireSecret, ServiceRouter, trackAcceptedSockets, useExclusivePorts } from '@robustmq/meta-raft/client';
+import { acceptBulkTransfers } from '@robustmq/meta-raft/internal';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
@@ -25,7 +26,7 @@ import { Health } from './health.js';
 import { listenError } from './listen-error.js';
 import { grpcHealth, type Newcomer } from './rpc-health.js';
 import { NODE_SERVICE, type NodeAnswers, nodeService } from './rpc-nodes.js';
-import { http2ServersOf, type RawMethod, serveRaw } from './rpc-raw-method.js';
+import { type RawMethod, serveRaw } from './rpc-raw-method.js';
 
 export interface RpcServerOptions {
   readonly bind: Address;
@@ -173,7 +174,7 @@ class MountableServer implements RpcServer {
         else resolve(port);
       });
     });
-    widenReceiveWindow(this.#server);
+    acceptBulkTransfers(this.#server, this.#clock);
     if (rawMethod) serveRaw(this.#server, rawMethod, secretsOf(this.#options));
     this.#destroySockets = trackAcceptedSockets(bind.host, this.#port);
     this.#log.debug({ address: formatAddress(this.address) }, 'gRPC server is listening');
@@ -208,19 +209,6 @@ class MountableServer implements RpcServer {
         if (error) this.#server.forceShutdown();
         resolve();
       });
-    });
-  }
-}
-
-/** With the default of HTTP/2, every 64 KiB of a message wait for an event-loop iteration of both nodes. */
-const RECEIVE_WINDOW_BYTES = MiB;
-
-/** grpc-js has this option only for clients. */
-function widenReceiveWindow(server: Server): void {
-  for (const listener of http2ServersOf(server)) {
-    listener.updateSettings({ initialWindowSize: RECEIVE_WINDOW_BYTES });
-    listener.on('session', (session) => {
-      if (!session.destroyed) session.setLocalWindowSize(RECEIVE_WINDOW_BYTES);
     });
   }
 }

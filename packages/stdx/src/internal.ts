@@ -53,6 +53,7 @@ export * from './proxy-header.js';
 export * from './rate-limited-log.js';
 export * from './rendezvous-hash.js';
 export * from './retry.js';
+export * from './send-window.js';
 export * from './serial-queue.js';
 export * from './spelling-suggestion.js';
 export * from './text-file.js';

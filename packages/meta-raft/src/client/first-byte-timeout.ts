@@ -2,33 +2,39 @@
 // process, and grpc-js then waits indefinitely. If the server's machine is later reset, an idle client is never
 // notified.
 
+import type { Socket } from 'node:net';
 import { type CallCredentials, ChannelCredentials, type experimental } from '@grpc/grpc-js';
 
 /** The timeout for the server's first bytes. */
 const FIRST_BYTE_TIMEOUT_MS = 2_000;
 
 /**
- * Wraps the given credentials (plaintext by default) with the first-byte timeout.
+ * Wraps the given credentials (plaintext by default) with the first-byte timeout. `onConnected` gets the socket of each
+ * connection, after any TLS handshake.
  *
  * @internal
  */
-export function channelCredentials(given: ChannelCredentials | undefined): ChannelCredentials {
-  return new LimitedCredentials(given ?? ChannelCredentials.createInsecure());
+export function channelCredentials(
+  given: ChannelCredentials | undefined,
+  onConnected?: (socket: Socket) => void,
+): ChannelCredentials {
+  return new LimitedCredentials(given ?? ChannelCredentials.createInsecure(), onConnected);
 }
 
 type ConnectorArguments = Parameters<ChannelCredentials['_createSecureConnector']>;
-type Socket = Parameters<experimental.SecureConnector['connect']>[0];
 
 class LimitedCredentials extends ChannelCredentials {
   readonly #credentials: ChannelCredentials;
+  readonly #onConnected: ((socket: Socket) => void) | undefined;
 
-  constructor(credentials: ChannelCredentials) {
+  constructor(credentials: ChannelCredentials, onConnected: ((socket: Socket) => void) | undefined) {
     super();
+    this.#onConnected = onConnected;
     this.#credentials = credentials;
   }
 
   override compose(ofCalls: CallCredentials): ChannelCredentials {
-    return new LimitedCredentials(this.#credentials.compose(ofCalls));
+    return new LimitedCredentials(this.#credentials.compose(ofCalls), this.#onConnected);
   }
 
   override _isSecure(): boolean {
@@ -54,7 +60,10 @@ class LimitedCredentials extends ChannelCredentials {
           if (isSilent(socket))
             socket.destroy(new Error(`no response within ${FIRST_BYTE_TIMEOUT_MS} ms of connecting`));
         });
-        return connector.connect(socket);
+        return connector.connect(socket).then((secured) => {
+          this.#onConnected?.(secured.socket);
+          return secured;
+        });
       },
       getCallCredentials: () => connector.getCallCredentials(),
       destroy: () => {

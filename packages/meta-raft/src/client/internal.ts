@@ -3,6 +3,7 @@
 export { MetaError } from '../errors.js';
 export { confirmLock } from '../storage/directory-lock.js';
 export { bearerCheck } from './bearer-check.js';
+export { acceptBulkTransfers, BULK_WINDOW_BYTES, http2ServersOf } from './bulk-connections.js';
 export { persistClockSteps } from './clock-step-store.js';
 export { DEFAULT_REQUEST_LIMITS } from './connect-options.js';
 export { isCertificateFailure } from './connection-error.js';

@@ -71,6 +71,8 @@ export class GrpcPeerTransport implements PeerTransport {
   readonly #options: GrpcPeerTransportOptions;
   readonly #deps: Required<GrpcPeerTransportDeps>;
   readonly #credentials: ChannelCredentials;
+  /** For each snapshot that is being sent, the function that abandons it, and its receiver. */
+  readonly #snapshots = new Map<() => void, NodeId>();
   readonly #streams = new Map<NodeId, PeerStream>();
   #receiver: PeerReceiver | undefined;
   #received = 0;
@@ -155,8 +157,9 @@ export class GrpcPeerTransport implements PeerTransport {
     if (address === undefined) throw new MetaError('UNAVAILABLE', `Node ${to} is not a peer of this node.`);
     if (this.#options.incarnations.expected(to) === undefined)
       throw new MetaError('UNAVAILABLE', `Node ${to} has not connected yet.`);
-    // Use a dedicated connection, so that a large snapshot does not block heartbeats.
-    const options = { ...CHANNEL_OPTIONS, 'grpc.use_local_subchannel_pool': 1 };
+    // Use a dedicated connection, so that a large snapshot does not block heartbeats. It has no keepalive, because on
+    // a slow link a ping would wait behind the chunks. The peer's message stream detects a dead peer instead.
+    const options = { ...CHANNEL_OPTIONS, 'grpc.use_local_subchannel_pool': 1, 'grpc.keepalive_time_ms': -1 };
     const client = new RaftPeerServiceClient(address, this.#credentials, options);
     try {
       await this.#stream(client, { header: snapshotToWire(group, message), chunks: snapshot.chunks() }, to);
@@ -191,7 +194,10 @@ export class GrpcPeerTransport implements PeerTransport {
       logger,
       unreachable: () => this.#receiver?.unreachable(peer),
       removed: () => this.#receiver?.removed(peer),
-      disconnected: () => this.#receiver?.disconnected(peer),
+      disconnected: () => {
+        for (const [abandon, to] of this.#snapshots) if (to === peer) abandon();
+        this.#receiver?.disconnected(peer);
+      },
     });
   }
 
@@ -200,9 +206,15 @@ export class GrpcPeerTransport implements PeerTransport {
     return new Promise((resolve, reject) => {
       const call = client.installSnapshot(handshake(this.#options, to, secret), (failure) => {
         stall.cancel();
+        this.#snapshots.delete(abandon);
         if (failure) reject(failure);
         else resolve();
       });
+      const abandon = (): void => {
+        reject(new MetaError('UNAVAILABLE', `The connection to node ${to} was lost during a snapshot transfer.`));
+        call.cancel();
+      };
+      this.#snapshots.set(abandon, to);
       const stall = new StallTimer(this.#deps.clock, snapshotStallMs, () => {
         reject(new MetaError('DEADLINE', `The snapshot transfer to node ${to} stalled for ${snapshotStallMs} ms.`));
         call.cancel();

@@ -2,10 +2,10 @@
 // more than the network takes, each waits for the other forever. One end that keeps reading prevents that.
 
 import { Duplex } from 'node:stream';
-import { MiB } from '@robustmq/stdx/byte-size';
+import { BULK_WINDOW_BYTES } from '@robustmq/meta-raft/internal';
 
 /** Far above the flow control window, so only a peer that ignores it reaches this. */
-const UNREAD_BYTES_MAX = 8 * MiB;
+const UNREAD_BYTES_MAX = 2 * BULK_WINDOW_BYTES;
 
 /** The first minor version of each line with https://github.com/nodejs/node/pull/65440. */
 const FIXED_IN: Readonly<Record<number, number>> = { 22: 24, 24: 22, 26: 9 };
