@@ -109,10 +109,10 @@ export async function startJournalNode(
     await transport.close();
     await own?.close();
   });
-  const { storage, claims, onShardReleased, close: closeJournal } = journal;
+  const { storage, claims, onShardReleased, progressOf, close: closeJournal } = journal;
   service = mountJournalService(
     { clusterName, nodeId },
-    { storage, claims, onShardReleased, clock, rpc, ...(metrics && { metrics }) },
+    { storage, claims, onShardReleased, progressOf, clock, rpc, ...(metrics && { metrics }) },
   );
   journal.close = async () => {
     await journal.handOver();

@@ -128,6 +128,10 @@ export interface RunningJournal extends AsyncDisposable {
    * the auditor.
    */
   readonly underReplicatedSegments: number;
+  /** The nodes to which the link is too slow for replication. @internal */
+  readonly slowNodes?: readonly number[];
+  /** Returns when a shard's replication last made progress. @internal */
+  readonly progressOf?: (shard: string) => number | undefined;
   /** Registers a listener for shards that this node stops writing. */
   onShardReleased(listener: (shard: ShardId) => void): void;
   /** @deprecated Use `onShardReleased()`. */
@@ -378,6 +382,10 @@ function running(engine: JournalEngine, storage: JournalShardStorage, meta: Meta
     get underReplicatedSegments() {
       return engine.replication.isAuditor ? engine.replication.auditor.belowAttainable : 0;
     },
+    get slowNodes() {
+      return engine.replication.replicator.slowNodes;
+    },
+    progressOf: (shard) => engine.replication.replicator.progressOf(shard),
     onShardReleased: (listener) => void engine.replication.left.add(check.function('listener', listener)),
     checkpoint: async () => {
       assertOpen();

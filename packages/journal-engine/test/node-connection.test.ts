@@ -59,7 +59,41 @@ it('a page whose slices keep arriving may outlast the timeout', async () => {
     await send(Buffer.alloc(4));
   }
   await expect(page).resolves.toMatchObject({ next: 0 });
-  expect(clock.pendingTimers).toBe(0);
+  expect(clock.pendingTimers).toBe(1); // the check of the connection
+});
+
+it.each([
+  ['outlasts the timeout while its bytes keep arriving', 1_000, 'resolved'],
+  ['times out if only as much as a ping arrives', 17, 'rejected'],
+])('a response in one message %s', async (_, bytes, expected) => {
+  const { clock, connection, accept, page, send } = await startRead();
+  await Promise.all([page, send(Buffer.alloc(16))]);
+  const read = connection.call('read', READ, TIMEOUT_MS).then(
+    () => 'resolved',
+    () => 'rejected',
+  );
+  const stream = await accept();
+  stream.on('error', () => {});
+  const message = ReadResponse.encode({ page: Buffer.alloc(20 * bytes), next: 0, end: 0, needsSlices: false }).finish();
+  const prefix = Buffer.alloc(5);
+  prefix.writeUInt32BE(message.length, 1);
+  stream.write(prefix);
+  for (let at = 0; at < message.length && !stream.closed; at += bytes) {
+    clock.advance(500);
+    await new Promise((resolve) => stream.write(message.subarray(at, at + bytes), resolve));
+    await new Promise((resolve) => stream.session?.ping(resolve) ?? resolve(undefined)); // the client has the bytes
+  }
+  if (!stream.closed) stream.once('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' })).end();
+  expect(await read).toBe(expected);
+});
+
+it('a silent connection is closed within six seconds, whatever the timeout of its calls', async () => {
+  const { clock, connection, accept, page, send } = await startRead();
+  await Promise.all([page, send(Buffer.alloc(16))]);
+  const call = connection.call('describe', {}, 60_000);
+  (await accept()).on('error', () => {});
+  for (let check = 0; check < 12; check++) clock.advance(500);
+  await expect(call).rejects.toMatchObject({ error: { code: 'UNAVAILABLE' } });
 });
 
 it('a partition in the middle of a page fails the read and the probe within their usual timeouts', async () => {
@@ -85,7 +119,7 @@ it('a probe does not share its socket with pages', async () => {
 
 it('appends do not share their socket with pages', async () => {
   const { connection, accept, page, stream, send } = await startRead();
-  connection.append.want({ pump() {}, settled() {}, lost() {} });
+  connection.append.want({ shard: 'a', pump() {}, progressed() {}, settled() {}, lost() {} });
   const appends = await accept();
   const isShared = appends.session === stream.session;
   finish(appends);

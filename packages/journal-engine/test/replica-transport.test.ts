@@ -185,7 +185,7 @@ describe('pushes between journal nodes', () => {
     const slow = {
       ...frame(Buffer.alloc(10)),
       get epoch() {
-        clock.advance(60_000); // read when the frame is written into its message
+        clock.advance(4_000); // longer than the connect timeout; read when the frame is written into its message
         return SEGMENT.epoch;
       },
     };

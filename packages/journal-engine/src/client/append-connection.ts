@@ -8,6 +8,7 @@
 //   - When the stream breaks, each queue with pending appends is notified once.
 //   - An append that cannot be encoded is rejected. The rest of the message is still sent.
 //   - An append that its queue has withdrawn is not sent.
+//   - A report of progress counts for an append only if that append waits for the reported transfer.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
@@ -15,6 +16,7 @@ import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
+import { SlowLinkDetector } from '../model/slow-link.js';
 import { type Outcome, readOutcomes, writeAppend } from '../transport/append-frame.js';
 import {
   type CallIdentity,
@@ -23,9 +25,11 @@ import {
   takesFeedHints,
   takesIfEnd,
   takesSlices,
+  withProgress,
 } from '../transport/call-metadata.js';
 import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
 import type { JournalChannel } from '../transport/journal-channel.js';
+import { MessageSizer } from '../transport/message-sizer.js';
 import { storageError } from '../transport/rpc-error-mapping.js';
 import { freeFrame, UNSLICED_BYTES_MAX, type WriteMessage, writeSliced } from '../transport/sliced-frames.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/zero-copy-protobuf-codec.js';
@@ -41,7 +45,9 @@ export type GroupOutcome =
 
 /** The callbacks through which a connection drives an append queue. */
 export interface ConnectedQueue {
+  readonly shard: string;
   pump(): void;
+  progressed(): void;
   settled(group: ShardAppendBatch, attempt: number, outcome: GroupOutcome): void;
   lost(error: StorageError): void;
 }
@@ -81,6 +87,8 @@ export class AppendConnection {
   #supportsSlices = false;
   /** The message whose slices are being written. */
   #sliced: Buffer | undefined;
+  readonly #sizer: MessageSizer;
+  readonly #link = new SlowLinkDetector();
   #ordinal = 0;
   #flush: 'idle' | 'scheduled' = 'idle';
   /**
@@ -93,6 +101,7 @@ export class AppendConnection {
   constructor(init: AppendConnectionInit) {
     this.#init = init;
     const { clock, backoff, connectTimeoutMs, where } = init;
+    this.#sizer = new MessageSizer(clock);
     this.#call = new ReconnectingStream({
       clock,
       backoff,
@@ -116,6 +125,11 @@ export class AppendConnection {
 
   get unansweredBytes(): number {
     return this.#inFlightBytes;
+  }
+
+  /** Whether the link to the node is too slow for the appends that wait. */
+  get isSlow(): boolean {
+    return this.#link.isSlow(this.#init.clock.now());
   }
 
   /** Opens the stream. Calls the queue's pump() on success and its lost() on failure. */
@@ -168,7 +182,7 @@ export class AppendConnection {
 
   #open() {
     const { channel, identity, node } = this.#init;
-    const call = channel.stream(JOURNAL_SERVICE.append, callMetadata(identity, node));
+    const call = channel.stream(JOURNAL_SERVICE.append, withProgress(callMetadata(identity, node)));
     this.#supportsIfEnd = false;
     this.#supportsHints = false;
     this.#supportsSlices = false;
@@ -238,8 +252,10 @@ export class AppendConnection {
       this.#inFlight.set(++this.#ordinal, pending);
       this.#inFlightBytes += pending.bytes;
     }
-    if (at > UNSLICED_BYTES_MAX && this.#supportsSlices) this.#writeSliced(message.subarray(0, at));
-    else if (at > MESSAGE_HEADER_BYTES) this.#call.write(sealMessage(message.subarray(0, at)), () => {});
+    const needsSlices = this.#init.channel.isLocal ? at > UNSLICED_BYTES_MAX : this.#sizer.needsSlices(at);
+    if (needsSlices && this.#supportsSlices) this.#writeSliced(message.subarray(0, at));
+    else if (at > MESSAGE_HEADER_BYTES)
+      this.#call.write(sealMessage(message.subarray(0, at)), () => this.#sizer.onWritten(bytes));
     for (const refuse of refused) refuse();
   }
 
@@ -247,13 +263,15 @@ export class AppendConnection {
     this.#sliced = message;
     const write: WriteMessage = (slice, onWritten) =>
       this.#call.write(slice, () => {
+        this.#sizer.onWritten(slice.length);
         if (this.#call.isUp && this.#sliced === message) onWritten(); // otherwise the stream was lost
       });
-    writeSliced(write, [message.subarray(MESSAGE_HEADER_BYTES)], () => {
+    const onWritten = (): void => {
       freeFrame(message);
       this.#sliced = undefined;
       this.#scheduleFlush();
-    });
+    };
+    writeSliced(write, [message.subarray(MESSAGE_HEADER_BYTES)], onWritten, this.#sizer.sliceBytes);
   }
 
   #oldVersionMessage(): string {
@@ -277,10 +295,14 @@ export class AppendConnection {
   }
 
   #onFrame(frame: Buffer): void {
+    const replicating: string[] = [];
     for (const outcome of readOutcomes(frame)) {
       if (outcome.kind === 'welcome') this.#onWelcome(outcome.windowBytes);
+      else if (outcome.kind === 'arriving') this.#onArriving(outcome.ordinal);
+      else if (outcome.kind === 'replicating') replicating.push(outcome.shard);
       else this.#onOutcome(outcome);
     }
+    if (replicating.length > 0) this.#onReplicating(new Set(replicating));
     this.#write('gathered');
   }
 
@@ -291,7 +313,29 @@ export class AppendConnection {
     for (const queue of queues) queue.pump();
   }
 
-  #onOutcome(outcome: Exclude<Outcome, { kind: 'welcome' }>): void {
+  /** The node has all appends up to `received`, and is receiving the next. */
+  #onArriving(received: number): void {
+    const nowMs = this.#init.clock.now();
+    const next = this.#inFlight.get(received + 1);
+    if (next) this.#link.onProgress(nowMs - next.group.createdMs, nowMs);
+    this.#creditProgress((ordinal) => ordinal > received);
+  }
+
+  #onReplicating(shards: ReadonlySet<string>): void {
+    this.#creditProgress((_, { shard }) => shards.has(shard));
+  }
+
+  /** Notifies the queues whose oldest append is moving, and those that only wait for room in the window. */
+  #creditProgress(isMoving: (ordinal: number, queue: ConnectedQueue) => boolean): void {
+    const seen = new Set<ConnectedQueue>();
+    for (const [ordinal, { queue }] of this.#inFlight) {
+      if (!seen.has(queue) && isMoving(ordinal, queue)) queue.progressed();
+      seen.add(queue);
+    }
+    for (const { queue } of this.#outgoing.values()) if (!seen.has(queue)) queue.progressed();
+  }
+
+  #onOutcome(outcome: Extract<Outcome, { kind: 'done' | 'refused' }>): void {
     const pending = this.#inFlight.get(outcome.ordinal);
     if (!pending) throw new RangeError(`received an outcome for unknown append ${outcome.ordinal}`);
     this.#inFlight.delete(outcome.ordinal);

@@ -71,3 +71,33 @@ it('abandons an unreachable node as soon as the shard has another writer', async
   await pass(2);
   expect(await Promise.race([appended, 'waits'])).toEqual({ firstOffset: 7, lastOffset: 7 });
 });
+
+it('an append that makes progress is neither stalled nor timed out, until the progress stops', async () => {
+  const clock = new ManualClock();
+  let sender: ConnectedQueue | undefined;
+  const send = (queue: ConnectedQueue) => {
+    sender = queue;
+  };
+  const queues = new AppendQueueManager(
+    { appendTimeoutMs: 10_000, pendingBytesMax: 1e6 },
+    {
+      clock,
+      prng: createPrng('queues'),
+      logger: nullLogger,
+      findWriter: async () => ({ node: 1, isUp: true, send, withdraw: () => {} }) as unknown as AppendConnection,
+      forgetWriter: () => {},
+      hasMoved: async () => false,
+      onEnd: () => {},
+    },
+  );
+  const refused = queues.append(parseShardId('a'), [{ payload: Buffer.from('x') }], {}).catch(({ code }) => code);
+  for (let second = 0; second < 30; second++) {
+    await clock.advanceAndSettle(1_000);
+    sender?.progressed();
+  }
+  expect([queues.stallReason, queues.pendingBytes > 0]).toEqual([undefined, true]);
+  await clock.advanceAndSettle(3_000);
+  expect(queues.stallReason).toMatch(/stalled for 3 s/);
+  await clock.advanceAndSettle(8_000);
+  expect(await refused).toBe('UNAVAILABLE');
+});

@@ -15,6 +15,7 @@
 //   - Ordinary appends are gathered into groups. If such a group is rejected or times out, all later gathered groups
 //     fail too, even unsent ones. The next group starts a new epoch.
 //   - A group without a delay never waits here for a group that the writer is holding.
+//   - Timeouts run from the last progress of the current attempt, so a slow link fails no append.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
@@ -77,6 +78,7 @@ export class AppendQueue {
   /** The error with which the in-flight appends will be rejected. */
   #refusal: StorageError | undefined;
   #lastError: StorageError | undefined;
+  #progressMs = Number.NEGATIVE_INFINITY;
   #idle: (() => void)[] = [];
 
   constructor(shard: ShardId, deps: AppendQueueDeps) {
@@ -89,21 +91,19 @@ export class AppendQueue {
     return this.#waiting.length === 0 && this.#sent.length === 0;
   }
 
-  /** The age of the oldest pending append and the last known reason for the delay. */
+  /** Since when the oldest pending append has made no progress, and the last known reason. */
   get waiting(): { readonly sinceMs: number; readonly why: string } | undefined {
     const oldest = this.#sent[0] ?? this.#waiting[0];
-    return (
-      oldest && { sinceMs: oldest.createdMs, why: this.#lastError?.message ?? 'its journal node does not respond' }
-    );
+    const why = this.#lastError?.message ?? 'its journal node does not respond';
+    return oldest && { sinceMs: Math.max(oldest.createdMs, this.#progressMs), why };
   }
 
   /**
-   * Returns the shard's writer node if an append created before `beforeMs` is still pending. The node may then be hung
-   * or partitioned, and the shard may have moved.
+   * Returns the shard's writer node if a pending append has made no progress since `beforeMs`. The node may then be
+   * hung or partitioned, and the shard may have moved.
    */
   silentSince(beforeMs: number): number | undefined {
-    const oldest = this.#sent[0] ?? this.#waiting[0];
-    const isSilent = oldest !== undefined && oldest.createdMs < beforeMs;
+    const isSilent = (this.waiting?.sinceMs ?? beforeMs) < beforeMs;
     return isSilent && this.#writer.kind === 'known' ? this.#writer.connection.node : undefined;
   }
 
@@ -199,7 +199,12 @@ export class AppendQueue {
     this.#notifyIdle();
   }
 
+  progressed(): void {
+    this.#progressMs = this.#deps.clock.now();
+  }
+
   #done(group: ShardAppendBatch, firstOffset: number): void {
+    this.progressed();
     if (group.origin === 'gathered') this.#isEstablished = true;
     this.#isWriterReady = true;
     this.#lastError = undefined;
@@ -243,6 +248,7 @@ export class AppendQueue {
   /** Requeues all in-flight appends, to be resent in order after a new writer lookup. */
   lost(error: StorageError): void {
     this.#lastError = error;
+    this.#progressMs = Number.NEGATIVE_INFINITY; // otherwise failing attempts could follow each other forever
     this.#isWriterReady = false;
     this.#deps.forgetWriter(this.shard);
     for (const group of this.#sent) {
@@ -281,11 +287,11 @@ export class AppendQueue {
     }
   }
 
-  /** Fails the appends that have been pending for longer than `appendTimeoutMs`. */
-  expire(appendTimeoutMs: number): void {
+  /** Fails the appends that have been pending for longer than `appendTimeoutMs`, unless they make progress. */
+  expire(appendTimeoutMs: number, { ignoresProgress = false } = {}): void {
     const cutoffMs = this.#deps.clock.now() - appendTimeoutMs;
     const oldest = this.#sent[0] ?? this.#waiting[0];
-    if (!oldest || oldest.createdMs > cutoffMs) return;
+    if (!oldest || oldest.createdMs > cutoffMs || (this.#progressMs > cutoffMs && !ignoresProgress)) return;
     const isOld = ({ attempt, createdMs }: ShardAppendBatch) => attempt > 0 || createdMs <= cutoffMs;
     // A gathered group that times out also fails all later gathered groups. A standalone group affects no others.
     const isGathered = ({ origin }: ShardAppendBatch) => origin === 'gathered';

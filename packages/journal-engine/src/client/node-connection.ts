@@ -1,16 +1,15 @@
 // The connection to one journal node: its streams and its unary calls.
 
 import type { MethodDefinition, ServiceError } from '@grpc/grpc-js';
-import { channelCredentials } from '@robustmq/meta-raft/client';
 import { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
 import { StorageError } from '@robustmq/storage-adapter';
-import { JournalServiceClient, type ReserveRequest, type ReserveResponse } from '../gen/robustmq/journal/v1/journal.js';
+import type { ReserveRequest, ReserveResponse } from '../gen/robustmq/journal/v1/journal.js';
 import { type CallIdentity, callMetadata } from '../transport/call-metadata.js';
-import { CHANNEL_OPTIONS } from '../transport/channel-options.js';
+import { GrpcChannel } from '../transport/grpc-channel.js';
 import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
-import { type DuplexCall, grpcChannel, type JournalChannel, type LocalJournal } from '../transport/journal-channel.js';
+import type { DuplexCall, JournalChannel, LocalJournal } from '../transport/journal-channel.js';
 import { type FailedCall, fromRpcFailure } from '../transport/rpc-error-mapping.js';
 import { UNSLICED_BYTES_MAX } from '../transport/sliced-frames.js';
 import { AppendConnection } from './append-connection.js';
@@ -55,7 +54,6 @@ export class NodeConnection {
   readonly #openChannel: () => JournalChannel;
   #probeChannel: JournalChannel | undefined;
   readonly #options: ResolvedRemoteStorageOptions & CallIdentity;
-  readonly #clock: Clock;
   #slicedReadsLeft = 0;
 
   constructor(
@@ -66,12 +64,9 @@ export class NodeConnection {
     this.node = node;
     this.address = address;
     this.#options = options;
-    this.#clock = clock;
-    const channelOptions = { ...CHANNEL_OPTIONS, 'grpc-node.flow_control_window': options.receiveWindowBytes };
+    const { credentials, receiveWindowBytes } = options;
     this.#openChannel = () =>
-      local?.node === node
-        ? local.channel
-        : grpcChannel(new JournalServiceClient(address, channelCredentials(options.credentials), channelOptions));
+      local?.node === node ? local.channel : new GrpcChannel(address, { clock, credentials, receiveWindowBytes });
     this.#channel = this.#openChannel();
     this.#appendChannel = this.#openChannel();
     const { attemptTimeoutMs: connectTimeoutMs, frameBytes, lingerMs } = options;
@@ -110,9 +105,13 @@ export class NodeConnection {
       const response = await this.call('read', { ...request, takesSlices: true }, timeoutMs);
       if (!response.needsSlices) return response;
     }
-    const call = this.#channel.stream(JOURNAL_SERVICE.readSliced, callMetadata(this.#options, this.node));
+    const call = this.#channel.stream(
+      JOURNAL_SERVICE.readSliced,
+      callMetadata(this.#options, this.node),
+      'one response',
+    );
     try {
-      const response = await readSliced(call, { request, timeoutMs, clock: this.#clock, where: this.where });
+      const response = await readSliced(call, { request, timeoutMs, channel: this.#channel, where: this.where });
       this.#slicedReadsLeft = response.page.length > UNSLICED_BYTES_MAX ? SLICED_READS : this.#slicedReadsLeft - 1;
       return response;
     } catch (failed) {
@@ -146,7 +145,7 @@ export class NodeConnection {
         else resolve(response as ResponseOf<Method>); // set unless the call failed
       };
       const call = channel.call(method, request, metadata, answered);
-      const timer = this.#clock.setTimer(timeoutMs, () => {
+      const timer = channel.setDeadline(timeoutMs, () => {
         const text = `${this.where} did not respond within ${Math.round(timeoutMs)} ms`;
         reject({ error: new StorageError('UNAVAILABLE', text), fate: 'lost' });
         call.cancel();

@@ -23,7 +23,7 @@ export interface RemoteStorageOptions {
   readonly tls?: TlsOption | undefined;
   /** Your own grpc-js channel credentials, instead of `tls`. Default: none. */
   readonly credentials?: ChannelCredentials | undefined;
-  /** How long an append is retried while its journal node is unreachable, in milliseconds. Default: 30,000. */
+  /** How long an append may wait or be retried without making progress, in milliseconds. Default: 30,000. */
   readonly appendTimeoutMs?: number;
   /** @deprecated Use `appendTimeoutMs`. */
   readonly giveUpMs?: number;

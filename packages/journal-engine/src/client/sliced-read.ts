@@ -1,8 +1,7 @@
-import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { ReadResponse, ReadSlicedRequest } from '../gen/robustmq/journal/v1/journal.js';
-import type { DuplexCall } from '../transport/journal-channel.js';
+import type { DuplexCall, JournalChannel } from '../transport/journal-channel.js';
 import { decodeSlicedResponse } from '../transport/read-response-codec.js';
 import { type FailedCall, fromRpcFailure } from '../transport/rpc-error-mapping.js';
 import { FrameAssembler } from '../transport/sliced-frames.js';
@@ -11,13 +10,13 @@ interface SlicedRead {
   readonly request: ReadSlicedRequest;
   /** Applies to each slice, so that a slow transfer completes and a silent node is still detected. */
   readonly timeoutMs: number;
-  readonly clock: Clock;
+  readonly channel: Pick<JournalChannel, 'setDeadline'>;
   readonly where: string;
 }
 
 /** Reads one page from a new ReadSliced stream. Rejects with a FailedCall. */
 export function readSliced(call: DuplexCall<ReadSlicedRequest, Buffer>, read: SlicedRead): Promise<ReadResponse> {
-  const { request, timeoutMs, clock, where } = read;
+  const { request, timeoutMs, channel, where } = read;
   return new Promise((resolve, reject: (failed: FailedCall) => void) => {
     const assembler = new FrameAssembler();
     let isSettled = false;
@@ -30,13 +29,13 @@ export function readSliced(call: DuplexCall<ReadSlicedRequest, Buffer>, read: Sl
     };
     const abandon = (why: string) => fail({ error: new StorageError('UNAVAILABLE', `${where} ${why}`), fate: 'lost' });
     const timeOut = () => abandon(`did not respond within ${Math.round(timeoutMs)} ms`);
-    let timer = clock.setTimer(timeoutMs, timeOut);
+    let timer = channel.setDeadline(timeoutMs, timeOut);
     call.on('data', (slice) => {
       if (isSettled) return;
       timer.cancel();
       try {
         const frame = assembler.add(slice);
-        if (frame === undefined) timer = clock.setTimer(timeoutMs, timeOut);
+        if (frame === undefined) timer = channel.setDeadline(timeoutMs, timeOut);
         else {
           resolve(decodeSlicedResponse(frame));
           isSettled = true;

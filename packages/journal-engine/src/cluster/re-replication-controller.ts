@@ -257,7 +257,7 @@ export class ReReplicationController {
   async #trim(repair: Repair, silent: Set<number>): Promise<Outcome> {
     const { access, registry } = this.#deps;
     const { shardUid, segment, replicas } = repair;
-    this.#throttle(segment);
+    this.#throttle(segment, this.#deps.clock.now());
     for (const replica of replicas) {
       const answer = await access.request(replica, { kind: 'verify', shardUid, record: segment }, segment.bytes);
       if (!answer) {
@@ -277,23 +277,25 @@ export class ReReplicationController {
     const { shardUid, segment: record, sources } = repair;
     let answer: ReplicaReply | undefined;
     let isDamaged = true;
+    const startedMs = this.#deps.clock.now();
     const cut = cutOffFrom(target.node, this.#deps.directory.known);
     for (const source of sources.toSorted((a, b) => Number(cut.has(a.node)) - Number(cut.has(b.node)))) {
       answer = await this.#deps.access.request(target, { kind: 'fetch', shardUid, record, source }, record.bytes);
       if (!answer || answer.kind === 'done') break;
       isDamaged &&= answer.kind === 'corrupt';
     }
-    this.#throttle(record);
+    this.#throttle(record, startedMs);
     if (answer?.kind === 'done') return 'done';
     if (answer) this.#failed.record(repair, isDamaged ? 'damaged' : answer.kind);
     else silent.add(target.node);
     return answer ? 'failed' : 'later';
   }
 
-  #throttle({ bytes = 0 }: SegmentRecord): void {
-    const { clock, directory } = this.#deps;
+  /** The time that the copy has taken counts, so that a link below the limit is not slowed further. */
+  #throttle({ bytes = 0 }: SegmentRecord, startedMs: number): void {
+    const { directory } = this.#deps;
     const { bytesPerSecond = this.#options.repairBytesPerSecond } = directory.policy;
-    this.#nextRepairMs = Math.max(this.#nextRepairMs, clock.now()) + (bytes / bytesPerSecond) * 1000;
+    this.#nextRepairMs = Math.max(this.#nextRepairMs, startedMs) + (bytes / bytesPerSecond) * 1000;
   }
 
   /** Creates a replica. One transaction then lists it and removes the replica that it replaces, if any. */

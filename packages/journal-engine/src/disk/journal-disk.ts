@@ -87,7 +87,18 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
     const flush = () => this.flusher.flush();
     this.reader = new ReplicaReader({ store, files, indexes, flush, damaged });
     const { reader } = this;
-    this.copier = new SegmentCopier({ ...options, replica, state, store, files, indexes, reader, transport, flush });
+    this.copier = new SegmentCopier({
+      ...options,
+      clock,
+      replica,
+      state,
+      store,
+      files,
+      indexes,
+      reader,
+      transport,
+      flush,
+    });
   }
 
   get replica(): Replica {

@@ -13,8 +13,8 @@
 //   - A message arrives completely or not at all. The receiver verifies the checksums again before storing it.
 //   - On a push stream, messages and responses arrive in order and at most once. If that is impossible, the stream
 //     ends: receiver.ended() is called once, and nothing follows it.
-//   - call() always settles: with the response, or with UNAVAILABLE after timeoutMs or a lost connection. The outcome
-//     is then unknown. The transport never sends a request twice.
+//   - call() always settles: with the response, or with UNAVAILABLE after a lost connection or timeoutMs without
+//     progress. The outcome is then unknown. The transport never sends a request twice.
 //   - The transport passes `to` on unchanged. If the node no longer has that disk, its ReplicaService responds
 //     `unknown`.
 //   - `PushStream.bufferedBytes` counts accepted bytes that have not left the process, so that the writer can enforce
@@ -83,6 +83,8 @@ export interface PushStream {
   send(frames: readonly PushFrame[]): void;
   /** Bytes accepted but not yet passed to the network. */
   readonly bufferedBytes: number;
+  /** How long the oldest of those bytes have waited, in milliseconds. @internal */
+  readonly delayMs?: number;
   /** Ends the stream without calling receiver.ended(). */
   close(): void;
 }
@@ -90,6 +92,8 @@ export interface PushStream {
 /** Receives the responses on a push stream. Never called synchronously from send(). */
 export interface PushReceiver {
   answered(answers: readonly PushReply[]): void;
+  /** Called while a message is arriving at a disk that is not behind. @internal */
+  progressed?(): void;
   /** Called when the stream has ended. In-flight messages may or may not have arrived, and the writer reconnects. */
   ended(reason: unknown): void;
 }

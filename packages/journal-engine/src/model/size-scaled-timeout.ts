@@ -1,11 +1,11 @@
-// Scales the timeouts for other nodes with the amount of data they must write or send. Pure.
+// Scales the timeouts for other nodes with the amount of data that their disks must write or read. Pure.
 
 import { assert } from '@robustmq/stdx/assert';
 import { STORAGE_LIMITS } from '@robustmq/storage-adapter';
 
 /**
- * The lowest tolerated disk or network throughput, 2 MiB/s. At this rate the largest record takes about 30 s, which is
- * the append timeout.
+ * The lowest tolerated throughput of a disk, 2 MiB/s, because a disk reports no progress. A network may be slower: its
+ * progress starts the timeout again, unless the peer runs a release that does not report it.
  */
 const SLOWEST_BYTES_PER_MS = 2_097;
 

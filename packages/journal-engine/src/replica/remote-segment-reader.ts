@@ -19,6 +19,8 @@ type Refusal = 'damaged' | 'absent';
  * batches are transferred only once.
  */
 const HEDGE_FRACTION = 0.1;
+/** Maximum response size, unless a single batch is larger. A larger one would often be requested twice. */
+const READ_BYTES_MAX = 1024 * 1024;
 
 export class RemoteSegmentReader {
   readonly #access: ReplicaClient;
@@ -68,7 +70,14 @@ export class RemoteSegmentReader {
    */
   async #query(segment: Segment, from: ReadStart, maxBytes: number, bytes = 0): Promise<readonly Buffer[] | Refusal> {
     const { holders, shardUid, epoch, generation } = segment;
-    const request = { kind: 'read', shardUid, epoch, generation, from, maxBytes } as const;
+    const request = {
+      kind: 'read',
+      shardUid,
+      epoch,
+      generation,
+      from,
+      maxBytes: Math.min(maxBytes, READ_BYTES_MAX),
+    } as const;
     const hedgeMs = this.#access.timeoutMs(bytes) * HEDGE_FRACTION;
     const refusals: Refusal[] = [];
     let asked = 0;

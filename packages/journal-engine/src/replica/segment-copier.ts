@@ -12,9 +12,12 @@
 //     are exempt, because they replace larger files.
 //   - The intact ranges of corrupt replicas, including the local one, can be combined into a complete file. The digest
 //     verifies the result.
+//   - A chunk takes a few round trips: enough to use a distant link, and too little to delay others on a narrow one.
 
 import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { SendWindow } from '@robustmq/stdx/internal/send-window';
 import { readHeader } from '../batch/batch-format.js';
 import type { StoredProducers } from '../batch/producer-table.js';
 import { splitBatches } from '../batch/split-batches.js';
@@ -31,11 +34,10 @@ import type { SegmentBytes } from '../segment/segment-scan.js';
 import { verifySegment } from '../segment/verify-segment.js';
 import { LocalReplica, type LocalReplicaOptions } from './local-replica.js';
 import { closeReplica, type ReplicaStore } from './replica-store.js';
-import type { ReplicaReader } from './serve-replica-reads.js';
-
-const CHUNK_BYTES = 1024 * 1024;
+import { ANSWER_BYTES_MAX, type ReplicaReader } from './serve-replica-reads.js';
 
 export interface SegmentCopierDeps extends LocalReplicaOptions {
+  readonly clock: Clock;
   /** This disk. */
   readonly replica: Replica;
   readonly state: DiskState;
@@ -64,6 +66,8 @@ export class SegmentCopier {
    */
   readonly #confirmed = new Map<string, symbol>();
   readonly #removing = new Set<string>();
+  /** By source node. */
+  readonly #windows = new Map<number, SendWindow>();
   copiedBytes = 0;
 
   constructor(deps: SegmentCopierDeps) {
@@ -206,7 +210,7 @@ export class SegmentCopier {
     missingBytes: number,
   ): Promise<Buffer> {
     const from = { position: bytes };
-    const request = { kind: 'read', shardUid, epoch, generation, from, maxBytes: CHUNK_BYTES } as const;
+    const request = { kind: 'read', shardUid, epoch, generation, from } as const;
     const refusals: string[] = [];
     let isDamaged = true;
     for (const source of sources) {
@@ -222,15 +226,22 @@ export class SegmentCopier {
     throw new JournalError(code, `no replica has ${fileName} from byte ${bytes} (${refusals.join(', ')})`);
   }
 
-  #ask(
+  async #ask(
     source: Replica,
-    request: Extract<ReplicaRequest, { kind: 'read' }>,
+    wanted: Omit<Extract<ReplicaRequest, { kind: 'read' }>, 'maxBytes'>,
     missingBytes: number,
   ): Promise<ReplicaReply> {
-    const { replica, reader, transport, requestTimeoutMs } = this.#deps;
+    const { clock, replica, reader, transport, requestTimeoutMs } = this.#deps;
+    const window = this.#windows.get(source.node) ?? new SendWindow();
+    this.#windows.set(source.node, window);
+    const request = { ...wanted, maxBytes: Math.min(window.bulkBytes, ANSWER_BYTES_MAX) };
+    if (isSameDisk(source, replica)) return await reader.read(request);
     // Size the timeout for all missing bytes, because they may be a single large batch.
     const timeoutMs = timeoutFor(requestTimeoutMs, missingBytes);
-    return isSameDisk(source, replica) ? reader.read(request) : transport.call(source, request, { timeoutMs });
+    const askedMs = clock.now();
+    const answer = await transport.call(source, request, { timeoutMs });
+    if (answer.kind === 'batches') window.onConfirmed(answer.batches.length, clock.now() - askedMs);
+    return answer;
   }
 }
 

@@ -13,7 +13,7 @@ import { scanDurable } from '../segment/segment-scan.js';
 import type { ReplicaStore } from './replica-store.js';
 
 /** Maximum response size, unless a single batch is larger. */
-const ANSWER_BYTES_MAX = 1024 * 1024;
+export const ANSWER_BYTES_MAX = 8 * 1024 * 1024;
 
 export interface ReplicaReaderDeps {
   readonly store: ReplicaStore;

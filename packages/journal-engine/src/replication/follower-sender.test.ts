@@ -56,7 +56,7 @@ async function owing(count = BATCHES) {
     await clock.advanceAndSettle(0);
   };
   await clock.advanceAndSettle(0);
-  return { clock, sent, push, follower, answer, add };
+  return { clock, sent, push, follower, owner, answer, add, progress: () => receiver?.progressed?.() };
 }
 
 it('as a spare, is sent a lone batch at once, and later ones within the delay', async () => {
@@ -93,4 +93,26 @@ it('is resent rejected data once, however many later messages were in flight', a
   expect(sent).toHaveLength(2 * underWay);
   await clock.advanceAndSettle(1_000);
   expect(sent).toHaveLength(3 * underWay); // the last responses may belong to resent data
+});
+
+it('progress restarts the timeout of a follower, until the quorum has overtaken it', async () => {
+  const { clock, follower, owner, progress } = await owing(2);
+  const silentMsAfterProgress = () => {
+    clock.advance(1_000);
+    progress();
+    follower.creditProgress();
+    return clock.now() - Number(follower.state.unackedSinceMs);
+  };
+  expect(silentMsAfterProgress()).toBe(0);
+  owner.committedBytes = BATCH_BYTES;
+  expect([silentMsAfterProgress(), silentMsAfterProgress()]).toEqual([1_000, 2_000]);
+});
+
+it('resending to a replica that rejects the batches is no progress', async () => {
+  const { clock, follower, progress } = await owing(1);
+  follower.answered({ ...SEGMENT, kind: 'refused', reason: 'busy', bytes: 0 });
+  clock.advance(1_000);
+  progress();
+  follower.creditProgress();
+  expect(clock.now() - Number(follower.state.unackedSinceMs)).toBe(1_000);
 });

@@ -8,6 +8,7 @@
 //   - A spare replica, which the quorum does not need, gets small batches together. None waits longer than the delay
 //     that the writer allows, and the first one after a pause does not wait.
 //   - If a replica is busy, for example because its disk is full, resends back off to once a second.
+//   - Progress on the stream restarts the follower's timeout, until a quorum of other replicas has overtaken it.
 
 import { assert } from '@robustmq/stdx/assert';
 import { KiB } from '@robustmq/stdx/byte-size';
@@ -51,6 +52,8 @@ export class FollowerSender implements PushedSegment {
   #unackedBytes = 0;
   #unackedSinceMs: number | undefined;
   #droppedSinceMs: number | undefined;
+  /** Whether the replica has rejected a batch since its last acknowledgement. Resending that is no progress. */
+  #isRejecting = false;
   #pause: Timer | undefined;
   #busyPauseMs = BUSY_PAUSE_MS;
   /** Set while batches are gathered for a spare replica. */
@@ -79,6 +82,11 @@ export class FollowerSender implements PushedSegment {
 
   get peerUnackedBytes(): number {
     return this.#push.owedBytes;
+  }
+
+  /** When the follower last came closer to storing its next batch. */
+  get progressMs(): number {
+    return this.isActive && !this.#isRejecting ? this.#push.progressMs : Number.NEGATIVE_INFINITY;
   }
 
   get state(): FollowerState {
@@ -151,6 +159,12 @@ export class FollowerSender implements PushedSegment {
     if (this.#unackedSinceMs !== undefined) this.#unackedSinceMs = this.#owner.clock.now();
   }
 
+  /** Restarts the timeout from the last progress, unless the quorum has committed a batch that the follower lacks. */
+  creditProgress(): void {
+    if (this.#unackedSinceMs === undefined || this.ackedBytes < this.#owner.committedBytes) return;
+    this.#unackedSinceMs = Math.max(this.#unackedSinceMs, this.progressMs);
+  }
+
   /** Stops replicating to the follower. Its earlier acknowledgements still count. */
   drop(): void {
     this.#droppedSinceMs ??= this.#owner.clock.now();
@@ -170,6 +184,7 @@ export class FollowerSender implements PushedSegment {
     if (bytes <= this.ackedBytes || bytes > this.#owner.sentBytes) return;
     this.#addUnacked(-Math.min(this.#unackedBytes, bytes - this.ackedBytes));
     this.ackedBytes = bytes;
+    this.#isRejecting = false;
     this.#busyPauseMs = BUSY_PAUSE_MS;
     this.#sentTo = Math.max(this.#sentTo, bytes);
     assert(this.#sentTo <= this.#owner.sentBytes, 'a follower acknowledges only sent bytes');
@@ -202,6 +217,7 @@ export class FollowerSender implements PushedSegment {
 
   /** Schedules a resend. `end` is the replica's accepted end. */
   #resendLater(reason: RefusalReason, end: number): void {
+    this.#isRejecting ||= reason !== 'gap';
     if (this.#pause) return;
     const position = () => Math.max(this.ackedBytes, Math.min(end, this.#sentTo));
     // Messages sent before the last resend are rejected too. Their rejections request the same position again.

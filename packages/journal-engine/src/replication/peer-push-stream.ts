@@ -17,6 +17,7 @@ import {
   type ReplicaTransport,
   type SegmentKey,
 } from '../model/replica-transport.js';
+import { SlowLinkDetector } from '../model/slow-link.js';
 
 /** A segment that is replicated over the stream. */
 export interface PushedSegment {
@@ -44,6 +45,8 @@ export class PeerPushStream {
   #closed = false;
   #unackedBytes = 0;
   #largestBytes = 0;
+  #progressMs = Number.NEGATIVE_INFINITY;
+  readonly #link = new SlowLinkDetector();
 
   constructor(to: Replica, deps: PeerPushStreamDeps) {
     this.to = to;
@@ -63,6 +66,15 @@ export class PeerPushStream {
   /** The size of the largest batch since the peer was last caught up. */
   get largestBytes(): number {
     return this.#largestBytes;
+  }
+
+  /** When the peer last stored a batch of any segment, or received a part of one. */
+  get progressMs(): number {
+    return this.#progressMs;
+  }
+
+  get isSlow(): boolean {
+    return this.#link.isSlow(this.#deps.clock.now());
   }
 
   /** Adjusts the unacknowledged bytes: positive for a new batch, negative for acknowledged or abandoned bytes. */
@@ -131,8 +143,10 @@ export class PeerPushStream {
       answered: (answers) => {
         if (this.#stream !== stream) return;
         this.#deps.backoff.reset();
+        if (answers.some(({ kind }) => kind === 'durable')) this.#onProgress(stream);
         for (const answer of answers) this.#segments.get(nameOf(answer))?.answered(answer);
       },
+      progressed: () => this.#onProgress(stream),
       ended: () => {
         if (this.#stream !== stream) return;
         this.#reconnectLater();
@@ -141,6 +155,11 @@ export class PeerPushStream {
     });
     this.#stream = stream;
     for (const segment of [...this.#segments.values()]) segment.reconnected();
+  }
+
+  #onProgress({ delayMs = 0 }: PushStream): void {
+    this.#progressMs = this.#deps.clock.now();
+    this.#link.onProgress(delayMs, this.#progressMs);
   }
 
   #reconnectLater(): void {

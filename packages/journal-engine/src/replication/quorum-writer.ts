@@ -83,6 +83,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   #sentBytes = 0;
   #end: SegmentEnd;
   #announcedBytes = 0;
+  #committedMs = Number.NEGATIVE_INFINITY;
 
   constructor({ log, local, replicas, replication }: QuorumOf, deps: QuorumWriterDeps) {
     this.#replication = replication;
@@ -147,6 +148,17 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
    */
   get needed(): number {
     return Math.min(ackQuorum(this.replication), this.#replicas.length);
+  }
+
+  /** When a batch was last committed, or all replicas that the next commit needs came closer to it. */
+  get progressMs(): number {
+    if (this.#state !== 'open' || this.lagBytes === 0) return this.#committedMs;
+    const timeOf = (bytes: number, progressMs: number) =>
+      bytes > this.committedBytes ? Number.POSITIVE_INFINITY : progressMs;
+    const times = this.#followers.map(({ ackedBytes, progressMs }) => timeOf(ackedBytes, progressMs));
+    times.push(timeOf(this.#segment.bytes, Number.NEGATIVE_INFINITY));
+    const latestFirst = times.sort((one, other) => Number(one < other) - Number(one > other));
+    return Math.max(this.#committedMs, at(latestFirst, this.needed - 1));
   }
 
   get isUnderReplicated(): boolean {
@@ -270,6 +282,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   #dropOverdue(): void {
     const now = this.#now();
     for (const follower of this.#followers) {
+      follower.creditProgress();
       const serving = 1 + this.#followers.filter(({ isActive }) => isActive).length;
       if (serving > this.needed && isOverdue(follower.state, this.#deps.limits, now)) follower.drop();
     }
@@ -376,6 +389,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
       // Update the local replica before acknowledging the appends, so that its vote in a takeover covers them.
       this.#local.committedBytes = this.#end.bytes;
       this.#local.committedOffset = this.#end.endOffset;
+      this.#committedMs = this.clock.now();
       this.#setSpares(this.#sparesAfter(next));
       this.#log.commits.committed(batch, next);
     }
@@ -385,7 +399,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
 
   #sparesAfter({ sentMs }: Uncommitted): readonly FollowerSender[] {
     const { bytes } = this.#end;
-    const isQuick = this.clock.now() - sentMs < Math.min(STALL_MS, this.#deps.limits.spareReplicaDelayMs / 2);
+    const isQuick = this.#committedMs - sentMs < Math.min(STALL_MS, this.#deps.limits.spareReplicaDelayMs / 2);
     return isQuick && this.#segment.bytes >= bytes
       ? this.#followers.filter(({ ackedBytes }) => ackedBytes < bytes)
       : [];

@@ -22,6 +22,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
+import type { ShardId } from '@robustmq/storage-adapter';
 import { asSeenFrom } from '../model/broken-links.js';
 import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
@@ -149,6 +150,17 @@ export class Replicator {
 
   get pushes(): Iterable<PeerPushStream> {
     return this.#pushes.values();
+  }
+
+  /** The nodes to which the link is too slow for the batches that wait. */
+  get slowNodes(): number[] {
+    return [...this.#pushes.values()].flatMap(({ isSlow, to }) => (isSlow ? to.node : []));
+  }
+
+  /** Returns when the shard's replication last made progress, or undefined if this node does not replicate it. */
+  progressOf(shard: string): number | undefined {
+    const handle = this.#deps.shards.find(shard as ShardId); // an invalid name has no handle
+    return handle && this.#quorums.get(handle.log)?.progressMs;
   }
 
   start(): void {

@@ -6,15 +6,15 @@
 //   - A segment rolls only if a new replica set would have more responsive nodes than the current one.
 //   - Repeated rolls to the same failing replicas back off while the others form a quorum. A link may pass probes, but
 //     drop large messages.
-//   - A replica gets extra time to write a large record. Otherwise every new segment would start with the same record
-//     and time out again.
+//   - The timeout runs from a replica's last progress, and a replica gets extra time to write a large record. Otherwise
+//     every new segment would start with the same record and time out again.
 
 import { assert } from '@robustmq/stdx/assert';
 import { timeoutFor } from '../model/size-scaled-timeout.js';
 
 export interface FollowerState {
   readonly node: number;
-  /** The monotonic time since which an acknowledgement is outstanding, if any. */
+  /** The monotonic time since which an acknowledgement is outstanding without progress, if any. */
   readonly unackedSinceMs: number | undefined;
   /** Bytes sent but not acknowledged. */
   readonly unackedBytes: number;

@@ -5,19 +5,22 @@
 //   - In-flight bytes stay within the window announced in the welcome message. A client that exceeds it is
 //     disconnected.
 //   - The outcomes of one event-loop iteration are sent as one message.
+//   - While appends are arriving or being replicated, the client gets reports of their progress.
 
 import { type ServerDuplexStream, status } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
-import type { Clock } from '@robustmq/stdx/clock';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { parseOffset, parseShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { type Outcome, OutcomeWriter, type ReceivedAppend, readAppends } from '../transport/append-frame.js';
-import { appendCapabilities } from '../transport/call-metadata.js';
-import { FrameAssembler, freeFrame } from '../transport/sliced-frames.js';
+import { appendCapabilities, takesProgress } from '../transport/call-metadata.js';
+import { FrameAssembler, freeFrame, UNSLICED_BYTES_MAX } from '../transport/sliced-frames.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/zero-copy-protobuf-codec.js';
 import type { AppendCombiner } from './append-combiner.js';
 import { closedToUnavailable } from './shutdown-error.js';
 import type { StoredAppend } from './tail-stream.js';
+
+const REPORT_INTERVAL_MS = 500;
 
 /** Both directions carry raw frames; see grpc-service-definitions.ts. */
 export type AppendCall = ServerDuplexStream<Buffer, Buffer>;
@@ -27,6 +30,8 @@ export interface AppendStreamDeps {
   readonly clock: Clock;
   readonly combiner: AppendCombiner;
   readonly windowBytes: number;
+  /** Returns when the shard's replication last made progress. */
+  readonly progressOf: (shard: string) => number | undefined;
   /** Called for a committed append with a producer, before its outcome is sent. */
   readonly onStored: (append: StoredAppend) => void;
 }
@@ -36,12 +41,20 @@ export class AppendStream {
   readonly #deps: AppendStreamDeps;
   readonly #assembler = new FrameAssembler();
   #inFlightBytes = 0;
+  /** The number of in-flight appends, by shard. */
+  readonly #shards = new Map<string, number>();
+  #lastOrdinal = 0;
+  /** Whether a slice has arrived since the last report. */
+  #isArriving = false;
+  readonly #reportsProgress: boolean;
+  #reportTimer: Timer | undefined;
   #outcomes: OutcomeWriter | undefined;
   #state: 'open' | 'ending' | 'over' = 'open';
 
   constructor(call: AppendCall, deps: AppendStreamDeps) {
     this.#call = call;
     this.#deps = deps;
+    this.#reportsProgress = takesProgress(call.metadata);
   }
 
   start(): void {
@@ -69,10 +82,13 @@ export class AppendStream {
   #receive(message: Buffer): void {
     try {
       const frame = this.#assembler.add(message);
+      this.#scheduleReport();
+      this.#isArriving ||= frame === undefined;
       if (frame === undefined) return;
+      const isLarge = frame !== message && frame.length > UNSLICED_BYTES_MAX;
       for (const append of readAppends(frame)) {
         if (this.#state !== 'open') return;
-        this.#admit(append, frame !== message && append.bytes === frame.length ? frame : undefined);
+        this.#admit(append, isLarge && append.bytes === frame.length ? frame : undefined);
       }
     } catch (error) {
       this.#fail(status.DATA_LOSS, `an append cannot be read: ${errorMessage(error)}`);
@@ -80,7 +96,7 @@ export class AppendStream {
   }
 
   #admit(append: ReceivedAppend, assembled: Buffer | undefined): void {
-    const { bytes, delayMs } = append;
+    const { ordinal, shard, bytes, delayMs } = append;
     const { combiner, windowBytes } = this.#deps;
     // If nothing is in flight, any size is accepted. Otherwise an append larger than the window could never be sent.
     if (this.#inFlightBytes > 0 && this.#inFlightBytes + bytes > windowBytes) {
@@ -88,6 +104,8 @@ export class AppendStream {
       return;
     }
     this.#inFlightBytes += bytes;
+    this.#lastOrdinal = ordinal;
+    this.#count(shard, 1);
     combiner.add(delayMs, () => this.#append(append, assembled));
   }
 
@@ -98,6 +116,7 @@ export class AppendStream {
     const { storage, onStored } = this.#deps;
     const settled = (outcome: Outcome) => {
       this.#inFlightBytes -= bytes;
+      this.#count(shard, -1);
       assert(this.#inFlightBytes >= 0, 'the in-flight byte count is not negative');
       this.#respond(outcome);
       this.#endIfIdle();
@@ -110,6 +129,26 @@ export class AppendStream {
       },
       (error: unknown) => settled(refusal(ordinal, closedToUnavailable(error))),
     );
+  }
+
+  #count(shard: string, change: number): void {
+    const count = (this.#shards.get(shard) ?? 0) + change;
+    if (count === 0) this.#shards.delete(shard);
+    else this.#shards.set(shard, count);
+  }
+
+  #scheduleReport(): void {
+    if (this.#reportTimer || !this.#reportsProgress || this.#state === 'over') return;
+    const { clock, progressOf } = this.#deps;
+    const sinceMs = clock.now();
+    this.#reportTimer = clock.setTimer(REPORT_INTERVAL_MS, () => {
+      this.#reportTimer = undefined;
+      if (this.#isArriving) this.#respond({ kind: 'arriving', ordinal: this.#lastOrdinal });
+      this.#isArriving = false;
+      for (const shard of this.#shards.keys())
+        if ((progressOf(shard) ?? sinceMs) > sinceMs) this.#respond({ kind: 'replicating', shard });
+      if (this.#shards.size > 0) this.#scheduleReport();
+    });
   }
 
   #respond(outcome: Outcome): void {
@@ -145,6 +184,7 @@ export class AppendStream {
 
   #markClosed(): void {
     this.#state = 'over';
+    this.#reportTimer?.cancel();
   }
 }
 

@@ -93,6 +93,8 @@ export interface JournalServiceDeps {
   readonly onShardReleased?: (listener: (shard: ShardId) => void) => void;
   /** @deprecated Use `onShardReleased`. */
   readonly onLeft?: (listener: (shard: ShardId) => void) => void;
+  /** Returns when a shard's replication last made progress. @internal */
+  readonly progressOf?: ((shard: string) => number | undefined) | undefined;
   readonly clock: Clock;
   readonly rpc: JournalRpcMount;
   /** Default: none. */
@@ -135,7 +137,7 @@ class ServedJournal implements JournalService {
   #isClosed = false;
 
   constructor(options: JournalServiceOptions, deps: JournalServiceDeps) {
-    const { storage, claims, onShardReleased = deps.onLeft, clock, metrics } = deps;
+    const { storage, claims, onShardReleased = deps.onLeft, progressOf = () => undefined, clock, metrics } = deps;
     onShardReleased?.((shard) => {
       for (const stream of this.#tails) stream.onShardMoved(shard);
     });
@@ -155,7 +157,7 @@ class ServedJournal implements JournalService {
       ...this.#spaceCalls(),
       append: (call) => {
         if (this.#refuses(call, this.#appends.size)) return;
-        const deps = { storage: this.#storageFor(call.metadata), clock, combiner, windowBytes, onStored };
+        const deps = { storage: this.#storageFor(call.metadata), clock, combiner, windowBytes, progressOf, onStored };
         const stream = new AppendStream(call as unknown as AppendCall, deps); // raw frames; see grpc-service-definitions.ts
         track(this.#appends, stream, call);
         stream.start();

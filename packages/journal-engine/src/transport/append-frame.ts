@@ -14,14 +14,17 @@
 //        the records, encoded as in a batch
 //
 //   response: a sequence of outcomes, each
-//     0  u64  ordinal of the append; 0 in a welcome
-//     8  u8   0 done, 1 refused, 2 welcome
+//     0  u64  ordinal of the append; 0 in a welcome and in `replicating`
+//     8  u8   0 done, 1 refused, 2 welcome, 3 arriving, 4 replicating
 //        done     u64 firstOffset
 //        refused  u32 size and text of the error code, u32 size and text of the message
 //        welcome  u32 window: maximum in-flight bytes of appends
+//        arriving     nothing: slices of the append after this ordinal have arrived
+//        replicating  u32 size and name of a shard whose replication has made progress
 //
 // Invariants:
 //   - The first outcome of a stream is its only welcome.
+//   - Only a client that has announced support for them gets the reports `arriving` and `replicating`.
 //   - An append's checksum is verified before any of its content is used.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -76,7 +79,9 @@ export interface ReceivedAppend {
 export type Outcome =
   | { readonly kind: 'done'; readonly ordinal: number; readonly firstOffset: number }
   | { readonly kind: 'refused'; readonly ordinal: number; readonly code: string; readonly message: string }
-  | { readonly kind: 'welcome'; readonly windowBytes: number };
+  | { readonly kind: 'welcome'; readonly windowBytes: number }
+  | { readonly kind: 'arriving'; readonly ordinal: number }
+  | { readonly kind: 'replicating'; readonly shard: string };
 
 export const hintBytes = (needed: readonly number[]): number => 28 + 4 * needed.length;
 
@@ -219,6 +224,12 @@ export class OutcomeWriter {
       case 'welcome':
         this.#writer.u64(0).u8(2).u32(outcome.windowBytes);
         return;
+      case 'arriving':
+        this.#writer.u64(outcome.ordinal).u8(3);
+        return;
+      case 'replicating':
+        this.#writer.u64(0).u8(4).string(outcome.shard);
+        return;
     }
   }
 
@@ -237,6 +248,8 @@ export function* readOutcomes(frame: Buffer): Iterable<Outcome> {
     if (kind === 0) yield { kind: 'done', ordinal, firstOffset: reader.u64() };
     else if (kind === 1) yield { kind: 'refused', ordinal, code: reader.string(), message: reader.string() };
     else if (kind === 2) yield { kind: 'welcome', windowBytes: reader.u32() };
+    else if (kind === 3) yield { kind: 'arriving', ordinal };
+    else if (kind === 4) yield { kind: 'replicating', shard: reader.string() };
     else throw new RangeError(`unknown outcome kind ${kind}`);
   }
 }

@@ -17,6 +17,7 @@ const KEYS = {
   takesFeedHints: 'robustmq-takes-feed-hints',
   takesDelay: 'robustmq-takes-delay',
   takesSlices: 'robustmq-takes-slices',
+  takesProgress: 'robustmq-takes-progress',
 } as const;
 
 export interface CallIdentity {
@@ -93,6 +94,16 @@ export function pushCapabilities(): Metadata {
   const metadata = new Metadata();
   metadata.set(KEYS.takesSlices, 'yes');
   return metadata;
+}
+
+/** Announces that the caller of an Append or Push stream can parse reports of progress. */
+export function withProgress(metadata: Metadata): Metadata {
+  metadata.set(KEYS.takesProgress, 'yes');
+  return metadata;
+}
+
+export function takesProgress(metadata: Metadata): boolean {
+  return metadata.get(KEYS.takesProgress).length > 0;
 }
 
 export function takesSlices(capabilities: Metadata): boolean {

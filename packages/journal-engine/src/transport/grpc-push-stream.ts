@@ -7,20 +7,22 @@
 //     encoded before then either, because copying large batches would use up part of the connect timeout.
 //   - Messages behind a large one are encoded when it has left, so that a follower's backlog is not copied.
 
-import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
+import type { ServiceError } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { JournalError } from '../model/errors.js';
 import type { PushFrame, PushReceiver, PushStream } from '../model/replica-transport.js';
 import { takesSlices } from './call-metadata.js';
-import { decodeAnswers, encodePush, pushFrameBytes, pushParts } from './push-frame.js';
-import { UNSLICED_BYTES_MAX, type WriteMessage, writeSliced } from './sliced-frames.js';
+import type { DuplexCall } from './journal-channel.js';
+import { MessageSizer, UNSLICED_BYTES_MIN } from './message-sizer.js';
+import { decodeAnswers, encodePush, isProgress, pushFrameBytes, pushParts } from './push-frame.js';
+import { type WriteMessage, writeSliced } from './sliced-frames.js';
 
 /** Timeout for connecting and receiving the peer's welcome message. */
 const CONNECT_TIMEOUT_MS = 3_000;
 
-interface OpenCall {
-  readonly call: ClientDuplexStream<Buffer, Buffer>;
+export interface OpenCall {
+  readonly call: DuplexCall<Buffer, Buffer>;
   close(): void;
 }
 
@@ -28,6 +30,7 @@ interface OpenCall {
 interface PushMessage {
   readonly frames: readonly PushFrame[];
   readonly bytes: number;
+  readonly sentMs: number;
 }
 
 export interface GrpcPushStreamInit {
@@ -50,14 +53,22 @@ export class GrpcPushStream implements PushStream {
   #bufferedBytes = 0;
   #isWritingLarge = false;
   #supportsSlices = false;
+  readonly #sizer: MessageSizer;
+  /** When the message that is leaving was accepted. Among small messages, it is the last one that has left. */
+  #leavingSinceMs = 0;
   #timer: Timer | undefined;
 
   constructor(init: GrpcPushStreamInit) {
     this.#init = init;
+    this.#sizer = new MessageSizer(init.clock);
   }
 
   get bufferedBytes(): number {
     return this.#bufferedBytes;
+  }
+
+  get delayMs(): number {
+    return this.#bufferedBytes > 0 ? this.#init.clock.now() - this.#leavingSinceMs : 0;
   }
 
   start(): void {
@@ -76,9 +87,11 @@ export class GrpcPushStream implements PushStream {
     if (this.#phase.kind === 'over') return;
     let bytes = 0;
     for (const frame of frames) bytes += pushFrameBytes(frame);
+    const message = { frames, bytes, sentMs: this.#init.clock.now() };
+    if (this.#bufferedBytes === 0) this.#leavingSinceMs = message.sentMs;
     this.#bufferedBytes += bytes;
-    if (this.#phase.kind === 'connected' && !this.#isWritingLarge) this.#write(this.#phase.open, { frames, bytes });
-    else this.#waiting.push({ frames, bytes });
+    if (this.#phase.kind === 'connected' && !this.#isWritingLarge) this.#write(message);
+    else this.#waiting.push(message);
   }
 
   close(): void {
@@ -97,49 +110,58 @@ export class GrpcPushStream implements PushStream {
     open.call.on('metadata', (capabilities) => {
       this.#supportsSlices = takesSlices(capabilities);
     });
-    open.call.on('data', (frame: Buffer) => this.#onData(open, frame));
+    open.call.on('data', (frame: Buffer) => this.#onData(frame));
     open.call.on('error', (failure: ServiceError) => this.#end(failure));
     open.call.on('end', () => this.#end(new JournalError('UNAVAILABLE', 'the peer ended the stream')));
   }
 
-  #onData(open: OpenCall, frame: Buffer): void {
+  #onData(frame: Buffer): void {
     if (this.#phase.kind === 'over') return;
     if (this.#phase.kind === 'greeting') {
       this.#timer?.cancel();
-      this.#phase = { kind: 'connected', open };
-      this.#writeWaiting(open);
+      this.#phase = { kind: 'connected', open: this.#phase.open };
+      this.#writeWaiting();
     }
     if (frame.length === 0) return; // the welcome message
     try {
-      this.#init.receiver.answered(decodeAnswers(frame));
+      if (isProgress(frame)) this.#init.receiver.progressed?.();
+      else this.#init.receiver.answered(decodeAnswers(frame));
     } catch (error) {
       this.#end(error);
     }
   }
 
-  #writeWaiting(open: OpenCall): void {
+  #writeWaiting(): void {
     for (const message of this.#waiting.splice(0))
       if (this.#isWritingLarge) this.#waiting.push(message);
-      else this.#write(open, message);
+      else this.#write(message);
   }
 
-  #write(open: OpenCall, { frames, bytes }: PushMessage): void {
-    const isLarge = bytes > UNSLICED_BYTES_MAX;
+  #write({ frames, bytes, sentMs }: PushMessage): void {
+    const isLarge = bytes > UNSLICED_BYTES_MIN;
+    if (isLarge) this.#leavingSinceMs = sentMs;
     this.#isWritingLarge = isLarge;
     const onWritten = (): void => {
       if (this.#phase.kind === 'over') return; // the counter has been reset
       this.#bufferedBytes -= bytes;
       assert(this.#bufferedBytes >= 0, 'the buffered byte count is not negative');
+      this.#leavingSinceMs = sentMs;
       if (!isLarge) return;
       this.#isWritingLarge = false;
-      this.#writeWaiting(open);
+      this.#writeWaiting();
     };
-    if (isLarge && this.#supportsSlices) writeSliced(this.#writeSlice, pushParts(frames), onWritten);
-    else open.call.write(encodePush(frames, bytes), onWritten);
+    if (this.#supportsSlices && this.#sizer.needsSlices(bytes))
+      writeSliced(this.#writeMessage, pushParts(frames), onWritten, this.#sizer.sliceBytes);
+    else this.#writeMessage(encodePush(frames, bytes), onWritten);
   }
 
-  readonly #writeSlice: WriteMessage = (slice, onWritten) => {
-    if (this.#phase.kind === 'connected') this.#phase.open.call.write(slice, onWritten);
+  readonly #writeMessage: WriteMessage = (message, onWritten) => {
+    if (this.#phase.kind !== 'connected') return;
+    const { length } = message;
+    this.#phase.open.call.write(message, () => {
+      this.#sizer.onWritten(length);
+      onWritten();
+    });
   };
 
   #end(reason: unknown): void {

@@ -5,22 +5,14 @@
 //   - A call for another cluster, protocol version or node never reaches a replica.
 //   - A stream sends all accepted messages in order, or ends.
 
-import {
-  Client,
-  type ClientDuplexStream,
-  type ServerDuplexStream,
-  type ServiceDefinition,
-  status,
-} from '@grpc/grpc-js';
-import { channelCredentials, rpcErrorMessage } from '@robustmq/meta-raft/client';
+import { type ServerDuplexStream, type ServiceDefinition, status } from '@grpc/grpc-js';
+import { rpcErrorMessage } from '@robustmq/meta-raft/client';
+import { BULK_WINDOW_BYTES } from '@robustmq/meta-raft/internal';
 import { assert } from '@robustmq/stdx/assert';
+import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import {
-  type AskRequest,
-  ReplicaServiceClient,
-  type ReplicaServiceServer,
-} from '../gen/robustmq/journal/v1/replica.js';
+import type { AskRequest, AskResponse, ReplicaServiceServer } from '../gen/robustmq/journal/v1/replica.js';
 import { check, JournalError } from '../model/errors.js';
 import type { Replica } from '../model/meta-records.js';
 import { checkOptions } from '../model/option-checks.js';
@@ -32,9 +24,18 @@ import type {
   ReplicaService,
   ReplicaTransport,
 } from '../model/replica-transport.js';
-import { type CallIdentity, callMetadata, checkCall, diskOf, senderOf, withDisk } from './call-metadata.js';
-import { CHANNEL_OPTIONS } from './channel-options.js';
-import { GrpcPushStream } from './grpc-push-stream.js';
+import {
+  type CallIdentity,
+  callMetadata,
+  checkCall,
+  diskOf,
+  senderOf,
+  withDisk,
+  withProgress,
+} from './call-metadata.js';
+import { copyByPush } from './copy-by-push.js';
+import { GrpcChannel } from './grpc-channel.js';
+import { GrpcPushStream, type OpenCall } from './grpc-push-stream.js';
 import { REPLICA_SERVICE } from './grpc-service-definitions.js';
 import { PeerExitDetector } from './peer-exit-detector.js';
 import { servePush } from './push-stream-server.js';
@@ -53,9 +54,14 @@ export interface GrpcReplicaTransportDeps {
 /** The services that the server must declare before the transport is mounted. */
 export const REPLICA_SERVICES: readonly ServiceDefinition[] = [REPLICA_SERVICE];
 
+/** Larger transfers have their own connections, so that a fence or a probe never waits behind them. */
+const ASKED_BYTES_MAX = 32 * KiB;
+
 interface Peer {
   readonly address: string;
-  readonly client: ReplicaServiceClient;
+  readonly control: GrpcChannel;
+  /** Only for reads. In older releases of Node, HTTP/2 deadlocks if both ends write much at once. */
+  readonly bulk: GrpcChannel;
 }
 
 /** Replicates between journal nodes over gRPC. Mount its `service` as REPLICA_SERVICE. */
@@ -122,16 +128,20 @@ export class GrpcReplicaTransport implements ReplicaTransport {
     request: ReplicaRequest,
     { timeoutMs }: { readonly timeoutMs: number },
   ): Promise<ReplicaReply> {
-    const { client, address } = await this.#peer(to.node);
+    const { clock } = this.#deps;
+    if (request.kind === 'copy' && request.batches.reduce((sum, { length }) => sum + length, 0) > ASKED_BYTES_MAX)
+      return await copyByPush(to, request, { transport: this, clock, timeoutMs });
+    const { address, control, bulk } = await this.#peer(to.node);
+    const channel = request.kind === 'read' && request.maxBytes > ASKED_BYTES_MAX ? bulk : control;
     const metadata = withDisk(callMetadata(this.#options, to.node), { from: this.#options.nodeId, to });
     return await new Promise<ReplicaReply>((resolve, reject) => {
       const where = `journal node ${to.node} at ${address}`;
-      const call = client.ask(requestToWire(request), metadata, (failure, response) => {
-        timer.cancel();
+      const call = channel.call(REPLICA_SERVICE.ask, requestToWire(request), metadata, (failure, response) => {
+        deadline.cancel();
         if (failure) reject(unavailable(`${where}: ${rpcErrorMessage(failure) || failure.message}`, failure));
-        else resolve(answerFromWire(response));
+        else resolve(answerFromWire(response as AskResponse)); // set unless the call failed
       });
-      const timer = this.#deps.clock.setTimer(timeoutMs, () => {
+      const deadline = channel.setDeadline(timeoutMs, () => {
         reject(unavailable(`${where} did not respond to "${request.kind}" within ${timeoutMs} ms`));
         call.cancel();
       });
@@ -145,7 +155,7 @@ export class GrpcReplicaTransport implements ReplicaTransport {
   async close(): Promise<void> {
     this.serve(undefined);
     for (const stream of this.#streams) stream.close();
-    for (const { client } of this.#peers.values()) client.close();
+    for (const peer of this.#peers.values()) closePeer(peer);
     this.#peers.clear();
   }
 
@@ -153,14 +163,15 @@ export class GrpcReplicaTransport implements ReplicaTransport {
     await this.close();
   }
 
-  /** Returns the connection for requests to a node. Reconnects if the node's address has changed. */
+  /** Returns the connections for requests to a node. Reconnects if the node's address has changed. */
   async #peer(node: number): Promise<Peer> {
     const address = await this.#addressOf(node);
     const known = this.#peers.get(node);
     if (known?.address === address) return known;
-    known?.client.close();
-    const client = new ReplicaServiceClient(address, channelCredentials(this.#options.credentials), CHANNEL_OPTIONS);
-    const peer = { address, client };
+    if (known) closePeer(known);
+    const options = { clock: this.#deps.clock, credentials: this.#options.credentials };
+    const bulk = new GrpcChannel(address, { ...options, receiveWindowBytes: BULK_WINDOW_BYTES });
+    const peer = { address, control: new GrpcChannel(address, options), bulk };
     this.#peers.set(node, peer);
     return peer;
   }
@@ -174,14 +185,13 @@ export class GrpcReplicaTransport implements ReplicaTransport {
   }
 
   /** Opens a push stream on its own connection, so that segment copies cannot delay it. */
-  async #open(to: Replica): Promise<{ readonly call: ClientDuplexStream<Buffer, Buffer>; close(): void }> {
+  async #open(to: Replica): Promise<OpenCall> {
     const address = await this.#addressOf(to.node);
-    const client = new Client(address, channelCredentials(this.#options.credentials), CHANNEL_OPTIONS);
-    const { path, requestSerialize, responseDeserialize } = REPLICA_SERVICE.push;
+    const channel = new GrpcChannel(address, { clock: this.#deps.clock, credentials: this.#options.credentials });
     const metadata = withDisk(callMetadata(this.#options, to.node), { from: this.#options.nodeId, to });
-    const call = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata);
+    const call = channel.stream(REPLICA_SERVICE.push, withProgress(metadata));
     void this.#exits.markListening(to.node);
-    return { call, close: () => client.close() };
+    return { call, close: () => channel.close() };
   }
 
   #push(call: ServerDuplexStream<Buffer, Buffer>): void {
@@ -194,11 +204,16 @@ export class GrpcReplicaTransport implements ReplicaTransport {
     const sender = senderOf(call.metadata);
     if (sender !== undefined) void this.#exits.markListening(sender);
     const to = { node: this.#options.nodeId, incarnation: diskOf(call.metadata) };
-    servePush(call, { to, replicas: this.#replicas, gone: () => this.#served.delete(call) });
+    servePush(call, { clock: this.#deps.clock, to, replicas: this.#replicas, gone: () => this.#served.delete(call) });
   }
 }
 
 const STARTING = { code: status.UNAVAILABLE, details: 'the journal of this node is starting or stopping' };
+
+function closePeer({ control, bulk }: Peer): void {
+  control.close();
+  bulk.close();
+}
 
 async function handleAsk(replicas: ReplicaService, to: Replica, request: AskRequest) {
   return answerToWire(await replicas.handle(to, requestFromWire(request)));

@@ -24,6 +24,8 @@ export function inProcessChannel(service: JournalServiceServer, clock: Clock): J
     return handler as Handler<Response>; // the calls below have every member that the handlers use
   };
   return {
+    isLocal: true,
+    setDeadline: (timeoutMs, onExpired) => clock.setTimer(timeoutMs, onExpired),
     stream: (method, metadata) => openStream(method, metadata, handlerOf(method)),
     call: (method, given, metadata, respond) => {
       const serve = async () => {

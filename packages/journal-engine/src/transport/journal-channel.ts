@@ -1,6 +1,7 @@
-// The interface through which a client calls one journal node, and its gRPC implementation.
+// The interface through which a client calls one journal node.
 
-import type { Client, Metadata, MethodDefinition, ServiceError } from '@grpc/grpc-js';
+import type { Metadata, MethodDefinition, ServiceError } from '@grpc/grpc-js';
+import type { Timer } from '@robustmq/stdx/clock';
 
 /** The client's end of a stream: a subset of ClientDuplexStream. */
 export interface DuplexCall<Request, Response> {
@@ -12,18 +13,28 @@ export interface DuplexCall<Request, Response> {
   on(event: 'end', listener: () => void): unknown;
 }
 
+/** `one response`: the stream carries the slices of one response, and then ends. */
+export type StreamKind = 'long-lived' | 'one response';
+
+export type CallResponder<Response> = (failure: ServiceError | null, response?: Response) => void;
+
 export interface JournalChannel {
+  /** Whether the node runs in this process. */
+  readonly isLocal: boolean;
   stream<Request, Response>(
     method: MethodDefinition<Request, Response>,
     metadata: Metadata,
+    kind?: StreamKind,
   ): DuplexCall<Request, Response>;
   /** Never calls `respond` synchronously. */
   call<Request, Response>(
     method: MethodDefinition<Request, Response>,
     request: Request,
     metadata: Metadata,
-    respond: (failure: ServiceError | null, response?: Response) => void,
+    respond: CallResponder<Response>,
   ): { cancel(): void };
+  /** Like a timer, but starts again whenever a part of a response arrives. */
+  setDeadline(timeoutMs: number, onExpired: () => void): Timer;
   close(): void;
 }
 
@@ -31,14 +42,4 @@ export interface JournalChannel {
 export interface LocalJournal {
   readonly node: number;
   readonly channel: JournalChannel;
-}
-
-export function grpcChannel(client: Client): JournalChannel {
-  return {
-    stream: ({ path, requestSerialize, responseDeserialize }, metadata) =>
-      client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata),
-    call: ({ path, requestSerialize, responseDeserialize }, request, metadata, respond) =>
-      client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, metadata, respond),
-    close: () => client.close(),
-  };
 }

@@ -15,6 +15,8 @@
 //     4  u32  epoch
 //     8  u8   0 durable, or a rejection: 1 fenced, 2 gap, 3 busy, 4 unknown, 5 invalid
 //     9  u64  bytes
+//
+//   or, to a sender that has announced support for it, one zero byte: slices are arriving, and the disk is not behind
 
 import { assert } from '@robustmq/stdx/assert';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
@@ -25,6 +27,7 @@ import { MESSAGE_HEADER_BYTES, sealMessage } from './zero-copy-protobuf-codec.js
 
 const FRAME_HEADER_BYTES = 32;
 const ANSWER_BYTES = 17;
+const PROGRESS_BYTES = 1;
 const REASONS = ['fenced', 'gap', 'busy', 'unknown', 'invalid'] as const satisfies RefusalReason[];
 
 /** Returns the encoded size of a frame. */
@@ -121,6 +124,10 @@ export function encodeAnswers(answers: readonly PushReply[]): Buffer {
   }
   return sealMessage(message);
 }
+
+export const encodeProgress = (): Buffer => sealMessage(Buffer.alloc(MESSAGE_HEADER_BYTES + PROGRESS_BYTES));
+
+export const isProgress = ({ length }: Buffer): boolean => length === PROGRESS_BYTES;
 
 /** Decodes responses. Throws RangeError on malformed input. */
 export function decodeAnswers(bytes: Buffer): PushReply[] {

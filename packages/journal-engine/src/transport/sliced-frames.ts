@@ -9,10 +9,10 @@ import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { RPC_LIMITS } from './rpc-limits.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from './zero-copy-protobuf-codec.js';
 
-/** Frames up to this size are one message. */
+/** Larger frames are always sliced. On a slow link, smaller ones are too (message-sizer.ts). */
 export const UNSLICED_BYTES_MAX = 2 * MiB;
 /** Larger slices would each be a new memory mapping, and would often survive a minor garbage collection. */
-const SLICE_BYTES = 120 * KiB;
+export const SLICE_BYTES_MAX = 120 * KiB;
 const ANNOUNCEMENT_BYTES = 4;
 /** The dead copies of slices are reported at this interval. */
 const REPORT_BYTES = MiB;
@@ -21,8 +21,13 @@ const REPORT_BYTES = MiB;
 export type WriteMessage = (message: Buffer, onWritten: () => void) => void;
 
 /** Writes the concatenation of `parts`. The caller must write nothing else until `onWritten` is called. */
-export function writeSliced(write: WriteMessage, parts: readonly Uint8Array[], onWritten: () => void): void {
-  const messages = messagesOf(parts);
+export function writeSliced(
+  write: WriteMessage,
+  parts: readonly Uint8Array[],
+  onWritten: () => void,
+  sliceBytes = (): number => SLICE_BYTES_MAX,
+): void {
+  const messages = messagesOf(parts, sliceBytes);
   const writeNext = (): void => {
     const { done, value } = messages.next();
     if (done) onWritten();
@@ -32,21 +37,25 @@ export function writeSliced(write: WriteMessage, parts: readonly Uint8Array[], o
 }
 
 /** All messages are views of one buffer. */
-function* messagesOf(parts: readonly Uint8Array[]): Generator<Buffer, undefined> {
-  const message = Buffer.allocUnsafe(MESSAGE_HEADER_BYTES + SLICE_BYTES);
+function* messagesOf(parts: readonly Uint8Array[], sliceBytes: () => number): Generator<Buffer, undefined> {
+  const message = Buffer.allocUnsafe(MESSAGE_HEADER_BYTES + SLICE_BYTES_MAX);
   const frameBytes = parts.reduce((sum, part) => sum + part.length, 0);
   yield sealMessage(message.subarray(0, message.writeUInt32BE(frameBytes, MESSAGE_HEADER_BYTES)));
-  let [filled, sentBytes] = [0, 0];
+  let filled = 0;
+  let sentBytes = 0;
+  let size = sliceBytes();
   for (const part of parts)
     for (let at = 0; at < part.length; ) {
-      const piece = part.subarray(at, at + SLICE_BYTES - filled);
+      const piece = part.subarray(at, at + size - filled);
       message.set(piece, MESSAGE_HEADER_BYTES + filled);
       at += piece.length;
       filled += piece.length;
-      if (filled < SLICE_BYTES && sentBytes + filled < frameBytes) continue;
+      if (filled < size && sentBytes + filled < frameBytes) continue;
       yield sealMessage(message.subarray(0, MESSAGE_HEADER_BYTES + filled));
       reportProgress(sentBytes, filled);
-      [filled, sentBytes] = [0, sentBytes + filled];
+      sentBytes += filled;
+      filled = 0;
+      size = sliceBytes();
     }
 }
 
