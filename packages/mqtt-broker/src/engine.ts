@@ -78,12 +78,14 @@ export class Engine implements SessionEngine {
   get cluster(): SessionEngine['cluster'] {
     const { cluster } = this.#deps;
     if (!cluster.admitsPeers) return undefined;
-    const { node: here, listed, unreachable: silent, peers } = cluster;
+    const { node: here, listed, peers } = cluster;
     const skewed = peers.flatMap(({ node, isHeard, clockSkewMs: aheadMs }) =>
       isHeard && aheadMs ? [{ node, aheadMs }] : [],
     );
     const nodesOf = (brokers: readonly Pick<ListedBroker, 'node'>[]) =>
       brokers.map(({ node }) => node).sort((one, other) => one - other);
+    const silent = nodesOf(peers.filter(({ isHeard, isTransferring }) => !isHeard && !isTransferring));
+    const slow = nodesOf(peers.filter(({ isSlow }) => isSlow));
     const fallback = nodesOf(peers.filter(({ isHeard, link }) => isHeard && link?.isFallback));
     const blocked = nodesOf(peers.filter(({ isHeard, link }) => isHeard && link?.isBlocked));
     return {
@@ -94,6 +96,7 @@ export class Engine implements SessionEngine {
       ...(skewed.length === 0 ? {} : { skewed }),
       ...(fallback.length === 0 ? {} : { fallback }),
       ...(blocked.length === 0 ? {} : { blocked }),
+      ...(slow.length === 0 ? {} : { slow }),
     };
   }
 

@@ -339,7 +339,7 @@ export class ClusterFacade {
   /** The peers on the list. */
   get peers(): readonly Pick<
     PeerConnection,
-    'node' | 'isHeard' | 'isImpaired' | 'clockSkewMs' | 'unconfirmedBytes' | 'link'
+    'node' | 'isHeard' | 'isTransferring' | 'isSlow' | 'isImpaired' | 'clockSkewMs' | 'unconfirmedBytes' | 'link'
   >[] {
     return [...(this.#peers?.values() ?? [])];
   }

@@ -2,14 +2,16 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { Backlog, backlogKinds, NO_LIMITS } from '../limits/backlog.js';
+import { backlogKinds } from '../limits/backlog.js';
 import { FrameResendBuffer } from './frame-resend-buffer.js';
+import { PeerBackpressure } from './peer-backpressure.js';
 
 setFlagsFromString('--expose-gc');
 const collect: () => void = runInNewContext('gc');
 
 it('acknowledged frames are released while others are pending', async () => {
-  const unconfirmed = new FrameResendBuffer(new Backlog(backlogKinds(new ManualClock()).brokers, NO_LIMITS));
+  const clock = new ManualClock();
+  const unconfirmed = new FrameResendBuffer(clock, new PeerBackpressure(backlogKinds(clock).brokers, 100_000));
   const frames = Array.from({ length: 4 }, (_, n) => {
     const frame = Buffer.alloc(10_000, n);
     unconfirmed.add(frame, 'always', undefined);

@@ -3,8 +3,9 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { Backlog } from '../limits/backlog.js';
+import type { Clock } from '@robustmq/stdx/clock';
 import { MqttError } from '../protocol/errors.js';
+import type { PeerBackpressure } from './peer-backpressure.js';
 
 /**
  * How long the sender waits. `always`: until the peer applies the frame or leaves the cluster. `while-heard`: the wait
@@ -19,15 +20,27 @@ interface SentFrame {
   readonly bytes: Buffer;
   /** Bytes counted in the backlog. Less than the frame length if the payload was sent ahead. */
   readonly waitingBytes: number;
+  readonly sentMs: number;
+  /** The unconfirmed bytes right after it was sent. */
+  readonly inFlightBytes: number;
   readonly awaited: Awaited;
   onSettled: ((outcome: FrameOutcome) => void) | undefined;
 }
 
 /** Placeholder that replaces a confirmed frame until the array is compacted, so that a large frame is freed early. */
-const CONFIRMED: SentFrame = { bytes: Buffer.alloc(0), waitingBytes: 0, awaited: 'always', onSettled: undefined };
+const CONFIRMED: SentFrame = {
+  bytes: Buffer.alloc(0),
+  waitingBytes: 0,
+  sentMs: 0,
+  inFlightBytes: 0,
+  awaited: 'always',
+  onSettled: undefined,
+};
 
 export class FrameResendBuffer {
-  readonly #backlog: Backlog;
+  readonly #clock: Clock;
+  readonly #backpressure: PeerBackpressure;
+  #bytes = 0;
   #frames: SentFrame[] = [];
   /** Index of the first unconfirmed frame. */
   #head = 0;
@@ -35,14 +48,14 @@ export class FrameResendBuffer {
   /** Size of the largest frame added since the buffer was last empty. */
   #largest = 0;
 
-  /** `backlog` tracks the unconfirmed frames. */
-  constructor(backlog: Backlog) {
-    this.#backlog = backlog;
+  constructor(clock: Clock, backpressure: PeerBackpressure) {
+    this.#clock = clock;
+    this.#backpressure = backpressure;
   }
 
   /** Unconfirmed bytes. */
   get bytes(): number {
-    return this.#backlog.bytes;
+    return this.#bytes;
   }
 
   get #length(): number {
@@ -56,27 +69,42 @@ export class FrameResendBuffer {
 
   add(bytes: Buffer, awaited: Awaited, onSettled: SentFrame['onSettled'], waitingBytes = bytes.length): void {
     assert(this.#length > 0 || this.bytes === 0, 'an empty queue must have no bytes');
-    this.#frames.push({ bytes, waitingBytes, awaited, onSettled });
-    this.#backlog.add(waitingBytes);
+    this.#bytes += waitingBytes;
+    this.#frames.push({
+      bytes,
+      waitingBytes,
+      sentMs: this.#clock.now(),
+      inFlightBytes: this.#bytes,
+      awaited,
+      onSettled,
+    });
+    this.#backpressure.add(waitingBytes);
     if (waitingBytes > this.#largest) this.#largest = waitingBytes;
   }
 
-  /** Settles frames up to `applied`, the total number that the peer has applied. Errors: PROTOCOL_ERROR. */
-  confirm(applied: number): void {
+  /**
+   * Settles frames up to `applied`, the total number that the peer has applied. Returns how many those are. Errors:
+   * PROTOCOL_ERROR.
+   */
+  confirm(applied: number): number {
+    const count = Math.max(0, applied - this.#applied);
     if (applied > this.#applied + this.#length)
       throw new MqttError('PROTOCOL_ERROR', 'the peer acknowledged more frames than were sent');
     for (; this.#applied < applied; this.#applied++) {
       const frame = at(this.#frames, this.#head);
       this.#frames[this.#head++] = CONFIRMED;
-      this.#backlog.remove(frame.waitingBytes);
+      if (this.#applied + 1 === applied) this.#backpressure.onConfirmed(frame.inFlightBytes, frame.sentMs);
+      this.#bytes -= frame.waitingBytes;
+      this.#backpressure.remove(frame.waitingBytes);
       settle(frame, 'in force');
     }
     if (this.bytes === 0) this.#largest = 0;
     const { length } = this.#frames;
     // Compact a long array only when half of it is confirmed. Compacting after every confirmation would be quadratic.
-    if (this.#head < length && (this.#head < 1024 || this.#head < length / 2)) return;
+    if (this.#head < length && (this.#head < 1024 || this.#head < length / 2)) return count;
     this.#frames = this.#frames.slice(this.#head);
     this.#head = 0;
+    return count;
   }
 
   /** Yields the frames to resend on a new connection. */
@@ -97,7 +125,8 @@ export class FrameResendBuffer {
     const left = this.#frames.slice(this.#head);
     this.#frames = [];
     this.#head = 0;
-    this.#backlog.remove(this.bytes, left.length);
+    this.#backpressure.remove(this.#bytes);
+    this.#bytes = 0;
     for (const frame of left) settle(frame, 'in force');
   }
 }

@@ -4,7 +4,8 @@
 //   1  hello       JSON                                    handshake (broker-handshake.ts)
 //   2  beat        u32 number, u64 highest ticket,         heartbeat request
 //                  u32 persistent session count, u64 wall time in ms,
-//                  u8 1 if the sender is impaired, u8 1 if it supports frames 9 and 10
+//                  u8 1 if the sender is impaired, u8 1 if it supports frames 9 and 10,
+//                  u64 bytes read on this connection
 //   3  answer      like 2, with the number of the request  heartbeat response
 //   4  in force    u64 count of numbered frames applied    cumulative acknowledgement
 //   5  message     stored-message.ts                       QoS 0 message
@@ -113,6 +114,12 @@ export class BrokerFrameReader {
   #chunks: Buffer[] = [];
   #length = 0;
   #neededBytes = HEAD_BYTES;
+
+  /** The type of the frame that has partly arrived, if any. */
+  get incompleteType(): number | undefined {
+    if (this.#length < HEAD_BYTES) return undefined;
+    return this.#chunks[0]?.[FRAME_LENGTH_BYTES]; // read() leaves a complete header in the first chunk
+  }
 
   /** Yields the complete frames. The caller must exhaust the generator. Errors: MALFORMED_PACKET. */
   *read(chunk: Buffer): Generator<BrokerFrame> {

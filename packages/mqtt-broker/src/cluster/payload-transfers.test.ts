@@ -1,14 +1,17 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { backlogKinds } from '../limits/backlog.js';
 import { BrokerFrameReader, encodeFrame, FRAME_BYTES_MAX, FrameType } from './inter-broker-wire-format.js';
 import { ArrivingPayloads, PayloadTransfers } from './payload-transfers.js';
+import { PeerBackpressure } from './peer-backpressure.js';
 
 const MIB = 1024 * 1024;
 
 function start() {
   const clock = new ManualClock();
   const sent: Buffer[] = [];
-  const payloads = new PayloadTransfers(clock, (frame) => sent.push(frame));
+  const backpressure = new PeerBackpressure(backlogKinds(clock).brokers, 16 * MIB);
+  const payloads = new PayloadTransfers(clock, backpressure, (frame) => sent.push(frame));
   const arriving = new ArrivingPayloads();
   const reader = new BrokerFrameReader();
   reader.bytesMax = FRAME_BYTES_MAX;
@@ -27,7 +30,7 @@ function start() {
         }
       }
   };
-  return { clock, payloads, sent, arrive, types, came };
+  return { clock, backpressure, payloads, sent, arrive, types, came };
 }
 
 const textOf = (content: Buffer) => `${content.subarray(0, 5)} and ${content.length - 4} bytes`;
@@ -92,4 +95,21 @@ it('A publisher does not wait for an unresponsive broker, or for payloads beyond
 it('A frame whose payload has not arrived is rejected', () => {
   const frame = { type: FrameType.behind, content: Buffer.from([0, 0, 0, 1, FrameType.stored]) };
   expect(() => new ArrivingPayloads().complete(frame)).toThrow(expect.objectContaining({ code: 'PROTOCOL_ERROR' }));
+});
+
+it('Only one payload at a time is sent beyond the window of a slow network', () => {
+  const { clock, payloads, sent } = start();
+  for (let n = 0; n < 3; n++) payloads.send(Buffer.alloc(3 * MIB));
+  clock.advance(20_000);
+  expect(sent.length).toBe(24);
+});
+
+it('A payload is kept while its message is being stored', () => {
+  const { clock, backpressure, payloads, arrive } = start();
+  const payload = Buffer.alloc(3 * MIB);
+  payloads.send(payload);
+  arrive();
+  backpressure.reserve(payload.length);
+  clock.advance(100_000);
+  expect(payloads.withoutPayload(frameOf(payload))?.length).toBe(14);
 });

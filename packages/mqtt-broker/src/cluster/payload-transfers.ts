@@ -5,7 +5,7 @@
 //   sender      behind     u32 payload number, u8 type, content   a frame that ends with this payload
 //   sender      unused     u32 payload number                     discards the payload instead
 //
-// Other frames are sent between the chunks, so at most UNTAKEN_MAX chunks are ahead of such a frame. Frame order is
+// Other frames are sent between the chunks, so at most one send window is ahead of such a frame. Frame order is
 // preserved, because a frame is sent only after its entire payload.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -20,12 +20,9 @@ import {
   FRAME_LENGTH_BYTES,
   FrameType,
 } from './inter-broker-wire-format.js';
+import type { PeerBackpressure } from './peer-backpressure.js';
 
 const PIECE_BYTES = 128 * KiB;
-/**
- * Maximum unacknowledged chunks. Allows 40 MB/s at a 25 ms round trip, and delays a heartbeat by 0.4 s at 20 Mbit/s.
- */
-const UNTAKEN_MAX = 8;
 /**
  * If a transfer takes this long, the rest of the payload is sent at once. The time is limited because the publisher is
  * paused during the transfer, and its PINGREQ gets no answer. At 100 Mbit/s, the entire memory budget for large packets
@@ -34,7 +31,7 @@ const UNTAKEN_MAX = 8;
 const TRANSFER_MS_MAX = 20_000;
 /**
  * Time after which a payload is dropped if its frame has not followed. It covers the transfer to the slowest peer, plus
- * the time to store or reject the message.
+ * the time to reject the message. It starts again while the message may be waiting for storage or for the link.
  */
 const UNUSED_MS_MAX = TRANSFER_MS_MAX + 10_000;
 /**
@@ -67,18 +64,28 @@ interface Payload {
   readonly onSent: () => void;
 }
 
+/** A chunk that the peer has not acknowledged. */
+interface SentPiece {
+  readonly sentMs: number;
+  /** The unacknowledged bytes right after it was sent. */
+  readonly inFlightBytes: number;
+  readonly isBeyondWindow: boolean;
+}
+
 /** Sends payloads to one peer over one connection. */
 export class PayloadTransfers {
   readonly #clock: Clock;
+  readonly #backpressure: PeerBackpressure;
   readonly #send: (frame: Buffer) => void;
   /** Payloads in transit. Chunks are sent round-robin, so that a large payload does not block a small one. */
   readonly #sending: Payload[] = [];
   readonly #sent = new Set<Payload>();
   #bytes = 0;
-  #untaken = 0;
+  readonly #untaken: SentPiece[] = [];
   #last = 0;
 
-  constructor(clock: Clock, send: (frame: Buffer) => void) {
+  constructor(clock: Clock, backpressure: PeerBackpressure, send: (frame: Buffer) => void) {
+    this.#backpressure = backpressure;
     this.#clock = clock;
     this.#send = send;
   }
@@ -93,15 +100,21 @@ export class PayloadTransfers {
     const number = ++this.#last;
     const sendRest = () => this.#sendRest(number);
     const sent = new Promise<void>((onSent) => {
-      const timer = this.#clock.setTimer(TRANSFER_MS_MAX, sendRest);
+      const timer = this.#clock.setTimer(TRANSFER_MS_MAX, () => this.#onTransferTimeout(number));
       this.#sending.push({ number, bytes, sentBytes: 0, timer, onSent });
     });
     this.#sendPieces();
     return { there: sent, sendRest };
   }
 
+  get isSending(): boolean {
+    return this.#untaken.length > 0;
+  }
+
   onTaken(): void {
-    this.#untaken--;
+    const piece = this.#untaken.shift();
+    if (piece === undefined) return;
+    this.#backpressure.onConfirmed(piece.inFlightBytes, piece.sentMs);
     this.#sendPieces();
   }
 
@@ -117,7 +130,7 @@ export class PayloadTransfers {
     return undefined;
   }
 
-  /** Abandons all transfers because the peer is unreachable or the connection has closed. */
+  /** Abandons all transfers because the peer has stopped consuming or the connection has closed. */
   abandon(): void {
     for (const payload of [...this.#sending.splice(0), ...this.#sent]) {
       this.#forget(payload);
@@ -126,14 +139,25 @@ export class PayloadTransfers {
     }
   }
 
+  get #hasRoom(): boolean {
+    return this.#untaken.length * PIECE_BYTES < this.#backpressure.window.bulkBytes;
+  }
+
   #sendPieces(): void {
-    while (this.#untaken < UNTAKEN_MAX) {
+    while (this.#hasRoom) {
       const payload = this.#sending.shift();
       if (payload === undefined) return;
       this.#sendPiece(payload);
       if (payload.sentBytes < payload.bytes.length) this.#sending.push(payload);
       else this.#onSent(payload);
     }
+  }
+
+  /** Only one payload at a time exceeds the window. Otherwise they would pile up on a slow link. */
+  #onTransferTimeout(number: number): void {
+    const payload = this.#sending.find((sending) => sending.number === number);
+    if (payload === undefined || !this.#untaken.some(({ isBeyondWindow }) => isBeyondWindow)) this.#sendRest(number);
+    else payload.timer = this.#clock.setTimer(TRANSFER_MS_MAX, () => this.#onTransferTimeout(number));
   }
 
   #sendRest(number: number): void {
@@ -149,18 +173,24 @@ export class PayloadTransfers {
     const piece = bytes.subarray(sentBytes, sentBytes + PIECE_BYTES);
     this.#send(encodeFrame(FrameType.piece, numberOf(payload), piece));
     payload.sentBytes += piece.length;
-    this.#untaken++;
+    const inFlightBytes = this.#untaken.length * PIECE_BYTES + piece.length;
+    this.#untaken.push({ sentMs: this.#clock.now(), inFlightBytes, isBeyondWindow: !this.#hasRoom });
   }
 
   /** Called when the last chunk of a payload was sent. All later frames arrive after that chunk. */
   #onSent(payload: Payload): void {
     payload.timer.cancel();
+    this.#expireLater(payload);
+    this.#sent.add(payload);
+    payload.onSent();
+  }
+
+  #expireLater(payload: Payload): void {
     payload.timer = this.#clock.setTimer(UNUSED_MS_MAX, () => {
+      if (this.#backpressure.mayHoldLargeMessage) return this.#expireLater(payload);
       this.#forget(payload);
       this.#send(encodeFrame(FrameType.unused, numberOf(payload)));
     });
-    this.#sent.add(payload);
-    payload.onSent();
   }
 
   #forget(payload: Payload): void {

@@ -393,7 +393,7 @@ describe('A publisher that sends faster than a peer receives', () => {
     const { publisher, held } = heldPublisher();
     const publish = () => {
       peers.younger.sendMessage(encodeFrame(FrameType.stored, Buffer.alloc(2_000)), () => {});
-      peers.younger.holdIfBehind(publisher);
+      peers.younger.backpressure.holdIfBehind(publisher, 'at once');
     };
     return { ...peers, held, publish };
   };
@@ -421,7 +421,7 @@ describe('A publisher that sends faster than a peer receives', () => {
     network('slow');
     for (let n = 0; n <= 32; n++) {
       older.sendMessage(encodeFrame(FrameType.stored, Buffer.alloc(PIECE_BYTES - 5)), () => {}); // with the header
-      older.holdIfBehind(publisher);
+      older.backpressure.holdIfBehind(publisher, 'at once');
     }
     for (let i = 0; i < 12; i++) {
       clock.advance(250);
@@ -448,7 +448,7 @@ describe('A publisher that sends faster than a peer receives', () => {
       await settle();
     }
     older.sendMessage(encodeFrame(FrameType.stored, Buffer.from('small')), () => {});
-    older.holdIfBehind(publisher);
+    older.backpressure.holdIfBehind(publisher, 'at once');
     for (let i = 0; i < 12; i++) {
       clock.advance(250);
       passPiece();

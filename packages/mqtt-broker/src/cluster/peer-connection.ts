@@ -4,6 +4,7 @@
 //   - The peer applies numbered frames exactly once and in order, across any number of reconnects.
 //   - A peer is reachable ("heard") if it has answered a heartbeat sent within the last REACHABLE_MS. Publishers and
 //     subscribers do not wait for an unreachable peer, except for frames that the peer must apply.
+//   - Bytes that keep moving delay an eviction and the end of backpressure, but never make a peer reachable.
 //   - A QoS 0 message that was delayed by an outage is dropped. Otherwise it could reach a session that has migrated
 //     here meanwhile. That session has already received the message, and later ones, on its previous broker.
 //   - The younger broker connects. The older broker only probes whether the port is open, which distinguishes a dead
@@ -12,14 +13,14 @@
 //     responses, because each write wakes the other process.
 
 import { assert } from '@robustmq/stdx/assert';
-import { MiB } from '@robustmq/stdx/byte-size';
+import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CLOCK_SKEW_MS_MAX } from '@robustmq/stdx/clock-steps';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
-import { Backlog, type BacklogKinds, NO_LIMITS, type PausablePublisher } from '../limits/backlog.js';
+import { Backlog, type BacklogKinds, NO_LIMITS } from '../limits/backlog.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
 import {
@@ -32,6 +33,7 @@ import { type Awaited, type FrameOutcome, FrameResendBuffer } from './frame-rese
 import type { FramedTransport, FrameReceiver } from './framed-transport.js';
 import { type BrokerFrame, encodeFrame, FrameType, isNumbered } from './inter-broker-wire-format.js';
 import { ArrivingPayloads, type PayloadTransfer, PayloadTransfers } from './payload-transfers.js';
+import { PeerBackpressure } from './peer-backpressure.js';
 import { type BrokerAddresses, hangUp, type LinkStatus, type PeerRoute } from './peer-route.js';
 import { RemoteBackpressure } from './remote-backpressure.js';
 
@@ -43,12 +45,16 @@ export const REACHABLE_MS = 2_000;
  */
 export const IDLE_MS_MAX = 6_000;
 /**
- * How long publishers stay paused without a sign of progress if writes delay reads. On a slow network, the next
- * confirmation may then come only with the handshake after an idle timeout.
+ * How long publishers stay paused without a sign of progress if writes delay reads, or if the peer keeps sending. On a
+ * slow network, the next confirmation may then come only with the handshake after an idle timeout.
  */
 const DELAYED_PROGRESS_MS_MAX = IDLE_MS_MAX + 2 * REACHABLE_MS;
-/** Upper bound for transferring the largest message at 20 Mbit/s. */
+/** How long a peer that answers no heartbeat counts as active if it sends nothing but its own. */
 const TRANSIENT_MS_MAX = 120_000;
+/** More than heartbeats and their responses take in one interval. */
+const TRANSFER_BYTES_MIN = KiB;
+/** A link is reported as too slow once it has been saturated for this long. */
+const SATURATED_MS = 5_000;
 const REDIAL_MS = 250;
 /**
  * Minimum QoS 0 buffer per peer, even if `unconfirmedBytesMax` is lower. A few thousand clients can publish this much
@@ -63,6 +69,7 @@ const DEFERRED_ACK_BYTES = 32 * 1024;
 const WALL_TIME_AT = 16;
 const IMPAIRED_AT = WALL_TIME_AT + 8;
 const HOLDS_AT = IMPAIRED_AT + 1;
+const READ_BYTES_AT = HOLDS_AT + 1;
 
 assert(2 * HEARTBEAT_MS < REACHABLE_MS, 'a peer must stay reachable after one lost heartbeat');
 assert(REACHABLE_MS < IDLE_MS_MAX, 'the idle timeout must exceed the reachability timeout');
@@ -112,8 +119,7 @@ export interface PeerLocation extends HandshakePeer, BrokerAddresses {}
 export class PeerConnection {
   readonly #location: PeerLocation;
   readonly #deps: PeerConnectionDeps;
-  /** Applies backpressure to publishers that send faster than the peer receives. */
-  readonly #backlog: Backlog;
+  readonly backpressure: PeerBackpressure;
   readonly #unconfirmed: FrameResendBuffer;
   /** Local publishers that are paused at the peer's request, because they fill a subscriber queue there. */
   readonly queues: Backlog;
@@ -144,14 +150,17 @@ export class PeerConnection {
   #qos0FromMs = 0;
   #state: 'open' | 'closed' = 'open';
   #wasReachable = false;
-  /**
-   * Whether the peer is consuming data, and when it last did. Publishers are paused only for a peer that is consuming.
-   */
-  #isConsuming = false;
+  /** When the peer last consumed more than heartbeats, and when it last sent more than those. */
   #lastConsumedMs = Number.NEGATIVE_INFINITY;
+  #lastReceivedMs = Number.NEGATIVE_INFINITY;
+  /** The bytes that the peer has read on this connection, as of its last heartbeat. Earlier versions do not report it. */
+  #peerReadBytes = 0;
+  /** Since when the link has been saturated. */
+  #saturatedSinceMs: number | undefined;
   #progressMsMax = REACHABLE_MS;
-  /** Unsent bytes at the previous heartbeat tick. */
+  /** Unsent bytes at the previous heartbeat tick, and when that number last fell. */
   #unsentBytes = 0;
+  #lastWrittenMs = Number.NEGATIVE_INFINITY;
   /** Number of persistent sessions on the peer, as of its last heartbeat. */
   sessions = 0;
   /** Whether the peer's last heartbeat reported it as unhealthy. Earlier versions never report this. */
@@ -171,8 +180,8 @@ export class PeerConnection {
     this.#location = place;
     this.#deps = deps;
     const { backlogs, unconfirmedBytesMax } = deps;
-    this.#backlog = new Backlog(backlogs.brokers, { ...NO_LIMITS, bytesMax: unconfirmedBytesMax });
-    this.#unconfirmed = new FrameResendBuffer(this.#backlog);
+    this.backpressure = new PeerBackpressure(backlogs.brokers, unconfirmedBytesMax);
+    this.#unconfirmed = new FrameResendBuffer(deps.clock, this.backpressure);
     this.queues = new Backlog(backlogs.elsewhere, NO_LIMITS);
     this.publishers = new RemoteBackpressure(deps.clock, (type, content) => {
       if (this.#pausesPublishers) this.#frames?.send(type, content);
@@ -206,8 +215,29 @@ export class PeerConnection {
    * for a long time.
    */
   get lastActivityMs(): number {
-    const isTransient = this.#frames !== undefined && this.#read.atMs - this.#lastAnswered.nowMs < TRANSIENT_MS_MAX;
-    return isTransient ? Math.max(this.#lastAnswered.nowMs, this.#read.atMs) : this.#lastAnswered.nowMs;
+    const progressMs = Math.max(this.#lastAnswered.nowMs, this.#lastConsumedMs, this.#lastReceivedMs);
+    const isTransient = this.#frames !== undefined && this.#read.atMs - progressMs < TRANSIENT_MS_MAX;
+    return isTransient ? Math.max(progressMs, this.#read.atMs) : progressMs;
+  }
+
+  /** Whether the peer has recently consumed more than heartbeats. */
+  get isConsuming(): boolean {
+    return this.#deps.clock.now() - this.#lastConsumedMs < REACHABLE_MS;
+  }
+
+  /** Whether more than heartbeats has recently passed in either direction. */
+  get isTransferring(): boolean {
+    return this.isConsuming || this.#deps.clock.now() - this.#lastReceivedMs < REACHABLE_MS;
+  }
+
+  /** Whether the link to the peer moves, but has been too slow for its messages for some seconds. */
+  get isSlow(): boolean {
+    return this.#saturatedSinceMs !== undefined && this.#deps.clock.now() - this.#saturatedSinceMs >= SATURATED_MS;
+  }
+
+  /** Returns whether a frame of this type has partly arrived, and more keeps arriving. */
+  isReceiving(type: number): boolean {
+    return this.#frames?.reader.incompleteType === type && this.#deps.clock.now() - this.#lastReceivedMs < REACHABLE_MS;
   }
 
   /** Whether the peer has stopped: its address now refuses connections, or its node says so. */
@@ -244,9 +274,9 @@ export class PeerConnection {
     this.#sendNumbered(encodeFrame(type, content), awaited, onSettled);
   }
 
-  /** Sends a large payload ahead of its message. Returns undefined if the peer is unreachable. */
+  /** Sends a large payload ahead of its message. Returns undefined if the peer is unreachable and consumes nothing. */
   sendAhead(payload: Buffer): PayloadTransfer | undefined {
-    return this.isHeard ? this.#payloads?.send(payload) : undefined;
+    return this.isHeard || this.isConsuming ? this.#payloads?.send(payload) : undefined;
   }
 
   /** Sends a QoS 1 or 2 message frame, which the caller encodes once for all peers. */
@@ -256,17 +286,14 @@ export class PeerConnection {
       return;
     }
     const rest = this.#payloads?.withoutPayload(frame);
-    if (rest === undefined && this.#unconfirmed.bytesBesideLargest(frame) > this.#deps.unconfirmedBytesMax) {
+    // A publisher is paused only after its message, so many of them together can pass the limit.
+    const bytesMax = this.#deps.unconfirmedBytesMax * (this.backpressure.isPausing ? 2 : 1);
+    if (rest === undefined && this.#unconfirmed.bytesBesideLargest(frame) > bytesMax) {
       this.#deps.onDropped(this.#location.node);
       onSettled('unheard');
       return;
     }
     this.#sendNumbered(frame, 'while-heard', onSettled, rest);
-  }
-
-  /** Pauses the publisher if the peer is lagging. Call after sending the publisher's message. */
-  holdIfBehind(publisher: PausablePublisher): void {
-    if (this.#isConsuming) this.#backlog.holdIfFull(publisher);
   }
 
   /** `sent` is written instead of `frame` on the current connection. */
@@ -320,9 +347,10 @@ export class PeerConnection {
     this.#frames = frames;
     this.#endConnection();
     if (payloads === 'ahead')
-      this.#payloads = new PayloadTransfers(this.#deps.clock, (frame) => frames.sendEncoded(frame));
+      this.#payloads = new PayloadTransfers(this.#deps.clock, this.backpressure, (frame) => frames.sendEncoded(frame));
     for (const frame of this.#unconfirmed.values()) frames.sendEncoded(frame);
     this.#bytesSinceLarge = 0;
+    this.#peerReadBytes = 0;
     this.#heartbeats.clear();
     this.#qos0FromMs = this.#deps.clock.now();
     this.#sendHeartbeat();
@@ -357,7 +385,7 @@ export class PeerConnection {
     this.#frames = undefined;
     this.#endConnection();
     this.#unconfirmed.end();
-    this.#backlog.releaseAll();
+    this.backpressure.setProgress('stopped');
   }
 
   #onFrame(frame: BrokerFrame): void {
@@ -375,8 +403,10 @@ export class PeerConnection {
     else if (type === FrameType.piece) {
       this.#arriving.add(frame);
       this.#frames?.send(FrameType.taken, new Uint8Array(0));
-    } else if (type === FrameType.taken) this.#payloads?.onTaken();
-    else if (type === FrameType.unused) this.#arriving.forget(frame);
+    } else if (type === FrameType.taken) {
+      this.#onConsumed();
+      this.#payloads?.onTaken();
+    } else if (type === FrameType.unused) this.#arriving.forget(frame);
     else if (type === FrameType.behind) this.#onFrame(this.#arriving.complete(frame));
     else if (type !== FrameType.message || !this.isStalled()) {
       if (isNumbered(type)) this.#applied++;
@@ -385,26 +415,37 @@ export class PeerConnection {
   }
 
   #confirm(applied: number): void {
-    const { messages } = this.#backlog;
-    this.#unconfirmed.confirm(applied);
-    if (this.#backlog.messages < messages) {
-      this.#lastConsumedMs = this.#deps.clock.now();
-      this.#isConsuming = true;
-    }
+    if (this.#unconfirmed.confirm(applied) > 0) this.#onConsumed();
+  }
+
+  #onConsumed(): void {
+    this.#lastConsumedMs = this.#deps.clock.now();
+    this.backpressure.setProgress('moving');
   }
 
   /**
    * Updates whether the peer is consuming data. Heartbeats are queued after earlier frames. A peer that is still
    * reading a large message, for example, can therefore appear unreachable.
    */
-  #updateConsuming(): void {
+  #updateProgress(): void {
     const nowMs = this.#deps.clock.now();
     const unsentBytes = this.#frames?.unsentBytes ?? this.#unsentBytes;
-    if (unsentBytes < this.#unsentBytes) this.#lastConsumedMs = nowMs;
+    if (unsentBytes < this.#unsentBytes) this.#lastWrittenMs = nowMs;
     this.#unsentBytes = unsentBytes;
-    const isConsuming = nowMs - Math.max(this.#lastAnswered.nowMs, this.#lastConsumedMs) < this.#progressMsMax;
-    if (!isConsuming && this.#isConsuming) this.#backlog.releaseAll();
-    this.#isConsuming = isConsuming;
+    const stalledMs = nowMs - Math.max(this.#lastAnswered.nowMs, this.#lastConsumedMs, this.#lastWrittenMs);
+    // A peer that keeps sending is neither dead nor hung, and TCP may take seconds to recover from lost packets.
+    const isSending = nowMs - this.#read.atMs < REACHABLE_MS - HEARTBEAT_MS;
+    const isMoving = stalledMs < (isSending ? DELAYED_PROGRESS_MS_MAX : REACHABLE_MS);
+    if (isMoving) this.backpressure.setProgress('moving');
+    else {
+      this.backpressure.setProgress(stalledMs < this.#progressMsMax ? 'uncertain' : 'stopped');
+      this.#payloads?.abandon();
+    }
+    const hasBacklog =
+      !this.isHeard ||
+      this.backpressure.isSaturated ||
+      (this.#payloads?.isSending && this.backpressure.window.isNarrow);
+    this.#saturatedSinceMs = isMoving && this.isConsuming && hasBacklog ? (this.#saturatedSinceMs ?? nowMs) : undefined;
   }
 
   /**
@@ -468,13 +509,14 @@ export class PeerConnection {
     const isDue = this.#isYounger || this.#deps.clock.now() - this.#lastHeartbeatMs > HEARTBEAT_MS;
     if (isDue) this.#sendHeartbeat(); // otherwise one was sent with a response
     this.#updateReachability();
-    this.#updateConsuming();
     this.#recordRead();
+    this.#updateProgress();
   }
 
   #recordRead(): void {
     const nowMs = this.#deps.clock.now();
     const bytes = this.#frames?.bytesRead ?? 0;
+    if (bytes - this.#read.bytes >= TRANSFER_BYTES_MIN) this.#lastReceivedMs = nowMs - HEARTBEAT_MS; // the earliest time
     if (bytes !== this.#read.bytes) this.#read = { bytes, atMs: nowMs };
     const silentMs = nowMs - Math.max(this.#lastAnswered.nowMs, this.#read.atMs);
     if (silentMs > IDLE_MS_MAX && this.#heartbeats.size * HEARTBEAT_MS >= IDLE_MS_MAX)
@@ -490,13 +532,14 @@ export class PeerConnection {
   }
 
   #heartbeatOf(number: number): Buffer {
-    const content = Buffer.allocUnsafe(HOLDS_AT + 1);
+    const content = Buffer.allocUnsafe(READ_BYTES_AT + 8);
     content.writeUInt32BE(number, 0);
     content.writeBigUInt64BE(BigInt(this.#deps.tickets.highest), 4);
     content.writeUInt32BE(this.#deps.localSessions(), 12);
     content.writeBigUInt64BE(BigInt(this.#deps.clock.wallTime()), WALL_TIME_AT);
     content.writeUInt8(this.#deps.isImpaired() ? 1 : 0, IMPAIRED_AT);
     content.writeUInt8(1, HOLDS_AT);
+    content.writeBigUInt64BE(BigInt(this.#frames?.bytesRead ?? 0), READ_BYTES_AT);
     return content;
   }
 
@@ -506,6 +549,10 @@ export class PeerConnection {
     this.isImpaired = content[IMPAIRED_AT] === 1;
     this.#pausesPublishers = content[HOLDS_AT] === 1;
     tickets.highest = Math.max(tickets.highest, Number(content.readBigUInt64BE(4)));
+    if (content.length <= READ_BYTES_AT) return;
+    const readBytes = Number(content.readBigUInt64BE(READ_BYTES_AT));
+    if (readBytes - this.#peerReadBytes >= TRANSFER_BYTES_MIN) this.#onConsumed();
+    this.#peerReadBytes = readBytes;
   }
 
   #updateReachability(): void {
@@ -515,8 +562,7 @@ export class PeerConnection {
     if (!isReachable) {
       this.queues.releaseAll();
       this.#unconfirmed.stopWaiting();
-      this.#payloads?.abandon();
-    } else this.#isConsuming = true;
+    } else this.backpressure.setProgress('moving');
     this.#deps.onReachabilityChange(this);
   }
 

@@ -8,7 +8,7 @@ import { packSession } from './session-transfer-format.js';
 const peer = (epoch: number) => {
   const heard: { readonly id: number; readonly taken?: boolean }[] = [];
   const send = (_: number, content: Buffer) => heard.push(JSON.parse(content.toString()));
-  return { epoch, isHeard: true, heard, send };
+  return { epoch, isHeard: true, isReceiving: (): boolean => false, heard, send };
 };
 const peers = [peer(2), peer(3)] as const;
 const tickets = { highest: 0 };
@@ -97,4 +97,14 @@ it.each(['taken', 'returned'] as const)('notifies both peers that offer a sessio
   expect(told()).toEqual([undefined, undefined]);
   settle(outcome);
   expect(told()).toEqual([outcome === 'taken', outcome === 'taken']);
+});
+
+it('A reply is awaited while it is arriving, although it delays the heartbeats', async () => {
+  const asked = ask();
+  reply(peers[0], { is: 'none' });
+  Object.assign(peers[1], { isHeard: false, isReceiving: () => true });
+  questions.endWaits();
+  Object.assign(peers[1], { isHeard: true, isReceiving: () => false });
+  reply(peers[1], { is: 'none' });
+  expect(await asked).toMatchObject({ isComplete: true });
 });

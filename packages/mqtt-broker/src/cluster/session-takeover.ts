@@ -26,6 +26,7 @@
 //     with the lower ticket really arrived later, its broker repeats the query with a ticket above the one in the
 //     reply.
 //   - A session that was handed over reverts to its previous owner unless the receiver confirms the takeover.
+//   - A large session is awaited while it is arriving, because a repeated query would send it again from its start.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -183,7 +184,9 @@ interface Waiting {
 interface Offered {
   readonly clientId: string;
   readonly peer: PeerConnection;
-  readonly sinceMs: number;
+  /** When the session was sent, or its transfer last made progress. */
+  sinceMs: number;
+  hasArrived: boolean;
   readonly resolve: (outcome: HandoverOutcome) => void;
 }
 
@@ -277,14 +280,17 @@ export class SessionTakeover {
     const nowMs = this.#deps.clock.now();
     const peers = new Set(this.#deps.peers());
     for (const [id, { peer, sinceMs, resolve }] of this.#waiting) {
-      if (peers.has(peer) && peer.isHeard && nowMs - sinceMs < REPLY_MS_MAX) continue;
+      if (peers.has(peer) && ((peer.isHeard && nowMs - sinceMs < REPLY_MS_MAX) || peer.isReceiving(FrameType.reply)))
+        continue;
       this.#waiting.delete(id);
       resolve({ is: 'silent' });
     }
-    for (const [key, { clientId, peer, sinceMs, resolve }] of this.#offered) {
+    for (const [key, offered] of this.#offered) {
+      const { clientId, peer, resolve } = offered;
       const isWanted = this.#newest.has(clientId) || (this.#peerRequests.get(clientId) ?? 0) > 1;
       const timeoutMs = isWanted ? WANTED_OUTCOME_MS_MAX : OUTCOME_MS_MAX;
-      if (peers.has(peer) && nowMs - sinceMs < timeoutMs) continue;
+      if (!offered.hasArrived && !isWanted && peer.isConsuming) offered.sinceMs = nowMs;
+      if (peers.has(peer) && nowMs - offered.sinceMs < timeoutMs) continue;
       this.#offered.delete(key);
       resolve({ is: 'unknown' });
     }
@@ -419,9 +425,13 @@ export class SessionTakeover {
       return Promise.resolve({ is: 'returned' });
     }
     this.given++;
-    sendJson(peer, FrameType.reply, { id, is: 'session', session: packSession(session), highest: tickets.highest });
+    const reply = { id, is: 'session', session: packSession(session), highest: tickets.highest };
     return new Promise((resolve) => {
-      this.#offered.set(offerKey(peer, id), { clientId, peer, sinceMs: this.#deps.clock.now(), resolve });
+      const offered = { clientId, peer, sinceMs: this.#deps.clock.now(), hasArrived: false, resolve };
+      sendJson(peer, FrameType.reply, reply, () => {
+        offered.hasArrived = true;
+      });
+      this.#offered.set(offerKey(peer, id), offered);
       if (this.#timer === undefined) this.#arm();
     });
   }
@@ -491,6 +501,6 @@ function highestOf(lists: readonly (readonly number[])[]): readonly number[] {
 
 const offerKey = ({ epoch }: PeerConnection, id: number): string => `${epoch}/${id}`;
 
-function sendJson(peer: PeerConnection, type: number, fields: object): void {
-  peer.send(type, Buffer.from(JSON.stringify(fields)));
+function sendJson(peer: PeerConnection, type: number, fields: object, onConfirmed?: () => void): void {
+  peer.send(type, Buffer.from(JSON.stringify(fields)), 'always', onConfirmed);
 }

@@ -211,6 +211,8 @@ export interface BrokerClusterStatus {
   readonly fallback?: readonly number[];
   /** Connected brokers to which this broker could not connect again after a restart; absent if there are none. */
   readonly blocked?: readonly number[];
+  /** Brokers to which the link is too slow for their messages; absent if there are none. */
+  readonly slow?: readonly number[];
 }
 
 /** A broker's cluster statistics. */

@@ -92,7 +92,7 @@ export const NO_LIMITS: BacklogLimits = {
 
 export class Backlog {
   readonly kind: BacklogKind;
-  readonly #limits: BacklogLimits;
+  #limits: BacklogLimits;
   /** The part of each wait that is not charged to the publisher's time budget. */
   readonly #freeMs: number;
   #state: 'free' | 'full' | 'stuck' = 'free';
@@ -130,6 +130,12 @@ export class Backlog {
     this.messages -= messages;
     assert(this.bytes >= 0 && this.messages >= 0, 'the backlog counters must not be negative');
     if (this.#state !== 'free' && !this.#isAbove(FREE_SHARE)) this.#end('free');
+  }
+
+  setBytesMax(bytesMax: number): void {
+    this.#limits = { ...this.#limits, bytesMax };
+    this.add(0, 0);
+    this.remove(0, 0);
   }
 
   /** Marks the backlog as full, even if its limits are not reached. */
@@ -182,7 +188,7 @@ export class Backlog {
   releaseAll(): void {
     if (!this.isAwaited) return;
     this.kind.clock.setImmediate(() => {
-      for (const publisher of [...(this.#waiting?.keys() ?? [])]) this.release(publisher);
+      for (const publisher of [...(this.#waiting?.keys() ?? []), ...(this.#entering ?? [])]) this.release(publisher);
     });
   }
 

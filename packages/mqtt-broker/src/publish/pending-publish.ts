@@ -1,4 +1,5 @@
 import { assert } from '@robustmq/stdx/assert';
+import type { PeerConnection } from '../cluster/peer-connection.js';
 import type { AckQueue } from '../delivery/ack-queue.js';
 import type { PendingAck } from '../delivery/pending-ack.js';
 import type { StoredAt } from '../log/message-position.js';
@@ -38,6 +39,8 @@ export class PendingPublish implements PendingAck {
   at: StoredAt | undefined;
   /** `some`: a peer was unreachable. That peer receives the message later, or never if this broker stops first. */
   peersReached: 'all' | 'some' = 'all';
+  /** The peers whose backpressure counts the message while it waits for storage. */
+  reserved: { readonly peers: readonly PeerConnection[]; readonly bytes: number } | undefined;
   failure: unknown;
   /** Set if a quota has been charged for its records. */
   readonly charge: StorageCharge | undefined;

@@ -47,6 +47,7 @@ import { OrderedLogDispatcher, type OrderedLogDispatcherDeps } from '../log/orde
 import { ShardAppender, type ShardAppenderHandler } from '../log/shard-appender.js';
 import { encodeStoredMessage, StoredMessage } from '../log/stored-message.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
+import { LARGE_BYTES } from '../protocol/frame-reader.js';
 import type { Message } from '../protocol/message.js';
 import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishPacket, QoS } from '../protocol/packets.js';
@@ -196,12 +197,18 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     return { granted: reservation.granted, releaseWhenStored };
   }
 
-  /** Returns the storage backlogs to which receive() would add this message. */
+  /** Returns the backlogs of storage and of peers to which receive() would add this message. */
   backlogsOf({ topicName, qos, retain }: PublishPacket): Backlog[] {
     const { dispatcher, retained } = this.#deps;
     const audience = dispatcher.audience(dispatcher.match(topicName));
-    const backlogs = this.#needsStorage(qos, audience) ? [this.#backlogOf(audience)] : [];
-    return retain ? [...backlogs, retained.backlog] : backlogs;
+    const isStored = this.#needsStorage(qos, audience);
+    const backlogs = isStored ? [this.#backlogOf(audience)] : [];
+    if (retain) backlogs.push(retained.backlog);
+    for (const { backpressure } of (qos > 0 && audience.peers?.live) || []) {
+      const backlog = backpressure.backlogFor(isStored ? 'after storage' : 'at once');
+      if (backlog !== undefined) backlogs.push(backlog);
+    }
+    return backlogs;
   }
 
   /** Handles an authorized PUBLISH from a client. `after will`: its previous will may be pending on this topic. */
@@ -476,14 +483,37 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const shard = this.#shardOf(audience, message.publisherId);
     const isStored = this.#needsStorage(message.qos, audience) || needsDeduplication(publication);
     if (producer !== undefined && !isStored) this.#deliveredUnstored.add(producer);
+    const waits = isStored || ((mustFollow || this.#undispatched.precede(message)) && this.log.isBusy(shard));
+    if (waits && peers !== undefined) this.#reserveLinks(publication, peers);
     if (isStored) this.#store(publication, shard, producer);
-    else if ((mustFollow || this.#undispatched.precede(message)) && this.log.isBusy(shard))
+    else if (waits)
       this.#enqueueAfterPending(shard, publication); // preserve the publisher's order
     else {
       if (!match.isEmpty || dispatcher.hasListeners()) this.#dispatch(publication, match, 'all');
       else if (!message.retain && peers === undefined) publication.answer = ReasonCode.noMatchingSubscribers;
       if (peers !== undefined) this.#sendToBrokers(publication, peers);
     }
+  }
+
+  /** Applies the backpressure of the peers that get the message after it has waited for storage. */
+  #reserveLinks(publication: PendingPublish, { live }: SubscribedPeers): void {
+    const { message, acks } = publication;
+    if (live.length === 0 || message.qos === 0) return;
+    const bytes = message.heldBytes;
+    publication.reserved = { peers: live, bytes };
+    for (const { backpressure } of live) {
+      backpressure.reserve(bytes);
+      // A large message has passed the backlog already. Its publisher must get PINGRESP while it is stored.
+      if (acks !== undefined && bytes <= LARGE_BYTES) backpressure.holdIfBehind(acks.publisher, 'after storage');
+    }
+  }
+
+  #endStorageWait(publication: PendingPublish): void {
+    const { message, reserved } = publication;
+    this.#undispatched.remove(message);
+    if (reserved === undefined) return;
+    publication.reserved = undefined;
+    for (const { backpressure } of reserved.peers) backpressure.unreserve(reserved.bytes);
   }
 
   /** Retains the message. Returns false if the message is rejected because a retained limit is reached. */
@@ -555,7 +585,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   // Called by the appender when a message is stored.
 
   onStored(publication: PendingPublish, shard: number, offset: number, dispatch: 'now' | 'later'): void {
-    this.#undispatched.remove(publication.message);
+    this.#endStorageWait(publication);
     assert(publication.at === undefined, 'a message must have only one position');
     const { message } = publication;
     const place = { shard, offset };
@@ -569,7 +599,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   onRepeated(publication: PendingPublish, shard: number, offset: number): void {
-    this.#undispatched.remove(publication.message);
+    this.#endStorageWait(publication);
     assert(publication.producerId !== undefined, 'only an idempotent append can be a duplicate');
     assert(publication.at === undefined, 'a message must have only one position');
     publication.at = { shard, offset };
@@ -585,7 +615,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
    * sessions that do not read the log.
    */
   onReleased(publication: PendingPublish): void {
-    this.#undispatched.remove(publication.message);
+    this.#endStorageWait(publication);
     this.#release(publication);
   }
 
@@ -598,7 +628,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   onFailed(publication: PendingPublish, error: unknown): void {
-    this.#undispatched.remove(publication.message);
+    this.#endStorageWait(publication);
     assert(publication.at === undefined, 'a stored message must not fail');
     publication.failure = error; // takes precedence: it shows if the message may be stored
     publication.charge?.refund('logged', error);
@@ -673,7 +703,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const producerId = publication.producerId ?? repeatableAs(publication);
     this.forwarded += forwardToPeers(message, peers, onSettled, { at: readAt(publication), producerId });
     const publisher = publication.acks?.publisher;
-    if (publisher !== undefined) for (const peer of peers.live) peer.holdIfBehind(publisher);
+    if (publisher !== undefined)
+      for (const { backpressure } of peers.live) backpressure.holdIfBehind(publisher, 'at once');
   }
 
   #subscribedPeers({ message }: PendingPublish): SubscribedPeers | undefined {

@@ -191,9 +191,11 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     if (this.#uploadHolds?.size === 0) this.#uploadHolds = undefined;
   }
 
-  #publishOrWait({ packet, terms, reservation }: HeldPublish): void {
+  /** The message passes its backlogs in order. `passed` has just admitted it. */
+  #publishOrWait({ packet, terms, reservation }: HeldPublish, passed?: Backlog): void {
     const mayWait = packet.payload.length > UNGATED_BYTES_MAX && this.#mayWait(packet, terms);
-    const reason = mayWait ? this.#deps.publishPath.backlogsOf(packet).find((one) => !one.admits(this)) : undefined;
+    const backlogs = mayWait ? this.#deps.publishPath.backlogsOf(packet) : [];
+    const reason = backlogs.slice(passed ? backlogs.indexOf(passed) + 1 : 0).find((one) => !one.admits(this));
     if (reason === undefined) this.#publishLarge({ packet, terms, reservation });
     else this.#heldPublish = { packet, terms, reservation, reason };
   }
@@ -221,7 +223,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     this.#deps.ownership.refresh();
     if (after === 'subscription') this.onPublish(pending.packet, pending.terms);
     else if (after === 'peers') this.#publishOrWait(pending);
-    else this.#publishLarge(pending);
+    else this.#publishOrWait(pending, typeof after === 'string' ? undefined : after);
   }
 
   #publishLarge({ packet, terms, reservation }: HeldPublish): void {

@@ -1,0 +1,114 @@
+// Pauses the publishers that send faster than one peer receives.
+//
+// Invariants:
+//   - While the link moves, the unconfirmed frames stay near its send window. Heartbeats are queued in order with them,
+//     because a response must prove that the peer has what was sent earlier. So they too wait only briefly.
+//   - A message counts from its arrival, even if it is stored first. Otherwise all publishers would resume together,
+//     and their messages would reach the link at once.
+//   - Messages that wait for storage pause only publishers of such messages, so that slow storage delays no others.
+//   - A peer that has stopped consuming pauses nobody.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { SendWindow } from '@robustmq/stdx/internal/send-window';
+import { Backlog, type BacklogKind, NO_LIMITS, type PausablePublisher } from '../limits/backlog.js';
+import { LARGE_BYTES } from '../protocol/frame-reader.js';
+
+/**
+ * - `moving`: the peer has recently consumed data or answered a heartbeat.
+ * - `uncertain`: it has not, but this process may be unable to read its confirmations.
+ */
+export type LinkProgress = 'moving' | 'uncertain' | 'stopped';
+
+/** Whether a message goes to the peer at once, or first waits for storage. */
+export type Forwarding = 'at once' | 'after storage';
+
+export class PeerBackpressure {
+  readonly window = new SendWindow();
+  readonly #clock: Clock;
+  readonly #bytesMax: number;
+  /** The bytes that the peer has not confirmed. */
+  readonly #sent: Backlog;
+  /** Those bytes, and the messages that will be sent once they are stored. */
+  readonly #accepted: Backlog;
+  #largeReservations = 0;
+  #progress: LinkProgress = 'stopped';
+
+  constructor(kind: BacklogKind, bytesMax: number) {
+    this.#clock = kind.clock;
+    this.#bytesMax = bytesMax;
+    this.#sent = new Backlog(kind, { ...NO_LIMITS, bytesMax });
+    this.#accepted = new Backlog(kind, { ...NO_LIMITS, bytesMax });
+  }
+
+  /** Whether publishers are paused. Each may have sent one more message before that. */
+  get isPausing(): boolean {
+    return this.#sent.isAwaited || this.#accepted.isAwaited;
+  }
+
+  /** Whether a message whose payload was sent ahead may be waiting for storage or for the link. */
+  get mayHoldLargeMessage(): boolean {
+    return this.#largeReservations > 0 || (this.isPausing && this.window.isNarrow);
+  }
+
+  /** Whether a narrow link has a good part of its window in flight. */
+  get isSaturated(): boolean {
+    return this.window.isNarrow && this.#sent.bytes >= this.window.bytes / 4;
+  }
+
+  setProgress(progress: LinkProgress): void {
+    if (progress === this.#progress) return;
+    this.#progress = progress;
+    this.#updateLimits();
+    if (progress !== 'stopped') return;
+    this.#sent.releaseAll();
+    this.#accepted.releaseAll();
+  }
+
+  /** Counts bytes that were sent. */
+  add(bytes: number): void {
+    this.#sent.add(bytes, 0);
+    this.#accepted.add(bytes, 0);
+  }
+
+  remove(bytes: number): void {
+    this.#sent.remove(bytes, 0);
+    this.#accepted.remove(bytes, 0);
+  }
+
+  /** Counts a message that waits for storage. Most of a large one has been sent ahead. */
+  reserve(bytes: number): void {
+    if (bytes > LARGE_BYTES) this.#largeReservations++;
+    this.#accepted.add(Math.min(bytes, LARGE_BYTES), 0);
+  }
+
+  unreserve(bytes: number): void {
+    if (bytes > LARGE_BYTES) this.#largeReservations--;
+    this.#accepted.remove(Math.min(bytes, LARGE_BYTES), 0);
+  }
+
+  /** Adapts the window. `inFlightBytes` counts the confirmed data, and what was ahead of it at `sentMs`. */
+  onConfirmed(inFlightBytes: number, sentMs: number): void {
+    const { bytes } = this.window;
+    this.window.onConfirmed(inFlightBytes, this.#clock.now() - sentMs);
+    if (this.window.bytes !== bytes) this.#updateLimits();
+  }
+
+  /** Returns the backlog on which the publisher of a message waits, if it may have to. */
+  backlogFor(forwarding: Forwarding): Backlog | undefined {
+    if (this.#progress === 'stopped') return undefined;
+    return forwarding === 'at once' ? this.#sent : this.#accepted;
+  }
+
+  /** Pauses the publisher if the peer is lagging. Call it after counting the publisher's message. */
+  holdIfBehind(publisher: PausablePublisher, forwarding: Forwarding): void {
+    this.backlogFor(forwarding)?.holdIfFull(publisher);
+  }
+
+  #updateLimits(): void {
+    const { bytes, isNarrow } = this.window;
+    const sentBytesMax = this.#progress === 'moving' ? Math.min(bytes, this.#bytesMax) : this.#bytesMax;
+    this.#sent.setBytesMax(sentBytesMax);
+    // On a fast link, the window would limit the appends in flight instead.
+    this.#accepted.setBytesMax(isNarrow ? sentBytesMax : this.#bytesMax);
+  }
+}
