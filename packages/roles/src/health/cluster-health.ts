@@ -3,7 +3,14 @@
 import type { CheckResult } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { type BrokenLink, CREDENTIAL_ADVICE, describeLinks, LINK_ADVICE } from '../node-state/broken-links.js';
+import {
+  type BrokenLink,
+  CREDENTIAL_ADVICE,
+  describeLinks,
+  describeSlowLinks,
+  LINK_ADVICE,
+  SLOW_LINK_ADVICE,
+} from '../node-state/broken-links.js';
 import type { Observation } from '../node-state/peer-monitor.js';
 import { describeMissingRole, type MissingRole, missingRoles } from '../node-table/missing-roles.js';
 import { activeIds, type NodeRow, runningIds, unreachableNodes } from '../node-table/node-rows.js';
@@ -159,9 +166,11 @@ export class ClusterHealth {
     const voters = offlineVoters(metadata);
     const stopped = voters.filter((node) => !failed.includes(node) && isUnexplained(node));
     const stalled = (this.#deps.states?.().size ?? 0) > 1 ? this.#stalled() : []; // a single node has its own checks
+    const slowLinks = describeSlowLinks(this.#deps.states?.() ?? new Map());
     const findings = [
       stalled.length > 0 && `a disk is stalled on ${listOf(stalled)}`,
       describeLinks(links),
+      slowLinks,
       are(failed, 'unreachable'),
       are(stopped, 'offline'),
       ...misconfigurations.map(({ finding }) => finding),
@@ -174,6 +183,7 @@ export class ClusterHealth {
     const otherwise = stalled.length > 0 ? 'Run `status` there, and check the disk' : REPLICATION_ADVICE;
     const advice = missing === 0 ? otherwise : missingAdvice(missing);
     const remedies = new Set(misconfigurations.map((one) => one.advice));
+    if (slowLinks !== '') remedies.add(SLOW_LINK_ADVICE);
     if (links.length > 0) remedies.add(LINK_ADVICE);
     else if (remedies.size === 0 || missing > 0 || stalled.length > 0) remedies.add(advice);
     return [findings.join('; '), ...remedies].join('. ');

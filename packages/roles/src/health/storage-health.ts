@@ -9,6 +9,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { ExternalShardStorage } from '@robustmq/storage-adapter/external';
+import { SLOW_LINK_ADVICE } from '../node-state/broken-links.js';
 import { describeFailure, type WriteFailure, WriteMonitor, withAdvice } from './write-monitor.js';
 
 type StorageType = Config['storage']['type'];
@@ -90,6 +91,11 @@ export class StorageHealth {
       return { ok: false, reason: withAdvice(`publishers are blocked: ${stall}`, advice.failing) };
     const { failure } = this.#monitor;
     if (failure === undefined) return { ok: true };
+    if (failure.kind === 'stalled' && this.#storage instanceof RemoteShardStorage) {
+      // Without a stall reason, the appends are making progress.
+      const detail = `writes to the journal wait for a transfer on a slow link. ${SLOW_LINK_ADVICE}`;
+      return { ok: true, degraded: true, detail };
+    }
     const text = describeFailure(`the storage ${this.#type}`, failure, this.isFull ? advice.full : advice.failing);
     // LevelDB is on this node's own disk, so a failure makes the node unready, like a failed journal disk.
     if (this.#type === 'level' && isOngoing(failure)) return { ok: false, reason: text, serves: 'reads' };

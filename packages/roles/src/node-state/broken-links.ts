@@ -1,4 +1,4 @@
-// Derives and describes the network links that fail between running nodes. Pure.
+// Derives and describes the network links that fail, or are too slow, between running nodes. Pure.
 
 import type { NodeState } from './node-state.js';
 
@@ -10,6 +10,8 @@ export interface BrokenLink {
 }
 
 export const LINK_ADVICE = 'Check the network and the firewall between these nodes';
+export const SLOW_LINK_ADVICE =
+  'Give the link more bandwidth, or publish less. If the network is idle, check the CPU load of both nodes';
 export const CREDENTIAL_ADVICE =
   'Give every node the current grpc.secret, the same cluster_name and, with grpc.tls files, a valid certificate of the same CA';
 
@@ -42,7 +44,20 @@ export function describePairs(links: readonly BrokenLink[]): { readonly id: stri
 }
 
 export function describeLinks(links: readonly BrokenLink[]): string {
-  const pairs = describePairs(links).map(({ text }) => text);
-  const more = pairs.splice(NAMED_MAX).length;
-  return [...pairs, ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
+  return listSome(describePairs(links).map(({ text }) => text));
+}
+
+/** Returns an empty string if no node reports a slow link. */
+export function describeSlowLinks(states: ReadonlyMap<number, NodeState>): string {
+  const sorted = [...states].sort(([one], [other]) => one - other);
+  return listSome(
+    sorted.flatMap(([from, { slowPeers = [] }]) =>
+      slowPeers.map((to) => `the link from node ${from} to node ${to} is too slow`),
+    ),
+  );
+}
+
+function listSome(texts: readonly string[]): string {
+  const more = texts.length - NAMED_MAX;
+  return [...texts.slice(0, NAMED_MAX), ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
 }

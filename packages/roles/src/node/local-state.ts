@@ -9,12 +9,13 @@ type LocalNode = Pick<Node, 'health' | 'facts'>;
 
 /** With a `report`, the state includes the result of the health checks. */
 export function localState(node: LocalNode, report?: HealthReport): NodeState {
-  const { memory, peers, brokerInstance, metaDisk, journalDisks, diskMonitor } = node.facts;
+  const { memory, peers, brokerInstance, metaDisk, journalDisks, diskMonitor, slowReplicas, slowWriters } = node.facts;
   const phase = phaseOf(node);
   const broker = runningBroker(node);
   const memoryPressure = memory?.refusesConnections ? 'critical' : (memory?.pressure ?? 'normal');
   const isHealthy = report && report.status !== 'not ready';
-  const { silent = brokerInstance?.unreachableBrokers ?? [], blocked = [] } = broker?.cluster ?? {};
+  const { silent = brokerInstance?.unreachableBrokers ?? [], blocked = [], slow = [] } = broker?.cluster ?? {};
+  const slowPeers = new Set([...slow, ...(slowReplicas?.() ?? []), ...(slowWriters?.() ?? [])]);
   return {
     phase,
     acceptsClients: phase === 'running' && broker !== undefined && memoryPressure !== 'critical' && isHealthy !== false,
@@ -28,6 +29,7 @@ export function localState(node: LocalNode, report?: HealthReport): NodeState {
       ...(peers?.unreachable ?? []).map((nodeId) => ({ nodeId, port: 'grpc' as const })),
       ...[...silent, ...blocked].map((nodeId) => ({ nodeId, port: 'broker' as const })),
     ],
+    ...(slowPeers.size > 0 && { slowPeers: [...slowPeers].sort((one, other) => one - other) }),
     isHealthy,
   };
 }

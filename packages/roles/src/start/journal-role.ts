@@ -112,7 +112,16 @@ export async function startJournalRole(
   await warnIfOverridden(node, meta.client, replicationFactor);
   const { storage, claims } = journal;
   const onShardReleased = journal.onShardReleased.bind(journal);
-  const service = mountJournalService(options, { storage, claims, onShardReleased, clock, rpc, metrics });
+  const service = mountJournalService(options, {
+    storage,
+    claims,
+    onShardReleased,
+    progressOf: journal.progressOf,
+    clock,
+    rpc,
+    metrics,
+  });
+  node.facts.slowReplicas = () => journal.slowNodes ?? [];
   const lost = new LostRecords(meta.client, clock, node.app.name);
   await lost.log(log.child({ part: 'journal' }));
   node.facts.journalDisks = () =>

@@ -2,9 +2,9 @@
 
 import { chmod } from 'node:fs/promises';
 import { RemoteShardStorage, type RemoteStorageDeps } from '@robustmq/journal-engine/client';
+import { BULK_WINDOW_BYTES } from '@robustmq/meta-raft/internal';
 import { type CheckResult, type Config, otherStorages, RuntimeError } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
-import { MiB } from '@robustmq/stdx/byte-size';
 import { LevelShardStorage, parseOffset, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import {
   ExternalShardStorage,
@@ -87,6 +87,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
   };
   try {
     const main = await open(type);
+    if (main instanceof RemoteShardStorage) node.facts.slowWriters = () => main.slowNodes;
     // A node with the journal role already has a health check for its local journal.
     if (!runsRole(node, 'journal') || type !== 'journal') {
       const health = new StorageHealth(type, main, node.clock);
@@ -194,7 +195,7 @@ function openRemoteJournal(
       secret: config.grpc.secret,
       credentials: tls?.client,
       appendTimeoutMs: BLOCKED_MS_MAX,
-      receiveWindowBytes: MiB,
+      receiveWindowBytes: BULK_WINDOW_BYTES,
       offsetCommitIntervalMs: OFFSET_COMMIT_INTERVAL_MS,
     },
     {
