@@ -2,6 +2,7 @@
 
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import type { Prng } from '@robustmq/stdx/prng';
+import type { SimLink } from './sim-link.js';
 import { CLIENTS, SimSocket } from './sim-socket.js';
 
 /** Services that are not simulated as machines, but are reached over the same network. */
@@ -42,6 +43,8 @@ export class SimNetwork {
   #cut: Cut = () => false;
   /** The mean packet delay above the minimum. */
   slownessMs = SLOWNESS_MS;
+  /** The links with a finite rate, by `from>to`. */
+  readonly links = new Map<string, SimLink>();
 
   constructor(world: SimWorld, prng: Prng) {
     this.#world = world;
@@ -82,7 +85,8 @@ export class SimNetwork {
     const asking = from ? { host: from, life: from.life } : {};
     const place = from?.id ?? CLIENTS;
     for (let waitedMs = 0; ; waitedMs += REPEAT_MS) {
-      await this.#world.passed(this.delayMs() * 2, { ...asking, source: 'wire' });
+      const distanceMs = this.links.get(`${place}>${to}`)?.delayMs ?? 0;
+      await this.#world.passed((this.delayMs() + distanceMs) * 2, { ...asking, source: 'wire' });
       if (!this.isCut(place, to, route) && !this.isCut(to, place, route)) break;
       if (waitedMs >= untilMs) throw new Error(`machine ${to} does not answer`);
       await this.#world.passed(REPEAT_MS, { ...asking, source: 'wire' });
@@ -92,6 +96,7 @@ export class SimNetwork {
     const path = {
       delayMs: () => this.delayMs(),
       isCut: (one: number, other: number) => this.isCut(one, other, route),
+      linkOf: (one: number, other: number) => (this.links.size > 0 ? this.links.get(`${one}>${other}`) : undefined),
     };
     const { near, far } = SimSocket.pair(this.#world, path, { from, to: listener.host });
     for (const [host, socket] of [

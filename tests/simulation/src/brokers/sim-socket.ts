@@ -6,16 +6,21 @@
 
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import type { ClientTransport, PeerAddress, TransportReceiver } from '@robustmq/mqtt-broker';
+import { type SimLink, TURN_BYTES } from './sim-link.js';
 
 /** The size of the kernel send buffer. Beyond it, the application sees backpressure. */
 const KERNEL_BYTES = 65_536;
 /** The retransmission delay. */
 const REPEAT_MS = 200;
+/** Keeps two arrivals in order despite rounding. */
+const ORDER_MS = 0.001;
 
 export interface Path {
   /** The delay of one packet. */
   delayMs(): number;
   isCut(from: number, to: number): boolean;
+  /** Undefined for a link of unlimited rate. */
+  linkOf?(from: number, to: number): SimLink | undefined;
 }
 
 /** The process that owns an end. Undefined for clients, which are never killed or paused. */
@@ -43,6 +48,8 @@ export class SimSocket implements ClientTransport {
   readonly #sent: Parcel[] = [];
   #sentBytes = 0;
   #sending = false;
+  /** When the last bytes that have left on a link with a delay arrive. */
+  #lastArrivalMs = 0;
   /** Received but not yet read. */
   readonly #arrived: Parcel[] = [];
   #reading: 'flowing' | 'paused' = 'flowing';
@@ -168,6 +175,9 @@ export class SimSocket implements ClientTransport {
         this.#carry(REPEAT_MS);
         return;
       }
+      const link = this.#path.linkOf?.(from, to);
+      if (link) return this.#transmit(link);
+      if (this.#lastArrivalMs > this.#world.nowMs) return this.#carry(this.#lastArrivalMs - this.#world.nowMs);
       this.#sending = false;
       const parcels = this.#sent.splice(0);
       const waited = this.pendingBytes > 0;
@@ -176,6 +186,30 @@ export class SimSocket implements ClientTransport {
       if (waited) this.#later(() => this.#receiver?.onDrain());
     };
     this.#world.schedule(delayMs, { source: 'wire', fire });
+  }
+
+  /** Sends the bytes of one turn, and asks for the next turn when they have left. */
+  #transmit(link: SimLink): void {
+    const parcels: Parcel[] = [];
+    let bytes = 0;
+    for (let next = this.#sent[0]; next !== undefined && bytes < TURN_BYTES; next = this.#sent[0]) {
+      const room = TURN_BYTES - bytes;
+      if (next.kind === 'bytes' && next.bytes.length > room) {
+        this.#sent[0] = { kind: 'bytes', bytes: next.bytes.subarray(room) };
+        next = { kind: 'bytes', bytes: next.bytes.subarray(0, room) };
+      } else this.#sent.shift();
+      if (next.kind === 'bytes') bytes += next.bytes.length;
+      parcels.push(next);
+    }
+    const { nowMs } = this.#world;
+    const leftMs = link.transmit(bytes, nowMs);
+    this.#lastArrivalMs = Math.max(this.#lastArrivalMs + ORDER_MS, leftMs + link.delayMs);
+    this.#world.schedule(this.#lastArrivalMs - nowMs, { source: 'wire', fire: () => this.#other.#arrive(parcels) });
+    const waited = this.pendingBytes > 0;
+    this.#sentBytes -= bytes;
+    if (waited && this.pendingBytes === 0) this.#later(() => this.#receiver?.onDrain());
+    if (this.#sent.length > 0) this.#carry(leftMs - nowMs);
+    else this.#sending = false;
   }
 
   #arrive(parcels: readonly Parcel[]): void {

@@ -12,9 +12,14 @@ import * as operator from './operator.js';
 import * as roles from './role-changes.js';
 import { DISK_BYTES, type FileSystem, filesIn } from './runtime/file-system.js';
 import { LOOKUP_MS } from './runtime/machine.js';
+import { overloadNarrowLinks, shapeLinks } from './slow-links.js';
 
 const HOUR_MS = 3_600_000;
 const SLOW_LOOKUP_MS = 5_000;
+/** How much later than its clients the peers of a resumed machine are heard, as during TCP's backoff. */
+const BACKOFF_MS = 100;
+/** A longer pause with stopped clocks can lose messages (docs/guarantees.md). */
+const STOPPED_CLOCKS_MS_MAX = 7_000;
 
 const always = () => true;
 /** The cluster forgets a broker that stores nothing. */
@@ -33,6 +38,20 @@ export function cut({ run }: Cluster, isCut: Cut): () => void {
   const added: Cut = (from, to, route) => from !== CLIENTS && to !== CLIENTS && isCut(from, to, route);
   run.runtime.cuts.add(added);
   return () => void run.runtime.cuts.delete(added);
+}
+
+/** Pauses a virtual machine. When it resumes, its clients' packets arrive first. The result corrects its wall clock. */
+export function pauseMachine(
+  { cluster, node: { machine }, ms }: Pick<Site, 'cluster' | 'node' | 'ms'>,
+  clocks: 'running' | 'stopped',
+): () => void {
+  const lostMs = clocks === 'stopped' ? ms : 0;
+  for (const process of machine.processes) process.pause(ms);
+  machine.skip(-lostMs);
+  void cluster.run.pause(ms + BACKOFF_MS).then(cut(cluster, (from, to) => [from, to].includes(machine.address)));
+  return () => {
+    machine.wallOffsetMs += lostMs;
+  };
 }
 
 const isolating =
@@ -77,6 +96,10 @@ export const FAULTS = {
   'power cut': { kind: 'outage', isReported: storesData, begin: ({ node }) => node.hold('power cut') },
   shutdown: { kind: 'outage', isReported: storesData, begin: ({ node }) => node.hold('SIGTERM') },
   pause: { kind: 'outage', isReported: storesData, begin: ({ node, ms }) => void node.server?.pause(ms) },
+  'pause with stopped clocks': {
+    kind: 'failure',
+    begin: (site) => pauseMachine({ ...site, ms: Math.min(site.ms, STOPPED_CLOCKS_MS_MAX) }, 'stopped'),
+  },
   'power cut during startup': {
     kind: 'failure',
     async begin({ cluster, node, prng }) {
@@ -170,6 +193,13 @@ export const FAULTS = {
     begin: ({ cluster, prng }) =>
       change(cluster.run.runtime.network, { slownessMs: SLOWNESS_MS * prng.pick([30, 200]) }),
   },
+  'distant nodes': {
+    kind: 'failure',
+    weight: 3,
+    begin: ({ cluster, prng }) =>
+      shapeLinks(cluster, cluster.nodes, { mbit: prng.pick([2, 200]), roundTripMs: prng.pick([30, 80, 160]) }),
+  },
+  'overloaded links': { kind: 'alone', weight: 4, role: 'broker', failsUpTo: '0.9.0', begin: overloadNarrowLinks },
 
   // Names
   'slow lookups': { kind: 'failure', begin: slowLookups },

@@ -137,7 +137,9 @@ class Session extends EventEmitter {
   readonly #server: EventEmitter | undefined;
   readonly #pings: ((error: null, durationMs: number) => void)[] = [];
   readonly #writers: Done[] = [];
-  #unparsed: Buffer = NO_PAYLOAD;
+  #unparsed: Buffer[] = [];
+  /** What the first frame in #unparsed still lacks. */
+  #missingBytes = 0;
   #nextId = 1;
 
   constructor(socket: Socket, server?: EventEmitter) {
@@ -210,7 +212,10 @@ class Session extends EventEmitter {
   }
 
   #onBytes(bytes: Buffer): void {
-    let rest = this.#unparsed.length === 0 ? bytes : Buffer.concat([this.#unparsed, bytes]);
+    this.#unparsed.push(bytes);
+    this.#missingBytes -= bytes.length;
+    if (this.#missingBytes > 0) return;
+    let rest = this.#unparsed.length === 1 ? bytes : Buffer.concat(this.#unparsed);
     while (!this.destroyed && rest.length >= HEADER_BYTES && rest.length >= HEADER_BYTES + rest.readUInt32BE()) {
       const [type, end] = [TYPES[rest.readUInt8(4)], HEADER_BYTES + rest.readUInt32BE()];
       if (type === undefined)
@@ -218,7 +223,8 @@ class Session extends EventEmitter {
       else this.#onFrame(type, rest.readUInt32BE(5), rest.subarray(HEADER_BYTES, end));
       rest = rest.subarray(end);
     }
-    this.#unparsed = rest;
+    this.#unparsed = rest.length === 0 ? [] : [rest];
+    this.#missingBytes = rest.length < HEADER_BYTES ? 0 : HEADER_BYTES + rest.readUInt32BE() - rest.length;
   }
 
   #onFrame(type: FrameType, id: number, payload: Buffer): void {

@@ -5,18 +5,22 @@ import { DATA_LOSS } from './data-loss.js';
 import { FAULT_TOLERANCE } from './fault-tolerance.js';
 import { JOINING } from './joining.js';
 import { LEDGERS } from './ledger.js';
+import { MACHINE_FAILURE } from './machine-failure.js';
 import { NODE_FAULTS } from './node-faults.js';
 import { PARTITIONS } from './partitions.js';
 import { PAUSED_BROKER } from './paused-broker.js';
 import { PROCEDURES } from './procedures.js';
 import { REMOTE_WORKERS } from './remote-workers.js';
+import { SLOW_LINKS } from './slow-links.js';
 import type { Scenario } from './stage.js';
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...JOINING,
   ...PARTITIONS,
   ...BROKER_LINKS,
+  ...SLOW_LINKS,
   ...PAUSED_BROKER,
+  ...MACHINE_FAILURE,
   ...NODE_FAULTS,
   ...DATA_LOSS,
   ...FAULT_TOLERANCE,
