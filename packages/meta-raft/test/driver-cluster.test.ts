@@ -37,6 +37,22 @@ describe('one node', () => {
     expect(logDisk.syncs - before).toBe(1);
   });
 
+  it('blames a late write on the disk only if the process had time for it', async () => {
+    const cluster = await DriverTestCluster.start([1]);
+    const { group, log } = await cluster.leader();
+    await cluster.pass(10);
+    log.health = 'hangs';
+    group.propose(bytes('late')).catch(() => {});
+    await cluster.pass(10);
+    for (let iteration = 0; iteration < 3; iteration++) {
+      cluster.clock.standStill(3000);
+      await cluster.pass(1);
+    }
+    expect(cluster.warnings).toEqual([expect.stringContaining('the process was busy')]);
+    await cluster.pass(1200);
+    expect(cluster.warnings.slice(1)).toEqual([expect.stringContaining('the Raft log disk is stalled')]);
+  });
+
   it('retains acknowledged writes after a power loss', async () => {
     const cluster = await DriverTestCluster.start([1]);
     const { group } = await cluster.leader();

@@ -275,7 +275,7 @@ export const PLANTED_FAULTS = [
     what: 'a leader whose disk hangs does not step down',
     from: 73,
     file: `${DRIVER}/multi-raft.ts`,
-    changes: [['nowMs - oldestMs > diskStallMs;', 'nowMs - oldestMs > diskStallMs * 1e9;']],
+    changes: [['nowMs - oldest.sinceMs <= diskStallMs)', 'nowMs - oldest.sinceMs <= diskStallMs * 1e9)']],
   },
   {
     name: 'sync-error-ignored',

@@ -57,6 +57,9 @@ export interface MultiRaftOptions {
 /** The part of a group that does not depend on its result type. */
 type AnyGroup = Omit<RaftGroup<unknown>, 'propose' | 'changeMembership'>;
 
+/** Why a write of the log is late. The node is paused in both cases, but only one of them calls for a new disk. */
+type LogDelay = 'none' | 'disk' | 'event loop';
+
 interface PendingWrite {
   readonly group: AnyGroup;
   readonly write: StorageWrite;
@@ -67,14 +70,16 @@ export class MultiRaft implements GroupHost {
   readonly #groups = new Map<GroupId, AnyGroup>();
   readonly #turns: CoalescingScheduler;
   readonly space: MemberDiskSpace;
-  /** The start times of the writes in flight. */
-  readonly #writingSinceMs: number[] = [];
+  /** When each write in flight started, and the value of `#loopStalledMs` then. */
+  readonly #writes: { readonly sinceMs: number; readonly loopStalledMs: number }[] = [];
+  /** The total duration of the event-loop stalls. */
+  #loopStalledMs = 0;
   #completedWrites = 0;
   readonly #writing: StallDetector;
   readonly #applying = new Map<AnyGroup, StallDetector>();
   #isStalled = false;
   #ticker: Ticker | undefined;
-  #disk: 'healthy' | 'stalled' = 'healthy';
+  #delay: LogDelay = 'none';
   #stalls = 0;
   /** Groups that peers run but this node does not; at most 255. */
   readonly #unknownGroups = new Set<GroupId>();
@@ -98,7 +103,7 @@ export class MultiRaft implements GroupHost {
   }
 
   get writesInFlight(): number {
-    return this.#writingSinceMs.length;
+    return this.#writes.length;
   }
 
   addGroup<Result>(options: Omit<RaftGroupOptions<Result>, 'host' | 'clock'>): RaftGroup<Result> {
@@ -122,6 +127,7 @@ export class MultiRaft implements GroupHost {
       },
       stalled: (gapMs) => {
         this.#stalls++;
+        this.#loopStalledMs += gapMs;
         logger.debug({ gapMs: Math.round(gapMs) }, 'the event loop stalled; the gap counts as one tick');
       },
     });
@@ -193,29 +199,41 @@ export class MultiRaft implements GroupHost {
   }
 
   #tick(): void {
-    const { clock, diskStallMs, logger } = this.#options;
+    const { clock, diskStallMs } = this.#options;
     const nowMs = clock.now();
-    const oldestMs = this.#writingSinceMs[0];
-    const isLate = oldestMs !== undefined && nowMs - oldestMs > diskStallMs;
     this.#detectStall();
     for (const { bypass, leaderContactMs } of this.#groups.values())
       bypass.update({ isStalled: this.#isStalled, hasRemoteLeader: nowMs - leaderContactMs < diskStallMs });
-    const disk = (isLate && !this.isFull()) || this.#isStalled ? 'stalled' : 'healthy';
-    if (disk !== this.#disk) {
-      if (disk === 'stalled') logger.warn('the Raft log disk is stalled; this node is paused until the disk responds');
-      else logger.info('the Raft log disk is responding again');
-      this.#disk = disk;
-    }
-    if (disk === 'healthy') for (const group of this.#groups.values()) group.tick(nowMs);
+    this.#setDelay(this.#delayAt(nowMs));
+    if (this.#delay === 'none') for (const group of this.#groups.values()) group.tick(nowMs);
     else for (const group of this.#groups.values()) group.expire(nowMs);
     if (this.#isQuiescent()) this.#ticker?.rest();
     else if ([...this.#groups.values()].some((group) => !group.isQuiet)) this.requestTurn();
     else this.#deferTicks();
   }
 
+  #delayAt(nowMs: number): LogDelay {
+    if (this.#isStalled) return 'disk';
+    const { diskStallMs } = this.#options;
+    const [oldest] = this.#writes;
+    if (oldest === undefined || this.isFull() || nowMs - oldest.sinceMs <= diskStallMs) return 'none';
+    const ranMs = nowMs - oldest.sinceMs - (this.#loopStalledMs - oldest.loopStalledMs);
+    return ranMs > diskStallMs || this.#delay === 'disk' ? 'disk' : 'event loop';
+  }
+
+  #setDelay(delay: LogDelay): void {
+    const { logger } = this.#options;
+    if (delay === this.#delay) return;
+    if (delay === 'disk') logger.warn('the Raft log disk is stalled; this node is paused until the disk responds');
+    else if (delay === 'event loop')
+      logger.warn('a Raft log write is late, because the process was busy or suspended; check its CPU load and memory');
+    else if (this.#delay === 'disk') logger.info('the Raft log disk is responding again');
+    this.#delay = delay;
+  }
+
   /** Saves the wake-ups for ticks that no group acts on. A follower then wakes only for the leader's heartbeats. */
   #deferTicks(): void {
-    const isBusy = this.writesInFlight > 0 || this.#disk === 'stalled' || this.#isStalled || this.#groups.size === 0;
+    const isBusy = this.writesInFlight > 0 || this.#delay !== 'none' || this.#isStalled || this.#groups.size === 0;
     let ticks = isBusy ? 0 : Number.POSITIVE_INFINITY;
     for (const group of this.#groups.values()) ticks = Math.min(ticks, group.quietTicks);
     this.#ticker?.defer(ticks);
@@ -241,7 +259,7 @@ export class MultiRaft implements GroupHost {
       const output: TurnOutput = { messages: [], writes: [] };
       group.turn(output);
       for (const message of output.messages) {
-        if (this.#disk === 'stalled' && isLeaderMessage(message)) continue;
+        if (this.#delay !== 'none' && isLeaderMessage(message)) continue;
         const annotated =
           message.type === 'heartbeat-response' ? this.space.annotate(message) : group.integrity.annotate(message);
         const frame = outgoing.get(message.to);
@@ -259,10 +277,10 @@ export class MultiRaft implements GroupHost {
   }
 
   #write(parts: readonly LogWrite[], pending: readonly PendingWrite[]): void {
-    this.#writingSinceMs.push(this.#options.clock.now());
+    this.#writes.push({ sinceMs: this.#options.clock.now(), loopStalledMs: this.#loopStalledMs });
     try {
       this.#options.logStore.write(parts, (error) => {
-        this.#writingSinceMs.shift();
+        this.#writes.shift();
         this.#completedWrites++;
         if (error) this.#failAll(error);
         else for (const { group, write } of pending) group.written(write);

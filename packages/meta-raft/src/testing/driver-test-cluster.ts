@@ -152,7 +152,7 @@ export class ClusterNode {
     const raft = new MultiRaft({
       node: this.id,
       clock,
-      logger: nullLogger,
+      logger: { ...nullLogger, warn: (first: object | string) => void this.#cluster.warnings.push(first) },
       logStore: log,
       transport: wires.transport(this.id),
       tickMs: TICK_MS,
@@ -209,6 +209,8 @@ export class ClusterNode {
 
 export class DriverTestCluster {
   readonly clock = new ManualClock();
+  /** The first argument of each warning that a node's driver has logged. */
+  readonly warnings: (object | string)[] = [];
   readonly #nodes = new Map<NodeId, ClusterNode>();
   readonly #founders: readonly NodeId[];
   readonly groups: readonly GroupName[];

@@ -20,7 +20,11 @@ it('reports a hung write once, although later writes complete', async () => {
   expect(writes.isStalled).toBe(false);
 });
 
-it('counts a pause of the process as one second', async () => {
+it.each([
+  ['a pause of the process counts as one second', [60_000, ...Array(40).fill(100)]],
+  ['long event-loop iterations count little, because a write needs several', Array(17).fill(3_000)],
+  ['a loop that is merely loaded delays nothing', [1_000, ...Array(16).fill(250)]],
+])('reports a write at the last of these checks: %s', async (_, gapsMs) => {
   const { clock, writes } = disk();
   const timers: (() => void)[] = []; // they fire late
   clock.setTimer = (_, fire) => {
@@ -29,11 +33,11 @@ it('counts a pause of the process as one second', async () => {
   };
   writes.begin();
   const stalled = [];
-  for (const gapMs of [60_000, 1_000, 1_000, 1_000, 1_000]) {
+  for (const gapMs of gapsMs) {
     clock.advance(gapMs);
     timers.pop()?.();
     await clock.advanceAndSettle(0);
     stalled.push(writes.isStalled);
   }
-  expect(stalled).toEqual([false, false, false, false, true]);
+  expect(stalled.indexOf(true)).toBe(gapsMs.length - 1);
 });

@@ -1,10 +1,16 @@
 // Detects a hung disk: work that neither completes nor fails, as on a dying disk or a disconnected network volume.
-// Only time in which the process has run counts, so that a paused or starved process does not blame its disk.
+// Only time in which the process has run counts, so that a paused, starved or busy process does not blame its disk.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 
-/** Any longer gap between two checks counts as this long. */
-const CHECK_INTERVAL_MS = 1_000;
+/** The time until a write is first checked. Nearly all have completed by then. */
+const FIRST_CHECK_MS = 1_000;
+const CHECK_INTERVAL_MS = 100;
+/**
+ * Any longer gap between two later checks counts as this long. A write of several steps needs an event-loop iteration
+ * for each, so a few long iterations must not add up to the limit.
+ */
+const GAP_MS_MAX = 250;
 
 /** The rule, for a caller that has its own ticks. @internal */
 export class StallDetector {
@@ -18,6 +24,10 @@ export class StallDetector {
 
   get remainingMs(): number {
     return this.#limitMs - this.#waitedMs;
+  }
+
+  get waitedMs(): number {
+    return this.#waitedMs;
   }
 
   get isStalled(): boolean {
@@ -76,6 +86,10 @@ export class PendingWrites {
     if (write === oldest) this.#restart(this.#clock.now());
   }
 
+  get #gapMsMax(): number {
+    return this.#detector.waitedMs === 0 ? FIRST_CHECK_MS : GAP_MS_MAX;
+  }
+
   #restart(nowMs: number): void {
     this.#position++;
     this.#tick(nowMs);
@@ -83,11 +97,12 @@ export class PendingWrites {
 
   #tick(nowMs: number): void {
     const hasWork = this.#writes.size > 0;
-    this.#detector.tick({ position: this.#position, hasWork }, Math.min(nowMs - this.#tickedMs, CHECK_INTERVAL_MS));
+    this.#detector.tick({ position: this.#position, hasWork }, Math.min(nowMs - this.#tickedMs, this.#gapMsMax));
     this.#tickedMs = nowMs;
     if (this.isStalled) this.#onStall?.();
     else if (hasWork) {
-      const delayMs = Math.min(this.#detector.remainingMs, CHECK_INTERVAL_MS);
+      const { waitedMs, remainingMs } = this.#detector;
+      const delayMs = Math.min(remainingMs, waitedMs === 0 ? FIRST_CHECK_MS : CHECK_INTERVAL_MS);
       this.#timer ??= this.#clock.setTimer(delayMs, () => this.#onTimer(), 'aligned');
     }
   }
@@ -98,7 +113,8 @@ export class PendingWrites {
       this.#tick(this.#clock.now());
     };
     // After a pause, the write may have completed already. Timers run before the event loop delivers that.
-    if (this.#writes.size > 0 && this.#detector.remainingMs <= CHECK_INTERVAL_MS) this.#clock.setImmediate(check);
+    const mayStall = this.#detector.remainingMs <= Math.min(this.#clock.now() - this.#tickedMs, this.#gapMsMax);
+    if (this.#writes.size > 0 && mayStall) this.#clock.setImmediate(check);
     else check();
   }
 }
