@@ -56,9 +56,11 @@ export interface AppenderShard<P> {
   readonly inFlight: Batch<P>[];
   /**
    * When storage rejects a batch, this is set to the last batch already sent. All batches up to this one are rejected
-   * too.
+   * too. Unset when that batch ends.
    */
   lastRefused: Batch<P> | undefined;
+  /** The number of in-flight batches whose outcome is `lost`. */
+  lost: number;
   /** State of the search for the first in-flight batch, after its response was lost. */
   search: 'none' | 'running' | Timer;
   /** Timeout for the batches that are `waiting`. */
@@ -81,8 +83,16 @@ export function searchedRange<P>({ id, end, inFlight }: AppenderShard<P>): Searc
 }
 
 /** Returns whether a sent batch may still fail, because its response was lost or an earlier batch was rejected. */
-export function isInDoubt<P>({ inFlight, lastRefused }: AppenderShard<P>): boolean {
-  return inFlight.some((batch) => batch === lastRefused || batch.outcome.kind === 'lost');
+export function isInDoubt<P>({ lost, lastRefused }: AppenderShard<P>): boolean {
+  return lost > 0 || lastRefused !== undefined;
+}
+
+/** Releases what a batch held, once it has been removed from `inFlight`. */
+export function onBatchRemoved<P>(shard: AppenderShard<P>, batch: Batch<P>): void {
+  batch.overdue?.cancel();
+  shard.backlog.remove(batch.bytes, batch.records.length);
+  if (batch.outcome.kind === 'lost') shard.lost--;
+  if (shard.lastRefused === batch) shard.lastRefused = undefined;
 }
 
 /** Returns the last batch sent to storage. */

@@ -1,4 +1,4 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import {
   type AppendResult,
@@ -156,4 +156,16 @@ it('rejects records that waited 30 seconds for an append with an unknown outcome
     expect(told.splice(0)).toEqual([`${publication} refused`]);
   }
   expect(answers).toHaveLength(2);
+});
+
+it('does constant work for a will, however many are in flight', async () => {
+  const { appender } = await newAppender('refused');
+  const scans = (['some', 'every', 'filter', 'find', 'findLast'] as const).map((name) =>
+    jest.spyOn(Array.prototype, name),
+  );
+  for (let i = 0; i < 500; i++)
+    appender.enqueueOnce(0, record, { publication: 'will', producer: { id: `${i}`, epoch: 0, sequence: 0 } });
+  const scanned = scans.map(({ mock }) => mock.contexts.slice());
+  jest.restoreAllMocks();
+  expect(scanned.flat().reduce((sum: number, array) => sum + Object(array).length, 0)).toBeLessThan(10 * 500);
 });

@@ -51,6 +51,7 @@ import {
   isInDoubt,
   lastSent,
   type OrderedAfter,
+  onBatchRemoved,
   recordFence,
   searchedRange,
 } from './appender-state.js';
@@ -165,6 +166,7 @@ export class ShardAppender<P> {
       accumulating: undefined,
       inFlight: [],
       lastRefused: undefined,
+      lost: 0,
       search: 'none',
     });
   }
@@ -371,7 +373,10 @@ export class ShardAppender<P> {
   #settleLater(target: AppenderShard<P>, batch: Batch<P>, outcome: BatchOutcome): void {
     assert(batch.outcome.kind === 'under-way', 'a batch must get only one response');
     batch.outcome = outcome;
-    if (outcome.kind === 'lost') this.#reportOverdue(batch, (batch.sentMs ?? 0) + WAITING_MS_MAX - this.#clock.now());
+    if (outcome.kind === 'lost') {
+      target.lost++;
+      this.#reportOverdue(batch, (batch.sentMs ?? 0) + WAITING_MS_MAX - this.#clock.now());
+    }
     this.#searchNow(target);
   }
 
@@ -502,8 +507,7 @@ export class ShardAppender<P> {
     const place = target.inFlight.indexOf(batch);
     assert(place >= 0, 'a batch must end only once');
     target.inFlight.splice(place, 1);
-    batch.overdue?.cancel();
-    target.backlog.remove(batch.bytes, batch.records.length);
+    onBatchRemoved(target, batch);
     const before = target.inFlight[place - 1];
     if (batch.ended !== undefined) {
       if (before === undefined) batch.ended.resolve();
@@ -536,8 +540,7 @@ export class ShardAppender<P> {
 
   #leave(target: AppenderShard<P>, batch: Batch<P>): void {
     assert(target.inFlight.shift() === batch, 'appends to a shard must resolve in call order');
-    batch.overdue?.cancel();
-    target.backlog.remove(batch.bytes, batch.records.length);
+    onBatchRemoved(target, batch);
     batch.ended?.resolve();
   }
 }
