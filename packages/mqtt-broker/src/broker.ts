@@ -57,6 +57,7 @@ import type {
 import type { InProcessPubSub } from './in-process-pubsub.js';
 import { ConnectLimiter, type LimitRefusal, type ListenerLoad } from './limits/connect-limiter.js';
 import type { LimitName } from './limits/limit-violation-reporter.js';
+import { LoginAllowance } from './limits/login-pacer.js';
 import { OpenSocketLimiter } from './limits/open-socket-limiter.js';
 import type { ProtocolCheck } from './limits/protocol-checks.js';
 import { type Quota, type QuotaOptions, resolveQuotas } from './limits/quota-options.js';
@@ -133,6 +134,7 @@ interface BrokerDeps {
   readonly socketCapacity?: (() => number) | undefined;
   /** See StartBrokerDeps. */
   readonly aedesInstance: Pick<BrokerAedes, 'attach'> | undefined;
+  readonly willsUntilMs: (() => number) | undefined;
   readonly beforeListening: ((broker: Broker) => Promise<void>) | undefined;
   /** Called by close() once the listeners and connections are closed. */
   readonly closeComponents: () => Promise<void>;
@@ -146,6 +148,12 @@ const REFUSING_MAX = 64;
 
 /** How long close() waits for storage to answer a publisher. A shutdown has further steps. */
 const CLOSE_ANSWERS_MS_MAX = 2_000;
+
+function disconnectAtShutdown(connection: Connection): void {
+  const disconnect = (): void => connection.disconnect(ReasonCode.serverShuttingDown, 'operator');
+  if (connection.resendsUnstored) connection.afterAnswering(disconnect, CLOSE_ANSWERS_MS_MAX);
+  else disconnect();
+}
 
 /** A running broker. The error codes of its methods are those of MqttError. */
 export class Broker implements AsyncDisposable {
@@ -177,6 +185,8 @@ export class Broker implements AsyncDisposable {
   /** Detach functions returned by attachWebSocket(). */
   readonly #attached = new Set<() => void>();
   readonly #sockets: OpenSocketLimiter;
+  readonly #allowance: LoginAllowance;
+  readonly #willsUntilMs: BrokerDeps['willsUntilMs'];
   readonly #sharedPorts: SharedPortDetector;
   readonly #openListener: OpenListener;
   /** `drained` means that the broker accepts no clients until serve() is called. */
@@ -226,6 +236,8 @@ export class Broker implements AsyncDisposable {
       (address, limit) => this.#countRejected(limit, address),
       deps.socketCapacity,
     );
+    this.#allowance = new LoginAllowance(connectionDeps.loginPacer.request);
+    this.#willsUntilMs = deps.willsUntilMs;
     this.#connectionDeps = connectionDeps;
     excludeOnChange(this.#connections, this.#readers, connectionDeps, (clientId, cause) =>
       engine.admin.deletions.beforeDisconnect(clientId, cause),
@@ -573,6 +585,7 @@ export class Broker implements AsyncDisposable {
       clock: this.#connectionDeps.clock,
       connections: this.#connections,
       peerAvailability: () => this.#peerAvailability(),
+      isCongested: () => this.#connectionDeps.closeQueue.isCongested,
       watchWorkers: (watcher: (worker: Connection) => void) => {
         this.#workerWatchers.add(watcher);
         return () => void this.#workerWatchers.delete(watcher);
@@ -890,11 +903,8 @@ export class Broker implements AsyncDisposable {
     const emptied = new Promise<void>((resolve) => {
       this.#onEmpty = resolve;
     });
-    for (const connection of this.#connections) {
-      const disconnect = (): void => connection.disconnect(ReasonCode.serverShuttingDown, 'operator');
-      if (connection.resendsUnstored) connection.afterAnswering(disconnect, CLOSE_ANSWERS_MS_MAX);
-      else disconnect();
-    }
+    const untilMs = this.#willsUntilMs?.() ?? Number.POSITIVE_INFINITY;
+    await this.#engine.disconnectForShutdown(() => this.#disconnectAll(untilMs), untilMs);
     if (this.#connections.size > 0) await emptied;
     this.#sockets.close();
     await Promise.all([...listeners, workersClosed]);
@@ -902,6 +912,12 @@ export class Broker implements AsyncDisposable {
     assert(this.#connections.size === 0, 'a closed broker must have no connections');
     assert(this.#refusing === 0, 'a closed broker must have no refused clients');
     this.#state = 'closed';
+  }
+
+  /** Without time left, nothing yields: a broker that has been replaced must not answer any client. */
+  async #disconnectAll(untilMs: number): Promise<void> {
+    if (this.#connectionDeps.clock.now() < untilMs) await this.#forEachConnection(disconnectAtShutdown);
+    else for (const connection of this.#connections) disconnectAtShutdown(connection);
   }
 
   #listen(listener: ResolvedListener, index: number): Promise<Listener> {
@@ -932,6 +948,8 @@ export class Broker implements AsyncDisposable {
       refusals: refusalLog(refusals, limitReporter),
       connectTimeoutMs: limits.connectTimeoutMs,
       sockets: this.#sockets,
+      allowance: this.#allowance,
+      requestCredits: this.#connectionDeps.loginPacer.request,
       backpressure: this.#access.backpressure,
       limitReporter,
       packetBytes: this.#packetBytes(),

@@ -18,6 +18,7 @@ export interface CreateBrokerOptions
         | 'onWarnings'
         | 'accessDifferences'
         | 'openListener'
+        | 'willsUntilMs'
         | 'refusalLogLevel'
         | 'refusalsAt'
       >

@@ -44,7 +44,7 @@ function come(count: number, clientId = 'sensor'): void {
   }
 }
 
-function empty(options: Partial<Parameters<typeof drainBroker>[1]> = {}): Promise<void> {
+function empty(options: Partial<Parameters<typeof drainBroker>[1]> = {}, isCongested = () => false): Promise<void> {
   const closeListeners = () => {
     listenersClosedMs = clock.now() - beganMs;
   };
@@ -53,6 +53,7 @@ function empty(options: Partial<Parameters<typeof drainBroker>[1]> = {}): Promis
     connections,
     peerAvailability: () => peerAvailability,
     closeListeners,
+    isCongested,
     watchWorkers: () => () => {},
   };
   return drainBroker(broker, { ...DRAIN, ...options }, signal.signal);
@@ -63,6 +64,14 @@ async function pass(ms: number): Promise<void> {
 }
 
 describe('A draining broker', () => {
+  it('disconnects no client while the wills of earlier ones pile up', async () => {
+    come(100);
+    const emptied = empty({ delayMs: 0 }, () => clock.now() - beganMs < 3_000);
+    await pass(5_000);
+    await emptied;
+    expect([left[0]?.atMs, left.length]).toEqual([3_000, 100]);
+  });
+
   it('accepts clients for a while, closes its ports, and then disconnects all clients at an even rate', async () => {
     come(1_500);
     const emptied = empty();

@@ -38,6 +38,8 @@ interface DrainedBroker {
   readonly connections: Iterable<Connection> & { readonly size: number };
   readonly peerAvailability: () => PeerAvailability;
   readonly closeListeners: () => void;
+  /** Whether the wills of earlier disconnects have piled up. Default: never. */
+  readonly isCongested?: () => boolean;
   /** Reports each worker that connects, until the returned function is called. */
   readonly watchWorkers: (onConnected: (worker: Connection) => void) => () => void;
 }
@@ -88,7 +90,11 @@ export async function drainBroker(
     while (clock.now() < untilMs && next() !== 'end') await pause(clock, STEP_MS, signal);
     if (signal.aborted) return;
     closeListeners();
-    await evenly([...connections], { clock, durationMs, next }, (one) => workers.has(one) || leave(one));
+    const paced = (): Step => {
+      const step = next();
+      return step === 'go' && broker.isCongested?.() ? 'wait' : step;
+    };
+    await evenly([...connections], { clock, durationMs, next: paced }, (one) => workers.has(one) || leave(one));
     while (next() !== 'end') await pause(clock, STEP_MS, signal); // wait for the connections to close
   } finally {
     unwatch();

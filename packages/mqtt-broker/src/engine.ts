@@ -24,6 +24,7 @@ import type { ConnectCoordinator } from './session-lifecycle/connect-coordinator
 import type { OrphanSessionAdoption } from './session-lifecycle/migration/orphan-session-adoption.js';
 import type { SessionLifecycle } from './session-lifecycle/session-lifecycle.js';
 import type { SessionRegistry } from './session-lifecycle/session-registry.js';
+import type { ShutdownWills } from './session-lifecycle/shutdown-wills.js';
 import type { StreamChanges } from './shard-lifecycle/stream-changes.js';
 import type { GroupCoordinator } from './shared-subscriptions/group-coordinator.js';
 import type { WorkerRegistry } from './shared-subscriptions/worker-registry.js';
@@ -37,6 +38,7 @@ import type { Retention } from './uptime/retention-settings.js';
 interface EngineDeps {
   readonly delayMaxSeconds: number;
   readonly cluster: ClusterFacade;
+  readonly shutdownWills: ShutdownWills;
   readonly connectCoordinator: ConnectCoordinator;
   readonly publishPath: PublishPath;
   readonly delayed: DelayedPublisher;
@@ -160,6 +162,17 @@ export class Engine implements SessionEngine {
 
   setRetention(retention: Retention): Promise<void> {
     return this.#deps.setRetention(retention);
+  }
+
+  /**
+   * @internal Runs `disconnectAll`, and then publishes the stored wills until `untilMs` on the monotonic clock. Wills
+   * that are only in memory do not wait.
+   */
+  async disconnectForShutdown(disconnectAll: () => Promise<void>, untilMs: number): Promise<void> {
+    const { shutdownWills } = this.#deps;
+    shutdownWills.collect();
+    await disconnectAll();
+    await shutdownWills.publish(untilMs);
   }
 
   close(): Promise<void> {

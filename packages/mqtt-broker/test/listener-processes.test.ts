@@ -8,6 +8,7 @@ import { connect as connectTls } from 'node:tls';
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { CREDITS_MAX, GRANT_CREDITS } from '../src/limits/login-pacer.js';
 import { OpenSocketLimiter } from '../src/limits/open-socket-limiter.js';
 import { ALIVE_EVERY_MS, FRAMES_VERSION } from '../src/processes/control-messages.js';
 import { IpcChannel } from '../src/processes/ipc-channel.js';
@@ -31,6 +32,7 @@ class ImmediateClock extends ManualClock {
 async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
   const clock = new ImmediateClock({ wallTimeMs: Date.now() });
   const events = new EventEmitter();
+  const grants: (() => void)[] = [];
   let kill = () => {};
   const start = () => {
     const [stream, server] = duplexPair();
@@ -39,13 +41,14 @@ async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
     return { stream, pid: 1, ended: once(server, 'close').then(() => 'killed'), kill };
   };
   const logger = { ...nullLogger, info: () => void events.emit('replaced') };
-  const processes = new ListenerProcesses({ count: 1, socketsMax: 9, here: 'serves only', start, clock, logger });
+  const processes = new ListenerProcesses({ count: 1, socketsMax: 99, here: 'serves only', start, clock, logger });
   const listener = await processes.open(resolveListener(options, 'listener'), {
     clock,
     logger,
     connectTimeoutMs: 60_000,
     packetBytes: { afterConnect: 100, beforeConnect: 100 },
-    sockets: new OpenSocketLimiter(9, () => {}),
+    sockets: new OpenSocketLimiter(99, () => {}),
+    requestCredits: (grant) => void grants.push(grant),
     refusals: { log: () => {} },
     limitReporter: { report: () => {} },
     accept: (transport) => void events.emit('accepted', transport),
@@ -56,7 +59,12 @@ async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
     const [[transport]] = await Promise.all([once(events, 'accepted'), once(socket, 'connect')]);
     const heard: string[] = [];
     const accepted: ClientTransport = transport;
-    accepted.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: (why) => void heard.push(why) });
+    accepted.open({
+      onBytes: (bytes) => void heard.push(`${bytes}`),
+      onDrain: () => {},
+      onEnd: () => {},
+      onClose: (why) => void heard.push(why),
+    });
     return { socket, closed, transport: accepted, heard };
   };
   return {
@@ -65,6 +73,7 @@ async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
     listener,
     processes,
     client,
+    grants,
     kill: () => kill(),
     [Symbol.asyncDispose]: () => processes.close(),
   };
@@ -78,6 +87,28 @@ async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
     for (const [at, { transport }] of clients.entries()) transport.write(Buffer.from(`for ${at}`));
     const received = await Promise.all(clients.map(({ socket }) => once(socket, 'data')));
     expect(received.map(String)).toEqual(['for 0', 'for 1']);
+  });
+
+  it('tells the server of no further client until it grants credits', async () => {
+    await using server = await listening();
+    for (let i = 0; i < CREDITS_MAX; i++) await server.client();
+    const socket = connect(server.listener.port, '127.0.0.1').on('error', () => {});
+    await new Promise((resolve) => socket.write('x', resolve));
+    for (let turn = 0; turn < 10; turn++) await nextTurn();
+    expect([server.processes.stats[0]?.clients, server.grants.length]).toEqual([
+      CREDITS_MAX,
+      CREDITS_MAX / GRANT_CREDITS,
+    ]);
+    server.grants.shift()?.();
+    await once(server.events, 'accepted');
+  });
+
+  it('confirms that it has relayed what a client has sent, so that a keep alive cannot run out on the way', async () => {
+    await using server = await listening();
+    const { socket, transport, heard } = await server.client();
+    socket.write('ping');
+    await new Promise<void>((resolve) => transport.onceRead?.(resolve));
+    expect(heard).toEqual(['ping']);
   });
 
   it('leaves it to the main process to report TLS files that fail to load', async () => {

@@ -89,6 +89,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
   });
   return new Engine({
     ...components,
+    shutdownWills: components.lifecycle.shutdownWills,
     delayMaxSeconds: options.delayMaxSeconds,
     setRetention: (retention) => setRetention(retention, context),
     closeComponents: () => closeEngine(components),

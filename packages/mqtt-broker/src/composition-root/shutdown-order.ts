@@ -45,8 +45,8 @@ export interface BrokerComponents {
 export async function closeBroker(components: BrokerComponents): Promise<void> {
   // 1. The Broker has already closed what it creates, also if one of its listeners could not be opened. In order: the
   //    attachments to web servers, the `$SYS` topics, the client readers, the listeners, the connections (DISCONNECT
-  //    0x8B), the sockets that are still in a handshake, and the aedes API. An authentication that is still running
-  //    finds its connection closed.
+  //    0x8B) and their wills (shutdown-wills.ts), the sockets that are still in a handshake, and the aedes API. An
+  //    authentication that is still running finds its connection closed.
 
   await runAll([
     // 2. Close what the connections used.

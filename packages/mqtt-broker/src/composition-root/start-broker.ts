@@ -53,6 +53,7 @@ import type { Engine } from '../engine.js';
 import { InProcessPubSub } from '../in-process-pubsub.js';
 import { connectionsWithin } from '../limits/descriptor-reserve.js';
 import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import { LoginPacer } from '../limits/login-pacer.js';
 import type { MemoryPressure } from '../limits/memory-admission.js';
 import { type PayloadLimits, payloadLimitsOf } from '../limits/payload-limits.js';
 import { ProtocolChecks } from '../limits/protocol-checks.js';
@@ -156,6 +157,8 @@ export interface StartBrokerDeps {
   readonly aedesInstance?: Pick<BrokerAedes, 'attach'> | undefined;
   /** @internal Opens the listeners of the options. Default: in this process. */
   readonly openListener?: OpenListener | undefined;
+  /** @internal Returns until when, on the monotonic clock, close() may publish stored wills. Default: no limit. */
+  readonly willsUntilMs?: (() => number) | undefined;
   /** Awaited before the listeners open, so that bridges subscribe before any client can publish. Default: none. */
   readonly beforeListening?: ((broker: Broker) => Promise<void>) | undefined;
   /**
@@ -407,6 +410,8 @@ async function openBroker(
   const readScheduler = new ReadScheduler(clock);
   // Cleans up after closed sockets when there is time.
   const closeQueue = new TimeSlicedQueue(clock);
+  // Lets the listeners pass on new connections while the logins keep up.
+  const loginPacer = new LoginPacer({ clock, closeQueue });
   // The memory budget for incoming packets.
   const inboundMemory = new InboundMemoryBudget(clock, payloadLimits.inbound);
   opened.inboundMemory = inboundMemory;
@@ -440,6 +445,7 @@ async function openBroker(
     flushScheduler,
     readScheduler,
     closeQueue,
+    loginPacer,
     inboundMemory,
     clock,
     logger,
@@ -473,6 +479,7 @@ async function openBroker(
     socketCapacity: deps.socketCapacity,
     openListener: deps.openListener ?? openListener,
     aedesInstance: deps.aedesInstance,
+    willsUntilMs: deps.willsUntilMs,
     beforeListening: deps.beforeListening,
     closeComponents: () => closeBroker(opened).finally(() => deps.onClosed?.()),
   });

@@ -322,7 +322,7 @@ export class ConnectSteps {
     const { clock } = this.#deps;
     const pollSocket = () => nextTurn(clock).then(() => nextTurn(clock)); // the first turn ends before the next poll
     const request = { port: this.#owner, connect, sessionExpirySeconds, ticket: this.#ticket, isWaiting, pollSocket };
-    const claimed = await this.#deps.engine.attach(request);
+    const claimed = await this.#deps.engine.attach(request).finally(this.#deps.loginPacer.beginClaim());
     if (this.#owner.isAt(this)) this.link = claimed.link;
     else await claimed.link.detach(CLOSED_BEFORE_CONNACK);
     this.#checkStillConnected();

@@ -16,6 +16,7 @@ import type { InboundMemoryBudget } from '../delivery/inbound-memory-budget.js';
 import type { SessionEngine } from '../engine-api/engine-contract.js';
 import type { ClientRateLimits } from '../limits/client-rate-limiter.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import type { LoginPacer } from '../limits/login-pacer.js';
 import type { NamePatterns } from '../limits/name-patterns.js';
 import type { ProtocolChecks } from '../limits/protocol-checks.js';
 import type { QuotaTable } from '../limits/quota-table.js';
@@ -114,8 +115,9 @@ export interface ConnectionDeps {
   readonly timerWheel: TimerWheel;
   readonly flushScheduler: FlushScheduler;
   readonly readScheduler: ReadScheduler;
-  /** Spreads the handling of closed sockets over event-loop iterations, because thousands may close at once. */
+  /** Spreads the handling of lost connections over event-loop iterations, because thousands may end at once. */
   readonly closeQueue: TimeSlicedQueue;
+  readonly loginPacer: LoginPacer;
   readonly inboundMemory: InboundMemoryBudget;
   readonly clock: Clock;
   readonly logger: Logger;

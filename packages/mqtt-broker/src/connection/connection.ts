@@ -215,6 +215,7 @@ export class Connection
 
   declare closeCause?: CloseCause;
   declare closeText?: string;
+  declare lostAtMs?: number | undefined;
   declare remoteWorker?: SessionPort['remoteWorker'];
 
   get isLeaving(): boolean {
@@ -415,7 +416,12 @@ export class Connection
   /** A CONNECT in progress must learn of the end at once, or it could take the session from an open connection. */
   #onInputEnded(handle: () => void): void {
     if (this.#state instanceof ConnectSteps) handle();
-    else this.#deps.closeQueue.add(handle);
+    else this.#whenThereIsTime(handle);
+  }
+
+  #whenThereIsTime(handleLoss: () => void): void {
+    const { closeQueue, clock } = this.#deps;
+    if (closeQueue.add(handleLoss) === 'deferred') this.lostAtMs ??= clock.now();
   }
 
   /** Handles the end of the client's input. Calls `end` once all received packets are processed. */
@@ -473,8 +479,23 @@ export class Connection
     const allowed = 2 * this.#keepAliveTicks;
     if (idle < allowed && this.#deps.checks.onlyWarns('keep_alive') && this.tolerates('keep_alive'))
       return allowed - idle; // one grace period, then the timeout applies
-    if (this.#state.phase === 'attached') this.#state.tracked?.onKeepAliveTimeout();
-    return this.#timeOut(ReasonCode.keepAliveTimeout, 'keep alive timeout'); // [MQTT-3.1.2-22]
+    const lastSeen = this.#lastSeen;
+    const expire = (): void => this.#whenThereIsTime(() => this.#expireKeepAlive(lastSeen));
+    if (this.#transport.onceRead === undefined) expire();
+    else this.#transport.onceRead(expire);
+    return 0; // #expireKeepAlive() sets the next deadline
+  }
+
+  /** Closes the connection, unless input has turned up since the keep alive ran out. */
+  #expireKeepAlive(lastSeen: number): void {
+    if (this.#state.phase !== 'attached' || this.#packets.isFinishing) return;
+    if (this.#lastSeen !== lastSeen) {
+      this.lostAtMs = undefined;
+      this.#deps.timerWheel.set(this, 1);
+      return;
+    }
+    this.#state.tracked?.onKeepAliveTimeout();
+    this.#timeOut(ReasonCode.keepAliveTimeout, 'keep alive timeout'); // [MQTT-3.1.2-22]
   }
 
   #abandonLastPackets(): number {
@@ -791,7 +812,9 @@ export class Connection
 
   #detach(link: LinkToSession, reason: DetachReason): void {
     const { clientId } = this;
-    link.detach(reason).catch((error: unknown) => {
+    const onEnded = this.#deps.closeQueue.beginWrite();
+    link.detach(reason).then(onEnded, (error: unknown) => {
+      onEnded();
       this.#deps.logger.error({ clientId, error: errorMessage(error) }, 'the end of a session could not be stored');
     });
   }

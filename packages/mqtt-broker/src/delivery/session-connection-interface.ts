@@ -99,6 +99,8 @@ export interface SessionPort extends ClientIdentity {
   awaitThrottledInput?(timeoutMs: number, done: (outcome: 'read' | 'timeout') => void): boolean;
   /** Set before the session is detached. A session that is detached without it counts as `client`. */
   readonly closeCause?: CloseCause | undefined;
+  /** @internal When the connection was lost, on the monotonic clock, if the broker was too busy to end it at once. */
+  readonly lostAtMs?: number | undefined;
   /** The Reason String of the client's DISCONNECT. */
   readonly closeText?: string | undefined;
   readonly remoteWorker?: RemoteWorker | undefined;

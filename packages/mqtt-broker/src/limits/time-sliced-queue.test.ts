@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
-import type { Clock } from '@robustmq/stdx/clock';
-import { TimeSlicedQueue } from './time-sliced-queue.js';
+import { type Clock, ManualClock } from '@robustmq/stdx/clock';
+import { TimeSlicedQueue, WRITES_MAX } from './time-sliced-queue.js';
 
 it('runs some tasks immediately and the rest in later iterations, in order', () => {
   const turns: (() => void)[] = [];
@@ -17,4 +17,18 @@ it('runs some tasks immediately and the rest in later iterations, in order', () 
   expect(done).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
   queue.add(() => done.push(11));
   expect(done).toHaveLength(12);
+});
+
+it('defers tasks while many writes are unfinished, unless those hang', async () => {
+  const clock = new ManualClock();
+  const queue = new TimeSlicedQueue(clock);
+  const writes: (() => void)[] = [];
+  for (let i = 0; i < 3 * WRITES_MAX; i++) queue.add(() => writes.push(queue.beginWrite()));
+  await clock.advanceAndSettle(500);
+  expect(writes).toHaveLength(WRITES_MAX);
+  for (const end of writes.slice(0, 10)) end();
+  await clock.advanceAndSettle(500);
+  expect(writes).toHaveLength(WRITES_MAX + 10);
+  await clock.advanceAndSettle(1500);
+  expect(writes).toHaveLength(2 * WRITES_MAX + 10);
 });

@@ -1,9 +1,17 @@
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
-import type { Clock } from '@robustmq/stdx/clock';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { RecentWork } from './recent-work.js';
 
 /** The time budget per event-loop iteration, which bounds how long this queue delays client packets. */
 const SLICE_MS = 3;
+/**
+ * Tasks wait while this many writes of earlier ones are unfinished. After a crash, storage recognizes only the latest
+ * few thousand wills as duplicates, so the session records must not fall far behind them.
+ */
+export const WRITES_MAX = 1024;
+/** Writes that hang stop counting after a while. */
+const RECOUNT_MS = 250;
 
 /**
  * Runs tasks in order, within a time budget per event-loop iteration. Tasks run immediately while budget remains, and
@@ -11,19 +19,41 @@ const SLICE_MS = 3;
  */
 export class TimeSlicedQueue {
   readonly #clock: Clock;
-  /** Each connection adds at most two tasks (end and close), which bounds the length. */
+  /** Each connection adds at most three tasks (timeout, end and close), which bounds the length. */
   readonly #waiting = new BoundedQueue<() => void>(Number.MAX_SAFE_INTEGER);
   #iteration: 'new' | 'begun' = 'new';
   #tookMs = 0;
+  readonly #writes: RecentWork;
+  /** Set while tasks wait for writes. */
+  #recount: Timer | undefined;
+  /** Called when the last deferred task has run. */
+  onEmptied = (): void => {};
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.#writes = new RecentWork(clock, () => this.#resume());
   }
 
-  add(work: () => void): void {
+  /** Counts a write that a task has started. Returns the function to call when it has ended. */
+  beginWrite(): () => void {
+    return this.#writes.begin();
+  }
+
+  get length(): number {
+    return this.#waiting.length;
+  }
+
+  /** Whether so many writes are unfinished that no further one should start. */
+  get isCongested(): boolean {
+    return this.#writes.count >= WRITES_MAX;
+  }
+
+  add(work: () => void): 'done' | 'deferred' {
     if (this.#iteration === 'new') this.#begin();
-    if (this.#waiting.length > 0 || this.#tookMs >= SLICE_MS) this.#waiting.push(work);
+    const isDeferred = this.#waiting.length > 0 || this.#tookMs >= SLICE_MS || this.isCongested;
+    if (isDeferred) this.#waiting.push(work);
     else this.#runTask(work);
+    return isDeferred ? 'deferred' : 'done';
   }
 
   #begin(): void {
@@ -36,12 +66,24 @@ export class TimeSlicedQueue {
   #continue(): void {
     this.#iteration = 'new';
     if (this.#waiting.length === 0) return;
+    if (this.isCongested) {
+      this.#recount ??= this.#clock.setTimer(RECOUNT_MS, () => this.#resume());
+      return;
+    }
     this.#begin();
-    while (this.#tookMs < SLICE_MS) {
+    while (this.#tookMs < SLICE_MS && !this.isCongested) {
       const work = this.#waiting.shift();
-      if (work === undefined) return;
+      if (work === undefined) break;
       this.#runTask(work);
     }
+    if (this.#waiting.length === 0) this.onEmptied();
+  }
+
+  #resume(): void {
+    if (this.#recount === undefined) return;
+    this.#recount.cancel();
+    this.#recount = undefined;
+    if (this.#iteration === 'new') this.#begin();
   }
 
   #runTask(work: () => void): void {

@@ -17,12 +17,19 @@ export type Order = { readonly order: number; readonly listener: number } & (
   | { readonly what: 'close' | 'renew' }
   /** The state of the server's login queues. */
   | { readonly what: 'congested' | 'clear' }
+  /** Done when the process has relayed all input that has arrived so far, on any listener. */
+  | { readonly what: 'read' }
 );
 
 /** The answer to a heartbeat: how many sockets of the process fit into the node's memory. */
 export interface Capacity {
   readonly what: 'capacity';
   readonly sockets: number;
+}
+
+/** The answer to a `credits` report (login-pacer.ts). */
+export interface Grant {
+  readonly what: 'grant';
 }
 
 export type ListenerAddress = Pick<Listener, 'kind' | 'url' | 'host' | 'port'>;
@@ -40,6 +47,7 @@ export type Report =
     }
   /** A heartbeat, sent every second, and more often while clients connect. A process that sends none is considered hung. */
   | { readonly what: 'alive'; readonly cpuSeconds: number; readonly residentBytes: number; readonly frames: number }
+  | { readonly what: 'credits' }
   | { readonly what: 'log'; readonly level: Level; readonly fields: object; readonly message: string }
   | {
       readonly what: 'refused';
@@ -59,6 +67,6 @@ export interface Opened extends Pick<ClientTransport, 'kind' | 'peer'> {
  * Increment this on every change of the frame format. After an upgrade on disk, a server that is still running would
  * start listener processes of the newer version.
  */
-export const FRAMES_VERSION = 4;
+export const FRAMES_VERSION = 5;
 
 export const ALIVE_EVERY_MS = 1000;

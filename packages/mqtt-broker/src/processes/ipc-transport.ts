@@ -16,6 +16,8 @@ import { FrameKind } from './ipc-frames.js';
 export interface CountedChannel {
   readonly link: IpcChannel;
   inFlight: number;
+  /** See ClientTransport. Default: at once. */
+  readonly onceRead?: (done: () => void) => void;
 }
 
 export class IpcTransport implements ClientTransport {
@@ -90,6 +92,11 @@ export class IpcTransport implements ClientTransport {
     if (this.#queued === undefined || this.#isResuming) return;
     this.#isResuming = true;
     queueMicrotask(() => this.#deliverQueued()); // avoids re-entering the receiver
+  }
+
+  onceRead(done: () => void): void {
+    if (this.#counted.onceRead === undefined) done();
+    else this.#counted.onceRead(done);
   }
 
   end(): void {

@@ -8,8 +8,10 @@ import type { Duplex } from 'node:stream';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { nextTurn } from '@robustmq/stdx/pause';
 import type { LimitName } from '../limits/limit-violation-reporter.js';
 import { LoginBackpressure } from '../limits/login-backpressure.js';
+import { LoginAllowance } from '../limits/login-pacer.js';
 import { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Listener } from '../transport/listener-interface.js';
@@ -20,6 +22,7 @@ import {
   ALIVE_EVERY_MS,
   type Capacity,
   FRAMES_VERSION,
+  type Grant,
   type Level,
   type ListenerAddress,
   type Opened,
@@ -52,6 +55,12 @@ export class ListenerProcess {
   /** The open sockets of each listener. */
   readonly #sockets: OpenSocketLimiter[] = [];
   readonly #backpressure = new LoginBackpressure();
+  /** The requests for credits that the server has yet to grant. */
+  readonly #requests: (() => void)[] = [];
+  readonly #allowance = new LoginAllowance((grant) => {
+    this.#requests.push(grant);
+    this.#report({ what: 'credits' });
+  });
   #capacity = Number.POSITIVE_INFINITY;
   #accepted = 0;
   #isAllPaused = false;
@@ -96,7 +105,11 @@ export class ListenerProcess {
     this.#writing = undefined;
   }
 
-  async #execute(order: Order | Capacity): Promise<void> {
+  async #execute(order: Order | Capacity | Grant): Promise<void> {
+    if (order.what === 'grant') {
+      this.#requests.shift()?.();
+      return;
+    }
     if (order.what === 'capacity') {
       this.#capacity = order.sockets;
       return;
@@ -106,6 +119,7 @@ export class ListenerProcess {
       if (order.what === 'listen') this.#listeners.set(listener, await this.#listen(order));
       else if (order.what === 'renew') await this.#listeners.get(listener)?.renew?.();
       else if (order.what === 'close') await this.#listeners.get(listener)?.close();
+      else if (order.what === 'read') await this.#untilRead();
       else this.#backpressure.report(this, order.what);
       this.#report({ what: 'done', order: number, address: addressOf(this.#listeners.get(listener)) });
     } catch (error) {
@@ -113,6 +127,13 @@ export class ListenerProcess {
       const code = isTaken ? 'ADDRESS_IN_USE' : 'INVALID_OPTION';
       this.#report({ what: 'failed', order: number, code, why: errorMessage(error) });
     }
+  }
+
+  async #untilRead(): Promise<void> {
+    const { clock } = this.#deps;
+    if (this.#isAllPaused) await new Promise<void>((resolve) => this.#link.onceDrained(resolve));
+    await nextTurn(clock); // ends before the next poll
+    await nextTurn(clock);
   }
 
   #listen(order: Order & { readonly what: 'listen' }): Promise<Listener> {
@@ -135,6 +156,7 @@ export class ListenerProcess {
       onHandshake: (handshake) => this.#report({ what: 'handshake', listener, handshake }),
       connectTimeoutMs,
       sockets,
+      allowance: this.#allowance,
       backpressure: this.#backpressure,
       limitReporter: { report },
       packetBytes,

@@ -16,7 +16,8 @@ import type { Listener, OpenListenerDeps } from '../transport/listener-interface
 import type { ResolvedListener } from '../transport/listener-options.js';
 import { LockoutDetector } from '../transport/lockout-detector.js';
 import { openListener } from '../transport/open-listener.js';
-import { boundPort, closed, listenAt } from '../transport/tcp-listener.js';
+import { closed } from '../transport/socket-acceptor.js';
+import { boundPort, listenAt } from '../transport/tcp-listener.js';
 import { TlsCredentials } from '../transport/tls-credentials.js';
 import type { ListenerAddress } from './control-messages.js';
 import { type OrderOf, ProcessHandle, type SharedListener, type StartedProcess } from './process-handle.js';

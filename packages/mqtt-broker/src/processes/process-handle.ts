@@ -11,6 +11,7 @@ import {
   ALIVE_EVERY_MS,
   type Capacity,
   FRAMES_VERSION,
+  type Grant,
   type ListenerAddress,
   type Opened,
   type Order,
@@ -68,6 +69,8 @@ export class ProcessHandle {
   readonly #listeners = new Map<number, SharedListener>();
   /** Commands that await a response. */
   readonly #waiting = new Map<number, Waiting>();
+  /** The callers of onceRead() that share the next command. */
+  readonly #awaitingRead: (() => void)[] = [];
   /** Resolves with the exit reason after the process has exited and its connections are closed. */
   readonly ended: Promise<string>;
   /** The number of clients that were connected when the process exited. */
@@ -90,9 +93,12 @@ export class ProcessHandle {
         onBytes: (client, bytes) => this.#clients.get(client)?.onBytes(bytes),
         onValue: (kind, client, value) => this.#clients.get(client)?.onValue(kind, value),
         onBody: (kind, client, body) => this.#onBody(kind, client, String(body)),
+        onPause: () => {
+          this.#missedReports = 0; // its heartbeat may be behind much other input
+        },
       },
     });
-    this.#counted = { link, inFlight: 0 };
+    this.#counted = { link, inFlight: 0, onceRead: (done) => this.#onceRead(done) };
     this.ended = this.#process.ended.then((how) => {
       this.#end();
       return this.#killedBecause ?? how;
@@ -136,8 +142,29 @@ export class ProcessHandle {
     return new Promise((resolve, reject) => {
       const number = ++this.#lastOrder;
       this.#waiting.set(number, { resolve, reject });
-      this.#counted.link.sendBody(FrameKind.control, 0, JSON.stringify({ ...order, order: number }));
+      this.#send({ ...order, order: number });
     });
+  }
+
+  #send(message: Order | Capacity | Grant): void {
+    this.#counted.link.sendBody(FrameKind.control, 0, JSON.stringify(message));
+  }
+
+  #onceRead(done: () => void): void {
+    if (this.#awaitingRead.push(done) > 1) return;
+    queueMicrotask(async () => {
+      const waiting = this.#awaitingRead.splice(0);
+      await this.order({ what: 'read', listener: 0 });
+      for (const one of waiting) one();
+    });
+  }
+
+  /** All listeners belong to one broker. */
+  #onCreditsRequested(): void {
+    const [listener] = this.#listeners.values();
+    const grant = (): void => this.#send({ what: 'grant' });
+    if (listener?.deps.requestCredits === undefined) grant();
+    else listener.deps.requestCredits(grant);
   }
 
   /** Closes the channel so that the process exits, and kills the process after a timeout. */
@@ -182,15 +209,12 @@ export class ProcessHandle {
 
   #sendCapacity(): void {
     const spare = this.#deps.spareConnections?.();
-    if (spare === undefined) return;
-    const capacity: Capacity = { what: 'capacity', sockets: this.clients + spare };
-    this.#counted.link.sendBody(FrameKind.control, 0, JSON.stringify(capacity));
+    if (spare !== undefined) this.#send({ what: 'capacity', sockets: this.clients + spare });
   }
 
   #onReport(report: Report): void {
     switch (report.what) {
       case 'alive':
-        this.#missedReports = 0;
         this.cpuSeconds = report.cpuSeconds;
         this.residentBytes = report.residentBytes ?? 0;
         if (report.frames !== FRAMES_VERSION) this.kill('the executable was replaced on disk: restart the server');
@@ -201,6 +225,9 @@ export class ProcessHandle {
         return;
       case 'failed':
         this.#settle(report.order)?.reject(new MqttError(report.code, report.why));
+        return;
+      case 'credits':
+        this.#onCreditsRequested();
         return;
       case 'log':
         this.#deps.reports[report.level](report.fields, report.message);

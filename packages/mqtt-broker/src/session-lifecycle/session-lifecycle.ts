@@ -56,6 +56,7 @@ import { resumeOrDiscard } from './resume-or-discard.js';
 import type { SessionRegistry } from './session-registry.js';
 import type { SessionRewinder } from './session-rewinder.js';
 import type { SessionRouting } from './session-routing.js';
+import { ShutdownWills } from './shutdown-wills.js';
 import { isOutOfSpace, UnstoredWills } from './unstored-wills.js';
 
 /** All legal changes of phase. Each also stops the session's timers. */
@@ -144,6 +145,7 @@ export class SessionLifecycle {
   /** Not listeners of #closed, because Node searches those on each addition. */
   readonly #waits = new ChurnSet<(reason: unknown) => void>();
   readonly unstoredWills: UnstoredWills;
+  readonly shutdownWills: ShutdownWills;
   online = 0;
   onlineMost = 0;
   expired = 0;
@@ -161,6 +163,7 @@ export class SessionLifecycle {
       onDue: (session) => this.#onExpired(session),
     });
     this.unstoredWills = new UnstoredWills(clock, this.#closed.signal);
+    this.shutdownWills = new ShutdownWills(clock, logger);
     this.#offlineWrites = new DeferredOfflineWrites(clock, (session) => this.#writeRecord(session));
   }
 
@@ -373,11 +376,42 @@ export class SessionLifecycle {
 
   /** Called when a connection has closed. Takes the client lock. */
   detach(link: LinkToClient, reason: DetachReason, beforeDetach?: () => void): Promise<void> {
-    this.#deps.takeover.onEnded(link, reason);
-    return this.#registry.withLock(link.session.clientId, () => {
-      if (link.session.link === link) beforeDetach?.();
-      return this.disconnect(link, reason);
+    const { takeover, clock } = this.#deps;
+    const { session } = link;
+    takeover.onEnded(link, reason);
+    const detach = () =>
+      this.#registry.withLock(session.clientId, () => {
+        if (session.link === link) beforeDetach?.();
+        return this.disconnect(link, reason);
+      });
+    // Only a stored will that is due can be left to the next start.
+    if (reason.kind !== 'lost' || !link.isStarted || session.will === undefined || this.unstoredWills.has(session))
+      return detach();
+    const lostAtMs = link.port.lostAtMs ?? clock.now();
+    const deferred = this.shutdownWills.defer((turn) => {
+      if (turn === 'left') return this.#registry.withLock(session.clientId, () => this.#leaveWill(link, reason));
+      if (turn === 'prompt') return detach();
+      if (session.link === link) this.#wills.onPostponed(session, clock.now() - lostAtMs);
+      return detach().then(() => this.#deps.pendingWrites.settled(session.clientId)); // a slow will outlasts detach()
     });
+    return deferred ?? detach();
+  }
+
+  /** Detaches a connection at shutdown, but leaves the record as a crash would: connected, and with its will. */
+  async #leaveWill(link: LinkToClient, reason: DetachReason): Promise<void> {
+    if (link.session.link !== link) return; // already taken over
+    this.#dropLink(link, reason);
+    await this.#deps.routing.onDetached(link.session, link);
+  }
+
+  #dropLink(link: LinkToClient, reason: DetachReason): void {
+    const { session } = link;
+    this.#move(session, 'disconnect');
+    link.retire();
+    session.link = undefined;
+    this.#deps.presence?.disconnected(session.clientId, reason);
+    this.online--;
+    session.delivery.detach();
   }
 
   /** Detaches a connection from its session, and writes the record. */
@@ -394,17 +428,14 @@ export class SessionLifecycle {
   /** Detaches a connection from its session. If the session continues, the caller must write its record. */
   async #unlink(link: LinkToClient, reason: DetachReason): Promise<void> {
     const { session } = link;
-    this.#move(session, 'disconnect');
+    const { lostAtMs } = link.port;
+    if (lostAtMs !== undefined) this.#wills.onPostponed(session, this.#deps.clock.now() - lostAtMs);
     // A new session ends if its client never received CONNACK. Otherwise the next CONNACK would have Session Present
     // set, and the client would assume that its previous session still exists. [MQTT-3.2.2-4] resume-or-discard.ts
     // handles the same case after a crash.
     const isUntold = !link.isStarted && session.epoch === session.born;
     if (isUntold || (!link.isStarted && link.port.version !== 5)) this.#wills.discard(session); // MQTT3 §3.1.2.5
-    link.retire();
-    session.link = undefined;
-    this.#deps.presence?.disconnected(session.clientId, reason);
-    this.online--;
-    session.delivery.detach();
+    this.#dropLink(link, reason);
     if (reason.kind === 'disconnect') {
       session.expirySeconds = reason.sessionExpirySeconds ?? session.expirySeconds;
       if (reason.sessionExpirySeconds !== undefined) session.requestedExpirySeconds = undefined;

@@ -25,6 +25,10 @@ export class UnstoredWills {
     return this.#sessions.size;
   }
 
+  has(session: Session): boolean {
+    return this.#sessions.has(session);
+  }
+
   add(session: Session): void {
     this.#sessions.add(session);
     if (!this.#isRetrying) void this.#retry();

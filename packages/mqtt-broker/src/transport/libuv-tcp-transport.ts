@@ -9,6 +9,9 @@ import type { Server } from 'node:net';
 import { getSystemErrorName } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
 import type { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
+import type { RefusalLog } from '../limits/refused-connection-log.js';
+import { containsPublish } from '../protocol/contains-publish.js';
+import type { AdmissionQueue, Place } from './admission-queue.js';
 import {
   type ClientTransport,
   type Liveness,
@@ -98,10 +101,13 @@ export interface DirectAcceptDeps {
   /** Whether connections from this address start with a PROXY header, which only the stream path parses. */
   readonly isProxy: (address: string) => boolean;
   readonly accept: (transport: ClientTransport) => void;
+  /** Default: no socket waits. */
+  readonly admission?: { readonly queue: AdmissionQueue; readonly refusals: RefusalLog };
 }
 
 /** Makes a listening server accept direct transports. Returns false, and changes nothing, where that is unsupported. */
-export function acceptDirectly(server: CountingServer, { sockets, isProxy, accept }: DirectAcceptDeps): boolean {
+export function acceptDirectly(server: CountingServer, deps: DirectAcceptDeps): boolean {
+  const { sockets, isProxy, accept, admission } = deps;
   if ('deno' in process.versions) return false; // Deno has the binding, but accepts connections without a handle
   sharedIo ??= openSharedIo();
   const io = sharedIo;
@@ -123,7 +129,16 @@ export function acceptDirectly(server: CountingServer, { sockets, isProxy, accep
     server._connections = (server._connections ?? 0) + 1;
     const peer = { address, port: remote.port, scope: scopeOf(address) };
     const transport = new DirectTransport(handle, peer, io, onClosed);
-    if (sockets.enter(transport, address) === 'entered') accept(transport);
+    if (sockets.enter(transport, address) === 'full') return;
+    if (admission === undefined || admission.queue.admitsAtOnce()) {
+      accept(transport);
+      return;
+    }
+    const close = (why?: string): void => {
+      if (why !== undefined) admission.refusals.log({ address }, why);
+      transport.destroy();
+    };
+    transport.hold(admission.queue.add({ start: () => accept(transport), close }));
   });
 }
 
@@ -148,6 +163,8 @@ class DirectTransport implements ClientTransport {
   /** Chunks that follow the write in progress, and their size. Undefined when no write is in progress. */
   #queued: Buffer[] | undefined;
   #queuedBytes = 0;
+  /** Set from hold() until open(). */
+  #place: Place | undefined;
 
   constructor(handle: TcpHandle, peer: PeerAddress, io: SharedIo, onClosed: (transport: DirectTransport) => void) {
     this.#handle = handle;
@@ -170,6 +187,19 @@ class DirectTransport implements ClientTransport {
     assert(this.#receiver === undefined, 'a transport must be opened only once');
     this.#receiver = receiver;
     if (this.#output === 'destroyed') return;
+    if (this.#place === undefined) this.#startReading();
+    else this.resume();
+    this.#place = undefined;
+  }
+
+  /** Buffers the input until open(), and leaves the queue if the client gives up. */
+  hold(place: Place): void {
+    this.#place = place;
+    this.pause();
+    this.#startReading();
+  }
+
+  #startReading(): void {
     const handle = this.#handle;
     handle.transport = this;
     handle.onread = onRead;
@@ -191,13 +221,15 @@ class DirectTransport implements ClientTransport {
       else this.#receiver?.onBytes(chunk);
     } else if (result === UV_EOF) {
       this.#input = 'eof';
-      this.#deliverBuffered();
+      if (this.#place === undefined) this.#deliverBuffered();
+      else if (this.#unread === undefined || !containsPublish(this.#unread)) this.destroy();
     } else this.#check('read', result);
   }
 
   #buffer(chunk: Buffer): void {
     this.#unread = this.#unread === undefined ? chunk : Buffer.concat([this.#unread, chunk]);
     if (this.#unread.length >= PAUSED_BYTES_MAX) this.stopReading();
+    this.#place?.onBytes();
   }
 
   stopReading(): void {
@@ -314,6 +346,7 @@ class DirectTransport implements ClientTransport {
     if (this.#output === 'destroyed') return;
     this.#output = 'destroyed';
     this.#queued = undefined;
+    this.#place?.leave();
     this.#handle.close(() => {
       const [receiver, unread] = [this.#receiver, this.#unread];
       this.#receiver = undefined;

@@ -7,6 +7,7 @@ import { isOwnPort } from '@robustmq/stdx/own-ports';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { LoginBackpressure } from '../limits/login-backpressure.js';
+import type { LoginAllowance, RequestCredits } from '../limits/login-pacer.js';
 import type { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import type { RefusalLog } from '../limits/refused-connection-log.js';
 import { MqttError } from '../protocol/errors.js';
@@ -46,6 +47,10 @@ export interface OpenListenerDeps {
   /** The open sockets of all listeners of the broker. */
   readonly sockets: OpenSocketLimiter;
   readonly backpressure?: LoginBackpressure | undefined;
+  /** @internal Shared by all listeners of this process. Default: unlimited. */
+  readonly allowance?: LoginAllowance | undefined;
+  /** @internal Refills the allowances of listener processes. Default: at once. */
+  readonly requestCredits?: RequestCredits | undefined;
   readonly limitReporter: Pick<LimitViolationReporter, 'report'>;
   /** Whether other processes share the port, with the kernel distributing connections. Default false. */
   readonly reusePort?: boolean | undefined;

@@ -35,6 +35,7 @@ export async function openListener(options: ResolvedListener, deps: OpenListener
     acceptorFor: (behind, { allowHalfOpen }) =>
       new SocketAcceptor(behind, {
         sockets,
+        allowance: deps.allowance,
         backpressure: deps.backpressure,
         trusted,
         certificates,

@@ -7,17 +7,22 @@
 //   - A client is local only if its proxy is also local, because 127.0.0.1 behind a remote proxy is the proxy's
 //     machine.
 //   - A socket over the connection limit is destroyed immediately.
+//   - A TLS socket always waits for its ClientHello. Node sizes the input buffer of a TLS connection by the first read:
+//     64 KiB if it reads from the socket, but only the size of the bytes that the socket has already buffered.
 
+import { Server as HttpServer } from 'node:http';
 import { createServer, type Server, Socket } from 'node:net';
 import { TLSSocket, Server as TlsServer } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { type ProxyHeader, parseProxyHeader, type Source } from '@robustmq/stdx/proxy-header';
 import type { LoginBackpressure } from '../limits/login-backpressure.js';
+import type { LoginAllowance } from '../limits/login-pacer.js';
 import type { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import type { RefusalLog } from '../limits/refused-connection-log.js';
+import { AdmissionQueue } from './admission-queue.js';
 import { acceptQuickly } from './fast-accept.js';
-import { HandshakeQueue, ignoreError } from './handshake-queue.js';
+import { holdSocket, ignoreError } from './hold-socket.js';
 import { acceptDirectly } from './libuv-tcp-transport.js';
 import { SlowHandshakes } from './slow-handshakes.js';
 import { type ClientTransport, type PeerAddress, plainAddress, scopeOf } from './transport.js';
@@ -25,8 +30,15 @@ import type { TrustedAddressSet } from './trusted-address-set.js';
 
 type ReadHeader = Extract<ProxyHeader, { readonly kind: 'header' }>;
 
+/** The share of the connect timeout after which a TLS client yields. Password checks make a long queue normal there. */
+const TLS_YIELD_AFTER = 0.7;
+/** The same without TLS: a second by default, which leaves even an impatient client time for its login. */
+const PLAIN_YIELD_AFTER = 0.1;
+
 export interface SocketAcceptorOptions {
   readonly sockets: OpenSocketLimiter;
+  readonly allowance?: LoginAllowance | undefined;
+  /** Delays only TLS handshakes. Other clients cost little before their password is checked. */
   readonly backpressure?: LoginBackpressure | undefined;
   /** Load balancers that send a PROXY header. */
   readonly trusted: TrustedAddressSet;
@@ -45,6 +57,7 @@ export class SocketAcceptor {
   readonly second: Server;
   readonly #handOver: (socket: Socket) => void;
   readonly #options: SocketAcceptorOptions;
+  readonly #queue: AdmissionQueue;
   /** The client addresses from PROXY headers. */
   readonly #peers = new WeakMap<Socket, PeerAddress>();
   #inheritsNoDelay = false;
@@ -53,8 +66,8 @@ export class SocketAcceptor {
   constructor(inner: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: boolean }) {
     assert(!inner.listening, 'the inner server must not listen');
     this.#options = options;
-    const connect = (socket: Socket): void => void inner.emit('connection', socket);
-    this.#handOver = inner instanceof TlsServer ? this.#throughHandshakeQueue(inner) : connect;
+    this.#queue = admissionQueueFor(inner, options);
+    this.#handOver = inner instanceof TlsServer ? this.#tlsHandOver(inner) : this.#plainHandOver(inner);
     const { sockets, trusted } = options;
     inner.emit('listening'); // starts an HTTP server's request timeouts
     const { allowHalfOpen } = options;
@@ -83,8 +96,16 @@ export class SocketAcceptor {
 
   /** Passes plain TCP connections to `accept` without a net.Socket, where supported. The server must be listening. */
   acceptDirectly(accept: (transport: ClientTransport) => void): void {
-    const { sockets, trusted } = this.#options;
-    if (this.#inheritsNoDelay) acceptDirectly(this.server, { sockets, accept, isProxy: (host) => trusted.has(host) });
+    const { sockets, trusted, refusals } = this.#options;
+    const isProxy = (host: string): boolean => trusted.has(host);
+    const admission = { queue: this.#queue, refusals };
+    if (this.#inheritsNoDelay) acceptDirectly(this.server, { sockets, accept, isProxy, admission });
+  }
+
+  /** Stops listening, and closes the sockets that wait for admission. Resolves when all connections have ended. */
+  async close(): Promise<void> {
+    this.#queue.close();
+    await closed(this);
   }
 
   /** Returns the client address of an accepted socket, even after it has closed. */
@@ -94,17 +115,26 @@ export class SocketAcceptor {
     return this.#peers.get(accepted) ?? peerOfSocket(accepted);
   }
 
-  #throughHandshakeQueue(inner: TlsServer): (socket: Socket) => void {
-    const { clock, timeoutMs, backpressure, refusals } = this.#options;
-    const onRefused = (socket: Socket, why: string) => refusals.log({ address: this.peerOf(socket).address }, why);
+  readonly #onRefused = (socket: Socket, why: string): void =>
+    this.#options.refusals.log({ address: this.peerOf(socket).address }, why);
+
+  #plainHandOver(inner: Server): (socket: Socket) => void {
+    const start = (socket: Socket): void => void inner.emit('connection', socket);
+    const deps = { queue: this.#queue, start, onRefused: this.#onRefused };
+    return (socket) => (this.#queue.admitsAtOnce() ? start(socket) : holdSocket(socket, deps));
+  }
+
+  #tlsHandOver(inner: TlsServer): (socket: Socket) => void {
+    const { clock, timeoutMs } = this.#options;
+    const onRefused = this.#onRefused;
     const slow = new SlowHandshakes({ clock, timeoutMs, onRefused });
     inner.on('secureConnection', (socket) => slow.onFinished(acceptedSocketOf(socket) ?? socket));
-    const startHandshake = (socket: Socket): void => {
+    const start = (socket: Socket): void => {
       slow.onStarted(socket);
       inner.emit('connection', socket);
     };
-    const queue = new HandshakeQueue({ clock, timeoutMs, backpressure, startHandshake, onRefused });
-    return (socket) => queue.add(socket);
+    const deps = { queue: this.#queue, start, onRefused };
+    return (socket) => holdSocket(socket, deps);
   }
 
   #readHeader(socket: Socket): void {
@@ -150,6 +180,24 @@ export class SocketAcceptor {
     this.#options.refusals.log({ address }, `a connection from a trusted proxy has no valid PROXY header: ${why}`);
     socket.destroy();
   }
+}
+
+function admissionQueueFor(inner: Server, options: SocketAcceptorOptions): AdmissionQueue {
+  const { clock, timeoutMs, allowance, backpressure } = options;
+  const common = { clock, timeoutMs, allowance };
+  if (inner instanceof TlsServer) {
+    const yieldAfterMs = timeoutMs * TLS_YIELD_AFTER;
+    return new AdmissionQueue({ ...common, backpressure, yieldAfterMs, awaited: 'its TLS handshake' });
+  }
+  const awaited = inner instanceof HttpServer ? 'its WebSocket request' : 'its CONNECT';
+  return new AdmissionQueue({ ...common, yieldAfterMs: timeoutMs * PLAIN_YIELD_AFTER, awaited });
+}
+
+export type Servers = Pick<SocketAcceptor, 'server' | 'second'>;
+
+/** Closes the servers and resolves when their connections have ended. */
+export async function closed({ server, second }: Servers): Promise<void> {
+  await Promise.all([server, second].map((one) => new Promise<void>((resolve) => one.close(() => resolve()))));
 }
 
 /** Returns the direct peer of a socket. */

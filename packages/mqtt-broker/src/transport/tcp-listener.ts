@@ -6,7 +6,7 @@ import { peerCertificateOf } from './client-certificates.js';
 import { type Accept, type Address, bindError, type ListenDeps, type Listener } from './listener-interface.js';
 import { pskIdentityOf } from './pre-shared-keys.js';
 import { handshakeTimeoutMs } from './slow-handshakes.js';
-import type { SocketAcceptor } from './socket-acceptor.js';
+import { closed, type Servers } from './socket-acceptor.js';
 import { StreamTransport } from './stream-transport.js';
 import { logHandshakeFailure, logUntrusted } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
@@ -28,7 +28,7 @@ export async function listenTcp(deps: ListenDeps, accept: Accept): Promise<Liste
     port: bound,
     close: () => {
       credentials?.close();
-      return closed(acceptor);
+      return acceptor.close();
     },
   };
 }
@@ -76,7 +76,6 @@ export function withCertificate(
 }
 
 type Place = Address & Pick<ListenDeps, 'backlog' | 'reusePort' | 'exclusive'>;
-type Servers = Pick<SocketAcceptor, 'server' | 'second'>;
 
 /**
  * Binds the servers. `localhost` binds both 127.0.0.1 and, if IPv6 is available, ::1, because clients may resolve it to
@@ -109,11 +108,6 @@ function listening(server: Server, options: Place): Promise<void> {
       resolve();
     });
   });
-}
-
-/** Closes the servers and resolves when their connections have ended. */
-export async function closed({ server, second }: Servers): Promise<void> {
-  await Promise.all([server, second].map((one) => new Promise<void>((resolve) => one.close(() => resolve()))));
 }
 
 /** Returns the bound host. `::` falls back to `0.0.0.0` without IPv6. */

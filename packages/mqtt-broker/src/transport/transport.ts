@@ -120,6 +120,8 @@ export interface ClientTransport {
   resume(): void;
   /** @internal Tells a paused transport not to read ahead until resume(), because memory is scarce. */
   stopReading?(): void;
+  /** @internal If another process reads the socket, calls `done` once all that has arrived there is delivered. */
+  onceRead?(done: () => void): void;
   /** Flushes pending bytes, then closes the write side. */
   end(): void;
   /** Like `end()` when no more input is expected, which lets some transports close faster. */

@@ -5,7 +5,7 @@ import { connectTimedOut } from '../limits/refused-connection-log.js';
 import { foreignProtocolOf } from '../protocol/detect-protocol.js';
 import type { Accept, ListenDeps, Listener, OpenListenerDeps } from './listener-interface.js';
 import { handshakeTimeoutMs } from './slow-handshakes.js';
-import { boundHost, boundPort, closed, hostOfUrl, listenAt } from './tcp-listener.js';
+import { boundHost, boundPort, hostOfUrl, listenAt } from './tcp-listener.js';
 import { logHandshakeFailure } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
 import { type UpgradeOptions, upgradesTo } from './websocket-upgrade.js';
@@ -69,7 +69,7 @@ export async function listenWebSocket(options: WebSocketListenerOptions, accept:
     port: bound,
     close: async () => {
       credentials?.close();
-      const free = closed(acceptor);
+      const free = acceptor.close();
       server.closeAllConnections(); // connections that have not been upgraded
       server.close(); // only stops its timer, since it does not listen
       await free;

@@ -17,7 +17,7 @@
 //   - A will blocks its client's reconnect for at most BLOCKING_MS_MAX. Then publishing continues in the background.
 //   - A will precedes the messages that its client publishes on the same topic after reconnecting. A reconnect starts
 //     the will's next attempt at once. If that fails, see onPublish() and onMoved().
-//   - A will that had to wait, for storage or for its adoption, does not overwrite a newer retained message.
+//   - A will that had to wait, for storage, its adoption or a busy broker, does not overwrite a newer retained message.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
@@ -98,10 +98,10 @@ export class WillPublisher {
   readonly #retries = new Set<Timer>();
   /** The state of each due will. Ensures that a will is sent once, however often its session disconnects or ends. */
   readonly #outcomes = new WeakMap<WillRecord, WillOutcome>();
-  /** The wills that were set on this broker and have had no attempt, so that no shard can have them. */
+  /** The wills that were set on this broker, and have neither waited nor had an attempt. */
   readonly #untried = new WeakSet<WillRecord>();
-  /** When each adopted will would have been due, had the adoption taken no time. */
-  readonly #adoptedDueMs = new WeakMap<WillRecord, number>();
+  /** When each adopted or postponed will would have been due, had it not waited. */
+  readonly #originalDueMs = new WeakMap<WillRecord, number>();
   /** The wills in the `waits` state by client id, oldest first. They can outlive their sessions. */
   readonly #due = new Map<string, Set<DueWill>>();
   #state: 'open' | 'closed' = 'open';
@@ -143,10 +143,16 @@ export class WillPublisher {
   onAdopted(session: Session, offlineSinceMs: number, adoptionBeganMs: number): void {
     if (session.will === undefined) return;
     const delayMs = delayMsOf(session);
-    this.#adoptedDueMs.set(
+    this.#originalDueMs.set(
       session.will,
       delayMs > 0 ? offlineSinceMs + delayMs : Math.min(offlineSinceMs, adoptionBeganMs),
     );
+  }
+
+  /** Records that a connection was lost `agoMs` before the broker had time for its will. */
+  onPostponed(session: Session, agoMs: number): void {
+    if (session.will === undefined || !this.#untried.delete(session.will)) return;
+    this.#originalDueMs.set(session.will, Math.floor(this.#deps.clock.wallTime() - agoMs) + delayMsOf(session));
   }
 
   /** Cancels the will delay timer, because the client has reconnected or sent DISCONNECT. */
@@ -314,7 +320,7 @@ export class WillPublisher {
     if (this.#untried.delete(due.record)) return await this.#publishAndCharge(due, this.#messageOf(due));
     await shards.bridgesMoved;
     await findEarlierAttempt({ topicName, publisherId: due.session.clientId }, due.producer, this.#deps);
-    const earliestMs = Math.min(due.sinceMs, this.#adoptedDueMs.get(due.record) ?? due.sinceMs);
+    const earliestMs = Math.min(due.sinceMs, this.#originalDueMs.get(due.record) ?? due.sinceMs);
     const mayBeStale = retain && clock.wallTime() > earliestMs;
     // Clients of other brokers may have retained a message on the topic since the will became due.
     if (mayBeStale && !due.isUrgent)

@@ -25,6 +25,7 @@ export interface ClaimedBrokerDeps
     | 'openListener'
     | 'onClosed'
     | 'beforeListening'
+    | 'willsUntilMs'
     | 'accessDifferences'
   > {
   readonly claim: BrokerClaim;

@@ -57,6 +57,7 @@ export async function startNodeBroker(
     prng: instance.prng.fork('broker'),
     logger: node.log.child({ part: 'broker' }),
     metrics: instance.metrics,
+    willsUntilMs: () => (claim.lost.aborted ? Number.NEGATIVE_INFINITY : willsUntilMs(node)),
     ...plan.deps,
   };
   const broker = await startClaimedBroker(plan.options, deps, signal);
@@ -80,6 +81,13 @@ export async function startNodeBroker(
     throw error;
   }
   return claim.join ? addClusterControls(node, instance, broker) : broker;
+}
+
+/** The share of the shutdown deadline after which stored wills are left. The rest is for the final writes. */
+const WILLS_FRACTION = 0.5;
+
+function willsUntilMs({ config, facts }: Pick<Node, 'config' | 'facts'>): number {
+  return (facts.stoppingSinceMs ?? Number.POSITIVE_INFINITY) + config.shutdown.deadline_ms * WILLS_FRACTION;
 }
 
 const MEMORY_FULL =

@@ -3,22 +3,27 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { LoginBackpressure } from '../limits/login-backpressure.js';
-import { HandshakeQueue } from './handshake-queue.js';
+import { AdmissionQueue } from './admission-queue.js';
+import { holdSocket } from './hold-socket.js';
 
 function setUp(logins: 'congested' | 'clear') {
   const [clock, backpressure] = [new ManualClock(), new LoginBackpressure()];
   const [started, refusals]: [string[], string[]] = [[], []];
   backpressure.report(clock, logins);
-  const queue = new HandshakeQueue<PassThrough>({
+  const queue = new AdmissionQueue({
     clock,
     backpressure,
     timeoutMs: 100,
-    startHandshake: (socket) => started.push(String(socket.read())),
-    onRefused: (_, why) => refusals.push(why),
+    yieldAfterMs: 70,
+    awaited: 'its TLS handshake',
   });
   const arrive = (hello?: string) => {
     const socket = new PassThrough();
-    queue.add(socket);
+    holdSocket(socket, {
+      queue,
+      start: () => started.push(String(socket.read())),
+      onRefused: (_, why) => refusals.push(why),
+    });
     if (hello !== undefined) socket.write(hello);
     return socket;
   };

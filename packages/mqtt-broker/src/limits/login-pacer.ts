@@ -1,0 +1,110 @@
+// Paces new connections to the rate at which the broker completes logins.
+//
+// Each process that accepts sockets has a LoginAllowance, and spends one credit on each socket that it passes on. It
+// requests the spent credits back from the broker's LoginPacer, which grants them only while it keeps up. So the rate
+// needs no setting, and a broker that keeps up delays nobody.
+//
+// A credit does not wait for its client. Idle sockets, slow clients and wrong passwords therefore cannot hold any.
+
+import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { RecentWork } from './recent-work.js';
+import type { TimeSlicedQueue } from './time-sliced-queue.js';
+
+/** The credits of one grant. There is one grant per event-loop iteration, so connected clients are served in between. */
+export const GRANT_CREDITS = 16;
+/** Two grants, so that a process has credits while its request is under way. */
+export const CREDITS_MAX = 2 * GRANT_CREDITS;
+/** Enough logins to fill two metadata transactions. More would only wait. */
+export const CLAIMS_MAX = 256;
+/** A congested broker still grants at this interval, so that no backlog locks all clients out. */
+const CONGESTED_INTERVAL_MS = 250;
+
+/** Calls `grant` once, when the broker can take GRANT_CREDITS more connections. */
+export type RequestCredits = (grant: () => void) => void;
+
+/** The number of connections that one process may pass to the broker now. */
+export class LoginAllowance {
+  readonly #request: RequestCredits;
+  readonly #waiting: (() => void)[] = [];
+  #credits = CREDITS_MAX;
+  #spent = 0;
+
+  constructor(request: RequestCredits) {
+    this.#request = request;
+  }
+
+  get isSpent(): boolean {
+    return this.#credits === 0;
+  }
+
+  /** Returns false if no credit is left. */
+  take(): boolean {
+    if (this.isSpent) return false;
+    this.#credits--;
+    this.#spent++;
+    if (this.#spent % GRANT_CREDITS === 0) this.#request(this.#onGrant);
+    return true;
+  }
+
+  onceGranted(resume: () => void): void {
+    this.#waiting.push(resume);
+  }
+
+  readonly #onGrant = (): void => {
+    this.#credits += GRANT_CREDITS;
+    for (const resume of this.#waiting.splice(0)) resume();
+  };
+}
+
+interface LoginPacerDeps {
+  readonly clock: Clock;
+  /** The closed connections that the broker has yet to process. They count toward its connection limit. */
+  readonly closeQueue: Pick<TimeSlicedQueue, 'length' | 'onEmptied'>;
+}
+
+export class LoginPacer {
+  readonly #deps: LoginPacerDeps;
+  /** Each process has at most two requests here. */
+  readonly #requests = new BoundedQueue<() => void>(Number.MAX_SAFE_INTEGER);
+  readonly #claims: RecentWork;
+  #isScheduled = false;
+  /** Set while requests wait for the congestion to end. */
+  #interval: Timer | undefined;
+
+  constructor(deps: LoginPacerDeps) {
+    this.#deps = deps;
+    this.#claims = new RecentWork(deps.clock, () => this.#schedule());
+    deps.closeQueue.onEmptied = () => this.#schedule();
+  }
+
+  readonly request: RequestCredits = (grant) => {
+    this.#requests.push(grant);
+    this.#schedule();
+  };
+
+  /** Counts an authenticated client that claims its session. Returns the function to call when that has ended. */
+  beginClaim(): () => void {
+    return this.#claims.begin();
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#requests.length === 0) return;
+    this.#isScheduled = true;
+    this.#deps.clock.setImmediate(this.#check);
+  }
+
+  readonly #check = (): void => {
+    const { clock, closeQueue } = this.#deps;
+    this.#isScheduled = false;
+    if (closeQueue.length === 0 && this.#claims.count < CLAIMS_MAX) this.#grant();
+    else this.#interval ??= clock.setTimer(CONGESTED_INTERVAL_MS, () => this.#grant());
+  };
+
+  #grant(): void {
+    this.#interval?.cancel();
+    this.#interval = undefined;
+    this.#requests.shift()?.();
+    this.#schedule();
+  }
+}

@@ -1,0 +1,24 @@
+const CONNECT = 1;
+const PUBLISH = 3;
+const LENGTH_BYTES_MAX = 4;
+/** Bounds the work for bytes that nobody has validated. */
+const PACKETS_MAX = 16;
+
+/**
+ * Returns whether the first bytes of a connection are a CONNECT that a PUBLISH follows. Such a client may close its
+ * socket without waiting for CONNACK, and still expects its message to be published.
+ */
+export function containsPublish(bytes: Buffer): boolean {
+  if ((bytes[0] ?? 0) >> 4 !== CONNECT) return false;
+  for (let at = 0, packets = 0; at < bytes.length && packets < PACKETS_MAX; packets++) {
+    if (bytes.readUInt8(at++) >> 4 === PUBLISH) return true;
+    let length = 0;
+    for (let digit = 0; digit < LENGTH_BYTES_MAX; digit++) {
+      const byte = bytes[at++] ?? 0;
+      length += (byte & 0x7f) << (7 * digit);
+      if (byte < 0x80) break;
+    }
+    at += length;
+  }
+  return false;
+}

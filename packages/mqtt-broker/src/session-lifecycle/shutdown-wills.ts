@@ -1,0 +1,67 @@
+// Publishes the stored wills of a shutdown in batches, for as long as the shutdown has time.
+//
+// A session that waits here keeps its closed connection, so a peer that takes it over triggers the will as usual. If the
+// time runs out, its record keeps the will, and the next start or another broker publishes it, as after a crash.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
+
+/** Two batches are in progress at a time, so that the disk and the CPU both have work. */
+export const WILLS_PER_BATCH = 254;
+/** A batch that takes longer waits for an unavailable service, whose timeouts must not add up. */
+const BATCH_MS_MAX = 2500;
+
+/** `prompt`: the will has not waited for others. `left`: it must not be published. */
+export type WillTurn = 'prompt' | 'delayed' | 'left';
+
+export class ShutdownWills {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  /** Bounded by the number of connections. Undefined unless wills are being collected. */
+  #waiting: ((turn: WillTurn) => Promise<unknown>)[] | undefined;
+
+  constructor(clock: Clock, logger: Logger) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  collect(): void {
+    this.#waiting = [];
+  }
+
+  /** Runs `detach` at the will's turn. Returns undefined, and does nothing, unless wills are being collected. */
+  defer(detach: (turn: WillTurn) => Promise<void>): Promise<void> | undefined {
+    const waiting = this.#waiting;
+    if (waiting === undefined) return undefined;
+    return new Promise((resolve, reject) => waiting.push((turn) => detach(turn).then(resolve, reject)));
+  }
+
+  /** Resolves when every detach has started. `untilMs` is on the monotonic clock. */
+  async publish(untilMs: number): Promise<void> {
+    const clock = this.#clock;
+    const waiting = this.#waiting ?? [];
+    this.#waiting = undefined;
+    let previous: Promise<unknown> | undefined;
+    let isStalled = false;
+    let started = 0;
+    do {
+      const turn = started === 0 ? 'prompt' : 'delayed';
+      const batch = waiting.slice(started, started + WILLS_PER_BATCH).map((detach) => detach(turn));
+      started += batch.length;
+      if (started === waiting.length) return;
+      if (previous !== undefined && !isStalled)
+        isStalled = (await waitAtMost(clock, BATCH_MS_MAX, previous)) === 'late';
+      previous = Promise.all(batch);
+      await nextTurn(clock);
+    } while (clock.now() < untilMs);
+    this.#logger.warn(
+      { published: started, left: waiting.length - started },
+      'the shutdown has no time for all wills: the next start or another node publishes the rest. To publish them all now, raise shutdown.deadline',
+    );
+    await forEachTimeSliced(clock, waiting.slice(started), (detach) => void detach('left'));
+    // Behind the wills that are left, the next start could not recognize the last published ones as duplicates.
+    if (!isStalled) await waitAtMost(clock, BATCH_MS_MAX, previous);
+  }
+}

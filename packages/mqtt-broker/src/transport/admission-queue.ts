@@ -1,0 +1,148 @@
+// Holds the new sockets of a listener until the broker can serve them: before the TLS handshake, or else before the
+// first request. A client that gives up while it waits has cost almost nothing.
+//
+//   - A socket gets its place when its first bytes arrive, so idle sockets delay nobody.
+//   - Sockets start in order of arrival. One that has waited for `yieldAfterMs` yields to all newer ones, because in
+//     strict order a long storm would serve only clients that are about to give up.
+//   - A waiting socket stays open. If it were closed, its client would return sooner and cost another accept.
+
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { LoginBackpressure } from '../limits/login-backpressure.js';
+import type { LoginAllowance } from '../limits/login-pacer.js';
+import { connectTimedOut } from '../limits/refused-connection-log.js';
+
+/** Sockets that start per event-loop iteration, so that connected clients are served in between. */
+const BATCH = 8;
+/** Under backpressure, a batch still starts at this interval: the queued logins may be those of another listener. */
+const BACKPRESSURE_INTERVAL_MS = 250;
+const YIELDING_MS_MAX = 60_000;
+
+export interface WaitingSocket {
+  start(): void;
+  /** Closes the socket, and logs the reason if there is one. */
+  close(why?: string): void;
+}
+
+export interface Place {
+  /** Called when bytes have arrived. */
+  onBytes(): void;
+  /** Called when the client has given up. */
+  leave(): void;
+}
+
+interface AdmissionQueueDeps {
+  readonly clock: Clock;
+  /** The time for a socket's first bytes, and what they are, for the log. */
+  readonly timeoutMs: number;
+  readonly awaited: string;
+  readonly yieldAfterMs: number;
+  /** Default: unlimited. */
+  readonly allowance?: LoginAllowance | undefined;
+  readonly backpressure?: LoginBackpressure | undefined;
+}
+
+interface Entry {
+  readonly socket: WaitingSocket;
+  timer: Timer;
+  /** When its first bytes arrived. Only then is it in the list. */
+  sinceMs: number | undefined;
+  older: Entry | undefined;
+  newer: Entry | undefined;
+}
+
+/** Its length is bounded by the listener's limit of open sockets. */
+export class AdmissionQueue {
+  readonly #deps: AdmissionQueueDeps;
+  readonly #entries = new Set<Entry>();
+  #newest: Entry | undefined;
+  /** The oldest entry that is not known to have yielded. */
+  #next: Entry | undefined;
+  #isScheduled = false;
+
+  constructor(deps: AdmissionQueueDeps) {
+    this.#deps = deps;
+  }
+
+  /** Returns whether a new socket may start at once. If not, the caller must add it. */
+  admitsAtOnce(): boolean {
+    return this.#newest === undefined && (this.#deps.allowance?.take() ?? true);
+  }
+
+  add(socket: WaitingSocket): Place {
+    const { clock, timeoutMs, awaited } = this.#deps;
+    const timer = clock.setTimer(timeoutMs, () => this.#close(entry, connectTimedOut(awaited)));
+    const entry: Entry = { socket, timer, sinceMs: undefined, older: undefined, newer: undefined };
+    this.#entries.add(entry);
+    return { onBytes: () => this.#enqueue(entry), leave: () => this.#remove(entry) };
+  }
+
+  /** Closes all waiting sockets. */
+  close(): void {
+    for (const entry of this.#entries) this.#close(entry);
+  }
+
+  #enqueue(entry: Entry): void {
+    if (entry.sinceMs !== undefined || !this.#entries.has(entry)) return;
+    const { clock, yieldAfterMs, awaited } = this.#deps;
+    entry.timer.cancel();
+    entry.timer = clock.setTimer(yieldAfterMs + YIELDING_MS_MAX, () =>
+      this.#close(
+        entry,
+        `a client was turned away before ${awaited}: too many logins are queued. It can connect again`,
+      ),
+    );
+    entry.sinceMs = clock.now();
+    entry.older = this.#newest;
+    if (this.#newest !== undefined) this.#newest.newer = entry;
+    this.#newest = entry;
+    this.#next ??= entry;
+    this.#schedule();
+  }
+
+  #close(entry: Entry, why?: string): void {
+    this.#remove(entry);
+    entry.socket.close(why);
+  }
+
+  #remove(entry: Entry): void {
+    if (!this.#entries.delete(entry)) return;
+    const { older, newer, timer } = entry;
+    timer.cancel();
+    if (older !== undefined) older.newer = newer;
+    if (newer !== undefined) newer.older = older;
+    if (this.#newest === entry) this.#newest = older;
+    if (this.#next === entry) this.#next = newer;
+    entry.older = undefined;
+    entry.newer = undefined;
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#newest === undefined) return;
+    this.#isScheduled = true;
+    const { clock, backpressure, allowance } = this.#deps;
+    if (backpressure?.isOn) {
+      const resume = (): void => {
+        timer.cancel();
+        unwatch();
+        clock.setImmediate(this.#startBatch);
+      };
+      const timer = clock.setTimer(BACKPRESSURE_INTERVAL_MS, resume);
+      const unwatch = backpressure.watch(resume);
+    } else if (allowance?.isSpent) allowance.onceGranted(this.#startBatch);
+    else clock.setImmediate(this.#startBatch);
+  }
+
+  readonly #startBatch = (): void => {
+    const { clock, yieldAfterMs, allowance } = this.#deps;
+    const yieldedUntilMs = clock.now() - yieldAfterMs;
+    while (this.#next?.sinceMs !== undefined && this.#next.sinceMs <= yieldedUntilMs) this.#next = this.#next.newer;
+    for (let started = 0; started < BATCH; started++) {
+      const entry = this.#next ?? this.#newest;
+      if (entry === undefined || allowance?.take() === false) break;
+      this.#remove(entry);
+      entry.socket.start();
+    }
+    this.#isScheduled = false;
+    this.#schedule();
+  };
+}
