@@ -12,7 +12,7 @@ export interface BenchContext {
   readonly earlier?: string;
   /** How often `mqtt` and `sessions` repeat a measurement within a round. */
   readonly passes: number;
-  /** The selected workloads of `mqtt`, `payloads` or `large-clients`; undefined selects all. */
+  /** The selected workloads of `mqtt`, `payloads`, `large-clients` or `connected-fleet`; undefined selects all. */
   readonly scenarios?: readonly string[];
   /** An empty directory that is removed after the section. */
   readonly scratch: string;
