@@ -3,18 +3,27 @@
 // only for CommonJS.
 import { runInContext } from 'node:vm';
 import { TestEnvironment } from 'jest-environment-node';
+import { measureCost } from './test-costs.mjs';
 
 const BUILT_INS = `Array, ArrayBuffer, BigInt, Boolean, Buffer, DataView, Error, Float64Array, Int32Array, JSON, Map, Math,
   Number, Object, Promise, Reflect, Set, String, Symbol, Uint8Array, Uint32Array`;
 
 export default class Environment extends TestEnvironment {
+  #recordCost;
+
   constructor(config, context) {
     process.chdir(config.projectConfig.rootDir); // one Jest process runs the tests of several packages
     super(config, context);
+    this.#recordCost = measureCost(context.testPath);
   }
 
   async setup() {
     await super.setup();
     runInContext(`const { ${BUILT_INS} } = globalThis;`, this.getVmContext());
+  }
+
+  async teardown() {
+    await super.teardown();
+    this.#recordCost();
   }
 }
