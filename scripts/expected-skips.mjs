@@ -1,11 +1,25 @@
 // The tests that are skipped even on a machine that has every tool.
 
+/** For each driver, the requirements of the storage conformance suite that it does not meet. */
+const UNMET_REQUIREMENTS = {
+  memory: ['manyOpeners', 'manyWriters', 'persistent'],
+  'shared memory storage': ['openAt', 'persistent'],
+  level: ['manyOpeners', 'manyWriters', 'openAt'],
+  'several storages as one': ['manyOpeners', 'manyWriters', 'openAt'],
+  postgres: ['openAt'],
+  redis: ['openAt'],
+  s3: ['groupGenerations', 'manyWriters', 'openAt'],
+  'the journal, one node': ['manyOpeners', 'openAt'],
+  'a remote journal': ['openAt'],
+  'three replicated journals': ['givenClock', 'openAt'],
+};
+
 const EXPECTED = [
   // Skipped only in the run beside peers.
   /\[alone: /,
-  // The storage conformance suite skips what a driver does not claim.
-  /shard storage on .* (reopening|retention|keeps timestamps monotonic|the full value range of offsets) /,
-  /shard storage on .* (retains the latest record|treats an empty payload as a tombstone|keeps one record per key)/,
+  ...Object.entries(UNMET_REQUIREMENTS).map(
+    ([driver, requirements]) => new RegExp(`shard storage on ${driver} .* \\[needs (${requirements.join('|')})\\]$`),
+  ),
 ];
 
 /** Returns the names of the other skipped tests in the Jest results of one file. */

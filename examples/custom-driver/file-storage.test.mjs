@@ -8,6 +8,7 @@ describeShardStorage('a JSON file', {
   runner,
   open: async (directory) => new FileStorage(directory),
   persistent: true,
+  unsupportedCapabilities: ['compaction', 'groupGenerations', 'idempotentAppend', 'manyWriters', 'readByTag'],
   largestPayloadBytes: 100_000,
   raceRounds: 10,
 });

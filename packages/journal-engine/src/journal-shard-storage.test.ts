@@ -1,17 +1,16 @@
-import { jest } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { describeShardStorage } from '@robustmq/storage-adapter/suite';
 import { nodeDisk } from '@robustmq/wal';
 import { startJournal } from './start-journal.js';
 
 // Hundreds of syncs are slow on a busy machine. No test here waits for a timer.
-jest.setTimeout(60_000);
 
 /** The metadata outlives the journal, so there is one instance per directory. */
 const metas = new Map<string, MemoryMeta>();
 
 describeShardStorage('the journal, one node', {
   persistent: true,
+  unsupportedCapabilities: [],
   clock: 'given',
   open: async (directory, clock) => {
     const meta = metas.get(directory) ?? createMemoryMeta({ clock });

@@ -1,4 +1,3 @@
-import { jest } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { type ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { describeShardStorage } from '@robustmq/storage-adapter/suite';
@@ -8,7 +7,6 @@ import { JournalServer, remoteOf } from './rpc-server.js';
 import { SharedNodes } from './shared-nodes.js';
 
 // Hundreds of syncs are slow on a busy machine.
-jest.setTimeout(60_000);
 
 /** Timeouts in milliseconds that allow for the largest record. */
 const PATIENCE = { appendTimeoutMs: 60_000, requestTimeoutMs: 60_000, attemptTimeoutMs: 30_000 };
@@ -38,6 +36,7 @@ const nodes = new SharedNodes();
 
 describeShardStorage('a remote journal', {
   persistent: true,
+  unsupportedCapabilities: [],
   clock: 'given',
   openers: 'many',
   raceRounds: 50,

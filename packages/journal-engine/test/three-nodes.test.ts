@@ -1,7 +1,6 @@
 // Runs the storage contract against three journals that replicate over real sockets.
 
 import path from 'node:path';
-import { jest } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
 import type { ShardStorage } from '@robustmq/storage-adapter';
@@ -14,7 +13,6 @@ import { CLUSTER, JournalServer, newServer, remoteOf } from './rpc-server.js';
 import { SharedNodes } from './shared-nodes.js';
 
 // Hundreds of syncs on three disks are slow on a busy machine.
-jest.setTimeout(120_000);
 
 const NODES = [1, 2, 3] as const;
 /** Timeouts in milliseconds that allow for the largest record. */
@@ -86,6 +84,7 @@ async function open(directory: string): Promise<ShardStorage> {
 
 describeShardStorage('three replicated journals', {
   persistent: true,
+  unsupportedCapabilities: [],
   openers: 'many',
   raceRounds: 50,
   open,

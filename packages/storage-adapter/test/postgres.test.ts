@@ -29,6 +29,7 @@ withPostgres('postgres', () => {
       return openPostgresStorage({ url: server.url, schema, connectionsMax: 2 }, { clock });
     },
     persistent: true,
+    unsupportedCapabilities: [],
     clock: 'given',
     openers: 'many',
     raceRounds: 50,

@@ -31,6 +31,7 @@ withRedis('redis', () => {
         { clock },
       ),
     persistent: true,
+    unsupportedCapabilities: [],
     clock: 'given',
     openers: 'many',
     raceRounds: 50,

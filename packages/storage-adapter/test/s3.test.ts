@@ -49,6 +49,7 @@ const S3rver = createRequire(import.meta.url)('s3rver') as new (
     open: (directory, clock) =>
       openS3Storage({ ...options(`${path.basename(directory)}/`), retentionIntervalMs: 2_000 }, { clock }),
     persistent: true,
+    unsupportedCapabilities: ['groupGenerations', 'manyWriters'],
     clock: 'given',
     openers: 'many',
     unsupportedNames: ['', '.', '..', `${'a/'.repeat(127)}a`], // MinIO keeps objects in files

@@ -209,7 +209,8 @@ describe('the archive', () => {
       await run('ln', ['-s', join(repositoryRoot, 'node_modules/vitest'), join(directory, 'node_modules')]);
       const report = JSON.parse(await shell(join(directory, 'custom-driver'), 'vitest run --reporter=json'));
       expect(report.numFailedTests).toBe(0);
-      expect(report.numPassedTests).toBeGreaterThan(70);
+      expect(report.numPassedTests + report.numPendingTests).toBeGreaterThan(70);
+      expect(report.numPassedTests).toBeGreaterThan(report.numPendingTests);
     }, 180_000);
 
     it('runs the example leader-election', async () => {

@@ -10,6 +10,7 @@ import { LevelShardStorage } from './level-shard-storage.js';
 describeShardStorage('level', {
   open: (directory, clock) => LevelShardStorage.open({ directory }, { clock }),
   persistent: true,
+  unsupportedCapabilities: ['manyWriters'],
   clock: 'given',
 });
 

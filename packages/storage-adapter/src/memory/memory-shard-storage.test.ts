@@ -9,6 +9,7 @@ describeShardStorage('memory', {
   open: async (_directory, clock) => new MemoryShardStorage({ clock }),
   openAt: async (firstOffset, clock) => new MemoryShardStorage({ clock, firstOffset }),
   persistent: false,
+  unsupportedCapabilities: ['manyWriters'],
   clock: 'given',
 });
 
@@ -21,6 +22,7 @@ describeShardStorage('shared memory storage', {
     return new MemoryShardStorage({ clock, shards });
   },
   persistent: false,
+  unsupportedCapabilities: [],
   clock: 'given',
   openers: 'many',
 });

@@ -17,7 +17,12 @@ const open = async (directory: string, clock: ManualClock): Promise<RoutedShardS
     ],
   });
 
-describeShardStorage('several storages as one', { persistent: true, clock: 'given', open });
+describeShardStorage('several storages as one', {
+  persistent: true,
+  unsupportedCapabilities: ['manyWriters'],
+  clock: 'given',
+  open,
+});
 
 describe('several storages as one', () => {
   it('route each shard by its rule, and lose memory shards with the process', async () => {

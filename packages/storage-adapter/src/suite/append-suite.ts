@@ -160,9 +160,8 @@ export function appendSuite(context: SuiteContext): void {
       expect(await Promise.all(seen)).toEqual([['b'], ['c']]);
     });
 
-    it('reports END_MOVED only once the winning append is readable', async () => {
+    context.itRequiring('conditionalAppend')('reports END_MOVED only once the winning append is readable', async () => {
       const { storage } = context;
-      if (!storage.capabilities.conditionalAppend && !storage.capabilities.manyWriters) return;
       const shard = await context.shard();
       const winner = storage.append(shard, [record('winner')], { ifEnd: 0 });
       expect(await codeOf(storage.append(shard, [record('loser')], { ifEnd: 0 }))).toBe('END_MOVED');

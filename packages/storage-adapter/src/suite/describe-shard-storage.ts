@@ -11,6 +11,7 @@ import { rangeSuite } from './numeric-limits-suite.js';
 import { producerSuite } from './producer-suite.js';
 import { SuiteContext } from './suite-context.js';
 import type { SuiteOptions } from './suite-options.js';
+import { hasCapability, OPTIONAL_CAPABILITIES } from './test-requirements.js';
 import { describe, expect, it, useRunner } from './test-runner.js';
 
 const HALVES = {
@@ -37,6 +38,8 @@ export function describeShardStorage(name: string, options: SuiteOptions): void 
       expect(['replicated-fsync', 'single-fsync', 'bounded-loss', 'memory']).toContain(durability);
       expect(durability === 'memory').toBe(!options.persistent);
       expect(context.storage.state).toBe('open');
+      const missing = OPTIONAL_CAPABILITIES.filter((one) => !hasCapability(context.storage, one));
+      expect(new Set(missing)).toEqual(new Set(options.unsupportedCapabilities ?? missing));
     });
 
     const { half } = options;

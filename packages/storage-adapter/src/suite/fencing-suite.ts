@@ -1,17 +1,16 @@
 import { at } from '@robustmq/stdx/at';
 import type { ShardStorage } from '../contract/shard-storage.js';
 import { codeOf, nextTurn, offset, record, type SuiteContext, texts } from './suite-context.js';
-import { describe, expect, it } from './test-runner.js';
+import { describe, expect } from './test-runner.js';
 
 const keep = { cleanup: 'keep' } as const;
 
 /** Tests fencing of successive exclusive writers. Skipped for storage that only one process can open. */
 export function claimSuite(context: SuiteContext): void {
   describe('claims', () => {
-    const isPrivate = () => context.options.openers !== 'many';
+    const it = context.itRequiring('manyOpeners');
 
     it('reject every kind of write with a lower epoch, and notify the writer once', async () => {
-      if (isPrivate()) return;
       const [first, second] = (await context.openMany(2)) as [ShardStorage, ShardStorage];
       await first.claim(1);
       const shard = await first.createShard('shard', keep);
@@ -55,7 +54,6 @@ export function claimSuite(context: SuiteContext): void {
     });
 
     it('do not affect a storage without a claim', async () => {
-      if (isPrivate()) return;
       const [first, second] = (await context.openMany(2)) as [ShardStorage, ShardStorage];
       const shard = await first.createShard('shard', keep);
       await second.claim(5);
@@ -66,7 +64,6 @@ export function claimSuite(context: SuiteContext): void {
     });
 
     it('show the new writer all earlier acknowledged records, however busy the old writer is', async () => {
-      if (isPrivate()) return;
       const writers = await context.openMany(3);
       const shard = await context.shard();
       const acknowledged: string[] = [];
@@ -112,8 +109,7 @@ export function claimSuite(context: SuiteContext): void {
       }
     }, 60_000);
 
-    it('survive a restart', async () => {
-      if (isPrivate() || !context.options.persistent) return;
+    context.itRequiring('manyOpeners', 'persistent')('survive a restart', async () => {
       await context.storage.claim(3);
       const shard = await context.shard();
       const again = await context.reopen();

@@ -1,2 +1,2 @@
 export { describeShardStorage } from './describe-shard-storage.js';
-export type { SuiteOptions, TestRunner } from './suite-options.js';
+export type { OptionalCapability, SuiteOptions, TestRunner } from './suite-options.js';

@@ -30,17 +30,15 @@ export function findSuite(context: SuiteContext): void {
       expect(await context.storage.offsetAtTime(shard, 0)).toBe(40);
     });
 
-    if (context.options.clock === 'given') {
-      it('uses the injected clock for timestamps', async () => {
-        const shard = await context.shard();
-        const before = context.clock.wallTime();
-        await context.append(shard, 'a');
-        context.clock.advance(5000);
-        await context.append(shard, 'b');
-        expect((await context.readAll(shard)).map(({ timestampMs }) => timestampMs)).toEqual([before, before + 5000]);
-        expect(await context.storage.offsetAtTime(shard, before + 1)).toBe(1);
-      });
-    }
+    context.itRequiring('givenClock')('uses the injected clock for timestamps', async () => {
+      const shard = await context.shard();
+      const before = context.clock.wallTime();
+      await context.append(shard, 'a');
+      context.clock.advance(5000);
+      await context.append(shard, 'b');
+      expect((await context.readAll(shard)).map(({ timestampMs }) => timestampMs)).toEqual([before, before + 5000]);
+      expect(await context.storage.offsetAtTime(shard, before + 1)).toBe(1);
+    });
   });
 
   describe('by key', () => {
@@ -96,16 +94,17 @@ export function findSuite(context: SuiteContext): void {
     });
   });
 
-  describe('compaction', () => {
-    const compact: ShardConfig = { cleanup: 'compact' };
-    const compacted = context.options.compacts === 'later' ? it.skip : it;
+  it('accepts a compacted shard, or reports NOT_SUPPORTED', async () => {
+    const outcome = await codeOf(context.shard('compacted', { cleanup: 'compact' }));
+    expect(outcome).toBe(context.storage.capabilities.compaction ? 'resolved' : 'NOT_SUPPORTED');
+  });
 
-    compacted('retains the latest record of every key and reads across gaps, or reports NOT_SUPPORTED', async () => {
+  describe('compaction', () => {
+    const it = context.itRequiring('promptCompaction', 'compaction');
+    const compact: ShardConfig = { cleanup: 'compact' };
+
+    it('retains the latest record of every key and reads across gaps', async () => {
       const { storage } = context;
-      if (!storage.capabilities.compaction) {
-        expect(await codeOf(context.shard('compacted', compact))).toBe('NOT_SUPPORTED');
-        return;
-      }
       const shard = await context.shard('compacted', compact);
       await storage.append(shard, [record('a1', { key: 'a', tags: ['t'] }), record('no key')]);
       await storage.append(shard, [record('b1', { key: 'b' }), record('b2', { key: 'b' }), record('c1', { key: 'c' })]);
@@ -128,9 +127,8 @@ export function findSuite(context: SuiteContext): void {
       expect(await storage.offsetAtTime(shard, 0)).toBe(1);
     });
 
-    compacted('treats an empty payload as a tombstone, which is removed later', async () => {
+    it('treats an empty payload as a tombstone, which is removed later', async () => {
       const { storage } = context;
-      if (!storage.capabilities.compaction) return;
       const shard = await context.shard('compacted', { ...compact, tombstoneMs: TOMBSTONE_FOR_MS });
       await storage.append(shard, [record('a1', { key: 'a' }), record('b1', { key: 'b' }), record('c1', { key: 'c' })]);
       await storage.append(shard, [record('', { key: 'a', tags: ['t'] }), record('', { key: 'b' }), record('')]);
@@ -158,9 +156,8 @@ export function findSuite(context: SuiteContext): void {
       expect(await keys()).toEqual(['c=c1', 'undefined=', 'b=b2', 'a=a3']);
     });
 
-    compacted('keeps one record per key over many rounds', async () => {
+    it('keeps one record per key over many rounds', async () => {
       const { storage } = context;
-      if (!storage.capabilities.compaction) return;
       const shard = await context.shard('compacted', compact);
       for (let round = 0; round < 30; round++) {
         await Promise.all(

@@ -104,19 +104,21 @@ export function lifecycleSuite(context: SuiteContext): void {
       }
     });
 
-    it('are deleted with their group offsets if the driver declares that capability', async () => {
-      const { storage } = context;
-      if (!storage.capabilities.offsetDeletion) return;
-      const shards = [await context.shard('a/jobs'), await context.shard('b/a/jobs')] as const;
-      const groups = ['workers', `long/${'x'.repeat(5000)}`];
-      for (const group of groups)
-        await storage.commitOffsets(
-          group,
-          shards.map((shard) => ({ shard, offset: 3 })),
-        );
-      await storage.deleteShard(shards[0]);
-      expect(await storage.committedOffsetsOf(groups)).toEqual(groups.map(() => [{ shard: shards[1], offset: 3 }]));
-    });
+    context.itRequiring('offsetDeletion')(
+      'are deleted with their group offsets if the driver declares that capability',
+      async () => {
+        const { storage } = context;
+        const shards = [await context.shard('a/jobs'), await context.shard('b/a/jobs')] as const;
+        const groups = ['workers', `long/${'x'.repeat(5000)}`];
+        for (const group of groups)
+          await storage.commitOffsets(
+            group,
+            shards.map((shard) => ({ shard, offset: 3 })),
+          );
+        await storage.deleteShard(shards[0]);
+        expect(await storage.committedOffsetsOf(groups)).toEqual(groups.map(() => [{ shard: shards[1], offset: 3 }]));
+      },
+    );
 
     it('reject invalid names', async () => {
       for (const name of ['', '/a', 'a/', 'a b', 'ü', 'a\n', 'x'.repeat(256)])
@@ -209,7 +211,7 @@ export function lifecycleSuite(context: SuiteContext): void {
   });
 
   describe('generations of a group', () => {
-    const areCompared = () => context.storage.capabilities.groupGenerations === true;
+    const it = context.itRequiring('groupGenerations');
     const sevenIn = async (generation: number) => {
       const shard = await context.shard();
       await context.storage.commitOffsets('g', [{ shard, offset: offset(7) }], { generation });
@@ -217,7 +219,6 @@ export function lifecycleSuite(context: SuiteContext): void {
     };
 
     it('reject a replaced consumer, and one without a generation', async () => {
-      if (!areCompared()) return;
       const shard = await sevenIn(3);
       const { storage } = context;
       const late = [{ shard, offset: offset(1) }];
@@ -231,7 +232,6 @@ export function lifecycleSuite(context: SuiteContext): void {
     });
 
     it('start with an empty commit, and end with the group', async () => {
-      if (!areCompared()) return;
       const shard = await sevenIn(0);
       const { storage } = context;
       const late = [{ shard, offset: offset(1) }];
@@ -245,7 +245,6 @@ export function lifecycleSuite(context: SuiteContext): void {
     });
 
     it('fence each other across storages, so that only the latest consumer changes the offsets', async () => {
-      if (!areCompared()) return;
       const members = await context.openMany(3);
       const shard = await context.shard();
       let late: Promise<string>[] = [];
@@ -282,8 +281,9 @@ export function lifecycleSuite(context: SuiteContext): void {
     });
   });
 
-  const persistent = context.options.persistent ? describe : describe.skip;
-  persistent('reopening', () => {
+  describe('reopening', () => {
+    const it = context.itRequiring('persistent');
+
     it('recovers records, shards, groups and producers unchanged', async () => {
       const config: ShardConfig = { cleanup: 'delete', retentionBytes: 1_000_000 };
       const shard = await context.shard('kept', config);
@@ -329,21 +329,24 @@ export function lifecycleSuite(context: SuiteContext): void {
     });
   });
 
-  const persistentAndTimed = context.options.persistent && context.options.clock === 'given' ? it : it.skip;
-  persistentAndTimed('keeps timestamps monotonic if the clock was set back meanwhile', async () => {
-    const shard = await context.shard();
-    context.clock.advance(60_000);
-    await context.append(shard, 'late');
-    const earlier = new ManualClock({ wallTimeMs: context.clock.wallTime() - 30_000 });
-    await context.reopen(earlier);
-    await context.append(shard, 'earlier by the clock');
-    const [first, second] = await context.readAll(shard);
-    expect(second?.timestampMs).toBe(first?.timestampMs);
-    expect(await context.storage.offsetAtTime(shard, first?.timestampMs ?? 0)).toBe(0);
-  });
+  context.itRequiring('persistent', 'givenClock')(
+    'keeps timestamps monotonic if the clock was set back meanwhile',
+    async () => {
+      const shard = await context.shard();
+      context.clock.advance(60_000);
+      await context.append(shard, 'late');
+      const earlier = new ManualClock({ wallTimeMs: context.clock.wallTime() - 30_000 });
+      await context.reopen(earlier);
+      await context.append(shard, 'earlier by the clock');
+      const [first, second] = await context.readAll(shard);
+      expect(second?.timestampMs).toBe(first?.timestampMs);
+      expect(await context.storage.offsetAtTime(shard, first?.timestampMs ?? 0)).toBe(0);
+    },
+  );
 
-  const timed = context.options.clock === 'given' ? describe : describe.skip;
-  timed('retention', () => {
+  describe('retention', () => {
+    const it = context.itRequiring('givenClock');
+
     it('drops the oldest records by age', async () => {
       const shard = await context.shard('aged', { cleanup: 'delete', retentionMs: 600_000 });
       const kept = await context.shard('kept', { cleanup: 'keep' });

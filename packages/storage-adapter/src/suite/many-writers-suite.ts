@@ -2,31 +2,25 @@ import { at } from '@robustmq/stdx/at';
 import type { Offset } from '../contract/record.js';
 import type { ShardStorage } from '../contract/shard-storage.js';
 import { codeOf, nextTurn, offset, record, type SuiteContext, texts } from './suite-context.js';
+import { hasCapability } from './test-requirements.js';
 import { describe, expect, it } from './test-runner.js';
 
 const keep = { cleanup: 'keep' } as const;
 
 /** Tests concurrent named writers and conditional appends. */
 export function manyWritersSuite(context: SuiteContext): void {
-  const isSupported = () => context.storage.capabilities.manyWriters === true;
-  const isConditional = () => isSupported() || context.storage.capabilities.conditionalAppend === true;
-  const isShared = () => isSupported() && context.options.openers === 'many';
-
   describe('concurrent writers', () => {
-    it('are rejected by drivers without support for them', async () => {
-      if (isSupported()) return;
-      const shard = await context.shard();
+    it('need valid names and epochs, or are rejected with NOT_SUPPORTED', async () => {
       const { storage } = context;
-      expect(await codeOf(storage.claim({ writer: 'a', epoch: 1 }))).toBe('NOT_SUPPORTED');
-      expect(await codeOf(storage.fence({ writer: 'a', epoch: 1 }))).toBe('NOT_SUPPORTED');
-      const conditional = await codeOf(storage.append(shard, [record('a')], { ifEnd: offset(1) }));
-      expect(conditional).toBe(isConditional() ? 'END_MOVED' : 'NOT_SUPPORTED');
-      await storage.append(shard, [record('a')]);
-    });
-
-    it('need valid names and epochs', async () => {
-      if (!isSupported()) return;
-      const { storage } = context;
+      if (!hasCapability(storage, 'manyWriters')) {
+        const shard = await context.shard();
+        expect(await codeOf(storage.claim({ writer: 'a', epoch: 1 }))).toBe('NOT_SUPPORTED');
+        expect(await codeOf(storage.fence({ writer: 'a', epoch: 1 }))).toBe('NOT_SUPPORTED');
+        const conditional = await codeOf(storage.append(shard, [record('a')], { ifEnd: offset(1) }));
+        expect(conditional).toBe(hasCapability(storage, 'conditionalAppend') ? 'END_MOVED' : 'NOT_SUPPORTED');
+        await storage.append(shard, [record('a')]);
+        return;
+      }
       for (const claim of [
         { writer: '', epoch: 1 },
         { writer: 'a b', epoch: 1 },
@@ -37,9 +31,12 @@ export function manyWritersSuite(context: SuiteContext): void {
         expect(await codeOf(storage.fence(claim))).toBe('INVALID_ARGUMENT');
       }
     });
+  });
+
+  describe('concurrent writers with separate storages', () => {
+    const it = context.itRequiring('manyWriters', 'manyOpeners');
 
     it('are fenced only by a later instance with the same name', async () => {
-      if (!isShared()) return;
       const [first, beside, again] = (await context.openMany(3)) as [ShardStorage, ShardStorage, ShardStorage];
       const told: string[] = [];
       const tell = (name: string) => (error: { code: string }) => told.push(`${name} ${error.code}`);
@@ -84,7 +81,6 @@ export function manyWritersSuite(context: SuiteContext): void {
     });
 
     it('are all fenced by an exclusive claim', async () => {
-      if (!isShared()) return;
       const [first, second, only] = (await context.openMany(3)) as [ShardStorage, ShardStorage, ShardStorage];
       await first.claim({ writer: 'a', epoch: 1 });
       await second.claim({ writer: 'b', epoch: 5 });
@@ -102,7 +98,6 @@ export function manyWritersSuite(context: SuiteContext): void {
     });
 
     it('can be fenced by another writer, whose own claim is unchanged', async () => {
-      if (!isShared()) return;
       const [gone, stays] = (await context.openMany(2)) as [ShardStorage, ShardStorage];
       await gone.claim({ writer: 'a', epoch: 1 });
       await stays.claim({ writer: 'b', epoch: 2 });
@@ -120,7 +115,6 @@ export function manyWritersSuite(context: SuiteContext): void {
     });
 
     it('lose no acknowledged record when they are fenced under load', async () => {
-      if (!isShared()) return;
       const storages = await context.openMany(4);
       const shard = await context.shard();
       const acknowledged: string[][] = storages.map(() => []);
@@ -167,8 +161,9 @@ export function manyWritersSuite(context: SuiteContext): void {
   });
 
   describe('appends with ifEnd', () => {
+    const it = context.itRequiring('conditionalAppend');
+
     it('succeed only if the log end has not moved', async () => {
-      if (!isConditional()) return;
       const shard = await context.shard();
       const append = (text: string, ifEnd: number) =>
         // includes an invalid offset
@@ -185,7 +180,6 @@ export function manyWritersSuite(context: SuiteContext): void {
     });
 
     it('account for appends in flight on the same storage', async () => {
-      if (!isConditional()) return;
       const shard = await context.shard();
       const results = await Promise.all([
         codeOf(context.storage.append(shard, [record('a')])),
@@ -196,25 +190,25 @@ export function manyWritersSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard))).toEqual(['a', 'b']);
     });
 
-    it('return the original result when their producer retries', async () => {
-      if (!context.storage.capabilities.idempotentAppend) return;
-      if (!isConditional()) return;
-      const shard = await context.shard();
-      const append = (sequence: number, ifEnd: number) =>
-        context.storage.append(shard, [record(`${sequence}`)], {
-          producer: { id: 'p', epoch: 1, sequence },
-          ifEnd: offset(ifEnd),
-        });
-      expect(await append(0, 0)).toEqual({ firstOffset: 0, lastOffset: 0 });
-      await context.append(shard, 'other');
-      expect(await append(0, 0)).toEqual({ firstOffset: 0, lastOffset: 0 });
-      expect(await codeOf(append(1, 1))).toBe('END_MOVED');
-      expect(await append(1, 2)).toEqual({ firstOffset: 2, lastOffset: 2 }); // the rejected append had no effect
-      expect(texts(await context.readAll(shard))).toEqual(['0', 'other', '1']);
-    });
+    context.itRequiring('idempotentAppend', 'conditionalAppend')(
+      'return the original result when their producer retries',
+      async () => {
+        const shard = await context.shard();
+        const append = (sequence: number, ifEnd: number) =>
+          context.storage.append(shard, [record(`${sequence}`)], {
+            producer: { id: 'p', epoch: 1, sequence },
+            ifEnd: offset(ifEnd),
+          });
+        expect(await append(0, 0)).toEqual({ firstOffset: 0, lastOffset: 0 });
+        await context.append(shard, 'other');
+        expect(await append(0, 0)).toEqual({ firstOffset: 0, lastOffset: 0 });
+        expect(await codeOf(append(1, 1))).toBe('END_MOVED');
+        expect(await append(1, 2)).toEqual({ firstOffset: 2, lastOffset: 2 }); // the rejected append had no effect
+        expect(texts(await context.readAll(shard))).toEqual(['0', 'other', '1']);
+      },
+    );
 
-    it('let one of several win at each end', async () => {
-      if (!isSupported()) return;
+    context.itRequiring('manyWriters')('let one of several win at each end', async () => {
       const storages = await context.openMany(4);
       const shard = await context.shard();
       const counts = await Promise.all(storages.map(async (storage, writer) => await count(storage, writer)));

@@ -34,8 +34,7 @@ const GROUP_LENGTHS = [3_824, 3_825, 4_050, 4_076, 4_077];
 /** Tests each value's full range, and that all drivers reject out-of-range values with the same code. */
 export function rangeSuite(context: SuiteContext): void {
   describe('the full value range', () => {
-    it('of a producer: its epoch, its sequence and its id', async () => {
-      if (!context.storage.capabilities.idempotentAppend) return;
+    context.itRequiring('idempotentAppend')('of a producer: its epoch, its sequence and its id', async () => {
       const shard = await context.shard();
       const append = (id: string, epoch: number, sequence: number) =>
         context.storage.append(shard, [record(`${epoch}/${sequence}`)], { producer: { id, epoch, sequence } });
@@ -103,8 +102,7 @@ export function rangeSuite(context: SuiteContext): void {
         expect(await codeOf(context.storage.append(shard, [record('x', parts)]))).toBe('INVALID_ARGUMENT');
     });
 
-    it('of a tag among others with the same prefix', async () => {
-      if (!context.storage.capabilities.readByTag) return;
+    context.itRequiring('readByTag')('of a tag among others with the same prefix', async () => {
       const shard = await context.shard();
       const tags = Array.from({ length: 600 }, (_, i) => `a\0${i}`);
       await context.storage.append(
@@ -222,8 +220,7 @@ export function rangeSuite(context: SuiteContext): void {
       }
     });
 
-    it('of claims', async () => {
-      if (context.options.openers !== 'many') return;
+    context.itRequiring('manyOpeners')('of claims', async () => {
       const [one, two] = await context.openMany(2);
       const shard = await context.shard();
       let holder = one;
@@ -239,8 +236,7 @@ export function rangeSuite(context: SuiteContext): void {
     });
 
     const { openAt } = context.options;
-    const far = openAt === undefined ? it.skip : it;
-    far('of offsets that start near the maximum', async () => {
+    context.itRequiring('openAt')('of offsets that start near the maximum', async () => {
       const first = offset(MOST - 4);
       await using storage = await (openAt ?? none)(first, context.clock);
       const shard = (await storage.createShard('far', { cleanup: 'keep' })) satisfies ShardId;

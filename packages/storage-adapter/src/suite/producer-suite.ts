@@ -1,6 +1,6 @@
 import { at } from '@robustmq/stdx/at';
 import { codeOf, record, type SuiteContext, texts } from './suite-context.js';
-import { describe, expect, it } from './test-runner.js';
+import { describe, expect } from './test-runner.js';
 
 const WRITERS = 16;
 const writers = Array.from({ length: WRITERS }, (_, writer) => writer);
@@ -8,11 +8,10 @@ const writers = Array.from({ length: WRITERS }, (_, writer) => writer);
 /** Tests idempotent appends. */
 export function producerSuite(context: SuiteContext): void {
   describe('producers', () => {
+    const it = context.itRequiring('idempotentAppend');
     const producer = (epoch: number, sequence: number, id = 'p') => ({ producer: { id, epoch, sequence } });
-    const unlessSupported = () => !context.storage.capabilities.idempotentAppend;
 
     it('get the same offsets for a repeated batch, which is stored once', async () => {
-      if (unlessSupported()) return;
       const shard = await context.shard();
       const { storage } = context;
       const first = await storage.append(shard, [record('a'), record('b')], producer(1, 0));
@@ -25,7 +24,6 @@ export function producerSuite(context: SuiteContext): void {
     });
 
     it('may retry a batch while the first attempt is in flight', async () => {
-      if (unlessSupported()) return;
       const shard = await context.shard();
       const tries = await Promise.all(
         Array.from({ length: 8 }, () => context.storage.append(shard, [record('once')], producer(1, 0))),
@@ -35,7 +33,6 @@ export function producerSuite(context: SuiteContext): void {
     });
 
     it('may retry their last five batches', async () => {
-      if (unlessSupported()) return;
       const shard = await context.shard();
       for (let i = 0; i < 9; i++) await context.storage.append(shard, [record(String(i))], producer(1, i));
       for (let i = 4; i < 9; i++) {
@@ -46,7 +43,6 @@ export function producerSuite(context: SuiteContext): void {
     });
 
     it('are rejected if they skip a sequence or use a replaced epoch', async () => {
-      if (unlessSupported()) return;
       const shard = await context.shard();
       const append = (epoch: number, sequence: number) =>
         codeOf(context.storage.append(shard, [record(`${epoch}/${sequence}`)], producer(epoch, sequence)));
@@ -61,7 +57,6 @@ export function producerSuite(context: SuiteContext): void {
     });
 
     it('are rejected if they repeat a sequence with a different record count', async () => {
-      if (unlessSupported()) return;
       const shard = await context.shard();
       const { storage } = context;
       await storage.append(shard, [record('a'), record('b')], producer(1, 0));
@@ -71,7 +66,6 @@ export function producerSuite(context: SuiteContext): void {
     });
 
     it('race for a shard, 16 at a time: one wins every round, and the others cannot write after it', async () => {
-      if (unlessSupported()) return;
       const shard = await context.shard();
       const storages = await context.openMany(WRITERS);
       const expected: string[] = [];
@@ -97,7 +91,6 @@ export function producerSuite(context: SuiteContext): void {
     }, 400_000); // thousands of sequential transactions, possibly on a busy machine
 
     it('race with the same batch, 16 at a time: it is stored once, and all get its offsets', async () => {
-      if (unlessSupported()) return;
       const shard = await context.shard();
       const storages = await context.openMany(WRITERS);
       for (let sequence = 0; sequence < 20; sequence++) {
@@ -113,7 +106,6 @@ export function producerSuite(context: SuiteContext): void {
     });
 
     it('are independent of each other and of other shards', async () => {
-      if (unlessSupported()) return;
       const [one, two] = [await context.shard('one'), await context.shard('two')];
       const { storage } = context;
       await storage.append(one, [record('p')], producer(5, 0));

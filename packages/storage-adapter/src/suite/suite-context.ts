@@ -7,6 +7,7 @@ import { parseOffset } from '../contract/argument-validation.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
 import type { ReadOptions, ShardConfig, ShardStorage } from '../contract/shard-storage.js';
 import type { SuiteOptions } from './suite-options.js';
+import { type DefineTest, defineTestIf, type Requirement } from './test-requirements.js';
 import { afterEach, beforeEach, expect } from './test-runner.js';
 
 const IO_TIMEOUT_MS = 30_000;
@@ -60,6 +61,11 @@ export class SuiteContext {
   get storage(): ShardStorage {
     assert(this.#storage, 'the storage is opened before each test');
     return this.#storage;
+  }
+
+  /** Returns a replacement for `it`, which skips its tests unless the driver meets all requirements. */
+  itRequiring(...requirements: readonly Requirement[]): DefineTest {
+    return defineTestIf(requirements, this);
   }
 
   /** Closes and reopens the storage, by default with the same clock. */

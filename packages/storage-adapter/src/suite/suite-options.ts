@@ -7,6 +7,16 @@ export type TestRunner = Readonly<
   Record<'describe' | 'it' | 'expect' | 'beforeEach' | 'afterEach', (...args: never[]) => unknown>
 >;
 
+/** The capabilities without which some tests do not apply. */
+export type OptionalCapability =
+  | 'compaction'
+  | 'conditionalAppend'
+  | 'groupGenerations'
+  | 'idempotentAppend'
+  | 'manyWriters'
+  | 'offsetDeletion'
+  | 'readByTag';
+
 export interface SuiteOptions {
   /** Opens storage in a directory. It is called again with the same directory to reopen it. */
   readonly open: (directory: string, clock: ManualClock) => Promise<ShardStorage>;
@@ -38,6 +48,11 @@ export interface SuiteOptions {
    * none.
    */
   readonly unsupportedNames?: readonly string[];
+  /**
+   * The capabilities that the driver lacks. Their tests are reported as skipped, and the suite checks this list. Default:
+   * those tests do nothing, and count as passed.
+   */
+  readonly unsupportedCapabilities?: readonly OptionalCapability[];
   /** @deprecated Use `unsupportedNames`. */
   readonly refusedNames?: readonly string[];
   /** Opens storage whose shards start at an offset, if the driver supports that. Default: those tests are skipped. */
