@@ -2,10 +2,8 @@
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { ConfiguredServer, type Services, startServices } from './configured-server.js';
-
-jest.setTimeout(60_000);
 
 let services: Services;
 beforeAll(async () => {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
+import { until } from '@robustmq/stdx/internal/waits';
 import { ScriptedBroker } from './scripted-broker.js';
 import { TwoBrokers, taken, texts } from './two-brokers.js';
 
@@ -143,7 +144,7 @@ describe('an outbound message', () => {
     for (let count = 1; count <= 20; count++) {
       errorsLeft = count === 1 ? 4 : 1;
       await two.edge.broker.publish({ topicName: 'x', payload: '', qos: 1 });
-      while (stats.sent + stats.refused < count) await two.advance(10_000);
+      await until(() => stats.sent + stats.refused >= count, { step: () => two.advance(10_000) });
     }
     expect(stats).toMatchObject({ sent: 20, refused: 0 });
   });
@@ -270,7 +271,7 @@ describe('an outbound message', () => {
     const all = ['1', 'bad', 'bad too', ...Array.from({ length: 30 }, (_, n) => String(n + 2))];
     for (const payload of all) device.publish({ topicName: 'sensors/a', payload, qos: 1 });
     await two.idle();
-    while (two.bridge.state.kind !== 'held') await two.advance(60_000);
+    await until(() => two.bridge.state.kind === 'held', { step: () => two.advance(60_000) });
     expect(two.bridge.state).toMatchObject({ why: expect.stringMatching(/on every message$/) });
     expect(texts(refused)).toEqual([]); // unrelated to the messages
     isBroken = false;

@@ -1,14 +1,12 @@
 // Flips one bit in each kind of file while the journal is down. The journal must never return a wrong record or a log
 // end that hides a loss, and a scrub must find every flip in a segment.
 
-import { describe, expect, it, jest } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { Offset, ShardId } from '@robustmq/storage-adapter';
 import type { RunningJournal } from '../src/start-journal.js';
 import { SimulatedJournal, texts } from './simulated-journal.js';
-
-jest.setTimeout(120_000); // a busy machine
 
 const SEEDS = 300;
 const RECORDS = 40;

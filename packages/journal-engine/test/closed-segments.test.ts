@@ -1,13 +1,11 @@
 // Tests the memory that a node retains for closed segments. There may be thousands, each with 10,000 producers.
 
-import { expect, it, jest } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import { parseShardId, type ShardStorage } from '@robustmq/storage-adapter';
 import { Segment } from '../src/segment/segment.js';
 import type { JournalInstance } from '../src/testing/simulation/sim-journal-node.js';
 import { texts } from './simulated-journal.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
-
-jest.setTimeout(60_000); // a busy machine
 
 const SHARD = parseShardId('s');
 const RECORDS = 40;

@@ -5,8 +5,6 @@ import { parseShardId } from '@robustmq/storage-adapter';
 import type { ReplicaRequest, ReplicaService } from '../src/model/replica-transport.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
-jest.setTimeout(60_000); // a busy machine
-
 const SHARD = parseShardId('s');
 
 it('a shard resumes when the disk that has its committed records returns', async () => {

@@ -3,8 +3,6 @@ import { type Offset, parseShardId } from '@robustmq/storage-adapter';
 import type { SimJournalNode } from '../src/testing/simulation/sim-journal-node.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
-jest.setTimeout(60_000); // a busy machine
-
 const SHARD = parseShardId('s');
 
 const FEW_AT_ONCE = { segmentBytes: 1024, retentionIntervalMs: 100 };

@@ -1,11 +1,9 @@
 // Tests a writer that has been deposed but has not learned of it yet.
 
-import { afterEach, expect, it, jest } from '@jest/globals';
+import { afterEach, expect, it } from '@jest/globals';
 import { decodeShard, encodeRecord, JOURNAL_KEYS } from '../src/model/meta-records.js';
 import { RealNodes } from './real-nodes.js';
 import { texts } from './simulated-journal.js';
-
-jest.setTimeout(60_000); // a busy machine
 
 let nodes: RealNodes;
 afterEach(() => nodes.close());

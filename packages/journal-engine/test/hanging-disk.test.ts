@@ -1,11 +1,9 @@
 // Tests a disk that neither writes nor fails. A write never returns, or returns after the caller has timed out.
 
-import { expect, it, jest } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import { parseShardId, type ShardStorage } from '@robustmq/storage-adapter';
 import type { SimJournalNode } from '../src/testing/simulation/sim-journal-node.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
-
-jest.setTimeout(60_000); // a busy machine
 
 const SHARD = parseShardId('s');
 

@@ -1,8 +1,6 @@
-import { expect, it, jest } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import { parseShardId } from '@robustmq/storage-adapter';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
-
-jest.setTimeout(60_000); // a busy machine
 
 it('an idle shard that moves between nodes leaves nothing on them', async () => {
   const cluster = new SimulatedNodes({ rebalanceDelayMs: 600_000 });

@@ -11,8 +11,6 @@ import { decodeSegment, encodeRecord, JOURNAL_KEYS, type SegmentRecord } from '.
 import { repairJournal } from '../src/repair/repair-disk.js';
 import { readAll, SimulatedJournal, texts } from './simulated-journal.js';
 
-jest.setTimeout(60_000); // a busy machine
-
 const NODE = { clusterName: 'robustmq', nodeId: 1 };
 const RECORDS = 5;
 

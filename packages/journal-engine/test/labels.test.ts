@@ -1,4 +1,4 @@
-import { describe, expect, it, jest } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { createPrng } from '@robustmq/stdx/prng';
 import type { AppendRecord, Offset, ShardConfig, ShardId, StoredRecord } from '@robustmq/storage-adapter';
 import { keyHash, tagHash } from '../src/secondary-index/key-tag-hash.js';
@@ -6,8 +6,6 @@ import { KeyTagIndex } from '../src/secondary-index/key-tag-index.js';
 import { Segment } from '../src/segment/segment.js';
 import type { RunningJournal } from '../src/start-journal.js';
 import { SimulatedJournal } from './simulated-journal.js';
-
-jest.setTimeout(60_000); // a busy machine
 
 const SMALL = {
   segmentBytes: 2048,

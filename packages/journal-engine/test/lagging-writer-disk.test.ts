@@ -1,12 +1,10 @@
 // Tests a writer whose own disk lags, so that the other replicas commit without it.
 
-import { expect, it, jest } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import { parseShardId, type ShardConfig } from '@robustmq/storage-adapter';
 import type { JournalOptions } from '../src/model/options.js';
 import type { JournalInstance } from '../src/testing/simulation/sim-journal-node.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
-
-jest.setTimeout(60_000); // a busy machine
 
 const SHARD = parseShardId('s');
 

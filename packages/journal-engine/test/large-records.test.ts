@@ -1,12 +1,10 @@
 // Tests large records on slow disks.
 
-import { expect, it, jest } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import { parseOffset, parseShardId } from '@robustmq/storage-adapter';
 import type { JournalOptions } from '../src/model/options.js';
 import { SimulatedJournal } from './simulated-journal.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
-
-jest.setTimeout(120_000); // a busy machine
 
 const SHARD = parseShardId('s');
 const RECORD_BYTES = 8 * 2 ** 20;

@@ -1,14 +1,12 @@
 // Tests the permanent loss of nodes and their disks. The survivors continue with their own data.
 
-import { afterEach, expect, it, jest } from '@jest/globals';
+import { afterEach, expect, it } from '@jest/globals';
 import type { Offset, ShardId } from '@robustmq/storage-adapter';
 import { declareNodesLost, lostRanges } from '../src/client/index.js';
 import { OFFSETS_OF_SEGMENT_MAX } from '../src/lost-nodes/node-loss-plan.js';
 import { RealNodes, until } from './real-nodes.js';
 import { Records } from './records.js';
 import { texts } from './simulated-journal.js';
-
-jest.setTimeout(120_000); // a busy machine
 
 const QUICK = { segmentBytes: 2048, auditIntervalMs: 200, livenessMs: 1_000, diskReserveBytes: 0 };
 

@@ -1,14 +1,12 @@
 // Tests lost responses to applied metadata requests. The journal must not assume that an unapplied change succeeded,
 // and every acknowledged record must survive the next startup.
 
-import { expect, it, jest } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { MetaError } from '@robustmq/meta-raft/client';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { startJournal } from '../src/start-journal.js';
 import { readAll, SimulatedJournal } from './simulated-journal.js';
-
-jest.setTimeout(120_000); // a busy machine
 
 const SEEDS = 12;
 const SMALL = {

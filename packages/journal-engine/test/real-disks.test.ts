@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { nodeDisk } from '@robustmq/wal';
 import { type RunningJournal, startJournal } from '../src/start-journal.js';
 import { readAll, texts } from './simulated-journal.js';
@@ -94,7 +95,7 @@ async function appendUntilRefused(journal: RunningJournal, acknowledged: string[
     // rejected by the disk, or because its shard is moving
     const refusal = await appendUntilRefused(journal, acknowledged);
     expect(refusal).toMatchObject({ next: 'later' });
-    while (journal.disks[1]?.shards === 0) await new Promise((resolve) => systemClock.setTimer(20, () => resolve(0)));
+    await until(() => journal.disks[1]?.shards !== 0, { intervalMs: 20 });
     const before = acknowledged.length;
     await appendUntilRefused(journal, acknowledged);
     expect(acknowledged.length).toBeGreaterThan(before + 1000);

@@ -5,6 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
+import { until as pollUntil } from '@robustmq/stdx/internal/waits';
 import { type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { nodeDisk } from '@robustmq/wal';
 import type { JournalNode } from '../src/client/index.js';
@@ -146,8 +147,8 @@ function isMoving(error: unknown): boolean {
 }
 
 /** Only the test timeout limits the wait. */
-export async function until(isTrue: () => Promise<boolean>): Promise<void> {
-  while (!(await isTrue())) await pause();
+export function until(holds: () => Promise<boolean>): Promise<void> {
+  return pollUntil(holds, { intervalMs: 50, timeoutMs: 90_000 });
 }
 
 function pause(): Promise<void> {

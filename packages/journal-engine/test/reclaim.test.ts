@@ -1,6 +1,7 @@
 // Deleting unneeded records from the middle of a shard.
 
 import { expect, it } from '@jest/globals';
+import { until } from '@robustmq/stdx/internal/waits';
 import { createPrng } from '@robustmq/stdx/prng';
 import { parseShardId, type ShardConfig } from '@robustmq/storage-adapter';
 import type { RunningJournal } from '../src/start-journal.js';
@@ -35,7 +36,7 @@ class Fixture extends SimulatedJournal {
     let isDone = false;
     const done = this.journal.storage.reclaimRecords(SHARD, { bounds, examinedTo, urgency: 'urgent' });
     void Promise.allSettled([done]).then(() => (isDone = true));
-    while (!isDone && !isKilled()) await this.clock.advanceAndSettle(20);
+    await until(() => isDone || isKilled(), { step: () => this.clock.advanceAndSettle(20) });
     if (!isKilled()) await done;
   }
 

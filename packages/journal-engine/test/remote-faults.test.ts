@@ -7,6 +7,7 @@ import { credentials } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import {
   type AppendOptions,
   type AppendRecord,
@@ -152,7 +153,7 @@ describe('when the connection breaks', () => {
       return undefined;
     };
     const again = remote.append(shard, [record('once')]);
-    while (seen === 0) await new Promise((resolve) => setImmediate(resolve));
+    await until(() => seen > 0);
     node = (await serve(storage)).node;
     expect(await again).toEqual({ firstOffset: 1, lastOffset: 1 });
     expect(await texts(storage, shard)).toEqual(['before', 'once']);
@@ -221,7 +222,7 @@ describe('when a node rejects a request', () => {
     const refused = codeOf(remote.append(shard, [record('full')]));
     await new Promise((resolve) => setImmediate(resolve));
     const behind = codeOf(remote.append(shard, [record('behind')]));
-    while (started.length < 2) await new Promise((resolve) => setImmediate(resolve));
+    await until(() => started.length >= 2);
     release();
     expect([await refused, await behind]).toEqual(['DISK_FULL', 'DISK_FULL']);
     expect(await remote.append(shard, [record('c')])).toEqual({ firstOffset: 1, lastOffset: 1 });
@@ -237,7 +238,7 @@ describe('when a node rejects a request', () => {
       throw new StorageError('UNAVAILABLE', 'not yet');
     };
     const first = remote.append(shard, [record('first')]);
-    while (refusals === 0) await new Promise((resolve) => setImmediate(resolve));
+    await until(() => refusals > 0);
     const second = remote.append(shard, [record('second')]);
     expect([await first, await second].map(({ firstOffset }) => firstOffset)).toEqual([0, 1]);
     expect(await texts(storage, shard)).toEqual(['first', 'second']);

@@ -4,6 +4,7 @@ import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { Backoff } from '@robustmq/stdx/backoff';
 import { type Clock, ManualClock, systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { createPrng } from '@robustmq/stdx/prng';
 import type { PushFrame, PushReply, PushSink, ReplicaService } from '../src/model/replica-transport.js';
 import { type FollowerOwner, FollowerSender } from '../src/replication/follower-sender.js';
@@ -242,7 +243,7 @@ describe('pushes between journal nodes', () => {
     ended.ends.length = 0;
     ({ address } = await peer());
     const isRefused = () => ended.ends.length > 20;
-    while (follower.ackedBytes < owner.sentBytes && !isRefused()) await new Promise((resolve) => setImmediate(resolve));
+    await until(() => follower.ackedBytes >= owner.sentBytes || isRefused());
     expect(follower.ackedBytes).toBe(owner.sentBytes);
     expect(push.owedBytes).toBe(0);
   });
@@ -276,7 +277,7 @@ describe('pushes between journal nodes', () => {
     stream.send([frame(Buffer.alloc(1))]);
     await heard.until(() => heard.bytes.length === 1);
     stream.close();
-    while (receiver.ended === 0) await new Promise((resolve) => setImmediate(resolve));
+    await until(() => receiver.ended > 0);
     expect(heard.ends).toEqual([]);
   });
 });

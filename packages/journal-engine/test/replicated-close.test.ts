@@ -1,10 +1,8 @@
 // Tests journal nodes that stop while appends are being replicated.
 
-import { afterEach, expect, it, jest } from '@jest/globals';
+import { afterEach, expect, it } from '@jest/globals';
 import { RealNodes } from './real-nodes.js';
 import { texts } from './simulated-journal.js';
-
-jest.setTimeout(60_000); // a busy machine
 
 let nodes: RealNodes;
 afterEach(() => nodes.close());

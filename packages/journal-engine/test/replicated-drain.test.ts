@@ -2,12 +2,10 @@
 
 import fs from 'node:fs/promises';
 import path from 'node:path';
-import { afterEach, expect, it, jest } from '@jest/globals';
+import { afterEach, expect, it } from '@jest/globals';
 import { listJournalNodes, setJournalNodeMode } from '../src/client/index.js';
 import { RealNodes, until } from './real-nodes.js';
 import { Records } from './records.js';
-
-jest.setTimeout(120_000); // a busy machine
 
 const LEAVES = 1;
 

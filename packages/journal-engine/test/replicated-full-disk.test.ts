@@ -1,11 +1,9 @@
 // Tests a live node whose disk accepts no records. Peers take over its shards, and no append fails permanently.
 
-import { expect, it, jest } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import { parseOffset, parseShardId, type StorageError } from '@robustmq/storage-adapter';
 import type { SimJournalNode } from '../src/testing/simulation/sim-journal-node.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
-
-jest.setTimeout(60_000); // a busy machine
 
 const SHARD = parseShardId('s');
 const RESERVE_BYTES = 1_000_000;

@@ -1,14 +1,12 @@
 // Tests idle journal nodes that stop or are replaced. The peers must have all data before the next node stops.
 
-import { afterEach, expect, it, jest } from '@jest/globals';
+import { afterEach, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { excludeJournalNode, forgetJournalNode, listJournalNodes } from '../src/client/index.js';
 import { decodeSegment, decodeShard, JOURNAL_KEYS } from '../src/model/meta-records.js';
 import { RealNodes, until } from './real-nodes.js';
 import { Records } from './records.js';
 import { remoteOf } from './rpc-server.js';
-
-jest.setTimeout(120_000); // a busy machine
 
 const QUICK = { auditIntervalMs: 200, livenessMs: 1_000, repairGraceMs: 0, diskReserveBytes: 0 };
 

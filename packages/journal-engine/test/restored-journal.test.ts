@@ -2,7 +2,7 @@
 
 import fs from 'node:fs/promises';
 import path from 'node:path';
-import { afterEach, expect, it, jest } from '@jest/globals';
+import { afterEach, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
 import { nodeDisk } from '@robustmq/wal';
@@ -12,8 +12,6 @@ import { RealNodes } from './real-nodes.js';
 import { Records } from './records.js';
 import { CLUSTER } from './rpc-server.js';
 import { readAll, texts } from './simulated-journal.js';
-
-jest.setTimeout(120_000); // a busy machine
 
 let nodes: RealNodes;
 afterEach(() => nodes.close());

@@ -1,6 +1,6 @@
 // Tests disks that return with less than they have acknowledged.
 
-import { describe, expect, it, jest } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk, type SimDiskImage } from '@robustmq/wal/testing';
@@ -12,8 +12,6 @@ import { inspectJournal, repairJournal } from '../src/repair/repair-disk.js';
 import { startJournal } from '../src/start-journal.js';
 import type { SimJournalNode } from '../src/testing/simulation/sim-journal-node.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
-
-jest.setTimeout(120_000); // a busy machine
 
 /** Longer than a disk takes to report its position. */
 const REPORTED_MS = 5_000;

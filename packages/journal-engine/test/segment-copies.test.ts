@@ -7,8 +7,6 @@ import type { JournalOptions } from '../src/model/options.js';
 import { segmentFileName } from '../src/segment/segment.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
-jest.setTimeout(60_000); // a busy machine
-
 const SHARD = parseShardId('s');
 
 /** Creates a closed segment on two nodes, for the third node to copy. */

@@ -1,6 +1,6 @@
 // Tests a node with several disks, one of which fills up, fails, is swapped or is missing.
 
-import { describe, expect, it, jest } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
@@ -13,8 +13,6 @@ import { type RunningJournal, startJournal } from '../src/start-journal.js';
 import { MemoryObjectStore } from '../src/testing/memory-object-store.js';
 import { SimMounts } from '../src/testing/simulation/sim-mounts.js';
 import { readAll, texts } from './simulated-journal.js';
-
-jest.setTimeout(60_000); // a busy machine
 
 const MiB = 1 << 20;
 const KEEP: ShardConfig = { cleanup: 'keep' };

@@ -1,11 +1,9 @@
 // Tests a writer that learns late that another node has taken over its shard.
 
-import { expect, it, jest } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import { parseShardId, type ShardStorage } from '@robustmq/storage-adapter';
 import type { JournalInstance } from '../src/testing/simulation/sim-journal-node.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
-
-jest.setTimeout(60_000); // a busy machine
 
 const SHARD = parseShardId('s');
 

@@ -11,8 +11,6 @@ import { startJournal, startJournalNode } from '../src/index.js';
 import { resolveJournalOptions } from '../src/model/options.js';
 import { readAll, SimulatedJournal } from './simulated-journal.js';
 
-jest.setTimeout(60_000); // a busy machine
-
 let directory: string;
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'journal-'));

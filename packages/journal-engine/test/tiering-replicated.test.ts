@@ -3,7 +3,7 @@
 import fs from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
-import { expect, it, jest } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
@@ -12,10 +12,9 @@ import { startJournal } from '../src/start-journal.js';
 import { MemoryObjectStore } from '../src/testing/memory-object-store.js';
 import { GrpcReplicaTransport } from '../src/transport/grpc-replica-transport.js';
 import { REPLICA_SERVICE } from '../src/transport/grpc-service-definitions.js';
+import { until } from './real-nodes.js';
 import { CLUSTER, JournalServer, newServer } from './rpc-server.js';
 import { readAll, texts } from './simulated-journal.js';
-
-jest.setTimeout(120_000); // a busy machine
 
 it('removes the replicas on all nodes, and another writer continues from the object store', async () => {
   const directory = await fs.mkdtemp(path.join(os.tmpdir(), 'tiering-replicated-'));
@@ -91,10 +90,6 @@ it('removes the replicas on all nodes, and another writer continues from the obj
     }
   }
 });
-
-async function until(isTrue: () => Promise<boolean>): Promise<void> {
-  while (!(await isTrue())) await pause();
-}
 
 function pause(): Promise<void> {
   return new Promise((resolve) => {

@@ -1,5 +1,6 @@
-import { describe, expect, it, jest } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { until } from '@robustmq/stdx/internal/waits';
 import type { Offset, ShardConfig } from '@robustmq/storage-adapter';
 import type { JournalDisk } from '../src/disk/journal-disk.js';
 import type { JournalOptions } from '../src/model/options.js';
@@ -7,8 +8,6 @@ import { assembleShard } from '../src/recovery/assemble-shard.js';
 import { JournalMetadataStore } from '../src/registry/journal-metadata-store.js';
 import { type RunningJournal, startEngine } from '../src/start-journal.js';
 import { readAll, SimulatedJournal, texts } from './simulated-journal.js';
-
-jest.setTimeout(60_000); // a busy machine
 
 const SMALL: Partial<JournalOptions> = {
   segmentBytes: 2048,
@@ -193,7 +192,7 @@ describe('tiering', () => {
     await tier(world, journal);
     const before = world.objects.keys;
     await journal.storage.trim(shard, offset(50));
-    while (world.objects.keys.length === before.length) await world.clock.advanceAndSettle(0); // not awaited
+    await until(() => world.objects.keys.length !== before.length, { step: () => world.clock.advanceAndSettle(0) }); // not awaited
     expect(await codeOf(journal.storage.read(shard, { ...all, from: offset(49) }))).toBe('OFFSET_OUT_OF_RANGE');
     expect((await readAll(journal, shard))[0]).toMatch(/^50:/);
     world.clock.advance(2 * DAY_MS);

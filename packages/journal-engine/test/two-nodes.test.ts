@@ -1,10 +1,8 @@
 // Tests a two-node journal that continues with one node.
 
-import { expect, it, jest } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import { type Offset, parseShardId } from '@robustmq/storage-adapter';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
-
-jest.setTimeout(60_000); // a busy machine
 
 const SHARD = parseShardId('s');
 

@@ -1,12 +1,11 @@
 // Tests segments that were opened while a node was offline, and therefore have too few replicas.
 
-import { beforeEach, expect, it, jest } from '@jest/globals';
+import { beforeEach, expect, it } from '@jest/globals';
+import { until } from '@robustmq/stdx/internal/waits';
 import { type Offset, parseShardId } from '@robustmq/storage-adapter';
 import type { NodeMode } from '../src/model/meta-records.js';
 import type { SimJournalNode } from '../src/testing/simulation/sim-journal-node.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
-
-jest.setTimeout(60_000); // a busy machine
 
 const SHARD = parseShardId('s');
 
@@ -35,7 +34,9 @@ async function holders(segment: number) {
 }
 
 async function untilClosed() {
-  while (!(await cluster.segments()).some(({ state }) => state === 'closed')) await cluster.pass(1, () => {});
+  await until(async () => (await cluster.segments()).some(({ state }) => state === 'closed'), {
+    step: () => cluster.pass(1, () => {}),
+  });
 }
 
 async function payloads() {

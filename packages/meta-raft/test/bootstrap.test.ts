@@ -4,7 +4,7 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { call, type SocketNode, SocketNodes, until, voters } from './socket-nodes.js';
+import { call, type SocketNode, SocketNodes, voters } from './socket-nodes.js';
 
 let nodes: SocketNodes;
 

@@ -3,6 +3,7 @@
 import { EventEmitter } from 'node:events';
 import { Metadata } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
+import { until } from '@robustmq/stdx/internal/waits';
 import { createPrng } from '@robustmq/stdx/prng';
 import { fromRpcFailure } from '../src/client/rpc-status.js';
 import { isVoter } from '../src/core/membership.js';
@@ -110,7 +111,7 @@ it('a leader with an outdated membership rejects no member', async () => {
   const { member } = await cluster.settled(add(serviceOf(leader, cluster), 1));
   await leader.kill();
   const leads = (node: ClusterNode) => node.group.status().role === 'leader';
-  while (!followers.some(leads)) await cluster.pass(1);
+  await until(() => followers.some(leads), { step: () => cluster.pass(1) });
   const next = followers.find(leads) as ClusterNode; // as of the line before
   expect(next.group.status().membership.learners).toEqual([]);
   const removal = ask(serviceOf(next, cluster), 'memberRemove', { ID: member?.ID });

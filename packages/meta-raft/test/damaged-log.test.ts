@@ -7,7 +7,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
 import { planRepair } from '../src/index.js';
-import { call, type SocketNode, SocketNodes, until, voters } from './socket-nodes.js';
+import { call, type SocketNode, SocketNodes, voters } from './socket-nodes.js';
 
 let nodes: SocketNodes;
 

@@ -3,6 +3,7 @@
 import { credentials, Metadata, Server, ServerCredentials, type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { createPrng } from '@robustmq/stdx/prng';
 import { connectMeta } from '../src/client/connect-meta.js';
 import { DEFAULT_REQUEST_LIMITS } from '../src/client/connect-options.js';
@@ -520,12 +521,12 @@ describe('a call that requires a leader', () => {
     const client = connectMeta({ endpoints: [address] });
     const watch = client.watch({ key: 'a' })[Symbol.asyncIterator]();
     const next = watch.next();
-    while (access.watches.watchers === 0) await new Promise(setImmediate);
+    await until(() => access.watches.watchers > 0);
     leader = undefined;
     clock.advance(4_000);
-    while (access.watches.watchers > 0) await new Promise(setImmediate);
+    await until(() => access.watches.watchers === 0);
     leader = 3;
-    while (access.watches.watchers === 0) await new Promise(setImmediate);
+    await until(() => access.watches.watchers > 0);
     await client.put('a', b('1'));
     expect((await next).value?.events).toHaveLength(1);
     await client.close();

@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type Clock, ManualClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
 import type { GroupMessage, PeerTransport } from '../src/driver/peer-transport.js';
@@ -16,7 +17,7 @@ async function settled(clock: ManualClock, work: Promise<unknown>): Promise<void
     phase = 'settled';
   };
   work.then(end, end);
-  while ((phase as string) === 'waiting') await clock.advanceAndSettle(5); // changed by end()
+  await until(() => phase !== 'waiting', { step: () => clock.advanceAndSettle(5) });
   await work;
 }
 

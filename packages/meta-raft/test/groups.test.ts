@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { credentials, Metadata, Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { createPrng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
 import { connectMeta } from '../src/client/connect-meta.js';
@@ -94,13 +95,6 @@ function cluster(node: Node): ClusterClient {
 
 /** Returns the status of every group on a running node. */
 const statuses = ({ service }: Node) => GROUPS.map((name) => service?.group(name).status());
-
-function until(holds: () => boolean): Promise<void> {
-  return new Promise((resolve) => {
-    const look = () => (holds() ? resolve() : setImmediate(look));
-    look();
-  });
-}
 
 /** Resolves when one of the nodes leads all groups. */
 function gathered(among: readonly Node[]): Promise<void> {

@@ -9,7 +9,7 @@ import {
   transferLeadership,
   updateMember,
 } from '../src/client/index.js';
-import { type SocketNode, SocketNodes, until, voters } from './socket-nodes.js';
+import { type SocketNode, SocketNodes, voters } from './socket-nodes.js';
 
 const groups = ['metadata', 'mqtt'] as const;
 let nodes: SocketNodes;

@@ -3,6 +3,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { Server, ServerCredentials, type UntypedServiceImplementation } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { type Clock, ManualClock, systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import fc from 'fast-check';
@@ -516,11 +517,6 @@ describe('GrpcPeerTransport over real sockets', () => {
     });
   });
 });
-
-/** Polls for a condition that has no notification. */
-async function until(test: () => boolean): Promise<void> {
-  while (!test()) await new Promise((resolve) => systemClock.setTimer(5, () => resolve(undefined)));
-}
 
 /** A local proxy that can drop responses. */
 async function relayTo(port: number) {

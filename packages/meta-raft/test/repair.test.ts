@@ -7,7 +7,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
 import { planRepair, repairQuorum, type StoppedNodeOptions } from '../src/index.js';
-import { type SocketNode, SocketNodes, until, voters } from './socket-nodes.js';
+import { type SocketNode, SocketNodes, voters } from './socket-nodes.js';
 
 let nodes: SocketNodes;
 const deps = { disk: nodeDisk(), clock: systemClock, prng: createPrng('repair') };

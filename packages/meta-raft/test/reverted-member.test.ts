@@ -1,11 +1,10 @@
 // Tests a member whose directory is replaced with an earlier copy. Uses real sockets and disks.
 
 import { cp, rename, rm } from 'node:fs/promises';
-import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { until } from '@robustmq/stdx/internal/waits';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { type SocketNode, SocketNodes, type StartOptions, until } from './socket-nodes.js';
-
-jest.setTimeout(120_000); // a busy machine
+import { type SocketNode, SocketNodes, type StartOptions } from './socket-nodes.js';
 
 let nodes: SocketNodes;
 let all: [SocketNode, SocketNode, SocketNode];

@@ -110,13 +110,3 @@ export function call<Answer>(run: (done: (error: Error | null, answer: Answer) =
 export function voters(node: SocketNode, wanted: readonly number[]): Promise<void> {
   return until(() => JSON.stringify(node.service?.status().membership.voters) === JSON.stringify(wanted));
 }
-
-export function until(test: () => boolean): Promise<void> {
-  return new Promise((resolve) => {
-    const look = () => {
-      if (test()) resolve();
-      else setImmediate(look);
-    };
-    look();
-  });
-}

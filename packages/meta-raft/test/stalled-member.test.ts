@@ -2,8 +2,8 @@
 
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
+import { eventually as poll } from '@robustmq/stdx/internal/waits';
 import { createPrng } from '@robustmq/stdx/prng';
-import { retry } from '@robustmq/stdx/retry';
 import { type Disk, nodeDisk } from '@robustmq/wal';
 import { DEFAULT_REQUEST_LIMITS } from '../src/client/connect-options.js';
 import { LocalMetaClient } from '../src/client/in-process-meta-client.js';
@@ -42,13 +42,7 @@ function hangingDisk(): { readonly disk: Disk; hang(): () => void } {
   return { disk, hang };
 }
 
-const eventually = (assertions: () => void) =>
-  retry(async () => assertions(), {
-    clock: systemClock,
-    delays: 50,
-    isRetryable: () => true,
-    deadlineMs: systemClock.now() + 30_000,
-  });
+const eventually = (assertions: () => void) => poll(assertions, { intervalMs: 50 });
 
 /** Collects the values of the key `k`. */
 function watched(client: MetaClient): string[] {

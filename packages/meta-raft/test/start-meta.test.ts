@@ -2,6 +2,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { until } from '@robustmq/stdx/internal/waits';
 import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
 import { MetaError } from '../src/errors.js';
@@ -68,7 +69,7 @@ describe('a node whose disk is full', () => {
     disk.capacityBytes = Number.POSITIVE_INFINITY;
     const settled = await outcomes;
     // The disk is checked twice a second.
-    while (node.warnings().length > 0) await new Promise(setImmediate);
+    await until(() => node.warnings().length === 0);
     await putAtLast(node, 'after'); // queued after the backlog, which can exceed the call timeout on a slow machine
     const acknowledged = settled.filter(({ status }) => status === 'fulfilled').length;
     expect((await node.client.range({ prefix: 'w' })).count).toBeGreaterThanOrEqual(acknowledged);

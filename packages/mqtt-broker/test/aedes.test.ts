@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import type { Aedes as LibraryAedes } from 'aedes';
 import { type IClientOptions, type IPublishPacket, MqttClient } from 'mqtt';
@@ -323,7 +324,7 @@ describe('A client object', () => {
     await told((done) => aedes.publish({ topic: 't', payload: 'old', qos: 1 }, done));
     const publishedBy = Date.now();
     // it has millisecond resolution
-    while (Date.now() === publishedBy) await new Promise((resolve) => setImmediate(resolve));
+    await until(() => Date.now() !== publishedBy);
     aedes.once('client', (client: Client) => client.emptyOutgoingQueue());
     const after = open(aedes, stays);
     const message = nextMessage(after);

@@ -4,6 +4,7 @@ import { createConnection, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import type { Broker } from '../src/broker.js';
 import { startBroker } from '../src/composition-root/start-broker.js';
@@ -292,9 +293,3 @@ const upgrade = [
   '',
   '',
 ].join('\r\n');
-
-/** Polls the condition in each event-loop iteration, because real sockets report asynchronously. */
-async function until(reached: () => boolean): Promise<void> {
-  for (let turn = 0; turn < 100_000 && !reached(); turn++) await new Promise((resolve) => setImmediate(resolve));
-  expect(reached()).toBe(true);
-}

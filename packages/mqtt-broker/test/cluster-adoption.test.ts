@@ -1,6 +1,7 @@
 // Adopting the sessions of many offline clients: its cost, serving meanwhile, and a lack of memory.
 
 import { expect, it, jest } from '@jest/globals';
+import { until } from '@robustmq/stdx/internal/waits';
 import { pause } from '@robustmq/stdx/pause';
 import { OfflineIndex } from '../src/delivery/offline-index.js';
 import { Cluster, type Life, threeBrokers } from './cluster-fixture.js';
@@ -139,7 +140,7 @@ it.each([
   await cluster.pass(100);
   cluster.memoryPressure.set(2, 'critical'); // holds up the adoption
   cluster[fault](a);
-  while (b.cluster.ended.length === 0) await cluster.pass(250);
+  await until(() => b.cluster.ended.length > 0, { step: () => cluster.pass(250) });
   await cluster.during(pause(cluster.clock, 3000), 500);
   cluster.memoryPressure.clear();
   successor.publish('wills', 'online', { retain: true });

@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
+import { until } from '@robustmq/stdx/internal/waits';
 import { FrameType } from '../src/cluster/inter-broker-wire-format.js';
 import { Cluster, type Life, threeBrokers } from './cluster-fixture.js';
 import { durable, will } from './engine-fixture.js';
@@ -512,7 +513,7 @@ describe('The crash of a broker', () => {
       };
     }
     cluster.kill(c);
-    while (a.cluster.isListed(c.cluster.epoch) || a.cluster.isSettling) await cluster.pass(20);
+    await until(() => !a.cluster.isListed(c.cluster.epoch) && !a.cluster.isSettling, { step: () => cluster.pass(20) });
     const fresh = await cluster.connect(a, { clientId: 'fresh' });
     expect([a.cluster.isSettled, fresh.sessionPresent]).toEqual([false, false]);
     goOn();

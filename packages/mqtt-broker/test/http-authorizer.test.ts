@@ -4,6 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock, type Timer } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { type MetricSample, nullMetrics } from '@robustmq/stdx/metrics';
 import { AccessStore } from '../src/access/access-store.js';
@@ -181,10 +182,11 @@ describe('An HTTP authorizer', () => {
     await broker.broker.publish({ topicName: 't', payload: 'early' });
     status = 200;
     await broker.advance(5000);
-    while (client.pending.length === 0) {
+    const publishLater = async () => {
       await broker.broker.publish({ topicName: 't', payload: 'later' });
       await broker.idle();
-    }
+    };
+    await until(() => client.pending.length > 0, { step: publishLater });
     expect(String((await client.receive('publish')).payload)).toBe('later');
   });
 
@@ -235,7 +237,7 @@ describe('An HTTP authorizer', () => {
     for (const verdict of verdicts.splice(-3))
       await expect(verdict).rejects.toThrow('more than 4096 requests are queued');
     expect(count('busy')).toBe(3);
-    while (held.length < 2) await new Promise((resolve) => setImmediate(resolve));
+    await until(() => held.length >= 2);
     expect(most).toBe(2);
     release = 'at once';
     for (const response of held.splice(0)) response.end('{"result":"allow"}');
@@ -296,12 +298,10 @@ describe('An HTTP authorizer', () => {
         auth: { acl: { http: { url: served.url }, rules: [] } },
       });
       /** Advances the clock through the retry delays. */
-      const until = async (isDone: () => boolean) => {
-        while (!isDone()) await broker.advance('100ms');
-      };
+      const step = () => broker.advance('100ms');
       const patient = await broker.connect({ version });
       const subscribed = patient.subscribe('t', { qos: 1 });
-      await until(() => patient.pending.length > 0 || broker.clock.now() > 1000);
+      await until(() => patient.pending.length > 0 || broker.clock.now() > 1000, { step });
       expect((await subscribed).reasonCodes).toEqual([0x80]);
       patient.publish({ topicName: 't', qos: 0 });
       await broker.advance('10s');
@@ -310,7 +310,7 @@ describe('An HTTP authorizer', () => {
         service.state = 'away';
         const device = await broker.connect({ version });
         device.publish({ topicName: 't', qos, packetId: 7 });
-        await until(() => !device.isOpen);
+        await until(() => !device.isOpen, { step });
         expect(device.pending).toMatchObject(version === 5 ? [{ type: 'disconnect', reasonCode: 0x89 }] : []);
         service.state = 'there';
         const again = await broker.connect({ version });
@@ -321,7 +321,7 @@ describe('An HTTP authorizer', () => {
       const will = { topicName: 'w', payload: Buffer.alloc(0), qos: 0, retain: false, properties: undefined } as const;
       const withWill = broker.open({ version });
       withWill.sendConnect({ will });
-      await until(() => !withWill.isOpen);
+      await until(() => !withWill.isOpen, { step });
       expect(withWill.pending).toEqual([]); // it reconnects, which it might not do after a refusal
     },
   );

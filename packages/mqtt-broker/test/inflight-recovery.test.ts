@@ -7,8 +7,6 @@ import { Cluster, type Life } from './cluster-fixture.js';
 import { durable } from './engine-fixture.js';
 import type { ClientOptions, Received, ScriptedClient } from './scripted-client.js';
 
-jest.setTimeout(60_000);
-
 const OPTIONS = { streams: ['s s/#'], indexCheckpointBytes: 1 };
 const PLAIN_AND_REPLAY = ['t/1', '$replay/earliest/s/1'];
 let site: Site;

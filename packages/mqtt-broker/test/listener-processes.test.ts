@@ -7,6 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { CREDITS_MAX, GRANT_CREDITS } from '../src/limits/login-pacer.js';
 import { OpenSocketLimiter } from '../src/limits/open-socket-limiter.js';
@@ -164,6 +165,6 @@ it('The server reports a lockout that a listener process sees', async () => {
   connectTls({ host: '127.0.0.1', port, cert: pem, key, rejectUnauthorized: false })
     .on('error', () => {})
     .resume();
-  while (files?.problem === undefined) await nextTurn();
+  await until(() => files?.problem !== undefined);
   expect(files.problem).toMatch('cRLSign');
 });

@@ -11,8 +11,6 @@ import { StoredGroupNames } from '../src/shared-subscriptions/stored-group-names
 import { Cluster, hold, type Life } from './cluster-fixture.js';
 import type { ClientOptions, ScriptedClient } from './scripted-client.js';
 
-jest.setTimeout(60_000);
-
 const SHARD = 'mqtt/default/messages/0';
 let site: Site;
 

@@ -1,6 +1,7 @@
 import { afterEach, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import { startBroker } from '../src/composition-root/start-broker.js';
@@ -116,7 +117,7 @@ it('the broker closes while the ownership check of a CONNECT has no outcome', as
   clock.advance(SOLE_UNTIL_MS);
   Object.assign(storage, { shards: 'session-log', trouble: 'not stored, answer lost', reads: 'refused' });
   const connecting = passBy().catch(() => 'closed');
-  while (storage.trouble !== 'none') await clock.advanceAndSettle(10);
+  await until(() => storage.trouble === 'none', { step: () => clock.advanceAndSettle(10) });
   const closing = broker.close().then(() => 'closed');
   await clock.advanceAndSettle(10_000);
   const outcome = await Promise.race([closing, 'pending']);

@@ -5,6 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { describe, expect, it, jest } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { WebSocket } from 'ws';
 import { encodeConnect, encodePublish } from '../src/client/index.js';
 import { createBroker, type ListenerOptions } from '../src/index.js';
@@ -124,10 +125,10 @@ describe('Packets sent just before a client closes are processed, and its will i
     socket.write(CONNECT);
     await once(socket, 'data');
     socket.write(publish('a'));
-    while (theirs?.isPaused() === false) await turns(1); // nothing more is processed until this is authorized
+    await until(() => theirs?.isPaused() !== false); // nothing more is processed until this is authorized
     const rest = [publish('b'), DISCONNECT];
     for (const packet of rest) socket.write(packet);
-    while (theirs?.readableLength !== Buffer.concat(rest).length) await turns(1);
+    await until(() => theirs?.readableLength === Buffer.concat(rest).length);
     socket.resetAndDestroy();
     await new Promise((resolve) => theirs.once('close', resolve)); // after an error
     answer.happens();

@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { Credentials } from '../src/access/authenticator.js';
 import { connectOver } from '../src/client/connect.js';
@@ -89,7 +90,7 @@ describe('a lost worker', () => {
     for (let i = 0; i < times; i++) {
       const victim = await test.connect({ properties: WORKER });
       await victim.subscribe(QUEUE, { qos: 1 });
-      while (victim.pending.length < 2) await pass(250);
+      await until(() => victim.pending.length >= 2, { step: () => pass(250) });
       victim.disconnect({ reasonCode: ReasonCode.unspecifiedError });
       await pass(1000);
     }

@@ -1,6 +1,7 @@
 // A plug-in can neither freeze the event loop with its calls, nor delay a shutdown for long.
 
 import { expect, it } from '@jest/globals';
+import { until } from '@robustmq/stdx/internal/waits';
 import { currentPlugin } from '../src/internal.js';
 import { type Aedes, type Plugin, start } from './plugin-fixture.js';
 
@@ -37,7 +38,7 @@ it.each(Object.entries(LOOPS))('a loop through %s yields to the event loop', asy
   const client = await broker.connect();
   await client.subscribe('t');
   client.publish({ topicName: 't' });
-  while (calls < 500) await nextIteration();
+  await until(() => calls >= 500);
   expect(calls).toBeLessThan(10_000);
   limit = 0;
 });
@@ -49,7 +50,7 @@ it('a chain of messages is cut, also between two plug-ins, and later calls work'
       aedes.on('publish', async (packet) => packet.topic === from && aedes.publish({ topic, payload: await 'x' }));
   await using broker = await start([copying('a', 'b'), copying('b', 'a')]);
   (await broker.connect()).publish({ topicName: 'a' });
-  while (!broker.logged.some((line) => line.includes(': a publish loop was stopped'))) await nextIteration();
+  await until(() => broker.logged.some((line) => line.includes(': a publish loop was stopped')));
   expect(await published(broker.broker.aedes)).toBeUndefined();
 });
 
@@ -74,7 +75,9 @@ it('a loop through storage ends if it multiplies its messages', async () => {
   await reader.subscribe('t', { qos: 1 });
   reader.disconnect();
   broker.broker.aedes.publish(packet);
-  while (!broker.logged.some((line) => line.startsWith('plug-in p1: calls are refused'))) await broker.advance('1ms');
+  await until(() => broker.logged.some((line) => line.startsWith('plug-in p1: calls are refused')), {
+    step: () => broker.advance('1ms'),
+  });
   expect(broker.broker.aedes.counter).toBeLessThan(25_000);
 });
 

@@ -2,6 +2,7 @@
 
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { until } from '@robustmq/stdx/internal/waits';
 import { encodePublish, PINGREQ } from '../src/client/index.js';
 import { memoryLink, TestBroker, TestClient } from '../src/testing/index.js';
 import type { TransportReceiver } from '../src/transport/transport.js';
@@ -55,7 +56,7 @@ it('limits reads per iteration for a transport that delivers frames without pack
   for (let turn = 0; turn < 3; turn++) {
     for (let frames = 0; frames < 10_000 && !isPaused(); frames++) receiver?.onFrame?.();
     expect(isPaused()).toBe(true);
-    while (isPaused()) await new Promise((resolve) => setImmediate(resolve));
+    await until(() => !isPaused());
   }
 });
 

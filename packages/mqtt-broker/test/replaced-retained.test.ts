@@ -2,6 +2,7 @@
 // retained one.
 
 import { expect, it } from '@jest/globals';
+import { until } from '@robustmq/stdx/internal/waits';
 import { durable, settle, useEngine } from './engine-fixture.js';
 import type { ScriptedClient } from './scripted-client.js';
 
@@ -30,13 +31,13 @@ it.each([0, 1] as const)(
     const publisher = await run.connect({ clientId: 'p' });
     const reader = await run.connect({ clientId: 'r' });
     reader.subscribe('r/+');
-    while (reader.received.length === 0) await new Promise((resolve) => setImmediate(resolve));
+    await until(() => reader.received.length > 0);
     let store = () => {};
     run.storage.appendsWaitFor = new Promise((resolve) => {
       store = resolve;
     });
     publisher.publish(last, 'new', { qos, retain: true });
-    while (reader.received.length < TOPICS.length) await new Promise((resolve) => setImmediate(resolve));
+    await until(() => reader.received.length >= TOPICS.length);
     await settle();
     const before = latest(reader);
     store();

@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import type { SessionEngine } from '../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
@@ -76,7 +77,7 @@ describe('One event-loop iteration', () => {
     await open({ retainedPageMessages: 100 }, numbered(2000));
     const readers = await Promise.all(Array.from({ length: 5 }, (_, i) => reader(`r${i}`)));
     for (const each of readers) each.subscribe('#', { qos: 0 });
-    while (readers.every(({ received }) => received.length < 1000)) await turn();
+    await until(() => readers.some(({ received }) => received.length >= 1000));
     expect(Math.min(...readers.map(({ received }) => received.length))).toBeGreaterThan(700);
     const { most } = await busiestTurn(readers, 2000);
     expect(most).toBeLessThanOrEqual(100);

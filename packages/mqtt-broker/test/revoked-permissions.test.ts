@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { until } from '@robustmq/stdx/internal/waits';
 import { AccessStore, type Authorizer } from '../src/index.js';
 import { TestBroker, type TestClient } from '../src/testing/index.js';
 
@@ -162,12 +163,12 @@ describe("A permission that the application's authorizer revokes", () => {
       await first.subscribe('t', { qos: 1 });
       isDown = true;
       const rechecked = broker.broker.recheckPermissions();
-      while (first.isOpen) await broker.advance('1s');
+      await until(() => !first.isOpen, { step: () => broker.advance('1s') });
       await rechecked;
       await broker.broker.publish({ topicName: 't', payload: '', qos: 1 });
       const second = broker.open();
       second.sendConnect(durable);
-      while (second.isOpen) await broker.advance('1s');
+      await until(() => !second.isOpen, { step: () => broker.advance('1s') });
       expect(seenBy(second)).not.toContain('t');
       isDown = false;
       expect(await (await broker.connect(durable)).receive('publish')).toMatchObject({ topicName: 't' });

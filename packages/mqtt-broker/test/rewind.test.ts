@@ -1,6 +1,7 @@
 // What a rewind delivers and reports. rewind-failures.test.ts covers crashes, migrations and failed writes.
 
 import { describe, expect, it, jest } from '@jest/globals';
+import { until } from '@robustmq/stdx/internal/waits';
 import { pause } from '@robustmq/stdx/pause';
 import { Acl } from '../src/access/acl.js';
 import { parseAclRule } from '../src/access/acl-rule.js';
@@ -89,7 +90,9 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     await run.publish(numbered(0, 3));
     await run.rewind();
     for (const { engine } of run.brokers) void engine.streams.set(['renamed orders/#']);
-    while (run.brokers.some(({ engine }) => engine.streams.status.active.length > 1)) await run.cluster.pass(100);
+    await until(() => run.brokers.every(({ engine }) => engine.streams.status.active.length <= 1), {
+      step: () => run.cluster.pass(100),
+    });
     await run.publish(['3']);
     await run.cluster.pass(60_000); // trims what no session needs
     await run.kill();
@@ -149,7 +152,9 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     await run.connect();
     const streams = [...(OPTIONS.streams ?? []), 'late late/#'];
     for (const { engine } of run.brokers) void engine.streams.set(streams);
-    while (run.brokers.some(({ engine }) => engine.streams.status.active.length < 3)) await run.cluster.pass(100);
+    await until(() => run.brokers.every(({ engine }) => engine.streams.status.active.length >= 3), {
+      step: () => run.cluster.pass(100),
+    });
     await run.publish(['before the subscription'], { topicName: 'late/1' });
     await run.subscribe(['late/#']);
     await downgradeRecords();
@@ -212,7 +217,9 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     const from = run.now();
     await run.publish(['before the stream'], { topicName: 'late/1' });
     for (const { engine } of run.brokers) void engine.streams.set([...(OPTIONS.streams ?? []), 'late late/#']);
-    while (run.brokers.some(({ engine }) => engine.streams.status.active.length < 3)) await run.cluster.pass(100);
+    await until(() => run.brokers.every(({ engine }) => engine.streams.status.active.length >= 3), {
+      step: () => run.cluster.pass(100),
+    });
     await run.publish(numbered(0, 3), { topicName: 'late/1' });
     const warnings = [saying('The stream late was added or changed after that time')];
     expect(await run.rewind({ from })).toMatchObject({ messages: 3, warnings });

@@ -4,6 +4,8 @@ import { connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import type { CreateBrokerOptions } from '../src/create-broker-options.js';
 import { createBroker } from '../src/index.js';
@@ -84,11 +86,8 @@ describe('Sockets that send no MQTT', () => {
     expect(lines).toEqual([expect.objectContaining({ limit: 'connections', address: '127.0.0.1', times: 1 })]);
 
     silentOnes.find(({ readableEnded }) => !readableEnded)?.destroy();
-    while (broker.connectionCount === 0) {
-      const socket = await dial(ports.at(-1) ?? 0); // fails until the broker has seen the other socket close
-      await new Promise((resolve) => setTimeout(resolve, 10));
-      if (socket.closed) continue;
-    }
+    // A new socket is refused until the broker has seen the other one close.
+    await until(() => broker.connectionCount > 0, { step: () => dial(ports.at(-1) ?? 0) });
   });
 
   // [attack 29]
@@ -100,17 +99,14 @@ describe('Sockets that send no MQTT', () => {
   ] as const)('are closed after the connect timeout on %s, having sent %j', async (kind, bytes) => {
     await using broker = await open({ listeners: [{ kind, ...loopback, tls }], limits: { connectTimeoutMs: 200 } });
     const socket = await dial(broker.addresses[0]?.port ?? 0, bytes);
-    const startMs = performance.now();
-    await new Promise((resolve) => socket.on('end', resolve));
-    expect(performance.now() - startMs).toBeLessThan(10_000);
+    await until(() => socket.readableEnded, { intervalMs: 20 }); // Node's own timeouts are 60 s and 120 s
   });
 
   it('do not block shutdown', async () => {
-    const broker = await open({ listeners: [{ kind: 'tls', ...loopback, tls }] });
+    const limits = { connectTimeoutMs: 600_000 };
+    const broker = await open({ listeners: [{ kind: 'tls', ...loopback, tls }], limits });
     await dial(broker.addresses[0]?.port ?? 0);
-    const startMs = performance.now();
-    await broker.close();
-    expect(performance.now() - startMs).toBeLessThan(5_000); // a handshake may take 10,000
+    expect(await waitAtMost(systemClock, 30_000, broker.close())).toBe('done');
   });
 
   it('are closed when their request is rejected, even if the client keeps its side open', async () => {

@@ -7,6 +7,7 @@ import { text } from 'node:stream/consumers';
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import mqtt, { type IConnackPacket } from 'mqtt';
@@ -409,7 +410,7 @@ it('Progress of a large write is visible while it is in flight', async () => {
   const before = unsentBytesOf(writer);
   const { writableLength } = writer;
   reader.resume();
-  while (unsentBytesOf(writer) >= before) await new Promise((resolve) => setImmediate(resolve));
+  await until(() => unsentBytesOf(writer) < before);
   expect(writer.writableLength).toBe(writableLength); // which sends nothing
   reader.destroy();
   writer.destroy();
@@ -469,7 +470,7 @@ it('counts a large WebSocket message while it arrives', async () => {
   const packet = encodePublish({ ...PUBLISH, packetId: 1, payload: Buffer.alloc(3 * 1024 * 1024) }, 5);
   const half = packet.length / 2;
   for (const { socket } of clients) socket.send(packet.subarray(0, half), { fin: false });
-  while (broker.limits.countOf('node_packets') === 0) await new Promise((resolve) => setImmediate(resolve));
+  await until(() => broker.limits.countOf('node_packets') > 0);
   const answers = clients.map(({ answer }) => answer());
   for (const { socket } of clients) socket.send(packet.subarray(half), { fin: true });
   for (const answer of await Promise.all(answers)) expect(answer[0]).toBe(0x40);

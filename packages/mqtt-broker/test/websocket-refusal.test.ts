@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, it, jest } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { WebSocket } from 'ws';
 import { OpenSocketLimiter } from '../src/limits/open-socket-limiter.js';
@@ -24,7 +25,7 @@ it('an invalid frame of a WebSocket that is dropped before it is read raises no 
   const client = connect(listener.port, '127.0.0.1').resume();
   client.write(`GET /mqtt HTTP/1.1\r\n${headers}\r\n\r\nnot a frame`);
   await once(client, 'close').catch(() => {});
-  while (!emit.mock.calls.some(([event]) => event === 'close' || event === 'error')) await new Promise(setImmediate);
+  await until(() => emit.mock.calls.some(([event]) => event === 'close' || event === 'error'));
   await listener.close();
   expect(emit.mock.results.filter(({ type }) => type === 'throw')).toEqual([]);
 });

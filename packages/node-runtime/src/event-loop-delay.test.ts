@@ -2,6 +2,7 @@ import { performance } from 'node:perf_hooks';
 import timers from 'node:timers';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { EventLoopDelayMonitor } from './event-loop-delay.js';
 
 let monitor: EventLoopDelayMonitor;
@@ -20,7 +21,7 @@ it.each([0, 100])('records a stall that follows %i busy iterations', async (iter
   monitor.start();
   for (let i = 0; i < iterations; i++) await nextIteration();
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60);
-  while (monitor.histogram.max < 59e6) await waitForIo(5);
+  await until(() => monitor.histogram.max >= 59e6, { step: () => waitForIo(5) });
   expect(monitor.histogram.min).toBeGreaterThan(9.9e6);
 });
 

@@ -4,6 +4,7 @@ import { connect, createServer } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { Health } from '../src/health.js';
 import { type HttpServer, startHttpServer } from '../src/http-server.js';
 import { createMetrics } from '../src/metrics.js';
@@ -318,10 +319,11 @@ describe('/metrics', () => {
     const p99 = /^nodejs_eventloop_lag_p99_seconds\{.*\} (.*)$/m;
     expect(lines.join('\n')).toMatch(/^nodejs_eventloop_lag_p99_seconds\{node="1"\} 0$/m);
     let measured = 0;
-    while (measured === 0) {
+    const scrape = async () => {
       await pause(50); // each scrape resets the histogram, and a first sample takes 20 ms
       measured = Number(p99.exec(await (await get('/metrics')).text())?.[1]);
-    }
+    };
+    await until(() => measured !== 0, { step: scrape });
     expect(measured).toBeGreaterThan(0.005);
     expect(lines.some((line) => line.startsWith('process_resident_memory_bytes'))).toBe(true);
   });

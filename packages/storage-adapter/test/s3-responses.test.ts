@@ -2,6 +2,7 @@
 
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { openS3Storage, S3ObjectStore } from '../src/external/index.js';
 import { parseOffset } from '../src/index.js';
 import { codeOf, record, texts } from '../src/suite/suite-context.js';
@@ -211,7 +212,7 @@ it('keeps an old object that is only partly trimmed', async () => {
   await storage.trim(shard, parseOffset(2));
   clock.advance('2h');
   const stored = () => [...store.objects.keys()].filter((key) => key.startsWith('p/log/')).length;
-  while (stored() === 3) await clock.advanceAndSettle(1_000);
+  await until(() => stored() !== 3, { step: () => clock.advanceAndSettle(1_000) });
   await storage.close();
   await using again = await openS3Storage(store.options, { clock });
   expect(texts((await again.read(shard, { ...all, from: parseOffset(2) })).records)).toEqual(['c', 'd']);
@@ -227,7 +228,7 @@ it('continues offsets and timestamps of a fully trimmed shard after a restart wi
   await storage.trim(shard, parseOffset(3));
   clock.advance('2h');
   const stored = () => [...store.objects.keys()].filter((key) => key.startsWith('p/log/')).length;
-  while (stored() === 3) await clock.advanceAndSettle(1_000);
+  await until(() => stored() !== 3, { step: () => clock.advanceAndSettle(1_000) });
   await storage.close();
   const lagging = new ManualClock({ wallTimeMs: lastTimestampMs - 60_000 });
   await using again = await openS3Storage(store.options, { clock: lagging });

@@ -3,7 +3,8 @@
 import { type ChildProcess, spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import net from 'node:net';
-import { setTimeout as pause } from 'node:timers/promises';
+import { assert } from '@robustmq/stdx/assert';
+import { eventually, until as pollUntil } from '@robustmq/stdx/internal/waits';
 
 export function isInstalled(program: string): boolean {
   return spawnSync(program, ['--version'], { stdio: 'ignore' }).status === 0;
@@ -39,26 +40,16 @@ export async function freePort(): Promise<number> {
   return port;
 }
 
+const POLLING = { intervalMs: 50, timeoutMs: 60_000 };
+
 /** Waits until a newly started server responds. */
 export async function whenItListens(port: number, answers: () => boolean | Promise<boolean>): Promise<void> {
-  if (!(await comesTrue(answers))) throw new Error(`no server answers on port ${port}`);
+  await eventually(async () => assert(await answers(), `a server answers on port ${port}`), POLLING);
 }
 
 /** Polls until an external condition holds. */
 export async function until(holds: () => Promise<boolean>): Promise<void> {
-  if (!(await comesTrue(holds))) throw new Error(`this never held: ${holds}`);
-}
-
-async function comesTrue(holds: () => boolean | Promise<boolean>): Promise<boolean> {
-  for (let attempt = 0; attempt < 1_200; attempt++) {
-    try {
-      if (await holds()) return true;
-    } catch {
-      // Not yet.
-    }
-    await pause(50);
-  }
-  return false;
+  await pollUntil(holds, POLLING);
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { until } from '../../e2e/src/eventually.js';
 import type { ClientProgram } from './client.js';
 import type { Deployment, Settings } from './deployment.js';
 import { PacketClient } from './packet-client.js';
@@ -43,7 +43,7 @@ export async function leaveJobs(deployment: Deployment, [client]: readonly Clien
       worker.send({ cmd: 'puback', messageId: (await worker.next('publish')).messageId ?? 0, reasonCode: 0x80 });
     }
   }
-  while (!(await deployment.command(['queues', 'dead-letters', 'bills'])).includes('bills/dead')) await sleep(100);
+  await until(async () => (await deployment.command(['queues', 'dead-letters', 'bills'])).includes('bills/dead'));
   await deployment.command(['queues', 'dismiss', 'bills', '--topic', 'bills/dismissed']);
 
   await (await client.listen(broker, VALVE)).leave();
@@ -58,5 +58,5 @@ export async function leaveJobs(deployment: Deployment, [client]: readonly Clien
   const segments = join(root, '1/journal/segments');
   const sizeOf = (name: string) => statSync(join(segments, name), { throwIfNoEntry: false })?.size ?? 0;
   const picturesStored = () => readdirSync(segments).reduce((sum, name) => sum + sizeOf(name), 0) / PICTURE.length;
-  while (picturesStored() > WAITING.length / 2) await sleep(200);
+  await until(() => picturesStored() <= WAITING.length / 2, { intervalMs: 200 });
 }

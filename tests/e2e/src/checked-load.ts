@@ -11,6 +11,7 @@
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { MqttClient } from 'mqtt';
 import { connectToAny } from './clients.js';
+import { until } from './eventually.js';
 
 export interface LoadReport {
   readonly acknowledged: number;
@@ -181,13 +182,13 @@ export class CheckedLoad implements AsyncDisposable {
   async allGoOn(): Promise<void> {
     const next = this.#publishers.map((publisher) => [publisher.id, publisher.next] as const);
     const goesOn = ({ last }: Subscriber) => next.every(([id, sequence]) => (last.get(id) ?? -1) >= sequence);
-    while (!this.#subscribers.every(goesOn)) await pause(5);
+    await until(() => this.#subscribers.every(goesOn), { intervalMs: 5 });
   }
 
   /** Waits for a few hundred more acknowledgements, and then for a random delay. */
   async goesOn(): Promise<void> {
     const goal = this.acknowledged + this.#prng.between(100, 800);
-    while (this.acknowledged < goal) await pause(5);
+    await until(() => this.acknowledged >= goal, { intervalMs: 5 });
     await pause(this.#prng.between(0, 60));
   }
 

@@ -1,30 +1,16 @@
 // Polling, for the state of another node or process, which may lag.
 
-import { assert } from '@robustmq/stdx/assert';
-import { systemClock as clock } from '@robustmq/stdx/clock';
-import { retry } from '@robustmq/stdx/retry';
+import * as waits from '@robustmq/stdx/internal/waits';
 
-interface Polling {
-  /** Default 100. Raise it if a poll takes much CPU time from the servers. */
-  readonly intervalMs?: number;
-  /** Default 90,000, so that the error comes before the timeout of the test. */
-  readonly timeoutMs?: number;
-}
+/** Raise the interval if a poll takes much CPU time from the servers. The timeout ends before that of the test. */
+const DEFAULTS = { intervalMs: 100, timeoutMs: 90_000 };
 
 /** Repeats the assertions until they hold. */
 export const eventually = <Result>(
   assertions: () => Result | Promise<Result>,
-  { intervalMs = 100, timeoutMs = 90_000 }: Polling = {},
-): Promise<Result> =>
-  retry(async () => assertions(), {
-    clock,
-    delays: intervalMs,
-    isRetryable: () => true,
-    deadlineMs: clock.now() + timeoutMs,
-  });
+  polling?: waits.Polling,
+): Promise<Result> => waits.eventually(assertions, { ...DEFAULTS, ...polling });
 
 /** Repeats the condition until it is truthy. */
-export function until(holds: () => unknown, polling?: Polling): Promise<void> {
-  const failure = `this never held: ${holds}`;
-  return eventually(async () => assert(Boolean(await holds()), failure), polling);
-}
+export const until = (holds: () => unknown, polling?: waits.Polling): Promise<void> =>
+  waits.until(holds, { ...DEFAULTS, ...polling });

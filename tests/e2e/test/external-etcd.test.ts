@@ -3,10 +3,10 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { EtcdServer, etcdInstalled } from '@robustmq/meta-raft/testing';
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
+import { until } from '../src/eventually.js';
 import { runCommand, ServerProcess } from '../src/server-process.js';
 
 const describeEtcd = etcdInstalled('a node with its metadata in etcd') ? describe : describe.skip;
@@ -85,11 +85,11 @@ describeEtcd('robust-server with meta.backend = "etcd"', () => {
     await publisher.publishAsync('live/1', 'x', { qos: 1 });
     expect(await live).toBe('live/1');
     const ready = async () => (await fetch(`http://${http}/health/ready`)).status;
-    while ((await ready()) !== 503) await setTimeout(100); // frequent requests first get the cached result
+    await until(async () => (await ready()) === 503); // frequent requests first get the cached result
     etcd.spawn();
     await etcd.answers();
     await connect(`mqtt://${at}`, { clientId: 'after', clean: false });
-    while ((await ready()) !== 200) await setTimeout(100);
+    await until(async () => (await ready()) === 200);
     await Promise.all(clients.splice(0).map((client) => client.endAsync(true).catch(() => {})));
     expect(await server.end()).toBe(0);
   }, 60_000);

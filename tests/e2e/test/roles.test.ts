@@ -8,6 +8,7 @@ import { setTimeout } from 'node:timers/promises';
 import { afterAll, afterEach, describe, expect, it } from '@jest/globals';
 import { connectMeta, type MetaClient } from '@robustmq/meta-raft/client';
 import mqtt, { type IClientOptions } from 'mqtt';
+import { until } from '../src/eventually.js';
 import { freePort, runCommand, type ServerOptions, ServerProcess } from '../src/server-process.js';
 
 const scratch: string[] = [];
@@ -76,7 +77,7 @@ describe('a broker with remote metadata', () => {
 
     await meta.end('SIGKILL');
     const ready = async () => (await fetch(`http://${httpAddress}/health/ready`)).status;
-    while ((await ready()) !== 503) await setTimeout(100); // it must report the metadata state within a few heartbeats
+    await until(async () => (await ready()) === 503); // it must report the metadata state within a few heartbeats
     expect(await broker.end()).toBe(0);
   }, 60_000);
 

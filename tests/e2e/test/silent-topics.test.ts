@@ -4,8 +4,6 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
-import { systemClock } from '@robustmq/stdx/clock';
-import { pause } from '@robustmq/stdx/pause';
 import type { MqttClient } from 'mqtt';
 import { cleanUp, cleanups, connect } from '../src/clients.js';
 import { launcherOf } from '../src/earlier-server.js';
@@ -147,7 +145,7 @@ const launcher = launcherOf('200089a2');
     await Promise.all([cluster.run(1, WATCH), cluster.run(2, WATCH), cluster.run(3, {}, { launcher: launcher ?? '' })]);
     // Any node may be the oldest broker.
     const reason = /until node 3 is upgraded|The oldest broker .* not upgraded/;
-    while (!reason.test(await output(cluster.pathOf(2), 'silent'))) await pause(systemClock, 3_000);
+    await until(async () => reason.test(await output(cluster.pathOf(2), 'silent')), { intervalMs: 3_000 });
     expect((await silentAt(cluster.pathOf(1))).missing).toEqual([
       { node: 3, reason: expect.stringContaining('its version') },
     ]);

@@ -8,6 +8,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { cleanUp } from '../src/clients.js';
+import { until } from '../src/eventually.js';
 import { commandsIn, Reader, type Typed } from '../src/manual.js';
 import {
   freePort,
@@ -138,7 +139,9 @@ async function sitAt(node: number): Promise<Reader> {
     const untilNothingIsLeftOn = async (nodes: readonly number[]) => {
       const isDrained = (said: string) =>
         nodes.every((node) => said.includes(`node ${node} is drained: nothing is left`));
-      while (!isDrained(await at(1).type(PAGE, 'robust-server journal nodes'))) await pause(systemClock, LOOK_MS);
+      await until(async () => isDrained(await at(1).type(PAGE, 'robust-server journal nodes')), {
+        intervalMs: LOOK_MS,
+      });
     };
 
     await Promise.all(META.map((node) => start(node, 'robust-server')));

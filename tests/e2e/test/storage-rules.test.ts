@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
+import { until } from '../src/eventually.js';
 import { installWith } from '../src/installed-program.js';
 import { freePort, type ServerOptions, ServerProcess } from '../src/server-process.js';
 
@@ -41,7 +41,7 @@ class Redis {
     const settings = ['--port', `${this.port}`, '--bind', '127.0.0.1', '--dir', scratch, '--save', ''];
     const safe = ['--appendonly', 'yes', '--appendfsync', 'always'];
     this.#process = spawn('redis-server', [...settings, ...safe], { stdio: 'ignore' });
-    while (this.ask('PING') !== 'PONG') await pause(20);
+    await until(() => this.ask('PING') === 'PONG', { intervalMs: 20 });
   }
 
   async kill(): Promise<void> {

@@ -10,6 +10,7 @@ import { afterEach, expect, it } from '@jest/globals';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
 import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { eventually } from '../src/eventually.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 interface StreamsStatus {
@@ -101,7 +102,7 @@ afterEach(cleanUp);
     const replayed: string[] = [];
     replay.on('message', (_, payload) => replayed.push(`${payload}`));
     await replay.subscribeAsync('$replay/earliest/plant/#', { qos: 1 });
-    while (!hasAll(streamed)(replayed)) await setTimeout(20);
+    await eventually(() => expect(hasAll(streamed)(replayed)).toBe(true));
     expect(replayed).toEqual(streamed);
   },
   180_000,

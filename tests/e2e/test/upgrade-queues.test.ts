@@ -1,11 +1,10 @@
 // A cluster of 0.5.0, whose queues keep neither retries nor dead letters of their own, is upgraded under traffic.
 
 import { afterEach, expect, it } from '@jest/globals';
-import { systemClock } from '@robustmq/stdx/clock';
-import { pause } from '@robustmq/stdx/pause';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, DASHBOARD, resume } from '../src/clients.js';
 import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { until } from '../src/eventually.js';
 import { publish, rejectJobs, subscribe } from '../src/queued-traffic.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
@@ -44,7 +43,7 @@ const hasAllJobs = (payloads: readonly string[]) => JOBS.every((job) => payloads
       // The workers stay connected until their node is upgraded, so dispatchers of both versions see failures.
       const rejected = await rejectJobs(cluster.urlOf(3), `$share/${queue}/${queue}`);
       await publish(cluster.urlOf(2), queue, JOBS);
-      while (!hasAllJobs(rejected)) await pause(systemClock, 50);
+      await until(() => hasAllJobs(rejected), { intervalMs: 50 });
     }
     await refused.until(hasAllJobs);
 
@@ -65,7 +64,7 @@ const hasAllJobs = (payloads: readonly string[]) => JOBS.every((job) => payloads
     expect(valve.payloads).toEqual(['six days ago', 'node 1', 'node 2', 'node 3']);
     await run('queues', 'add', 'mail', '--retry-delay', '1s'); // makes the waiting retries due
     const deadLetters = async () => (await run('queues', 'dead-letters', 'bills')).match(/0x80/g) ?? [];
-    while ((await deadLetters()).length < JOBS.length) await pause(systemClock, 200);
+    await until(async () => (await deadLetters()).length >= JOBS.length, { intervalMs: 200 });
     await run('queues', 'retry', 'bills', '--all');
     for (const queue of ['mail', 'bills']) {
       const worker = await subscribe(cluster.urlOf(2), `$share/${queue}/${queue}`);

@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { aboveAverage } from '../operations/client-balance.js';
 import { balanceClients } from './rebalance-clients.js';
 
@@ -33,7 +34,7 @@ async function balanced(clients: readonly number[], next: (from: number) => numb
     lines.push(`exit ${code}`);
     isOver = true;
   });
-  while (!isOver) await clock.advanceAndSettle(250);
+  await until(() => isOver, { step: () => clock.advanceAndSettle(250) });
   await over;
   return lines;
 }

@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { MemoryShardStorage, parseOffset, type ShardId } from '@robustmq/storage-adapter';
 import { MemoryBackupStore } from '../testing/memory-backup-store.js';
 import { omissionsOf } from './backup-output.js';
@@ -237,7 +238,7 @@ describe('a backup of a serving cluster', () => {
       cluster.clock.advance('10ms');
     };
     const backup = cluster.backup({ pace: 0.25 });
-    while (readsAtMs.length < 3) await cluster.clock.advanceAndSettle('1ms');
+    await until(() => readsAtMs.length >= 3, { step: () => cluster.clock.advanceAndSettle('1ms') });
     await backup;
     expect(readsAtMs.map((ms) => ms - (readsAtMs[0] ?? 0))).toEqual([0, 40, 80]);
   });

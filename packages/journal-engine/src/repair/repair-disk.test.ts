@@ -1,12 +1,10 @@
-import { beforeAll, describe, expect, it, jest } from '@jest/globals';
+import { beforeAll, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { type Offset, type ShardId, StorageError } from '@robustmq/storage-adapter';
 import { SimDisk } from '@robustmq/wal/testing';
 import { type RunningJournal, startJournal } from '../start-journal.js';
 import { inspectJournal, repairJournal } from './repair-disk.js';
-
-jest.setTimeout(120_000); // a busy machine
 
 const IDENTITY = { clusterName: 'test', nodeId: 1 };
 const SHARDS = ['orders', 'states', 'alarms'];

@@ -1,6 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { pause } from '@robustmq/stdx/pause';
 import type { StorageError } from '@robustmq/storage-adapter';
 import { writeBatchHeader } from '../batch/batch-format.js';
@@ -49,7 +50,7 @@ function segmentOn(nodes: readonly number[], linkMs: number) {
     void reading.then((batches) => {
       outcome = batches;
     });
-    while (outcome === undefined) await clock.advanceAndSettle(100);
+    await until(() => outcome !== undefined, { step: () => clock.advanceAndSettle(100) });
     return { outcome, ms: clock.now() - beganMs };
   };
   return { batch, asked, read };

@@ -1,15 +1,13 @@
 import fs from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
 import type { MetaService } from '../meta-service-interface.js';
 import { startMeta } from '../start-meta.js';
 import { repairMetadata } from './repair-metadata.js';
-
-jest.setTimeout(120_000); // a busy machine
 
 const OPTIONS = { nodeId: 1, clusterName: 'test', diskReserveBytes: 0 };
 /** The number of attempts. */

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { nodeDisk } from '@robustmq/wal';
 import type { Entry, Membership } from '../core/types.js';
@@ -184,7 +185,7 @@ afterAll(() => {
   index++;
   await machine.apply({ entries: puts(index, index), membership });
   rmSync(filler);
-  while (machine.isFull) await new Promise(setImmediate);
+  await until(() => !machine.isFull);
   index++;
   await machine.apply({ entries: puts(index, index), membership });
   await machine.flush();

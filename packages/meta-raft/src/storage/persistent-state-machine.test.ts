@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { createPrng } from '@robustmq/stdx/prng';
 import fc from 'fast-check';
 import { commandBody } from '../../test/state-arbitraries.js';
@@ -249,7 +250,7 @@ describe('MetaStateMachine', () => {
           settled = true;
         };
         work.then(end, end);
-        while (!settled) await world.runUntil(world.nowMs + 10);
+        await until(() => settled, { step: () => world.runUntil(world.nowMs + 10) });
         return await work;
       };
       const source = await MetaStateMachine.open(await openMemoryDatabase(), clock);

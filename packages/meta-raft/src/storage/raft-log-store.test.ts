@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
 import fc from 'fast-check';
@@ -252,7 +253,7 @@ describe('RaftLogStore', () => {
       await written(store, [part(1, [entry(i + 2, 1, 500)])]);
       expect(durable++).toBe(i); // in order
     });
-    while (!store.isFull) await new Promise(setImmediate);
+    await until(() => store.isFull);
     const late = written(store, [part(1, [entry(42, 1)])]);
     const before = durable;
     await new Promise(setImmediate);
@@ -314,7 +315,7 @@ it('a log that was closed on a full disk rejects writes instead of queueing them
   const store = await open(disk);
   disk.capacityBytes = disk.usedBytes;
   const queued = written(store, [part(1, [entry(1, 1, 20_000)])]).catch((error: unknown) => error);
-  while (!store.isFull) await new Promise((resolve) => setImmediate(resolve));
+  await until(() => store.isFull);
   await store.close();
   expect(await queued).toMatchObject({ code: 'CLOSED' });
   expect(() => store.write([part(1, [entry(2, 1)])], () => {})).toThrow('closed while its disk was full');

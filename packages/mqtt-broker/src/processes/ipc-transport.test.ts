@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
+import { until } from '@robustmq/stdx/internal/waits';
 import fc from 'fast-check';
 import { memoryLink } from '../testing/memory-transport.js';
 import { simulateListenerProcess } from '../testing/simulated-listener-process.js';
@@ -25,13 +26,6 @@ function connected(pieceBytes = () => Number.POSITIVE_INFINITY) {
 
 const lengthOf = (chunks: readonly Buffer[]) => chunks.reduce((sum, { length }) => sum + length, 0);
 const filled = (length: number, at: number) => Buffer.alloc(length, at);
-
-async function until(isTrue: () => boolean) {
-  for (let turns = 0; !isTrue(); turns++) {
-    if (turns > 10_000) throw new Error('it does not become true');
-    await nextTurn();
-  }
-}
 
 /** Writes until the transport signals backpressure, as a write buffer does. */
 function writeUntilBehind(transport: ClientTransport, chunk: Buffer): number {

@@ -54,6 +54,12 @@ export type PublishFields = Partial<Omit<PublishPacket, 'payload' | 'topicName'>
   readonly payload?: string | Buffer;
 };
 
+/** Set by this repository's test environment. In an application's tests, only the runner's timeout ends a wait. */
+const startTimeout: ((expire: () => void) => () => void) | undefined = Reflect.get(
+  globalThis,
+  Symbol.for('robustmq.startTestTimeout'),
+);
+
 type Outcome = { readonly kind: 'packet'; readonly packet: ReceivedPacket } | { readonly kind: 'closed' };
 
 export class TestClient {
@@ -108,7 +114,7 @@ export class TestClient {
 
   /** Returns the next packet. Throws if it has another type or the connection closes. */
   async receive<Type extends ReceivedPacket['type']>(type: Type): Promise<Received<Type>> {
-    const outcome = await this.#next();
+    const outcome = await this.#next(type);
     if (outcome.kind === 'closed') throw new UnexpectedPacket(`expected ${type}, but the connection was closed`);
     if (outcome.packet.type === type) return outcome.packet as Received<Type>; // its type was just compared
     throw new UnexpectedPacket(`expected ${type}, but got ${JSON.stringify(outcome.packet)}`);
@@ -204,12 +210,16 @@ export class TestClient {
     return this.#packetId;
   }
 
-  #next(): Promise<Outcome> {
+  #next(expected: ReceivedPacket['type']): Promise<Outcome> {
     const packet = this.#received.shift();
     if (packet !== undefined) return Promise.resolve({ kind: 'packet', packet });
     if (this.#isClosed) return Promise.resolve({ kind: 'closed' });
-    return new Promise((resolve) => {
-      this.#waiting.push(resolve);
+    return new Promise((resolve, reject) => {
+      const cancel = startTimeout?.(() => reject(new UnexpectedPacket(`expected ${expected}, but nothing arrived`)));
+      this.#waiting.push((outcome) => {
+        cancel?.();
+        resolve(outcome);
+      });
     });
   }
 

@@ -11,8 +11,6 @@ import { codeOf } from '../suite/suite-context.js';
 import { LevelDatabase } from './level-database.js';
 import { LevelShardStorage } from './level-shard-storage.js';
 
-jest.setTimeout(120_000); // a busy machine
-
 const clock = new ManualClock();
 const payload = randomBytes(MiB);
 const SMALL = [{ key: 'k', payload: 'a' }];

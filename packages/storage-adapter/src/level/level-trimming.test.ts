@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { LevelShardStorage } from './level-shard-storage.js';
 
@@ -24,7 +25,7 @@ afterEach(async () => {
 /** A round has finished once it has scheduled the next. */
 async function roundAfter(minutes: number): Promise<void> {
   clock.standStill(minutes * 60_000);
-  while (clock.pendingTimers === 0) await nextTurn(clock);
+  await until(() => clock.pendingTimers > 0, { step: () => nextTurn(clock) });
 }
 
 it('forgets the producers of delayed messages after an hour of appends, and no others', async () => {

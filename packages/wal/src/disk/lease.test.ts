@@ -5,6 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { type Clock, ManualClock, systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { isHeldElsewhere, takeDirectoryLock } from './directory-lock.js';
 import { breakFileLock } from './lease.js';
 import { nodeDisk } from './node-disk.js';
@@ -204,7 +205,7 @@ describe.each(['short', 'long'.repeat(30)])('a silent socket', (original) => {
     const lock = await takeDirectoryLock(shown.other, clock);
     expect([lock.isUnproven, fs.existsSync(shown.file)]).toEqual([true, true]);
     await clock.advance(20_000);
-    while (fs.existsSync(shown.file)) await new Promise(setImmediate);
+    await until(() => !fs.existsSync(shown.file));
     await lock.release();
   });
 });

@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { systemClock as clock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { nextTurn } from '@robustmq/stdx/pause';
 import type { SessionRecord } from '../../session/session-record.js';
 import type { StoredSession } from '../../session/session-store.js';
@@ -48,7 +49,7 @@ it('Only requested sessions are read, in one bounded batch at a time, also after
   const deps = { clock, store: { readMany }, cursors: { peekAll: async () => [] }, consumerOf: String };
   const reader = new OrphanSessionReader(deps, () => true);
   const first = reader.read('first');
-  while (sizes.length === 0) await nextTurn(clock);
+  await until(() => sizes.length > 0, { step: () => nextTurn(clock) });
   const clientIds = Array.from({ length: 600 }, (_, i) => `device-${i}`);
   const others = [];
   for (const clientId of clientIds) {
