@@ -18,12 +18,14 @@ const SERVERS = ['robust-server', 'meta-only', 'broker-only'];
 const OF_SERVERS = ['--filter=./tests/*', '--filter=!./tests/dashboard'];
 /** Listed at the end of a test run, because a failed build or type check is not among the test results. */
 const failedCommands = [];
-/** The parts of the long tests. `test-part NAME` runs one, and the others need `build` first. */
+/** The parts of the long tests. `test-part NAME` runs one. `servers` and `simulation` need `build` first. */
 const LONG_PARTS = {
   build: prepareLong,
   servers: () => testEach('long', [...OF_SERVERS, '--filter=!@robustmq/simulation']),
   packages: () => testPool('long'),
   simulation: () => testEach('long', ['--filter=@robustmq/simulation'], constants.priority.PRIORITY_LOW),
+  'planted-faults': () =>
+    runProgram('pnpm', ['--filter=@robustmq/simulation', 'test:planted'], { env: { TESTED_PART: 'planted' } }),
 };
 
 requireNode();

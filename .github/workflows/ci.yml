@@ -15,6 +15,10 @@ concurrency:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        stages: [checks, short, servers, packages, simulation, kafka node-versions]
     runs-on: ubuntu-24.04
     container:
       image: node:20-bookworm # .ci/run installs Debian packages as root, and the newer versions of Node
@@ -25,7 +29,7 @@ jobs:
         with: { persist-credentials: false, fetch-depth: 0 } # the upgrade tests build earlier releases
       - uses: mamba-org/setup-micromamba@v3
         with: { init-shell: none, micromamba-binary-path: /usr/local/bin/micromamba }
-      - run: git config --global --add safe.directory "$PWD" && bash .ci/run
+      - run: git config --global --add safe.directory "$PWD" && bash .ci/run ${{ matrix.stages }}
         env: { REQUIRE_ALL_TESTS: "${{ inputs.require-all-tests }}" }
 
   image:

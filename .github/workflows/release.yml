@@ -13,6 +13,10 @@ jobs:
     with: { require-all-tests: true }
     permissions: { contents: read }
 
+  planted-faults:
+    uses: ./.github/workflows/planted-faults.yml
+    permissions: { contents: read }
+
   build:
     strategy:
       matrix:
@@ -43,7 +47,7 @@ jobs:
         with: { name: "${{ matrix.runner }}", path: dist/, if-no-files-found: error }
 
   publish:
-    needs: [test, build]
+    needs: [test, planted-faults, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     environment: release

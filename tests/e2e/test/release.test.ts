@@ -93,5 +93,6 @@ it.each([
 });
 
 itWith('actionlint', 'a check of the workflows')('the workflows pass actionlint', () => {
-  expect(inRepository('actionlint', '.github/workflows/ci.yml', '.github/workflows/release.yml')).toBe('');
+  const workflows = ['ci', 'planted-faults', 'release'].map((name) => `.github/workflows/${name}.yml`);
+  expect(inRepository('actionlint', ...workflows)).toBe('');
 });

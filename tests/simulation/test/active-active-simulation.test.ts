@@ -1,7 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
 import type { BrokerSimulationReport } from '../src/brokers/broker-simulation.js';
-import { SIDE_BY_SIDE_PLANTED_FAULTS } from '../src/side-by-side-planted-faults.mjs';
-import { eachIsFound } from './planted-faults.js';
 import { rewindsAreCorrect } from './rewinds.js';
 import { sharedSimulator, violationsOf } from './run-simulation.js';
 
@@ -61,8 +59,4 @@ describe('active-active brokers under chaos', () => {
   });
 
   rewindsAreCorrect(simulate);
-});
-
-describe('a fault planted in active-active brokers', () => {
-  eachIsFound(SIDE_BY_SIDE_PLANTED_FAULTS, { simulate: (job) => simulate({ seconds: 15, ...job }), seeds: 100 });
 });

@@ -1,7 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { BROKER_PLANTED_FAULTS } from '../src/broker-planted-faults.mjs';
 import type { BrokerSimulationReport } from '../src/brokers/broker-simulation.js';
-import { eachIsFound } from './planted-faults.js';
 import { runCommand, sharedSimulator, violationsOf } from './run-simulation.js';
 
 /**
@@ -18,11 +16,7 @@ describe('active-standby brokers under chaos', () => {
     // Each fault must occur often enough, or it is not tested.
     expect(reports.filter(({ calls }) => calls.acknowledged > 50).length).toBeGreaterThan(SEEDS / 2);
     expect(reports.filter(({ takeOvers }) => takeOvers > 1).length).toBeGreaterThan(SEEDS / 2);
-    const again = await runCommand('--brokers', '--plant', 'none', '--seeds', '1', '--from', String(SEEDS));
+    const again = await runCommand('--brokers', '--seeds', '1', '--from', String(SEEDS));
     expect(again.reports).toEqual(reports.slice(-1));
   });
-});
-
-describe('a fault planted in active-standby brokers', () => {
-  eachIsFound(BROKER_PLANTED_FAULTS, { simulate, seeds: 200 });
 });

@@ -1,7 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
 import type { JournalSimulationReport } from '@robustmq/journal-engine/testing';
-import { JOURNAL_PLANTED_FAULTS } from '../src/journal-planted-faults.mjs';
-import { eachIsFound } from './planted-faults.js';
 import { runCommand, sharedSimulator, violationsOf } from './run-simulation.js';
 
 const SEEDS = 100;
@@ -38,7 +36,6 @@ describe('the replicated journal under chaos', () => {
       expect([fault, share(({ faults }) => (faults[fault] ?? 0) > 0) > 0.15]).toEqual([fault, true]);
     }
     expect(share(({ disks }) => disks > 1)).toBeGreaterThan(0.2);
-    // The bundle without planted faults gives the same histories.
     const again = await runCommand('--journal', '--from', '3', '--seeds', '2');
     expect([again.code, again.reports]).toEqual([0, reports.slice(2, 4)]);
     expect(new Set(reports.map(({ trace }) => trace)).size).toBe(SEEDS);
@@ -55,15 +52,5 @@ describe('the replicated journal under chaos', () => {
   it('keeps its guarantees for seeds that exposed a rare bug', async () => {
     // Regression: files were left behind on a disk that returned.
     expect(violationsOf(await simulate({ from: 310163 }))).toEqual([]);
-  });
-});
-
-describe('a fault planted in the journal', () => {
-  eachIsFound(JOURNAL_PLANTED_FAULTS, { simulate, seeds: 600 });
-
-  it('makes the command print how to replay the violation, and exit with 1', async () => {
-    const { code, output } = await runCommand('--journal', '--plant', 'ack-before-sync', '--until', 'violation');
-    expect(output).toMatch(/VIOLATION: .*\n {2}replay: pnpm simulate .* --journal --plant ack-before-sync\n/);
-    expect(code).toBe(1);
   });
 });

@@ -1,7 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
 import type { LedgerReport } from '../src/ledger/ledger-simulation.js';
-import { LEDGER_PLANTED_FAULTS } from '../src/ledger-planted-faults.mjs';
-import { eachIsFound } from './planted-faults.js';
 import { sharedSimulator, violationsOf } from './run-simulation.js';
 
 /** Few, because each takes a second of CPU time. Run `pnpm simulate --ledger --minutes 60` before a release. */
@@ -58,8 +56,4 @@ describe('brokers with random features and an operator', () => {
   ])('account for %s', async (_, from) => {
     expect(violationsOf(await simulate({ from }))).toEqual([]);
   });
-});
-
-describe('a fault planted in queues or their records', () => {
-  eachIsFound(LEDGER_PLANTED_FAULTS, { simulate, seeds: 100 });
 });

@@ -1,7 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
 import type { BrokerSimulationReport } from '../src/brokers/broker-simulation.js';
-import { ONE_BROKER_PLANTED_FAULTS } from '../src/one-broker-planted-faults.mjs';
-import { eachIsFound } from './planted-faults.js';
 import { rewindsAreCorrect } from './rewinds.js';
 import { sharedSimulator, violationsOf } from './run-simulation.js';
 
@@ -20,8 +18,4 @@ describe('a single broker that restarts, under chaos', () => {
   });
 
   rewindsAreCorrect(simulate);
-});
-
-describe('a fault planted in a single broker', () => {
-  eachIsFound(ONE_BROKER_PLANTED_FAULTS, { simulate, seeds: 200 });
 });

@@ -1,7 +1,5 @@
-import { describe, expect, it } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import type { LedgerReport } from '../src/ledger/ledger-simulation.js';
-import { ORDER_PLANTED_FAULTS } from '../src/order-planted-faults.mjs';
-import { eachIsFound } from './planted-faults.js';
 import { sharedSimulator, violationsOf } from './run-simulation.js';
 
 const SEEDS = 8;
@@ -35,8 +33,4 @@ it('quotas that delay and refuse messages keep their order', async () => {
   const reports = await simulate({ from: 8_000_000, seeds: 3, seconds: 10 });
   expect(violationsOf(reports)).toEqual([]);
   for (const name of ['quota delays', 'refused bursts']) expect(reports.some(({ calls }) => calls[name])).toBe(true);
-});
-
-describe('a fault planted in the order of messages', () => {
-  eachIsFound(ORDER_PLANTED_FAULTS, { simulate, seeds: 40 });
 });

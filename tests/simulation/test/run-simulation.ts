@@ -17,10 +17,10 @@ afterAll(() => rmSync(folder, { recursive: true }));
 export type Simulate<Report = SeedReport> = (job: Partial<Job>) => Promise<readonly Report[]>;
 
 /** Starts one process for all tests of a file. A job runs one seed by default. */
-export function sharedSimulator<Report = SeedReport>(simulation: string): Simulate<Report> {
+export function sharedSimulator<Report = SeedReport>(simulation: string, { planted = false } = {}): Simulate<Report> {
   let simulator: Simulator<Report>;
   beforeAll(async () => {
-    simulator = startSimulator(await bundle(simulation, { folder, planted: true }));
+    simulator = startSimulator(await bundle(simulation, { folder, planted }));
   });
   afterAll(() => simulator.stop());
   return async (job) => {
@@ -47,7 +47,7 @@ interface CommandResult {
 
 let reportFiles = 0;
 
-/** Runs `pnpm simulate`, which starts a new process. With `--plant`, it reuses the bundle of sharedSimulator(). */
+/** Runs `pnpm simulate`, which starts a new process. It reuses the bundle of sharedSimulator(). */
 export async function runCommand(...args: readonly string[]): Promise<CommandResult> {
   const file = join(folder, `${++reportFiles}.jsonl`);
   const child = spawn(process.execPath, [PROGRAM, ...args, '--programs', folder, '--json', file], {

@@ -1,7 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
 import type { MetaSimulationReport } from '@robustmq/meta-raft/testing';
-import { PLANTED_FAULTS } from '../src/planted-faults.mjs';
-import { eachIsFound } from './planted-faults.js';
 import { runCommand, sharedSimulator, violationsOf } from './run-simulation.js';
 
 const SEEDS = 40;
@@ -36,7 +34,7 @@ describe('the metadata service under chaos', () => {
     ]) {
       expect([fault, share(({ faults }) => (faults[fault] ?? 0) > 0) > 0.2]).toEqual([fault, true]);
     }
-    const again = await runCommand('--plant', 'none', '--from', '3', '--seeds', '2');
+    const again = await runCommand('--from', '3', '--seeds', '2');
     expect(again.reports).toEqual(reports.slice(2, 4));
     expect(new Set(reports.map(({ trace }) => trace)).size).toBe(SEEDS);
   });
@@ -53,8 +51,4 @@ describe('the metadata service under chaos', () => {
   ])('keeps them when %s', async (_, from) => {
     expect(violationsOf(await simulate({ from, seeds: 3, seconds: 10 }))).toEqual([]);
   });
-});
-
-describe('a fault planted in the metadata service', () => {
-  eachIsFound(PLANTED_FAULTS, { simulate, seeds: 600 });
 });

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { PlantedFault } from '../src/planted-faults.mjs';
-import { type Simulate, violationsOf } from './run-simulation.js';
+import { type Simulate, violationsOf } from '../test/run-simulation.js';
 
 interface Search {
   readonly simulate: Simulate;
