@@ -6,9 +6,10 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, relative, sep } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import preset from '../jest.preset.mjs';
-import { longTestsIn, POOLED } from './long-tests.mjs';
+import { longestTestsIn, longTestsIn, POOLED, shortTestsIn } from './long-tests.mjs';
+import { writeBatches } from './test-batches.mjs';
 import { ESM_FLAGS } from './test-global-setup.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -37,12 +38,12 @@ const V8_FLAGS = {
 const flags = [...ESM_FLAGS, ...(V8_FLAGS[NODE_MAJOR] ?? [])];
 /** The long subset includes a second run with this configuration, if a package has one. */
 const PEERS = 'jest.peers.config.mjs';
+const BATCHES = join(root, '.test-batches');
 
-const results = part === 'long' ? '.test-results.long.json' : '.test-results.json';
-const statuses = [run(current, results, current === '' ? ['--config', JSON.stringify(pool())] : selection())];
+const results = part === undefined || part === 'short' ? '.test-results.json' : `.test-results.${part}.json`;
+const statuses = [run(current, results, current === '' ? inPool(folders.flatMap(filesOf)) : selection())];
 for (const folder of part === 'long' ? folders : [])
-  if (existsSync(join(root, folder, PEERS)))
-    statuses.push(run(folder, '.test-results.peers.json', ['--config', PEERS]));
+  if (existsSync(join(root, folder, PEERS))) statuses.push(await runBesidePeers(folder));
 process.exit(statuses.find((status) => status !== 0) ?? 0);
 
 function selection() {
@@ -51,27 +52,39 @@ function selection() {
   return part === 'short' ? long.map((path) => `--testPathIgnorePatterns=/${path}$`) : [];
 }
 
-function pool() {
-  const { testSequencer, testTimeout } = preset;
-  const projects = folders.map((folder) => {
-    const long = longTestsIn(folder);
-    return {
-      displayName: folder,
-      rootDir: join(root, folder),
-      testMatch: part === 'long' ? long.map((path) => `<rootDir>/${path}`) : preset.testMatch,
-      testPathIgnorePatterns: part === 'short' ? long.map((path) => `/${path}$`) : [],
-      testEnvironment: preset.testEnvironment,
-      testEnvironmentOptions: preset.testEnvironmentOptions,
-      extensionsToTreatAsEsm: preset.extensionsToTreatAsEsm,
-      moduleNameMapper: preset.moduleNameMapper,
-      transform: preset.transform,
-    };
-  });
-  // Jest does not free all the memory of a test file. Before Node 24, each file also leaves an AsyncLocalStorage that
-  // slows down every later promise of its worker, so workers are replaced sooner.
-  const workerIdleMemoryLimit = NODE_MAJOR < 24 ? '500MB' : '1500MB';
-  // Many tests wait for disks and sockets, so a third worker can use the idle CPU.
-  return { projects, testSequencer, testTimeout, maxWorkers: 3, workerIdleMemoryLimit };
+function filesOf(folder) {
+  const short =
+    part === 'long' ? [] : writeBatches(shortTestsIn(folder), { folder, directory: join(BATCHES, 'short') });
+  if (part === 'short') return short;
+  const longest = longestTestsIn(folder);
+  const others = longTestsIn(folder).filter((path) => !longest.includes(path));
+  const long = writeBatches(others, { folder, directory: join(BATCHES, 'long'), filesPerBatch: 8 });
+  return [...longest.map((path) => join(root, folder, path)), ...long, ...short];
+}
+
+async function runBesidePeers(folder) {
+  const { default: config, paths } = await import(pathToFileURL(join(root, folder, PEERS)).href);
+  const { displayName, testNamePattern, setupFilesAfterEnv } = config;
+  const files = writeBatches(paths, { folder, directory: join(BATCHES, 'peers'), filesPerBatch: 15 });
+  const args = inPool(files, { displayName, testNamePattern, setupFilesAfterEnv });
+  return run(folder, '.test-results.peers.json', args);
+}
+
+/** All packages are one Jest project, so that a source file is transformed once for all of them. */
+function inPool(files, overrides = {}) {
+  const config = {
+    ...preset,
+    rootDir: root,
+    roots: [...POOLED.map((folder) => join(root, folder)), BATCHES].filter(existsSync),
+    testMatch: files.map((file) => `<rootDir>/${relative(root, file).replaceAll(sep, '/')}`),
+    // Many tests wait for disks and sockets, so a third worker can use the idle CPU.
+    maxWorkers: 3,
+    // Jest does not free all the memory of a test file. Before Node 24, each file also leaves an AsyncLocalStorage that
+    // slows down every later promise of its worker, so workers are replaced sooner.
+    workerIdleMemoryLimit: NODE_MAJOR < 24 ? '500MB' : '1500MB',
+    ...overrides,
+  };
+  return ['--config', JSON.stringify(config)];
 }
 
 function run(folder, resultsFile, args) {

@@ -1,13 +1,58 @@
-// The tests that run only in `npm run test:all`, so that `npm test` takes about five minutes on two cores,
-// including the installation. Each list starts with the longest test, because Jest starts them in this order.
+// The tests that `npm test` leaves out. In a package, a test file is short unless it is listed here. List a file that
+// takes more than three CPU seconds, mostly waits, or needs a program other than Node, unless it is the only check of a
+// guarantee. CONTRIBUTING.md explains how to measure a file.
 
 import { existsSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** Tests that take more than about three seconds. */
-const LONG_TESTS = {
-  'tools/tidy': ['test/repository', 'test/promised-names'],
+/** These run first, in this order and outside batches, so that no worker is still busy with one at the end. */
+const LONGEST = {
+  'apps/robust-bench': ['test/load'],
+  'packages/admin': [
+    'test/settings-round-trips',
+    'test/dashboard-live',
+    'test/dashboard-access',
+    'test/dashboard-login',
+  ],
+  'packages/backup': [
+    'test/backup-s3-store',
+    'test/apply-recovery',
+    'test/backup-restore',
+    'src/backups/create-backup',
+  ],
+  'packages/bridges': ['test/model', 'test/changes', 'test/postgres-sink', 'test/kafka-sink', 'test/mqtt-out'],
+  'packages/cluster': ['test/create-cluster-broker', 'src/rejoining-broker'],
+  'packages/journal-engine': [
+    'test/remote-storage',
+    'test/crash',
+    'test/three-nodes',
+    'test/kill',
+    'test/replicated-bit-flips',
+  ],
+  'packages/kafka-server': ['test/real-clients', 'test/connections'],
+  'packages/meta-raft': [
+    'test/bootstrap',
+    'test/etcd',
+    'test/etcd-differences',
+    'test/public-arguments',
+    'test/replicated-clients',
+  ],
+  'packages/mosquitto-import': [
+    'test/import-differential',
+    'test/import-command',
+    'test/tls-devices',
+    'src/mosquitto-db',
+  ],
+  'packages/mqtt-broker': [
+    'test/slow-links',
+    'test/engine-model',
+    'test/traffic-diagnostics',
+    'test/quic',
+    'test/enhanced-auth',
+    'test/streams',
+  ],
+  'packages/roles': ['test/shared-claim'],
   'packages/storage-adapter': [
     'test/s3',
     'test/postgres',
@@ -18,84 +63,108 @@ const LONG_TESTS = {
     'src/level/level-space',
     'test/s3-responses',
   ],
-  'packages/journal-engine': ['src/repair/repair-disk', 'src/journal-shard-storage'],
-  'packages/cluster': ['test/create-cluster-broker', 'src/rejoining-broker'],
-  'packages/kafka-server': ['test/real-clients', 'test/connections'],
+  'packages/wal': ['test/faults', 'test/crash'],
+  'tools/tidy': ['test/repository', 'test/promised-names'],
+};
+
+const LONG = {
+  'packages/admin': [
+    'test/access-commands',
+    'test/command-table',
+    'test/dashboard-openapi',
+    'test/deletion-previews',
+    'test/ended-logins',
+    'test/node-removal',
+    'test/operation-table',
+    'test/settings-changes',
+  ],
+  'packages/bridges': ['test/kafka-faults', 'test/rejection-hold', 'test/server-name'],
+  'packages/journal-engine': [
+    'src/journal-shard-storage',
+    'src/repair/repair-disk',
+    'test/bit-flips',
+    'test/enable-replication',
+    'test/faults',
+    'test/hanging-disk',
+    'test/labels',
+    'test/lasting-partition',
+    'test/lost-responses',
+    'test/real-disks',
+    'test/reassignment',
+    'test/remote-faults',
+    'test/replicated-drain',
+    'test/replicated-handover',
+    'test/restored-journal',
+    'test/tiering-replicated',
+    'test/tiering-s3',
+  ],
   'packages/meta-raft': [
     'src/repair/repair-metadata',
     'src/state/kv-state-machine',
     'src/storage/persistent-state-machine',
+    'test/groups',
+    'test/kill',
+    'test/membership',
+    'test/meta-clients',
+    'test/repair',
+    'test/reverted-member',
+    'test/sim-cluster',
+    'test/stalled-member',
   ],
   'packages/mqtt-broker': [
-    'src/parsers',
-    'src/session/stale-record-cleanup',
-    'src/delivery/outbound-memory-pool',
-    'src/access/password-hash',
-    'src/protocol/codec-fuzz',
     'src/access/password-authenticator',
+    'src/access/password-hash',
     'src/access/read-scope',
+    'src/delivery/outbound-memory-pool',
+    'src/parsers',
+    'src/protocol/codec-fuzz',
+    'src/session/stale-record-cleanup',
+    'test/attacks-authenticated',
+    'test/broker-aedes',
+    'test/certificate-paths',
+    'test/cluster-adoption',
+    'test/cluster-groups',
+    'test/cluster-mass-failover',
+    'test/cluster-overlapping',
+    'test/cluster-partition',
+    'test/cluster-presence',
+    'test/cluster-silent-topics',
+    'test/connect-secrets',
+    'test/declared-queues',
+    'test/discards',
+    'test/fake-timers',
+    'test/group-dispatch',
+    'test/index-checkpoints',
+    'test/inflight-recovery',
+    'test/job-state',
+    'test/log-compaction',
+    'test/lost-append-responses',
+    'test/offline-index-consistency',
+    'test/parallel-dispatch',
+    'test/payload-memory',
+    'test/plugin-loops',
+    'test/presence',
+    'test/publisher-shard-costs',
+    'test/queue-consumers',
+    'test/queue-dead-letters',
+    'test/quotas',
+    'test/removed-users',
+    'test/rewind',
+    'test/rewind-failures',
+    'test/silent-topics',
+    'test/sockets',
+    'test/stream-change-duplicates',
+    'test/stream-changes',
+    'test/tls-refusals',
+    'test/workers',
+    'test/wrong-arguments',
   ],
-  'packages/backup': [
-    'test/backup-s3-store',
-    'test/apply-recovery',
-    'test/backup-restore',
-    'src/backups/create-backup',
-  ],
-  'packages/mosquitto-import': [
-    'test/import-differential',
-    'test/import-command',
-    'test/tls-devices',
-    'src/mosquitto-db',
-  ],
-  'apps/robust-bench': ['test/load'],
-  'packages/wal': ['test/faults', 'test/crash'],
-  'packages/node-runtime': ['test/library-tls', 'test/join-settings', 'test/rpc-tls'],
+  'packages/node-runtime': ['test/join-settings', 'test/library-tls', 'test/rpc-tls'],
+  'packages/roles': ['test/broker-restart', 'test/certificate-acceptance', 'test/queues-and-streams'],
 };
 
-/** In these packages, `npm test` runs only the `short` files of `test/`, because each starts servers or a simulation. */
-const MOSTLY_LONG = {
-  'packages/journal-engine': {
-    short: ['durability', 'features', 'two-nodes'],
-    longest: ['remote-storage', 'crash', 'three-nodes', 'kill', 'replicated-bit-flips'],
-  },
-  'packages/meta-raft': {
-    short: ['etcd-api', 'three-nodes'],
-    longest: ['bootstrap', 'etcd', 'etcd-differences', 'public-arguments', 'replicated-clients'],
-  },
-  'packages/bridges': {
-    short: ['local-connection', 'resend'],
-    longest: ['model', 'changes', 'postgres-sink', 'kafka-sink', 'mqtt-out'],
-  },
-  'packages/mqtt-broker': {
-    short: [
-      'aedes',
-      'cluster-session-handover',
-      'cluster-will-order',
-      'connect-clauses',
-      'connection',
-      'create-broker',
-      'engine',
-      'engine-clauses',
-      'engine-guarantees',
-      'hooks',
-      'offline-delivery',
-      'protocol-checks',
-      'retained-reader',
-      'share-group-cursors',
-      'storage-failures',
-      'subscriptions',
-      'wills',
-    ],
-    longest: ['slow-links', 'engine-model', 'traffic-diagnostics', 'quic', 'enhanced-auth', 'access', 'streams'],
-  },
-  'packages/admin': {
-    short: ['http-server'],
-    longest: ['settings-round-trips', 'dashboard-live', 'dashboard-access', 'dashboard-login'],
-  },
-  'packages/roles': {
-    short: ['config-check', 'startup-banner'],
-    longest: ['shared-claim'],
-  },
+/** The tests in `tests/` start built servers, browsers or simulations, so they are long unless they are `short`. */
+const SYSTEM_TESTS = {
   'tests/acceptance': {
     short: ['rejected-clients'],
     longest: ['cluster', 'data-directories', 'split-roles', 'one-node'],
@@ -145,7 +214,7 @@ const MOSTLY_LONG = {
 };
 
 /** The directories that have long tests. */
-export const FOLDERS = Object.keys({ ...LONG_TESTS, ...MOSTLY_LONG });
+export const FOLDERS = Object.keys({ ...LONGEST, ...LONG, ...SYSTEM_TESTS });
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
@@ -155,16 +224,32 @@ export const POOLED = ['packages', 'apps', 'tools']
   .filter((folder) => existsSync(join(root, folder, 'jest.config.mjs')))
   .concat('tests/dashboard');
 
-/** Returns the long tests of a package, as paths relative to its directory. */
+const fileOf = (name) => `${name}.test.ts`;
+const systemFileOf = (name) => `test/${name}.test.ts`;
+
+/** Returns the longest tests of a package in order, as paths relative to its directory. */
+export function longestTestsIn(folder) {
+  return SYSTEM_TESTS[folder]?.longest.map(systemFileOf) ?? LONGEST[folder]?.map(fileOf) ?? [];
+}
+
+/** Returns all long tests of a package, starting with the longest. */
 export function longTestsIn(folder) {
-  const { short, longest } = MOSTLY_LONG[folder] ?? {};
-  const listed = (LONG_TESTS[folder] ?? []).map((name) => `${name}.test.ts`);
-  if (short === undefined) return listed;
-  const files = readdirSync(join(root, folder, 'test')).filter((name) => name.endsWith('.test.ts'));
-  const others = files.map((name) => name.replace('.test.ts', '')).filter((name) => !longest.includes(name));
-  return [...longest, ...others.filter((name) => !short.includes(name))]
-    .map((name) => `test/${name}.test.ts`)
-    .concat(listed);
+  const short = SYSTEM_TESTS[folder]?.short.map(systemFileOf);
+  const others = short ? testsIn(folder).filter((path) => !short.includes(path)) : (LONG[folder] ?? []).map(fileOf);
+  return [...new Set([...longestTestsIn(folder), ...others])];
+}
+
+export function shortTestsIn(folder) {
+  const long = longTestsIn(folder);
+  return testsIn(folder).filter((path) => !long.includes(path));
+}
+
+function testsIn(folder) {
+  return ['src', 'test']
+    .filter((part) => existsSync(join(root, folder, part)))
+    .flatMap((part) => readdirSync(join(root, folder, part), { recursive: true }).map((name) => `${part}/${name}`))
+    .map((path) => path.replaceAll(sep, '/'))
+    .filter((path) => path.endsWith('.test.ts'));
 }
 
 /** Returns the paths of the existing Jest results of the `short` or `long` tests. */

@@ -1,10 +1,10 @@
 // Starts the longest tests first, so that no worker runs a long test while the others are idle. Jest orders tests by
 // their previous duration, but in a fresh clone it would fall back to file size.
 import Sequencer from '@jest/test-sequencer';
-import { FOLDERS, longTestsIn } from './long-tests.mjs';
+import { FOLDERS, longestTestsIn } from './long-tests.mjs';
 
 /** The longest test of each package, then the second longest of each, and so on. */
-const LONGEST = FOLDERS.flatMap((folder) => longTestsIn(folder).map((path, rank) => ({ folder, path, rank })))
+const LONGEST = FOLDERS.flatMap((folder) => longestTestsIn(folder).map((path, rank) => ({ folder, path, rank })))
   .sort((one, other) => one.rank - other.rank)
   .map(({ folder, path }) => `/${folder}/${path}`);
 
@@ -15,6 +15,7 @@ export default class LongestFirst extends Sequencer {
     const isLong = ({ path }) => LONGEST.some((name) => path.endsWith(name));
     const place = ({ path }) => LONGEST.findIndex((name) => path.endsWith(name));
     const long = sorted.filter(isLong).sort((one, other) => place(one) - place(other));
-    return [...long, ...sorted.filter((test) => !isLong(test))];
+    const batches = sorted.filter(({ path }) => path.endsWith('.test.mjs'));
+    return [...new Set([...long, ...batches, ...sorted])];
   }
 }

@@ -5,6 +5,7 @@
 //
 // A test or a group opts out with `[alone: the reason]` in its name, a file with a comment line of that form.
 import { readdirSync, readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import preset from '../../jest.preset.mjs';
 
 const USES_FIXTURE = /\b(TestBroker\.start|useEngine|new EngineFixture)\(/;
@@ -25,7 +26,7 @@ const BEFORE_ROUTING = [
   'short-forms',
 ].map((name) => `test/${name}.test.ts`);
 
-const paths = ['src', 'test']
+export const paths = ['src', 'test']
   .flatMap((part) => readdirSync(new URL(part, import.meta.url), { recursive: true }).map((name) => `${part}/${name}`))
   .filter((path) => !BEFORE_ROUTING.includes(path))
   .filter((path) => {
@@ -42,5 +43,5 @@ export default {
   displayName: 'beside peers',
   testMatch: paths.map((path) => `<rootDir>/${path}`),
   testNamePattern: '^(?!.*\\[alone: )',
-  setupFilesAfterEnv: ['<rootDir>/test/peers/setup.ts'],
+  setupFilesAfterEnv: [fileURLToPath(new URL('test/peers/setup.ts', import.meta.url))],
 };

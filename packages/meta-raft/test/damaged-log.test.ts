@@ -1,5 +1,6 @@
 // Flips a bit in the middle of a node's Raft log, after which the node must not vote. Uses real sockets and disks.
 
+import { until } from '@robustmq/stdx/internal/waits';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';

@@ -1,5 +1,6 @@
 // Tests offline quorum repair and the joining of new nodes, with real sockets and disks.
 
+import { until } from '@robustmq/stdx/internal/waits';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';

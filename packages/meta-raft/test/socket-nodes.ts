@@ -1,5 +1,6 @@
 // Metadata nodes with real sockets and disks, in this process.
 
+import { until } from '@robustmq/stdx/internal/waits';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
