@@ -59,6 +59,7 @@ const NOT_TYPED = {
   'docs/reference/embedding.md: mkdir -p dist': 'it is part of that recipe',
   'npm test': 'it runs the tests',
   'npm run test:all': 'it runs this file',
+  'TEST_COSTS=': 'it runs the tests',
   'npx pnpm verify': 'it runs this file',
   'npx pnpm fix': 'it would change the sources',
   'npx pnpm mutate': 'it would change the sources, and takes minutes',
