@@ -37,7 +37,7 @@ async function restored(config: ShardConfig, offsets: readonly number[], ageMs =
   const damage = await inspectJournal({ ...options, directories: ['/restored'] }, { disk, meta: meta.connect() });
   expect(damage).toMatchObject([{ files: [], lost: [], isRefused: false }]);
   const journal = await world.start({ directory: '/restored' });
-  return { clock, journal, shard, expected: records.map(({ offset, payload }) => `${offset}:${payload}`) };
+  return { world, clock, journal, shard, expected: records.map(({ offset, payload }) => `${offset}:${payload}`) };
 }
 
 const run = (from: number, count: number, step = 1) => Array.from({ length: count }, (_, i) => from + i * step);
@@ -76,6 +76,31 @@ it('does not count the time in the backup toward retention', async () => {
   clock.standStill(DAY_MS);
   await journal.runMaintenance();
   expect(await readAll(journal, shard)).toEqual([]);
+});
+
+it('does not count the time in an earlier backup either', async () => {
+  const { world, clock, journal, shard, expected } = await restored(
+    { cleanup: 'delete', retentionMs: 7 * DAY_MS },
+    run(0, 9),
+  );
+  const { records, end } = await journal.storage.read(shard, { from: 0, maxRecords: 100, maxBytes: 1000 });
+  await journal.close();
+  async function* pages() {
+    yield records;
+  }
+  const fromMs = clock.wallTime();
+  clock.suspend(DAY_MS);
+  const backup = {
+    pause: { fromMs, toMs: clock.wallTime() },
+    segmentBytes: 400,
+    shard: () => ({ end, pages: pages() }),
+  };
+  const options = { directory: '/again', clusterName: 'robustmq', nodeId: 1, replicationFactor: 1, from: [], backup };
+  await restoreJournal(world.meta.connect(), options, { disk: world.disk, clock });
+  const again = await world.start({ directory: '/again' });
+  clock.suspend(6 * DAY_MS);
+  await again.runMaintenance();
+  expect(await readAll(again, shard)).toEqual(expected);
 });
 
 it('applies retention at once, because the offset gap is no downtime', async () => {

@@ -1,7 +1,8 @@
 // Tests a writer that learns late that another node has taken over its shard.
 
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { parseShardId, type ShardStorage } from '@robustmq/storage-adapter';
+import { ReplicaClient } from '../src/replica/replica-client.js';
 import type { JournalInstance } from '../src/testing/simulation/sim-journal-node.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
@@ -146,4 +147,27 @@ it('reports an unknown outcome for an append that was in flight', async () => {
   expect(codes).toEqual(['UNKNOWN_OUTCOME']);
   expect(await cluster.append(writer, 'c')).toEqual({ firstOffset: 1, lastOffset: 1 });
   expect(await cluster.read(writer)).toEqual(['a', 'c']);
+});
+
+it('closes a segment only when its tail is on a quorum of disks', async () => {
+  const cluster = await Cluster.start();
+  const [first, second] = [lifeOf(cluster.nodes[0]), lifeOf(cluster.nodes[1])];
+  await cluster.create(first);
+  cluster.cutOff(3);
+  await cluster.append(first, 'a');
+  cluster.cutOff(1);
+  const { request } = ReplicaClient.prototype;
+  const failingCopies = jest.spyOn(ReplicaClient.prototype, 'request').mockImplementation(function (
+    this: ReplicaClient,
+    ...args
+  ) {
+    return args[1].kind === 'copy' ? Promise.resolve(undefined) : request.apply(this, args);
+  });
+  const closed = async () => (await cluster.segments()).filter(({ state }) => state === 'closed');
+  await cluster.pass(2_000, () => second.engine.replication.queue.add(SHARD));
+  expect(failingCopies.mock.calls.map(([, { kind }]) => kind)).toContain('copy');
+  expect(await closed()).toEqual([]);
+  failingCopies.mockRestore();
+  await cluster.pass(5_000, () => {});
+  expect(await closed()).toMatchObject([{ end: 1, replicas: [{ node: 2 }, { node: 3 }] }]);
 });

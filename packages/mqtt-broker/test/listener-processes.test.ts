@@ -166,5 +166,5 @@ it('The server reports a lockout that a listener process sees', async () => {
     .on('error', () => {})
     .resume();
   await until(() => files?.problem !== undefined);
-  expect(files.problem).toMatch('cRLSign');
+  expect(files?.problem).toMatch('cRLSign');
 });

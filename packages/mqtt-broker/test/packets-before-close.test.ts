@@ -130,7 +130,7 @@ describe('Packets sent just before a client closes are processed, and its will i
     for (const packet of rest) socket.write(packet);
     await until(() => theirs?.readableLength === Buffer.concat(rest).length);
     socket.resetAndDestroy();
-    await new Promise((resolve) => theirs.once('close', resolve)); // after an error
+    await new Promise((resolve) => theirs?.once('close', resolve)); // after an error
     answer.happens();
     expect(await rig.result()).toEqual({ end: 'disconnect', published: ['a', 'b'] });
   });

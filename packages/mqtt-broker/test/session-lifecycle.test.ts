@@ -179,7 +179,10 @@ describe('A session', () => {
   };
 
   // [attack 21]
-  it('that belongs to a user cannot be resumed by another user', async () => {
+  it.each([
+    ['another user', login('x', 'bob')],
+    ['an anonymous client', durable('x')],
+  ])('that belongs to a user cannot be resumed by %s', async (_, intruder) => {
     await start({ hooks: { authenticators: [believer] } });
     const ann = await broker.connect(login('x', 'ann'));
     await ann.subscribe('private', { qos: 1 });
@@ -187,10 +190,10 @@ describe('A session', () => {
     await broker.restart();
     (await broker.connect(login('p', 'bob'))).publish({ topicName: 'private', payload: 'for ann', qos: 1 });
     await broker.idle();
-    const bob = await broker.connect(login('x', 'bob'));
+    const other = await broker.connect(intruder);
     await broker.idle();
-    expect(bob.connack.sessionPresent).toBe(false);
-    expect(payloads(bob)).toEqual([]);
+    expect(other.connack.sessionPresent).toBe(false);
+    expect(payloads(other)).toEqual([]);
   });
 
   it('is refused at the session limit, and existing sessions are still resumed', async () => {

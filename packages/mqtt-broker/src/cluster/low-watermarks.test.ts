@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { FencedMetaClient, raiseFence } from '@robustmq/meta-raft/internal';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { KillableMeta } from '../testing/crash-simulating-stores.js';
@@ -70,4 +71,16 @@ it('an arriving session sets no low watermark in a shard that was added since th
   await lowWatermarks.publish([50]);
   await lowWatermarks.lowerTo([20, 9]); // local sessions may still need the new shard from its start
   expect(await lowWatermarks.of(7)).toEqual([20]);
+});
+
+it('a fenced broker is not permitted to trim', async () => {
+  const meta = createMemoryMeta({ clock: new ManualClock() });
+  const fenced = new FencedMetaClient(meta, { key: 'fence', epoch: 7 });
+  await raiseFence(meta, { key: 'fence', epoch: 7 });
+  const listed = [{ node: 1, epoch: 7, address: '', state: 'active', unheard: new Map() }] as const;
+  const cluster = { fencedMeta: () => fenced, epoch: 7, listed, isSettled: true };
+  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', cluster });
+  expect(await lowWatermarks.agree([10], () => true)).toEqual([10]);
+  await raiseFence(meta, { key: 'fence', epoch: 8 });
+  await expect(lowWatermarks.agree([20], () => true)).rejects.toThrow();
 });
