@@ -1,9 +1,9 @@
 // Tests bootstrap and the loss of a node's directory, with real sockets and disks.
 
-import { until } from '@robustmq/stdx/internal/waits';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { until } from '@robustmq/stdx/internal/waits';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { call, type SocketNode, SocketNodes, voters } from './socket-nodes.js';
 

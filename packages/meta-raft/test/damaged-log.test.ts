@@ -1,10 +1,10 @@
 // Flips a bit in the middle of a node's Raft log, after which the node must not vote. Uses real sockets and disks.
 
-import { until } from '@robustmq/stdx/internal/waits';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { createPrng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
 import { planRepair } from '../src/index.js';

@@ -1,8 +1,8 @@
 // Tests the client functions behind the `members` commands, with real sockets and disks.
 
-import { until } from '@robustmq/stdx/internal/waits';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { systemClock as clock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import {
   addLearner,
   fetchMemberIdentity,

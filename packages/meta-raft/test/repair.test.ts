@@ -1,10 +1,10 @@
 // Tests offline quorum repair and the joining of new nodes, with real sockets and disks.
 
-import { until } from '@robustmq/stdx/internal/waits';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { createPrng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
 import { planRepair, repairQuorum, type StoppedNodeOptions } from '../src/index.js';

@@ -1,10 +1,10 @@
 // Metadata nodes with real sockets and disks, in this process.
 
-import { until } from '@robustmq/stdx/internal/waits';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { credentials, Server, ServerCredentials } from '@grpc/grpc-js';
+import { until } from '@robustmq/stdx/internal/waits';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Disk } from '@robustmq/wal';
 import { ClusterClient } from '../src/gen/etcdserverpb/rpc.js';

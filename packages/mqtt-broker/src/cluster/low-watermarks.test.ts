@@ -77,7 +77,7 @@ it('a fenced broker is not permitted to trim', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const fenced = new FencedMetaClient(meta, { key: 'fence', epoch: 7 });
   await raiseFence(meta, { key: 'fence', epoch: 7 });
-  const listed = [{ node: 1, epoch: 7, address: '', state: 'active', unheard: new Map() }] as const;
+  const listed = [{ node: 1, epoch: 7, address: '', state: 'serving', unheard: new Map() }] as const;
   const cluster = { fencedMeta: () => fenced, epoch: 7, listed, isSettled: true };
   const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', cluster });
   expect(await lowWatermarks.agree([10], () => true)).toEqual([10]);
