@@ -68,7 +68,7 @@ describe.each([
   it.each([0, 1])('counts what end %i cannot send yet, and delivers all of it before it closes', async (index) => {
     const ends = await connect();
     const [sender, receiver] = index === 0 ? ends : [ends[1], ends[0]];
-    const [bytes, reply] = [randomBytes(16 * MiB), randomBytes(3 * MiB)];
+    const [bytes, reply] = [randomBytes(32 * MiB), randomBytes(3 * MiB)];
     const [received, replied] = [read(receiver), read(sender, reply.length)];
     receiver.pause();
     sender.writeAll([bytes.subarray(0, 3), bytes.subarray(3)]);

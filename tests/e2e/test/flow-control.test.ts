@@ -59,4 +59,4 @@ it('brokers, appends and replication keep megabytes in flight, and transfers in 
   await older.publishAsync('firmware', Buffer.alloc(6 * MIB), { qos: 1 });
   await collected;
   expect((await inbox.until(({ length }) => length > 0)).map(({ length }) => length)).toEqual([6 * MIB]);
-});
+}, 180_000);

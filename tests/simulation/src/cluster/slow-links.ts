@@ -33,6 +33,11 @@ export function shapeLinks({ run }: Cluster, nodes: readonly ClusterNode[], shap
   };
 }
 
+function carriedBy({ run }: Cluster): string {
+  const links = Array.from(run.runtime.network.links, ([key, link]) => `${key} ${Math.round(link.carriedBytes / MiB)}`);
+  return `the links have carried ${links.join(', ')} MiB`;
+}
+
 export interface Load {
   readonly shape: LinkShape;
   readonly from: ClusterNode;
@@ -66,16 +71,18 @@ export async function expectProgress({ cluster, traffic }: Parts, load: Load): P
   let published = 0;
   let refused = 0;
   const undelivered = () => published - refused - subscriber.got.length;
-  // The publishers take turns, so the messages in flight of all of them may be ahead.
-  const ahead = () => Math.max(undelivered(), load.publishers * load.window);
+  // The publishers take turns, so a further window of each other publisher may pass a message that waits in its socket.
+  const ahead = () => Math.max(undelivered(), load.publishers * load.window) + (load.publishers - 1) * load.window;
   const boundMs = () => SLACK_MS + COPIES_MAX * transferMs(ahead() * load.bytes, load.shape);
   const publishInTurn = async (client: ToldClient): Promise<void> => {
     for (let round = 0; round < load.rounds; round++) {
       const payload = `${topic} ${++published}`.padEnd(load.bytes);
       const withinMs = boundMs();
       const reason = await run.within(withinMs, client.publish({ topic, payload, qos: 1 }));
-      if (reason === undefined)
-        throw new Error(`the links move bytes, but a publish has no response after ${Math.round(withinMs / 1000)} s`);
+      if (reason === undefined) {
+        const state = `${subscriber.got.length} of ${published} messages have arrived, and ${carriedBy(cluster)}`;
+        throw new Error(`a publish has no response after ${Math.round(withinMs / 1000)} s: ${state}`);
+      }
       if (isFailure(reason)) refused++;
     }
   };
