@@ -370,3 +370,16 @@ it('Retained messages pass the resends of other topics, and follow those of an e
   expect(arrived(client)).toEqual(['jobs', 'a/0']);
   expect((await test.read(client)).slice(2)).toEqual(['b offline', 'b online retained']);
 });
+
+it('A retained QoS 0 message is repeated behind the resend of an older value', async () => {
+  await using test = await start();
+  const first = await test.connect(LOGINS.persistent);
+  await first.subscribe('b', { qos: 1 });
+  await test.publish('b', 'offline', 1);
+  await test.publish('b', 'online', 0);
+  sendSubscribe(first, 'b');
+  await test.idle();
+  expect(arrived(first)).toEqual(['b', 'b', 'b']);
+  first.link.cut();
+  expect(await test.read(await test.connect(LOGINS.persistent))).toEqual(['b offline', 'b online retained']);
+});

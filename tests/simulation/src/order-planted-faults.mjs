@@ -34,14 +34,6 @@ export const ORDER_PLANTED_FAULTS = [
     changes: [['reservation.freed++ % reservation.period === 0', 'false']],
   },
   {
-    name: 'subscription-postpones-retained',
-    from: 1,
-    seconds: 1,
-    what: 'a repeated SUBSCRIBE replaces the waiting read of its filter',
-    file: `${BROKER}/retained/waiting-reads.ts`,
-    changes: [['oldest.end !== end', 'false']],
-  },
-  {
     name: 'live-overtakes-retained',
     from: 1,
     what: 'live messages do not wait for retained ones',
