@@ -73,6 +73,10 @@ export class Compactor {
     if (log.config.cleanup !== 'compact' || this.#running.has(log.uid) || this.#stopped) return;
     const run = this.#runOf(handle);
     if (!run) return;
+    // A full disk may lack the space for such a merge, and is freed segment by segment (full-disk-cleaner.ts).
+    const disk = this.#deps.disks.next;
+    const bytes = run.segments.reduce((sum, segment) => sum + segment.bytes, 0);
+    if (disk?.state.refusal() && bytes > disk.freeBytes / 2) return;
     await this.exclusively(log, () => this.merge(handle, run)).catch((error: unknown) =>
       this.#failures.log({ shard: log.id }, `compaction failed: ${errorMessage(error)}`),
     );
