@@ -13,7 +13,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 const LIBRARIES = ['mqtt-broker', 'meta-raft', 'journal-engine', 'storage-adapter', 'cluster'];
 /** These serve the server and this repository's tests. They are in the reports, but not in the reference. */
 const UNDOCUMENTED =
-  /^(mqtt-broker\/(internal|cluster|processes|client(\/internal)?)|meta-raft\/internal|(meta-raft|journal-engine)\/testing)$/;
+  /^(mqtt-broker\/(internal|cluster|processes|client(\/internal)?)|(meta-raft|storage-adapter)\/internal|(meta-raft|journal-engine)\/testing)$/;
 const REFERENCE = 'docs/reference/api';
 const COMMAND = 'node tools/api-docs/generate.mjs';
 
