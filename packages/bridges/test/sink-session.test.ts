@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import type { Sink, SinkMessage, SinkWork } from '../src/index.js';
 import { BridgeError } from '../src/index.js';
 import { TwoBrokers, texts } from './two-brokers.js';
@@ -128,6 +128,22 @@ describe('messages for a sink', () => {
     const reconnected = await two.edge.connect(persistent);
     await two.idle();
     expect(texts(reconnected)).toContain('hot');
+  });
+
+  it('use the disk reserve for their dead letter, so that the backlog behind them can drain', async () => {
+    const sink = new MemorySink();
+    const { two, publish } = await start(sink);
+    await using _ = two;
+    const reader = await two.edge.connect({
+      clientId: 'r',
+      cleanStart: false,
+      properties: { sessionExpiryInterval: 600 },
+    });
+    await reader.subscribe('$refused/#', { qos: 1 });
+    const append = jest.spyOn(two.edge.storage, 'append');
+    sink.answer = refuse(['hot']);
+    await publish('hot');
+    expect(append.mock.calls.map(([, , options]) => options?.priority)).toEqual([undefined, 'reclaim']);
   });
 
   it('keep flowing when the target rejects part of each large batch', async () => {

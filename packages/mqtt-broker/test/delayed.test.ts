@@ -1,6 +1,6 @@
 // `$delayed/<seconds>/<topic>`: stored before it is acknowledged, published once when it is due.
 
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, type ReadOptions, type ShardId, StorageError } from '@robustmq/storage-adapter';
@@ -25,6 +25,25 @@ const topicsOf = (client: TestClient) =>
   client.pending.map((packet) => (packet.type === 'publish' ? `${packet.topicName} ${packet.payload}` : packet.type));
 
 describe('A delayed PUBLISH', () => {
+  it('uses the disk reserve when it is due, because nothing else frees its space', async () => {
+    await using broker = await start();
+    const reader = await broker.connect({
+      clientId: 'r',
+      cleanStart: false,
+      properties: { sessionExpiryInterval: 600 },
+    });
+    await reader.subscribe('a', { qos: 1 });
+    await broker.broker.publish({ topicName: '$delayed/5/a', payload: 'due', qos: 1 });
+    const append = broker.storage.append.bind(broker.storage);
+    jest.spyOn(broker.storage, 'append').mockImplementation(async (shard, records, options) => {
+      if (options?.priority !== 'reclaim') throw new StorageError('DISK_FULL', 'the disk is full');
+      return await append(shard, records, options);
+    });
+    await expect(broker.broker.publish({ topicName: 'a', payload: 'new', qos: 1 })).rejects.toThrow('full');
+    await broker.advance('6s');
+    expect(topicsOf(reader)).toEqual(['a due']);
+  });
+
   it('reaches its topic after the delay, in order of due time', async () => {
     await using broker = await start();
     const watcher = await broker.connect();

@@ -3,16 +3,11 @@
 import { deadLetterPrefix, type PublishPacket, splitRejection, withRejection } from '@robustmq/mqtt-broker/client';
 import type { StreamEntry } from './stream-reader-interface.js';
 
+export { INBOUND_REASON_PREFIX } from '@robustmq/mqtt-broker/client/internal';
 export { deadLetterPrefix };
 
 /** The broker appends this as the last user property if the bridge requests it. */
 const PUBLISHED_AT = 'published-at';
-
-/**
- * The reason prefix that marks inbound dead letters. These are never resent to the remote broker. Do not change the
- * prefix, because it is part of stored messages.
- */
-export const INBOUND_REASON_PREFIX = 'this broker does not take it';
 
 export interface DeadLetter {
   readonly packet: PublishPacket;

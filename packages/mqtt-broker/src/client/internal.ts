@@ -4,3 +4,4 @@ export { intersectionOf, overlaps } from '../protocol/topic-filter.js';
 export { tryEachAddress } from './address-failover.js';
 export { ClientConnection, type ConnectionDeps, type ConnectionEvents, describeReason } from './client-connection.js';
 export { type DialOptions, dialSocket, dialUrl, isMqttUrl } from './dial-socket.js';
+export { INBOUND_REASON_PREFIX } from '../protocol/dead-letter-format.js';

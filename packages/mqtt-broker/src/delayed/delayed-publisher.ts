@@ -51,6 +51,7 @@ import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishPacket } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { PublishPath } from '../publish/publish-path.js';
+import { delayedProducerId } from '../publish/reserve-priority.js';
 import { StorageCharge } from '../publish/storage-quota.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { LinkToClient } from '../session/session.js';
@@ -514,7 +515,7 @@ export class DelayedPublisher {
   #producerOf(entry: DelayedEntry, tenant: string): Producer {
     const known = this.#producers.get(entry);
     if (known !== undefined) return known;
-    const producer = { id: `mqtt/${tenant}/delayed/${entry.key}`, epoch: 0, sequence: 0 };
+    const producer = { id: delayedProducerId(tenant, entry.key), epoch: 0, sequence: 0 };
     this.#producers.set(entry, producer);
     return producer;
   }

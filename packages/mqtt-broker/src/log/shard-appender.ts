@@ -89,6 +89,7 @@ export interface ShardAppenderHandler<P> {
   onOverdue?(publication: P): void;
   /** Called when the records are sent to storage. */
   feedHintsOf?(publications: readonly P[]): AppendOptions['feedHints'];
+  priorityOf?(publications: readonly P[]): AppendOptions['priority'];
 }
 
 export interface ShardAppenderDeps<P> {
@@ -353,10 +354,11 @@ export class ShardAppender<P> {
   #send(target: AppenderShard<P>, batch: Batch<P>): void {
     const { producer, delayMs } = batch;
     batch.sentMs = this.#clock.now();
+    const priority = this.#priority ?? this.#handler.priorityOf?.(batch.publications);
     const options =
       producer === undefined
-        ? { priority: this.#priority, feedHints: this.#handler.feedHintsOf?.(batch.publications), delayMs }
-        : { producer };
+        ? { priority, feedHints: this.#handler.feedHintsOf?.(batch.publications), delayMs }
+        : { priority, producer };
     this.#storage.append(target.id, batch.records, options).then(
       (result) => {
         // Storage may confirm a duplicate append while earlier appends are still in flight.

@@ -17,6 +17,12 @@ type UserProperties = readonly (readonly [string, string])[];
 const ACCEPTED_AT = 'accepted-at';
 const REASON = 'reason';
 
+/**
+ * The reason prefix that marks a bridge's inbound dead letters. These are never resent to the remote broker. Do not
+ * change the prefix, because it is part of stored messages.
+ */
+export const INBOUND_REASON_PREFIX = 'this broker does not take it';
+
 /** @internal */
 export const deadLetterPrefix = (consumer: string): string => `$refused/${consumer}/`;
 
@@ -46,6 +52,10 @@ export function splitRejection(all: UserProperties): {
 
 /** Returns whether a topic or filter lies within the dead letters of share groups. */
 export const isGroupDeadLetter = (topic: string): boolean => topic.startsWith('$refused/$share/');
+
+/** Returns whether a bridge has taken the message from its own backlog. */
+export const isOutboundDeadLetter = (topic: string, properties: UserProperties): boolean =>
+  bridgedTopicOf(topic) !== undefined && splitRejection(properties).reason?.startsWith(INBOUND_REASON_PREFIX) === false;
 
 /** Returns the original topics of the groups' dead letters that a topic or filter matches, or undefined if none. */
 export function originalTopicOf(topic: string): string | undefined {

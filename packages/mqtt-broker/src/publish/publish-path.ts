@@ -62,6 +62,7 @@ import { describeReceivers, reportReceivers } from './dispatch-dry-run.js';
 import type { Audience, Dispatcher } from './dispatcher.js';
 import { feedHintsFor } from './feed-hints.js';
 import { PendingPublish } from './pending-publish.js';
+import { reservePriorityOf } from './reserve-priority.js';
 import { PublishAckTracker } from './publish-ack-tracker.js';
 import { birthCertificateOf } from './sparkplug-birth-certificate.js';
 import { type Records, StorageCharge } from './storage-quota.js';
@@ -573,6 +574,10 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     if (acks === undefined) return 0;
     const nowMs = message.publishedAtMs || this.#deps.clock.wallTime(); // an unstored message may have no timestamp
     return commitDelayOf(acks, nowMs, this.#deps.commitDelayMs);
+  }
+
+  priorityOf(publications: readonly PendingPublish[]): 'reclaim' | undefined {
+    return reservePriorityOf(publications);
   }
 
   feedHintsOf(publications: readonly PendingPublish[]): FeedHint[] | undefined {

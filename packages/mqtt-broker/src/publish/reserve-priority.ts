@@ -1,0 +1,18 @@
+// Selects the messages that may use the disk reserve. Each replaces a stored message, which cannot be deleted before it
+// is stored. If such messages had filled the disk, nothing could free it.
+
+import { isBridge } from '../access/bridge-client-id.js';
+import { isOutboundDeadLetter } from '../protocol/dead-letter-format.js';
+import type { PendingPublish } from './pending-publish.js';
+
+const DELAYED_PRODUCER = /^mqtt\/[^/]+\/delayed\//;
+
+export const delayedProducerId = (tenant: string, key: string): string => `mqtt/${tenant}/delayed/${key}`;
+
+export const reservePriorityOf = (publications: readonly PendingPublish[]): 'reclaim' | undefined =>
+  publications.every(replacesStored) ? 'reclaim' : undefined;
+
+const replacesStored = ({ producerId, message }: PendingPublish): boolean =>
+  producerId === undefined
+    ? isBridge(message.publisherId) && isOutboundDeadLetter(message.topicName, message.properties?.userProperties ?? [])
+    : DELAYED_PRODUCER.test(producerId);
