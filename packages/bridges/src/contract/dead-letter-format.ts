@@ -1,10 +1,10 @@
 // Converts between a bridge's message and its dead letter. The broker's protocol/dead-letter-format.ts has the format.
 
 import { deadLetterPrefix, type PublishPacket, splitRejection, withRejection } from '@robustmq/mqtt-broker/client';
+import { INBOUND_REASON_PREFIX } from '@robustmq/mqtt-broker/client/internal';
 import type { StreamEntry } from './stream-reader-interface.js';
 
-export { INBOUND_REASON_PREFIX } from '@robustmq/mqtt-broker/client/internal';
-export { deadLetterPrefix };
+export { deadLetterPrefix, INBOUND_REASON_PREFIX };
 
 /** The broker appends this as the last user property if the bridge requests it. */
 const PUBLISHED_AT = 'published-at';

@@ -3,6 +3,8 @@
 // The manifest is a log of 32 KiB blocks. Each fragment has a header of checksum u32, length u16 and type u8, in little
 // endian. A record is a sequence of tagged fields, which add and delete tables.
 
+import { StorageError } from '../contract/errors.js';
+
 const BLOCK_BYTES = 32_768;
 const HEADER_BYTES = 7;
 const FRAGMENT = { whole: 1, first: 2, middle: 3, last: 4 } as const;
@@ -40,7 +42,8 @@ function* recordsOf(log: Buffer): Generator<Buffer> {
     const type = log.readUInt8(at + 6);
     const expected: number[] =
       fragments.length === 0 ? [FRAGMENT.whole, FRAGMENT.first] : [FRAGMENT.middle, FRAGMENT.last];
-    if (!expected.includes(type)) throw new Error(`the manifest has a fragment of type ${type} at byte ${at}`);
+    if (!expected.includes(type))
+      throw new StorageError('FAILED', `the manifest has a fragment of type ${type} at byte ${at}`);
     fragments.push(log.subarray(at + HEADER_BYTES, end));
     if (type === FRAGMENT.whole || type === FRAGMENT.last) {
       yield Buffer.concat(fragments);
@@ -68,7 +71,7 @@ function* fieldsOf(record: Buffer): Generator<{ readonly tag: number; readonly v
       if (kind === 'bytes') at += value;
       return value;
     });
-    if (values === undefined) throw new Error(`the manifest has the unknown tag ${tag}`);
+    if (values === undefined) throw new StorageError('FAILED', `the manifest has the unknown tag ${tag}`);
     yield { tag, values };
   }
 }
