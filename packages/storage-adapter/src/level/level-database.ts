@@ -66,6 +66,8 @@ export class LevelDatabase {
   #writtenBytes = 0;
   #flushedBytes = 0;
   #lastBatchBytes = 0;
+  /** The largest value written since the start. */
+  largestValueBytes = 0;
   /** By the first byte of the key. */
   readonly #deletedBytes = new Float64Array(256);
   #reopening: Promise<void> | undefined;
@@ -211,6 +213,7 @@ export class LevelDatabase {
     let bytes = 0;
     for (const one of operations) {
       bytes += ENTRY_BYTES + one.key.length + (one.type === 'put' ? one.value.length : 0);
+      if (one.type === 'put') this.largestValueBytes = Math.max(this.largestValueBytes, one.value.length);
       if (one.type === 'del')
         this.#deletedBytes[one.key[0] ?? 0] = this.deletedBytesOf(one.key) + ENTRY_BYTES + one.key.length;
     }

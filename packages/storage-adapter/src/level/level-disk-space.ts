@@ -36,6 +36,8 @@ export class LevelDiskSpace {
   #levelBytes: readonly number[] = [];
   #largestTable = { bytes: 0, validUntilMs: Number.NEGATIVE_INFINITY };
   #measured = { atMs: Number.NEGATIVE_INFINITY, writtenBytes: 0, unmergedBytes: 0 };
+  /** The largest table when it was first measured, which may hold a record of an earlier process. */
+  #firstLargestBytes: number | undefined;
   #isFull = false;
   /** The bytes that appends have taken from the reserve since more than half of it was free. */
   #overdrawnBytes = 0;
@@ -136,7 +138,10 @@ export class LevelDiskSpace {
       const bytes = sizes.reduce((largest, size) => Math.max(largest, size), 0);
       this.#largestTable = { bytes, validUntilMs: nowMs + Math.floor(sizes.length / 10) };
     }
-    return reserveForTable(this.#largestTable.bytes);
+    this.#firstLargestBytes ??= this.#largestTable.bytes;
+    // A flushed write buffer is a large table too, but the next merge splits it.
+    const recordBytes = Math.max(this.#firstLargestBytes, this.#database.largestValueBytes);
+    return reserveForTable(Math.min(this.#largestTable.bytes, recordBytes));
   }
 
   /** The bytes in the write buffers, in level 0, and in level 1 beyond its limit. */

@@ -31,7 +31,8 @@ export async function runQueueWorkload(run: Run, broker: Broker): Promise<void> 
   };
   await run.fill(async () => {
     const stored = await Promise.all(Array.from({ length: prng.between(1, burstMax) }, publish));
-    return stored.reduce((sum, bytes) => sum + bytes, 0);
+    // A burst may be refused only for its size.
+    return stored.reduce((sum, bytes) => sum + bytes, 0) || (await publish());
   });
 
   if (!run.get('drained')) {
