@@ -1,4 +1,3 @@
-/** @cached-scrypt */
 // Each way in which a password, a cookie or a token ends. Changes are made at node 1, and checked at node 2.
 
 import { createHmac } from 'node:crypto';

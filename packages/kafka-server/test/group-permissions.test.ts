@@ -1,4 +1,3 @@
-/** @cached-scrypt */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: placeholders of access rules are plain text
 
 import { createHmac } from 'node:crypto';
