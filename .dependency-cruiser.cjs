@@ -111,6 +111,7 @@ module.exports = {
           '^packages/kafka-wire/src/apis\\.ts$',
           '^packages/(meta-raft|mqtt-broker)/src/client/internal\\.ts$',
           '^packages/mqtt-broker/src/(aedes|internal)\\.ts$',
+          '^packages/stdx/src/testing/waits\\.ts$',
           '^packages/admin/src/api-schemas/v2/(index|http-request)\\.ts$',
           '/src/(access|api-schemas|cli-parser|client|cluster|embedded|memory|processes|testing|suite|external|routed|tls)/index\\.ts$',
         ],

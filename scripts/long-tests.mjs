@@ -106,6 +106,7 @@ const LONG = {
     'test/kill',
     'test/membership',
     'test/meta-clients',
+    'test/readme',
     'test/repair',
     'test/reverted-member',
     'test/sim-cluster',
@@ -149,6 +150,7 @@ const LONG = {
     'test/queue-dead-letters',
     'test/quotas',
     'test/removed-users',
+    'test/revocation',
     'test/rewind',
     'test/rewind-failures',
     'test/silent-topics',
@@ -160,7 +162,12 @@ const LONG = {
     'test/wrong-arguments',
   ],
   'packages/node-runtime': ['test/join-settings', 'test/library-tls', 'test/rpc-tls'],
-  'packages/roles': ['test/broker-restart', 'test/certificate-acceptance', 'test/queues-and-streams'],
+  'packages/roles': [
+    'src/node/certificate-files',
+    'test/broker-restart',
+    'test/certificate-acceptance',
+    'test/queues-and-streams',
+  ],
 };
 
 /** The tests in `tests/` start built servers, browsers or simulations, so they are long unless they are `short`. */

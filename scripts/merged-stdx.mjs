@@ -1,7 +1,7 @@
 // An esbuild plugin that keeps the files of stdx's internal.ts in one chunk. Each is an entry point, and would otherwise
 // get a chunk of its own.
 import { readFileSync } from 'node:fs';
-import { basename, dirname, extname, join } from 'node:path';
+import { basename, extname, join } from 'node:path';
 
 const source = readFileSync(new URL('../packages/stdx/src/internal.ts', import.meta.url), 'utf8');
 const MERGED = new Set([...source.matchAll(/from '\.\/(.+)\.js'/g)].map(([, name]) => name));
@@ -23,7 +23,8 @@ export const mergedStdx = {
         : { path, sideEffects: basename(path, extname(path)) === 'internal' },
     );
     bundler.onLoad({ filter: /./, namespace: 'stdx' }, ({ pluginData: file }) => {
-      const merged = join(dirname(file), `internal${extname(file)}`);
+      const [directory] = /^.*[\\/]stdx[\\/](src|dist)/.exec(file);
+      const merged = join(directory, `internal${extname(file)}`);
       return { contents: `import ${JSON.stringify(merged)}; export * from ${JSON.stringify(file)};` };
     });
   },

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /** A file that changes or measures what the files of a batch share runs alone. */
-const NEEDS_ISOLATION = /mockModule|useFakeTimers|jest\.setTimeout|memoryUsage|expose.gc|WeakRef/;
+const NEEDS_ISOLATION = /mockModule|resetModules|useFakeTimers|jest\.setTimeout|memoryUsage|expose.gc|WeakRef/;
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 

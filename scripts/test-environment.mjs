@@ -57,7 +57,7 @@ export default class Environment extends TestEnvironment {
 
   /** Defines the tests and hooks of a file of a batch in a block of their own. */
   async #describeFile(name, load, jest) {
-    const { describe, beforeAll, afterAll } = this.global;
+    const { describe, it, beforeAll, afterAll } = this.global;
     const state = this.#runnerState;
     const outer = state.currentDescribeBlock;
     describe(name, () => {});
@@ -67,7 +67,7 @@ export default class Environment extends TestEnvironment {
     beforeAll(() => {
       recordCost = measureCost(name);
     });
-    await load();
+    await load().catch((error) => it('loads', () => Promise.reject(error)));
     afterAll(() => {
       jest.restoreAllMocks();
       recordCost();

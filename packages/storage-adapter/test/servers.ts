@@ -4,7 +4,7 @@ import { type ChildProcess, spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import net from 'node:net';
 import { assert } from '@robustmq/stdx/assert';
-import { eventually, until as pollUntil } from '@robustmq/stdx/internal/waits';
+import { eventually } from '@robustmq/stdx/internal/waits';
 
 export function isInstalled(program: string): boolean {
   return spawnSync(program, ['--version'], { stdio: 'ignore' }).status === 0;
@@ -49,7 +49,7 @@ export async function whenItListens(port: number, answers: () => boolean | Promi
 
 /** Polls until an external condition holds. */
 export async function until(holds: () => Promise<boolean>): Promise<void> {
-  await pollUntil(holds, POLLING);
+  await eventually(async () => assert(await holds(), `this never held: ${holds}`), POLLING);
 }
 
 /**

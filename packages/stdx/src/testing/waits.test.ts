@@ -17,6 +17,10 @@ it('throws the last failure of the assertions', async () => {
   await expect(failing).rejects.toThrow('not ready');
 });
 
+it('fails at once if the condition throws', async () => {
+  await expect(until(() => Promise.reject(new Error('refused')))).rejects.toThrow('refused');
+});
+
 it('fails at once if a step fails', async () => {
   const step = () => Promise.reject(new Error('the clock is closed'));
   await expect(until(() => false, { step })).rejects.toThrow('the clock is closed');

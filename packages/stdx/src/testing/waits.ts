@@ -14,28 +14,33 @@ export interface Polling {
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 
+/** Repeats the condition until it is truthy. After the timeout, it throws an error with the condition's source text. */
+export async function until(holds: () => unknown, polling?: Polling): Promise<void> {
+  const retryOrThrow = startPolling(polling);
+  while (!(await holds())) await retryOrThrow(() => new Error(`this never held: ${holds}`));
+}
+
 /** Repeats the assertions until they hold. After the timeout, it throws their last failure. */
 export async function eventually<Result>(
   assertions: () => Result | Promise<Result>,
-  polling: Polling = {},
+  polling?: Polling,
 ): Promise<Result> {
-  const { intervalMs, timeoutMs = DEFAULT_TIMEOUT_MS } = polling;
-  const step = polling.step ?? (() => (intervalMs ? pause(systemClock, intervalMs) : nextTurn(systemClock)));
-  const deadlineMs = systemClock.now() + timeoutMs;
+  const retryOrThrow = startPolling(polling);
   for (;;) {
     try {
       return await assertions();
     } catch (failure) {
-      if (systemClock.now() >= deadlineMs) throw failure;
+      await retryOrThrow(() => failure);
     }
-    await step();
   }
 }
 
-/** Repeats the condition until it is truthy. After the timeout, it throws an error with the condition's source text. */
-export function until(holds: () => unknown, polling?: Polling): Promise<void> {
-  const failure = new Error(`this never held: ${holds}`); // created here, so that its stack leads to the test
-  return eventually(async () => {
-    if (!(await holds())) throw failure;
-  }, polling);
+/** Returns a function that waits for the next check, or throws the failure once the timeout has passed. */
+function startPolling({ step, intervalMs, timeoutMs = DEFAULT_TIMEOUT_MS }: Polling = {}) {
+  const deadlineMs = systemClock.now() + timeoutMs;
+  return async (failure: () => unknown): Promise<void> => {
+    if (systemClock.now() >= deadlineMs) throw failure();
+    if (step) await step();
+    else await (intervalMs ? pause(systemClock, intervalMs) : nextTurn(systemClock));
+  };
 }
