@@ -383,3 +383,47 @@ it('A retained QoS 0 message is repeated behind the resend of an older value', a
   first.link.cut();
   expect(await test.read(await test.connect(LOGINS.persistent))).toEqual(['b offline', 'b online retained']);
 });
+
+describe('After a reconnect that resends an older value', () => {
+  /** The client has the retained `b/0`, and has not acknowledged the older value. */
+  async function overtaken(test: Awaited<ReturnType<typeof start>>, receiveMaximum: number): Promise<TestClient> {
+    const client = await test.connect({
+      ...LOGINS.persistent,
+      properties: { receiveMaximum, sessionExpiryInterval: 600 },
+    });
+    await client.subscribe('b/#', { qos: 1, retainHandling: 2 });
+    await test.publish('b/0', 'offline', 1);
+    await test.publish('b/0', 'online', 0);
+    sendSubscribe(client, 'b/#');
+    await test.idle();
+    return client;
+  }
+  async function reconnect(test: Awaited<ReturnType<typeof start>>, client: TestClient): Promise<string[]> {
+    client.link.cut();
+    return test.read(await test.connect(LOGINS.persistent));
+  }
+
+  it('an unfinished read repeats the newer value too', async () => {
+    await using test = await start();
+    await test.publish('b/0', 'first', 0);
+    await test.publish('b/1', 'old', 1);
+    const client = await overtaken(test, 1);
+    expect(arrived(client)).toEqual(['b/0', 'b/0', 'b/0']);
+    expect((await reconnect(test, client)).sort()).toEqual(['b/0 offline', 'b/0 online retained', 'b/1 old retained']);
+  });
+
+  it('the retained values of other topics are not repeated', async () => {
+    await using test = await start();
+    await test.publish('b/1', 'old', 0);
+    const client = await overtaken(test, 1);
+    await test.publish('b/1', 'new', 0, false);
+    expect(await reconnect(test, client)).toEqual(['b/0 offline', 'b/0 online retained']);
+  });
+
+  it('the retained value does not follow a newer resend', async () => {
+    await using test = await start();
+    const client = await overtaken(test, 2);
+    await test.publish('b/0', 'new', 1, false);
+    expect((await reconnect(test, client)).at(-1)).toBe('b/0 new');
+  });
+});

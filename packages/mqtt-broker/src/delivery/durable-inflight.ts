@@ -50,8 +50,10 @@ export interface Inflight {
    */
   readonly at: StoredAt | undefined;
   message: OutgoingMessage | undefined;
-  /** Undefined for an entry restored after a restart. */
-  readonly topicName?: string;
+  /** Undefined for an entry restored after a restart, until it is resent. */
+  topicName?: string;
+  /** The retained QoS 0 message of its topic that followed it. It also follows a resend, which is the older value. */
+  followedBy?: { readonly message: OutgoingMessage; readonly terms: SubscriptionGrant };
   /**
    * Delivery options for a resend. Undefined for an entry restored after a restart, whose options are looked up again.
    */

@@ -274,9 +274,8 @@ export class PersistentSessionDelivery
     return { inflight, unlistedInflight: 0, inMemory: [], unread, grantFor };
   }
 
-  /** After PUBREC, the client has the message. */
   #unreceived(): Inflight[] {
-    return [...(this.#flight?.inflight.values() ?? [])].filter(({ stage }) => stage === 'unsent' || stage === 'sent');
+    return [...(this.#flight?.inflight.values() ?? [])].filter(isUnreceived);
   }
 
   /** Returns the in-flight messages of the session's backlog. A share group takes back its QoS 1 messages. */
@@ -534,6 +533,16 @@ export class PersistentSessionDelivery
     if (this.capacity === 0 || (isReading && this.#window.isReserving)) return 'refused';
     send();
     return 'taken';
+  }
+
+  /** Called when a retained message is sent at QoS 0. A resend must not leave the client with an older value. */
+  repeatAfterResend(message: OutgoingMessage, terms: SubscriptionGrant): void {
+    if (this.#flight === undefined) return;
+    const { topicName } = message;
+    let last: Inflight | undefined;
+    for (const entry of this.#flight.inflight.values())
+      if (entry.topicName === topicName && entry.assignment?.isShared !== true && isUnreceived(entry)) last = entry;
+    if (last !== undefined) last.followedBy = { message, terms };
   }
 
   setRetainedWaiting(isWaiting: boolean): void {
@@ -910,6 +919,16 @@ export class PersistentSessionDelivery
     }
     this.#window.spend();
     link.port.writeBuffer.resendFrame(frame, packetId);
+    entry.topicName = found.topicName;
+    this.#repeatRetained(link, entry);
+  }
+
+  #repeatRetained({ port }: DeliveryLink, { followedBy }: Inflight): void {
+    if (followedBy === undefined) return;
+    const nowMs = expiryNow(this.#deps.clock, followedBy.message);
+    if (followedBy.message.isExpiredAt(nowMs)) return;
+    followedBy.message.ageTo(nowMs);
+    sendPublish(port, followedBy, this.#deps.stats);
   }
 
   /**
@@ -999,6 +1018,9 @@ export class PersistentSessionDelivery
     return shard === 0 && offset < (this.#deps.log.importedEnd ?? 0);
   }
 }
+
+/** After PUBREC, the client has the message. */
+const isUnreceived = ({ stage }: Inflight): boolean => stage === 'unsent' || stage === 'sent';
 
 function write(
   { port }: DeliveryLink,

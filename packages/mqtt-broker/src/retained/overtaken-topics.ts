@@ -69,7 +69,9 @@ export class OvertakenTopics {
       if (overtaker === undefined || !this.#isStillDue(overtaker.message)) continue;
       const { message, terms } = overtaker;
       message.ageTo(expiryNow(this.#deps.clock, message));
-      sendOrDrop(session.openPort, { message, terms: { ...terms, retainAsPublished: true } }, this.#deps.stats);
+      const asRetained = { ...terms, retainAsPublished: true };
+      sendOrDrop(session.openPort, { message, terms: asRetained }, this.#deps.stats);
+      session.durable?.repeatAfterResend(message, asRetained);
       onRepeated(message);
     }
   }

@@ -13,7 +13,6 @@
 //   - If a live message without the RETAIN flag stops waiting, its topic is sent ahead of it, and the read skips it.
 //   - A session has at most one read in progress per filter, so the number of reads is bounded by its subscriptions.
 //     If the client subscribes again, the read is finished and then repeated. A restart might never reach its end.
-//   - A finished read is repeated if a reconnect resends a message that one of its QoS 0 messages may have replaced.
 //   - A session's reads run in order, except that those at QoS 0 pass one that is blocked.
 //   - All reads share one budget per event-loop iteration, which limits messages, bytes, visited nodes and time.
 //     Sessions are served round-robin.
@@ -21,13 +20,12 @@
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { QueueEnd, SubscriptionGrant } from '../delivery/delivery-interfaces.js';
+import type { SubscriptionGrant } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { sendPublish } from '../delivery/send-publish.js';
 import { StoredMessage } from '../log/stored-message.js';
 import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
-import { topicMatches } from '../protocol/topic-filter.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { RetainedStore } from './retained-store.js';
 import type { RetainedMatch } from './retained-trie.js';
@@ -87,8 +85,6 @@ interface Reading {
   next: ActiveSubscription | undefined;
   /** Set from a reconnect until the messages that were queued meanwhile are sent. */
   isPaused: boolean;
-  /** Whether it has found a message that is not resent after a reconnect. */
-  hasQoS0: boolean;
   readonly match: RetainedMatch<Buffer>;
   /** The current page of matches. `at` is the index of the next message to send. */
   page: readonly Buffer[];
@@ -101,12 +97,6 @@ interface Reading {
   waited: boolean;
   /** `missing`: the client was blocked or offline for a while. */
   room: 'there' | 'missing';
-}
-
-/** A read that has sent QoS 0 messages while those below `sentBelow` were not all acknowledged. */
-interface FinishedRead {
-  readonly subscription: ActiveSubscription;
-  readonly sentBelow: QueueEnd;
 }
 
 /** The reads of one session, by topic filter. */
@@ -182,8 +172,6 @@ export class PagedRetainedDelivery {
   /** Sessions that are ready for their next page, in FIFO order. */
   readonly #due = new Set<Session>();
   readonly #ahead = new WeakMap<ActiveSubscription, SentAhead>();
-  /** By filter, until the next reconnect. */
-  readonly #finished = new WeakMap<Session, Map<string, FinishedRead>>();
   #turns: 'none' | 'coming' = 'none';
   /** What is left of TURN_BYTES for the current page. */
   #turnBytes = 0;
@@ -214,7 +202,6 @@ export class PagedRetainedDelivery {
       subscription,
       next: undefined,
       isPaused: false,
-      hasQoS0: false,
       match: this.#deps.retained.match(topicFilter),
       page: [],
       at: 0,
@@ -225,7 +212,7 @@ export class PagedRetainedDelivery {
     };
   }
 
-  /** Returns the subscriptions of the session's reads, which continue or repeat when they are passed to begin(). */
+  /** Returns the subscriptions of the session's reads, which continue when they are passed to begin(). */
   pause(session: Session): ActiveSubscription[] {
     const readings = this.#readings.get(session);
     const paused = readings?.all() ?? [];
@@ -233,26 +220,7 @@ export class PagedRetainedDelivery {
       reading.isPaused = true;
       readings?.set(reading);
     }
-    return [...this.#takeReadsToRepeat(session), ...paused.map(({ subscription }) => subscription)];
-  }
-
-  #takeReadsToRepeat(session: Session): ActiveSubscription[] {
-    const finished = [...(this.#finished.get(session)?.values() ?? [])];
-    const resends = finished.length === 0 ? [] : (session.durable?.unacknowledged() ?? []);
-    this.#finished.delete(session);
-    const precedesResend = ({ subscription: { target }, sentBelow }: FinishedRead): boolean =>
-      resends.some(({ source, at: place, topicName }) => {
-        const wasSent = source === 'own' && place !== undefined && place.offset < (sentBelow[place.shard] ?? 0);
-        return wasSent && (topicName === undefined || topicMatches(target.filter, topicName));
-      });
-    return finished.filter(precedesResend).map(({ subscription }) => subscription);
-  }
-
-  #noteFinished(session: Session, { topicFilter, subscription, hasQoS0 }: Reading): void {
-    const { durable } = session;
-    if (!hasQoS0 || durable === undefined || durable.inflight === 0) return;
-    const finished = this.#finished.get(session) ?? new Map<string, FinishedRead>();
-    this.#finished.set(session, finished.set(topicFilter, { subscription, sentBelow: durable.firstUnread() }));
+    return paused.map(({ subscription }) => subscription);
   }
 
   /** Sends the retained message of a live message's topic now, if an unfinished read could send it afterwards. */
@@ -320,7 +288,7 @@ export class PagedRetainedDelivery {
   }
 
   hasReads(session: Session): boolean {
-    return this.#readings.has(session) || this.#finished.has(session);
+    return this.#readings.has(session);
   }
 
   /** Resumes a session that has free capacity again or has reconnected. */
@@ -336,7 +304,6 @@ export class PagedRetainedDelivery {
   stop(session: Session, topicFilter: string): void {
     const readings = this.#readings.get(session);
     readings?.delete(topicFilter);
-    this.#finished.get(session)?.delete(topicFilter);
     if (readings?.isEmpty) this.#readings.delete(session);
     const order = this.#deps.orders.of(session);
     if (order === undefined && readings === undefined) return;
@@ -430,7 +397,6 @@ export class PagedRetainedDelivery {
         readings.delete(reading.topicFilter);
         if (readings.isEmpty) this.#readings.delete(session);
         this.#ahead.delete(reading.subscription);
-        this.#noteFinished(session, reading);
         this.#deps.onComplete(session, reading.subscription);
       }
     }
@@ -460,7 +426,6 @@ export class PagedRetainedDelivery {
       if (stored !== undefined) {
         if (this.#sendNext(session, reading, { stored, terms, nowMs }) === 'blocked') return 'blocked';
         budget.bytes -= stored.bytes.length;
-        reading.hasQoS0 ||= lowerQoS(stored.qos, terms.qos) === 0;
       }
       reading.at++;
       budget.messages--;
@@ -517,6 +482,7 @@ export class PagedRetainedDelivery {
     this.#turnBytes -= message.heldBytes + message.topicName.length;
     if (lowerQoS(message.qos, terms.qos) === 0) {
       sendPublish(port, { message, terms }, this.#deps.stats);
+      session.durable?.repeatAfterResend(message, terms);
       return 'done';
     }
     return session.delivery.deliverRetained(message, terms) === 'refused' ? 'blocked' : 'done';

@@ -34,11 +34,11 @@ export interface Resolution {
 
 export interface RetainedReads {
   begin(session: Session, subscription: ActiveSubscription): void;
-  /** Returns the subscriptions of the unfinished reads and of those to repeat, which must be passed to begin(). */
+  /** Returns the subscriptions of the unfinished reads, which continue when they are passed to begin(). */
   pause(session: Session): ActiveSubscription[];
   sendAhead(session: Session, live: OutgoingMessage, waitingFor: WaitingFor): void;
   skip(session: Session, sent: OutgoingMessage, waitingFor: WaitingFor): void;
-  /** Whether a read can continue. hasReads() also counts all others that pause() may return. */
+  /** Whether a read can continue. hasReads() also counts those that wait for the retained store. */
   isReading(session: Session): boolean;
   hasReads(session: Session): boolean;
 }
