@@ -210,7 +210,8 @@ const SYSTEM_TESTS = {
   'tests/simulation': {
     short: ['sim-socket', 'node-fs', 'session-ownership', 'planted-fault-sources'],
     longest: [
-      'cluster-scenarios',
+      'cluster-scenarios-1',
+      'cluster-scenarios-2',
       'cluster-simulation',
       'active-active-simulation',
       'journal-simulation',

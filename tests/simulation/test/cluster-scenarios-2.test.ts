@@ -1,0 +1,3 @@
+import { testScenarios } from './cluster-scenarios.js';
+
+testScenarios({ half: 1 });
