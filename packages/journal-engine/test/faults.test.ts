@@ -76,6 +76,57 @@ describe('a full disk', () => {
     await journal.close();
   });
 
+  it('lets no append overtake one that was rejected for its size', async () => {
+    const world = new SimulatedJournal({ diskReserveBytes: 1 << 20, diskCheckIntervalMs: 1000 });
+    world.disk.capacityBytes = 4 << 20;
+    const journal = await world.start();
+    const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
+    const append = (bytes: number) => journal.storage.append(shard, texts('x'.repeat(bytes)));
+    const outcomes = await Promise.allSettled([900_000, 900_000, 1].map(append));
+    expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'rejected']);
+    await append(1);
+    await journal.close();
+  });
+
+  it('gets back the space of the current WAL file, and loses nothing', async () => {
+    const world = new SimulatedJournal({ diskReserveBytes: 1 << 20, diskCheckIntervalMs: 1000, walFileBytes: 4 << 20 });
+    world.disk.capacityBytes = 4 << 20;
+    let journal = await world.start();
+    const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
+    const append = () => journal.storage.append(shard, texts('x'.repeat(50_000)));
+    let stored = 0;
+    for (; journal.status.kind === 'writable'; stored++) {
+      await append();
+      await journal.checkpoint();
+    }
+    for (let count = 0; count < 30; count++) await world.clock.advanceAndSettle(100);
+    await append();
+    await journal.close();
+    journal = await world.start();
+    expect((await journal.storage.read(shard, { from: 0, maxBytes: 4 << 20 })).records).toHaveLength(stored + 1);
+    await journal.close();
+  });
+
+  it('returns trimmed records although only large appends are rejected', async () => {
+    const world = new SimulatedJournal({ diskReserveBytes: 1 << 20, diskCheckIntervalMs: 1000, walFileBytes: 1 << 16 });
+    world.disk.capacityBytes = 5 << 20;
+    const journal = await world.start();
+    const { storage } = journal;
+    const shard = await storage.createShard('s', { cleanup: 'delete' });
+    const append = () => storage.append(shard, texts('x'.repeat(500_000)));
+    for (let count = 0; count < 10; count++) {
+      await append().catch(() => {});
+      await journal.checkpoint();
+      await world.clock.advanceAndSettle(1000);
+    }
+    await expect(append()).rejects.toMatchObject({ code: 'DISK_FULL' });
+    expect(journal.status.kind).toBe('writable');
+    await storage.trim(shard, (await storage.describeShard(shard)).end);
+    for (let count = 0; count < 100; count++) await world.clock.advanceAndSettle(100);
+    await append();
+    await journal.close();
+  });
+
   it.each(['delete', 'compact'] as const)('returns the deleted records of an open segment (%s)', async (cleanup) => {
     const options = { diskReserveBytes: 1 << 20, diskCheckIntervalMs: 1000, walFileBytes: 1 << 16 };
     const world = new SimulatedJournal(options);

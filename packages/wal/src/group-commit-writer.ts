@@ -16,6 +16,8 @@ export class GroupCommitWriter {
   readonly #files: LogFiles;
   readonly #groupBytesMax: number;
   readonly #encoder = new GroupCommitEncoder();
+  /** Makes the next group start a new file. */
+  mustRoll = false;
 
   constructor(files: LogFiles, groupBytesMax: number) {
     this.#files = files;
@@ -28,7 +30,10 @@ export class GroupCommitWriter {
     let group: FrameGroup | undefined;
     try {
       const { first } = pending;
-      if (first && first.bytes > files.room) await files.roll(first.sequence, first.bytes);
+      if (first && (this.mustRoll || first.bytes > files.room)) {
+        this.mustRoll = false;
+        await files.roll(first.sequence, first.bytes);
+      }
       group = pending.takeGroup(Math.min(files.room, this.#groupBytesMax));
       await files.writeDurably(this.#encoder.encode(group.frames, files.place), group.bytes);
       return { kind: 'durable', group };

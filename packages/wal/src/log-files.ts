@@ -88,6 +88,11 @@ export class LogFiles {
     return this.#tail ? this.#tail.capacity - this.#tail.position : 0;
   }
 
+  /** The size of the tail file, or 0 if there is none. */
+  get tailBytes(): number {
+    return this.#tail?.allocated ?? 0;
+  }
+
   /** The location of the next frame. Valid only if there is a tail file. */
   get place(): { generation: number; position: number } {
     const { number, position } = this.#openTail();

@@ -189,6 +189,17 @@ export class Wal {
     return this.#files.live.length > 1;
   }
 
+  /**
+   * @internal If the current file has an eighth of its maximum size, the next frame starts a new one, so that a
+   * checkpoint can release it. Returns whether it has.
+   */
+  endLargeFile(): boolean {
+    const { fileBytes, growBytes } = this.#options;
+    const isLarge = this.#files.tailBytes > Math.max(fileBytes / 8, growBytes);
+    if (isLarge) this.#writer.mustRoll = true;
+    return isLarge;
+  }
+
   /** @internal Deletes the released files instead of keeping them for reuse. */
   async removeRecycledFiles(): Promise<void> {
     if (!this.#closing) await this.#checkpoints.run(() => this.#files.removeFree());

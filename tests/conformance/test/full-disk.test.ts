@@ -17,7 +17,7 @@ const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1);
 const SEEDS = Array.from({ length: Number(process.env['SEEDS'] ?? 3) }, (_, index) => FIRST_SEED + index);
 const DISKS = [
   { storage: 'level', sizeMiB: 250, othersMiB: 140, usableMiB: 180 },
-  { storage: 'journal', sizeMiB: 450, othersMiB: 0, usableMiB: 50 },
+  { storage: 'journal', sizeMiB: 401, othersMiB: 0, usableMiB: 40 },
 ];
 
 const pathOf = (relative: string) => fileURLToPath(new URL(relative, import.meta.url));

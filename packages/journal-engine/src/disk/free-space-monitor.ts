@@ -48,6 +48,10 @@ export class FreeSpaceMonitor {
   #earlyCheck: Promise<void> | undefined;
   /** The space that appends have claimed since the start, and how much of it the last check reflects. */
   readonly #claimed = { bytes: 0, checkedBytes: 0 };
+  /** The error of a rejected claim, until its caller can have seen it. No append may overtake the rejected one. */
+  #refusal: StorageError | undefined;
+  /** The size of the last ordinary claim, if it was rejected. */
+  #refusedBytes: number | undefined;
   /** Returns the claimed space that is not written yet. */
   pendingBytes = (): number => 0;
   /** The free bytes at the last check. */
@@ -92,13 +96,28 @@ export class FreeSpaceMonitor {
 
   /** Claims the space for an append, or returns the error if it would take too much of the reserve. */
   claim(bytes: number, kind: keyof typeof UNTOUCHED): StorageError | undefined {
-    const { directory, diskReserveBytes } = this.#options;
-    const fits = diskReserveBytes === 0 || this.#expectedFreeBytes - 2 * bytes >= diskReserveBytes * UNTOUCHED[kind];
+    if (this.#refusal) return this.#refusal;
+    const fits = this.#fits(bytes, this.#expectedFreeBytes, kind);
+    if (kind === 'ordinary') this.#refusedBytes = fits ? undefined : bytes;
     this.noteAccepted(fits ? bytes : 0);
     if (fits) return undefined;
     const leftMiB = Math.max(0, Math.floor(this.#expectedFreeBytes / MiB));
-    const why = `${directory} has ${leftMiB} MiB left after the pending writes, and must keep its reserve`;
-    return new StorageError('DISK_FULL', `${why}. Retry later, or free space there`);
+    const why = `${this.#options.directory} has ${leftMiB} MiB left after the pending writes, and must keep its reserve`;
+    this.#refusal = new StorageError('DISK_FULL', `${why}. Retry later, or free space there`);
+    queueMicrotask(() => {
+      this.#refusal = undefined;
+    });
+    return this.#refusal;
+  }
+
+  /** Whether the last append was too large for the free space. Such a disk is writable, but is cleaned like a full one. */
+  get isShort(): boolean {
+    return this.#refusedBytes !== undefined && !this.#fits(this.#refusedBytes, this.freeBytes, 'ordinary');
+  }
+
+  #fits(bytes: number, freeBytes: number, kind: keyof typeof UNTOUCHED): boolean {
+    const { diskReserveBytes } = this.#options;
+    return diskReserveBytes === 0 || freeBytes - 2 * bytes >= diskReserveBytes * UNTOUCHED[kind];
   }
 
   /** Counts bytes that go to the WAL and then to a segment. */
@@ -156,7 +175,7 @@ export class FreeSpaceMonitor {
     await this.check();
     if (this.#stopped) return;
     onChecked?.();
-    if (this.#deps.state.refusal()?.code === 'DISK_FULL') await this.#freeSpace?.();
+    if (this.isShort || this.#deps.state.refusal()?.code === 'DISK_FULL') await this.#freeSpace?.();
     await this.#allocateBallast();
     if (!this.#stopped) this.#arm(onChecked);
   }

@@ -129,6 +129,11 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
     return this.#opened.guard.freeBytes;
   }
 
+  /** Whether the disk rejects appends, if only large ones. */
+  get isRejecting(): boolean {
+    return this.state.refusal() !== undefined || this.#opened.guard.isShort;
+  }
+
   /** Whether the disk is hung or was hung recently. Peers avoid such a disk. */
   get isUnstable(): boolean {
     return this.#opened.hangs.isUnstable;

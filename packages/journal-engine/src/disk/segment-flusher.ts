@@ -96,12 +96,14 @@ export class SegmentFlusher {
     return this.#exclusively(() => this.#checkpoint());
   }
 
-  /** Shrinks the WAL to one file. Its other files could keep a small disk read-only after all records are deleted. */
+  /** Shrinks the WAL to one small file. Its size could keep a small disk read-only after all records are deleted. */
   shrinkWal(): Promise<void> {
-    const { wal } = this.#deps;
+    const { wal, state } = this.#deps;
     return this.#exclusively(async () => {
       await wal.removeRecycledFiles(); // first, because the checkpoint needs space
-      if (!wal.hasFullFiles) return;
+      // A new file needs space, whereas the current one may have room for the trims that free some.
+      const isEnded = state.reserveRefusal() === undefined && wal.endLargeFile();
+      if (!isEnded && !wal.hasFullFiles) return;
       await this.#checkpoint();
       await wal.removeRecycledFiles();
     });

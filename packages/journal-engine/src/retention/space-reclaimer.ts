@@ -201,7 +201,7 @@ export class SpaceReclaimer {
   /** A disk that has filled up rejects appends until it has well more than its reserve, so its free space cannot tell. */
   #isFull({ log, registration }: ShardHandle): boolean {
     const { disks, directory } = this.#deps;
-    if (disks.next?.state.refusal()) return true;
+    if (disks.next?.isRejecting) return true;
     const live = log.isReplicated ? directory.known.filter(({ standing }) => standing === 'live') : [];
     const withSpace = live.filter(({ full, hangs }) => !full || hangs !== undefined);
     if (withSpace.length === live.length) return false;
