@@ -29,13 +29,17 @@ export interface GrpcChannelOptions {
   readonly receiveWindowBytes?: number;
 }
 
+interface SocketActivity {
+  readBytes: number;
+  silentChecks: number;
+}
+
 export class GrpcChannel implements JournalChannel {
   readonly isLocal = false;
   readonly #client: Client;
   readonly #clock: Clock;
-  #socket: Socket | undefined;
-  #readBytes = 0;
-  #silentChecks = 0;
+  /** gRPC may connect to several addresses of a node at once, and does not tell which connection it keeps. */
+  readonly #sockets = new Map<Socket, SocketActivity>();
   #openCalls = 0;
   /** The responses that have begun to arrive, and are not complete. */
   #arrivingResponses = 0;
@@ -45,9 +49,8 @@ export class GrpcChannel implements JournalChannel {
   constructor(address: string, { clock, credentials, receiveWindowBytes }: GrpcChannelOptions) {
     this.#clock = clock;
     const onConnected = (socket: Socket): void => {
-      this.#socket = socket;
-      this.#readBytes = 0;
-      this.#silentChecks = 0;
+      this.#sockets.set(socket, { readBytes: 0, silentChecks: 0 });
+      socket.once('close', () => this.#sockets.delete(socket));
     };
     this.#client = new Client(address, channelCredentials(credentials, onConnected), {
       ...CHANNEL_OPTIONS,
@@ -112,13 +115,18 @@ export class GrpcChannel implements JournalChannel {
 
   #check(): void {
     this.#timer = undefined;
-    const socket = this.#socket?.destroyed ? undefined : this.#socket;
-    const bytes = socket === undefined ? 0 : socket.bytesRead - this.#readBytes;
-    this.#readBytes += bytes;
-    if (this.#arrivingResponses > 0 && bytes >= RESPONSE_BYTES_MIN) this.#progressMs = this.#clock.now();
-    this.#silentChecks = socket === undefined || bytes > 0 ? 0 : this.#silentChecks + 1;
-    if (this.#silentChecks >= SILENT_CHECKS_MAX) socket?.destroy();
+    let hasSilentSocket = false;
+    for (const [socket, activity] of this.#sockets) {
+      const bytes = socket.bytesRead - activity.readBytes;
+      activity.readBytes += bytes;
+      if (this.#arrivingResponses > 0 && bytes >= RESPONSE_BYTES_MIN) this.#progressMs = this.#clock.now();
+      activity.silentChecks = bytes > 0 ? 0 : activity.silentChecks + 1;
+      if (activity.silentChecks >= SILENT_CHECKS_MAX) {
+        this.#sockets.delete(socket);
+        socket.destroy();
+      } else hasSilentSocket ||= bytes === 0;
+    }
     // A call that has timed out must not leave a dead connection to the next one.
-    if (this.#openCalls > 0 || this.#silentChecks > 0) this.#scheduleCheck();
+    if (this.#openCalls > 0 || hasSilentSocket) this.#scheduleCheck();
   }
 }
