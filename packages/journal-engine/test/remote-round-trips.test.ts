@@ -5,6 +5,7 @@ import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { NodeConnectionPool } from '../src/client/node-connection-pool.js';
 import { resolveRemoteStorageOptions } from '../src/client/remote-options.js';
 import { RemoteShardStorage } from '../src/client/remote-shard-storage.js';
+import { WriterLookup } from '../src/client/writer-lookup.js';
 import { CLUSTER, createMemoryMeta, JournalServer } from './rpc-server.js';
 
 const clock = new ManualClock();
@@ -51,4 +52,22 @@ it('a client calls a node that it tails without a lookup, until it learns that t
   findNodes.mockResolvedValue([]);
   await pool.ids();
   await expect(pool.connection(1)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+});
+
+it('a client watches the metadata, which keeps its process alive, only once it listens to a shard', async () => {
+  const { storage, node } = await serve(1);
+  const shard = await storage.createShard('orders');
+  const meta = createMemoryMeta({ clock }).connect();
+  const watchMoves = jest.spyOn(WriterLookup.prototype, 'watchMoves');
+  const client = await RemoteShardStorage.open(
+    { clusterName: CLUSTER },
+    { clock, meta, findNodes: async () => [node] },
+  );
+  opened.push(client, { close: () => watchMoves.mockRestore() });
+  await client.listShards('');
+  expect(watchMoves).not.toHaveBeenCalled();
+
+  client.onEnd(shard, () => {});
+  client.onEnd(shard, () => {});
+  expect(watchMoves).toHaveBeenCalledTimes(1);
 });
