@@ -23,7 +23,7 @@ async function busyBroker() {
     hooks: {
       onDisconnected: ({ clientId }) => {
         lost.push(clientId);
-        test.clock.standStill(5);
+        test.clock.standStill(5.25);
       },
     },
   });
@@ -59,6 +59,24 @@ it('A will that has waited for a busy broker is published, but does not replace 
   const retained = reader.take().flatMap((one) => (one.type === 'publish' ? `${one.topicName} ${one.payload}` : []));
   expect(wills).toEqual(['state/a', 'state/b', 'state/c']);
   expect(retained.sort()).toEqual(['state/a gone', 'state/b gone', 'state/c replaced']);
+});
+
+it("A will that has waited replaces its own client's birth, however late that is stored", async () => {
+  await using test = await busyBroker();
+  const others = [await device(test, 'a'), await device(test, 'b')];
+  const last = await device(test, 'last');
+  const release = test.holdAppends();
+  for (const { link } of others) link.end();
+  last.publish({ topicName: 'state/last', payload: 'online', qos: 1, retain: true });
+  last.link.end();
+  await test.idle();
+  await test.advance(3000);
+  release();
+  await test.advance(3000);
+  const reader = await test.connect();
+  await reader.subscribe('state/last');
+  await test.idle();
+  expect(reader.take().flatMap((one) => (one.type === 'publish' ? `${one.payload}` : []))).toEqual(['gone']);
 });
 
 it.each([

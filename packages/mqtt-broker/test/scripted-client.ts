@@ -163,6 +163,10 @@ export class ScriptedClient {
     return this.#link;
   }
 
+  get port(): SessionPort {
+    return this.#port;
+  }
+
   get payloads(): string[] {
     return this.received.map(({ payload }) => payload);
   }

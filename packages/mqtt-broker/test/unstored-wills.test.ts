@@ -1,7 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { type MetaClient, MetaError } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
-import { TestBroker } from '../src/testing/index.js';
+import { WILLS_PER_BATCH } from '../src/session-lifecycle/shutdown-wills.js';
+import { starter, TestBroker } from '../src/testing/test-broker.js';
 
 const WATCHER = { clientId: 'watcher', cleanStart: false, properties: { sessionExpiryInterval: 600 } } as const;
 
@@ -58,6 +59,21 @@ describe('On a nearly full disk', () => {
     test.setSpace('enough');
     device.link.cut();
     expect(await test.published()).toEqual(['current']);
+  });
+
+  it('a shutdown without time publishes the wills in memory before the stored ones', async () => {
+    const { start: startBroker } = starter;
+    starter.start = (options, deps) => startBroker(options, { ...deps, willsUntilMs: () => 0 });
+    await using test = await start().finally(() => Object.assign(starter, { start: startBroker }));
+    const stored = Array.from({ length: WILLS_PER_BATCH + 1 }, (_, i) => `stored${i}`);
+    await Promise.all(stored.map((name) => test.device(name, name)));
+    test.setSpace('reserve');
+    await test.device('in memory');
+    test.setSpace('enough');
+    expect(test.broker.stats.willsUnstored).toBe(1);
+    await test.restart();
+    const [first, ...rest] = await test.published();
+    expect([first, rest.sort()]).toEqual(['in memory', stored.sort()]);
   });
 
   it('a client is admitted only when its earlier will is deleted', async () => {

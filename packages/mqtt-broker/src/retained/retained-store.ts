@@ -539,6 +539,12 @@ export class RetainedStore {
     return this.#changes.has(topicName) || this.#inTransit.has(topicName);
   }
 
+  /** Returns who published the newest pending message of the topic, unless a peer may have a newer one. */
+  pendingPublisherOf(topicName: string): string | undefined {
+    const bytes = this.#inTransit.has(topicName) ? undefined : this.#changes.get(topicName)?.last.retained;
+    return bytes && new StoredMessage(bytes).publisherId;
+  }
+
   /** Returns whether the topic's message was replaced or removed after `timeMs`. */
   isChangedSince(topicName: string, timeMs: number): boolean {
     const changedAtMs = this.changedAtMs(topicName);

@@ -86,6 +86,7 @@ beforeEach(() => {
     cluster,
     registry,
     routing: {
+      onLeaving: () => {},
       onDetached: async () => call('detached')(),
       onEnded: step('deleted', 'cleanup'),
       onReleased: (_: Session, peers: string) => calls.push(`released, peers ${peers}`),

@@ -102,7 +102,7 @@ interface SessionLifecycleDeps extends SessionExpiryDeps {
   readonly logger: Logger;
   readonly cluster: Pick<ClusterFacade, 'epoch' | 'tickets' | 'mayBeEvicted'>;
   readonly registry: SessionRegistry;
-  readonly routing: Pick<SessionRouting, 'onDetached' | 'onEnded' | 'onReleased'>;
+  readonly routing: Pick<SessionRouting, 'onLeaving' | 'onDetached' | 'onEnded' | 'onReleased'>;
   readonly wills: WillPublisher;
   /** Undefined while presence is off. */
   readonly presence?: PresenceReporter | undefined;
@@ -140,6 +140,8 @@ export class SessionLifecycle {
   readonly #elapsedSeconds = new WeakMap<Session, number>();
   /** Why each session was ending when the deletion of its record got no response. */
   readonly #uncertainEnds = new WeakMap<Session, DiscardCause>();
+  /** When each connection was lost whose will a shutdown has deferred or left, on the monotonic clock. */
+  readonly #deferredSinceMs = new WeakMap<Session, number>();
   readonly #expiries: ExpiryTimers<Session>;
   readonly #closed = new AbortController();
   /** Not listeners of #closed, because Node searches those on each addition. */
@@ -267,6 +269,13 @@ export class SessionLifecycle {
     const { takeover } = this.#deps;
     const next = resumeOrDiscard(session, owner, this.#wills, this.#refusals);
     const { link } = session;
+    const deferredSinceMs = this.#deferredSinceMs.get(session);
+    this.#deferredSinceMs.delete(session);
+    if (deferredSinceMs !== undefined) {
+      this.#wills.onPostponed(session, this.#deps.clock.now() - deferredSinceMs);
+      // A will that was left is due now, because the new owner would take it for a delayed one, and cancel it.
+      if (session.phase === 'offline' && session.offlineSinceMs === undefined) await this.#resumeTimers(session);
+    }
     if (link !== undefined) {
       const drained = takeover.lastPackets(link);
       const reason = (drained && (await drained)) ?? takeover.report(link, owner);
@@ -390,11 +399,15 @@ export class SessionLifecycle {
     const lostAtMs = link.port.lostAtMs ?? clock.now();
     const deferred = this.shutdownWills.defer((turn) => {
       if (turn === 'left') return this.#registry.withLock(session.clientId, () => this.#leaveWill(link, reason));
+      this.#deferredSinceMs.delete(session);
       if (turn === 'prompt') return detach();
       if (session.link === link) this.#wills.onPostponed(session, clock.now() - lostAtMs);
       return detach().then(() => this.#deps.pendingWrites.settled(session.clientId)); // a slow will outlasts detach()
     });
-    return deferred ?? detach();
+    if (deferred === undefined) return detach();
+    this.#deferredSinceMs.set(session, lostAtMs);
+    this.#deps.routing.onLeaving(session); // share groups must not assign messages to it while it waits
+    return deferred;
   }
 
   /** Detaches a connection at shutdown, but leaves the record as a crash would: connected, and with its will. */

@@ -1,7 +1,7 @@
 // Publishes the stored wills of a shutdown in batches, for as long as the shutdown has time.
 //
-// A session that waits here keeps its closed connection, so a peer that takes it over triggers the will as usual. If the
-// time runs out, its record keeps the will, and the next start or another broker publishes it, as after a crash.
+// A peer that takes over a session triggers its will, whether that waits here or has been left. Otherwise, if the
+// time runs out, the record keeps the will, and the next start or another broker publishes it, as after a crash.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';

@@ -349,6 +349,7 @@ export class WillPublisher {
   /** The client's own message precedes its will, even if it has expired since or its broker's clock was ahead. */
   #isRetainedByOther({ session: { clientId }, record: { will } }: DueWill): boolean {
     const { retained } = this.#deps;
+    if (retained.pendingPublisherOf(will.topicName) === clientId) return false;
     const publisherId = retained.get(will.topicName)?.publisherId ?? clientId;
     return publisherId !== clientId || retained.isBeingReplaced(will.topicName);
   }
