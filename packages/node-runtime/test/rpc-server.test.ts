@@ -331,9 +331,9 @@ it('listens on an address given as text, and rejects one without a port', async 
   await expect(startRpcServer({ bind: '127.0.0.1', services: [] })).rejects.toMatchObject({ code: 'ADDRESS_UNUSABLE' });
 });
 
-it('announces a receive window of 1 MiB', async () => {
+it('announces a receive window of 16 MiB', async () => {
   const { rpc } = await start();
   const session = connect(`http://127.0.0.1:${rpc.address.port}`);
   open.push(session);
-  expect(await once(session, 'remoteSettings')).toMatchObject([{ initialWindowSize: 2 ** 20 }]);
+  expect(await once(session, 'remoteSettings')).toMatchObject([{ initialWindowSize: 2 ** 24 }]);
 });

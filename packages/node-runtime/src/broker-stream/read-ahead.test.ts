@@ -12,9 +12,9 @@ it('is needed only before the fix of Node', () => {
 it('lets the peer complete its writes while nothing is read, up to a limit', async () => {
   const echo = new PassThrough();
   const stream = readingAhead(echo);
-  for (let n = 0; n < 12; n++) stream.write(Buffer.alloc(MiB));
+  for (let n = 0; n < 36; n++) stream.write(Buffer.alloc(MiB));
   await once(echo, 'pause');
-  expect(stream.readableLength).toBe(8 * MiB);
+  expect(stream.readableLength).toBe(32 * MiB);
   stream.destroy();
   expect(echo.destroyed).toBe(true);
 });
