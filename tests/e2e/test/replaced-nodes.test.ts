@@ -9,6 +9,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { connectMeta } from '@robustmq/meta-raft/client';
 import mqtt from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD, received } from '../src/clients.js';
+import { eventually } from '../src/eventually.js';
 import { freePort, runCommand, type ServerOptions, ServerProcess } from '../src/server-process.js';
 
 let directory = '';
@@ -58,9 +59,9 @@ async function replaceLost(lost: number, by: number, others: readonly number[]):
   await joinMetadata(by, others);
 }
 
-/** Only the current leader accepts the request. */
+/** Only the leader accepts the request. A transfer fails after an election timeout, but may still take effect. */
 const lead = (node: number, members: readonly number[]) =>
-  Promise.any(members.map((member) => etcdctl(member, 'move-leader', String(node))));
+  eventually(() => Promise.any([...members, node].map((member) => etcdctl(member, 'move-leader', String(node)))));
 
 it('nodes join and replace others while the metadata leader is a node that joined later itself', async () => {
   await start(1, [1], { app: 'meta-only' }).ready();
