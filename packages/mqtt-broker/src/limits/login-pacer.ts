@@ -13,7 +13,7 @@ import type { TimeSlicedQueue } from './time-sliced-queue.js';
 
 /** The credits of one grant. There is one grant per event-loop iteration, so connected clients are served in between. */
 export const GRANT_CREDITS = 16;
-/** Two grants, so that a process has credits while its request is under way. */
+/** Two grants, so that a process has credits while its request is in flight. */
 export const CREDITS_MAX = 2 * GRANT_CREDITS;
 /** Enough logins to fill two metadata transactions. More would only wait. */
 export const CLAIMS_MAX = 256;

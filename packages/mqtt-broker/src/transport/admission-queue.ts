@@ -1,7 +1,7 @@
 // Holds the new sockets of a listener until the broker can serve them: before the TLS handshake, or else before the
 // first request. A client that gives up while it waits has cost almost nothing.
 //
-//   - A socket gets its place when its first bytes arrive, so idle sockets delay nobody.
+//   - A socket enters the queue when its first bytes arrive, so idle sockets delay nobody.
 //   - Sockets start in order of arrival. One that has waited for `yieldAfterMs` yields to all newer ones, because in
 //     strict order a long storm would serve only clients that are about to give up.
 //   - A waiting socket stays open. If it were closed, its client would return sooner and cost another accept.

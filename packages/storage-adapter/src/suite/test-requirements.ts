@@ -39,6 +39,7 @@ export function defineTestIf(
     isCapability(one) ? options.unsupportedCapabilities?.includes(one) : !MET_BY_OPTIONS[one](options),
   );
   return (name, test, timeoutMs) => {
+    // The test does not apply to this driver, and its name says why.
     if (missing !== undefined) return it.skip(`${name} [needs ${missing}]`, test);
     // Without `unsupportedCapabilities`, only the open storage tells, and Jest cannot skip a test that has started.
     const applies = (): boolean =>
