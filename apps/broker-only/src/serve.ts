@@ -33,9 +33,9 @@ export async function serve(node: Node): Promise<void> {
       : undefined,
   );
   const registration = await steps.step(STEPS.registration, {}, (signal) =>
-    startRegistration(node, meta.client, { signal, journal }),
+    startRegistration(node, meta, { signal, journal }),
   );
   await auditOfflineChanges(node, meta.client);
-  if (isBroker) await serveClients(node, { meta, registration, journal });
+  if (isBroker) await serveClients(node, { rpc, meta, registration, journal });
   await steps.step(STEPS.ready, {}, () => reportReady(node, registration, dashboardUrl));
 }

@@ -19,9 +19,7 @@ export async function serve(node: Node): Promise<void> {
   await steps.step(STEPS.http, {}, () => startHttp(node));
   const meta = await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => startMetaRole(node, rpc, signal));
   await steps.step(STEPS.admission, {}, (signal) => admitNode(node, meta, signal));
-  const registration = await steps.step(STEPS.registration, {}, (signal) =>
-    startRegistration(node, meta.client, { signal }),
-  );
+  const registration = await steps.step(STEPS.registration, {}, (signal) => startRegistration(node, meta, { signal }));
   await auditOfflineChanges(node, meta.client);
   await steps.step(STEPS.ready, {}, () => reportReady(node, registration, dashboardUrl));
   await warnOfMessages(node, meta.client);

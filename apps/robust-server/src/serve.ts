@@ -47,13 +47,13 @@ export async function serve(node: Node): Promise<void> {
 
   // Register this node and its roles with the cluster.
   const registration = await steps.step(STEPS.registration, {}, (signal) =>
-    startRegistration(node, meta.client, { signal, journal }),
+    startRegistration(node, meta, { signal, journal }),
   );
   await auditOfflineChanges(node, meta.client);
 
   // Join the other brokers, or wait on standby while the other roles keep running. The broker recovers its
   // sessions and then opens its listeners.
-  if (runsRole(node, 'broker')) await serveClients(node, { meta, registration, journal });
+  if (runsRole(node, 'broker')) await serveClients(node, { rpc, meta, registration, journal });
 
   // Report readiness to the cluster and print the startup banner.
   await steps.step(STEPS.ready, {}, () => reportReady(node, registration, dashboardUrl));

@@ -50,9 +50,9 @@ function startNode(): Promise<Node> {
       const meta = await steps.step(STEPS.meta, {}, (signal) => startMetaRole(started, rpc, signal));
       const journal = await steps.step(STEPS.journal, {}, () => startJournalRole(started, meta, rpc));
       const registration = await steps.step(STEPS.registration, {}, (signal) =>
-        startRegistration(started, meta.client, { signal, journal }),
+        startRegistration(started, meta, { signal, journal }),
       );
-      await serveClients(started, { meta, registration, journal });
+      await serveClients(started, { rpc, meta, registration, journal });
       resolve(started);
     };
     const context = {
@@ -385,7 +385,7 @@ it('a remote command waits when its token has reached the rate limit', async () 
 }, 30_000);
 
 it('a client on a node that does not respond is banned, and not reported as disconnected', async () => {
-  const nodes = node.facts.nodes;
+  const nodes = node.facts.cluster?.nodes;
   if (nodes === undefined) throw new RangeError('the node is registered');
   jest.spyOn(nodes, 'ask').mockRejectedValue(new Error('no response'));
   await expect(run('clients kick pump')).rejects.toMatchObject({ code: 'STILL_CONNECTED' });
@@ -402,7 +402,7 @@ it('stop with --url is audited before the node is signalled', async () => {
 it('does not lend the metadata credentials of the node to a gRPC caller, to create a token', async () => {
   const caller = { name: 'ann', role: 'admin', address: 'localhost' };
   const request = { operation: 'POST /api-tokens', input: { name: 'lent', role: 'admin' }, dryRun: false, caller };
-  await expect(node.facts.ask?.('command', request)).rejects.toThrow('does not support this operation');
+  await expect(node.facts.queries?.ask('command', request)).rejects.toThrow('does not support this operation');
 });
 
 it('clients show names a wait for the payload budget', async () => {

@@ -120,10 +120,15 @@ it('a failed standby is reported by the active broker and by another standby, wi
       app: { name: 'broker-only', version: '1' },
       context: { stopSignal: stop.signal },
     } as unknown as Node; // no other member is used
-    await startRegistration(node, connection, {
-      signal: stop.signal,
-      journal: id === 1 ? (journal as never) : undefined,
-    });
+    const status = { members: () => undefined, removedMembers: () => [], disks: () => [] };
+    await startRegistration(
+      node,
+      { client: connection, clientOf: () => connection, status },
+      {
+        signal: stop.signal,
+        journal: id === 1 ? (journal as never) : undefined,
+      },
+    );
     if (id !== 1) node.health.standBy('node 1 is the broker');
     const kill = () => {
       stop.abort();

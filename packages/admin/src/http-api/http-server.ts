@@ -38,7 +38,7 @@ function onFirstUse<Value>(load: () => Promise<Value>): () => Promise<Value> {
 }
 
 /** Returns the handler of the queries that other nodes and commands send to this node. */
-export function answerQueries(node: Node): NonNullable<Node['facts']['ask']> {
+export function answerQueries(node: Node): NonNullable<Node['facts']['queries']>['ask'] {
   const { app, clock, config, facts, health } = node;
   const queried = {
     app,
@@ -66,11 +66,11 @@ export function answerQueries(node: Node): NonNullable<Node['facts']['ask']> {
 
 async function clusterOf(node: Node): Promise<PeerQueryFanOut> {
   const fanOut = await import('../peer-queries/peer-query-fan-out.js');
-  const nodes = () => node.facts.nodes ?? new ClusterNodes(node, localHandlers(node)); // until the metadata is available
+  const nodes = () => node.facts.cluster?.nodes ?? new ClusterNodes(node, localHandlers(node)); // until the metadata is available
   return new fanOut.PeerQueryFanOut(
     node.clock,
     nodes,
-    async () => (await node.facts.nodeTable?.refresh())?.unreachable ?? [],
+    async () => (await node.facts.cluster?.nodeTable.refresh())?.unreachable ?? [],
   );
 }
 

@@ -34,7 +34,7 @@ async function brokersOf(node: Node, cluster: PeerQueryFanOut) {
   const isBridging = node.facts.brokerInstance?.bridges !== undefined;
   const [all, table, asked] = await Promise.all([
     cluster.query('broker', {}),
-    node.facts.nodeTable?.refresh(),
+    node.facts.cluster?.nodeTable.refresh(),
     isBridging && cluster.query('bridges', {}),
   ]);
   const hasResponded = new Set(all.answers.map((response) => response.node)); // such a node has only lost the metadata
@@ -65,7 +65,7 @@ async function deadLettersOf(node: Node, cluster: () => Promise<PeerQueryFanOut>
   const askPeers = async (): Promise<void> => {
     counts = (await (await cluster()).query('dead letter counts', {})).answers.flatMap((one) => one.counts ?? []);
   };
-  const hasBrokers = broker !== undefined || runningIds(node.facts.nodeTable?.rows ?? [], 'broker').length > 0;
+  const hasBrokers = broker !== undefined || runningIds(node.facts.cluster?.nodeTable.rows ?? [], 'broker').length > 0;
   if (counts === undefined && hasBrokers)
     await waitAtMost(node.clock, DEAD_LETTERS_MS_MAX, Promise.allSettled([askPeers()]));
   const queues = Array.from(counts ?? [], ([queue, count]) => ({ queue, count }));
@@ -75,13 +75,13 @@ async function deadLettersOf(node: Node, cluster: () => Promise<PeerQueryFanOut>
 async function statusOf(node: Node, cluster: () => Promise<PeerQueryFanOut>): Promise<object> {
   const { app, config, roles, steps, directory, health, facts } = node;
   const [backup, faultTolerance, deadLetters, backlogs] = await Promise.all([
-    facts.backups?.report(),
-    facts.faultTolerance?.report(),
+    facts.cluster?.backups.report(),
+    facts.cluster?.faultTolerance.report(),
     deadLettersOf(node, cluster),
     mayNameClients(config, 'status') ? reportBacklogs(node, BACKLOGS_MS_MAX) : undefined,
   ]);
   const { activeBroker, serving } = facts.brokerInstance ?? {};
-  const metadata = facts.clusterHealth?.metadata;
+  const metadata = facts.cluster?.clusterHealth.metadata;
   const isSingleNode =
     roles.has('meta') && roles.has('broker') && metadata?.voters.length === 1 && metadata.learners.length === 0;
   return {
@@ -96,7 +96,7 @@ async function statusOf(node: Node, cluster: () => Promise<PeerQueryFanOut>): Pr
     addresses: Object.fromEntries(addressesOf(node)),
     activity: health.standsBy === undefined ? (steps.activity ?? 'serving') : `standing by: ${health.standsBy}`,
     state: localState(node),
-    brokenLinks: facts.peers?.lastingLinks,
+    brokenLinks: facts.cluster?.peers.lastingLinks,
     waitingFor: health.standsBy === undefined ? steps.waitingFor : undefined,
     activeBroker,
     connections: serving && clientCount(node),
@@ -106,8 +106,8 @@ async function statusOf(node: Node, cluster: () => Promise<PeerQueryFanOut>): Pr
     lastCompactionMs: serving?.broker.stats.compaction?.lastRoundMs,
     processes: serving?.processes?.stats,
     metadata: isSingleNode ? undefined : metadata,
-    faultTolerance: facts.faultTolerance?.isSingleNode ? undefined : faultTolerance,
-    silentNodes: facts.nodeTable?.unreachable,
+    faultTolerance: facts.cluster?.faultTolerance.isSingleNode ? undefined : faultTolerance,
+    silentNodes: facts.cluster?.nodeTable.unreachable,
     hosts: nodeHosts(node),
     backup,
     deadLetters,

@@ -84,8 +84,8 @@ export function unavailableMessageAlarms(problem: string | undefined): Alarm[] {
   ];
 }
 
-export function misconfigurationAlarms({ clusterHealth }: Node['facts']): Alarm[] {
-  return (clusterHealth?.misconfigurations ?? []).map(({ node, kind, finding, advice }) => ({
+export function misconfigurationAlarms({ cluster }: Node['facts']): Alarm[] {
+  return (cluster?.clusterHealth.misconfigurations ?? []).map(({ node, kind, finding, advice }) => ({
     id: `node-${node}-misconfigured-${kind}`,
     severity: 'critical',
     message: sentence(finding).slice(0, -1),

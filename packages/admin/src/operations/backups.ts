@@ -95,7 +95,7 @@ export const startBackup = defineOperation({
     const started = new Promise<StoredRun>((onStart, reject) => {
       const [version, nodeId, stop] = [app.version, config.node_id, stopOf(context)];
       const run = runBackup(target, { loaded, config, version, nodeId, meta, stop, audit, onStart });
-      node.facts.backups?.track(run);
+      node.facts.cluster?.backups.track(run);
       run.then(
         ({ manifest }) => log.info(`created the backup ${manifest}`),
         (error: unknown) => {

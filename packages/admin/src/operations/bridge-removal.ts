@@ -19,7 +19,7 @@ export async function closingBridgeQueues(
   nodes: readonly number[] | 'all',
   { node, cluster }: { readonly node: Pick<Node, 'facts'>; readonly cluster: PeerQueryFanOut },
 ): Promise<ClosingBridgeQueue[]> {
-  const { rows = [] } = (await node.facts.nodeTable?.refresh({ only: 'bridges' })) ?? {};
+  const { rows = [] } = (await node.facts.cluster?.nodeTable.refresh({ only: 'bridges' })) ?? {};
   const adopting = rows.filter(({ id }) => nodes === 'all' || nodes.includes(id));
   const names = new Set(adopting.flatMap(({ bridges }) => [...(bridges?.keys() ?? [])]));
   const describe = async (name: string): Promise<ClosingBridgeQueue> => {

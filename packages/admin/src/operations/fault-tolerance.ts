@@ -11,7 +11,7 @@ export const getFaultTolerance = defineOperation({
   needs: 'node',
   output: FaultTolerance,
   run: async (_, { node }) => {
-    const report = await node.facts.faultTolerance?.report();
+    const report = await node.facts.cluster?.faultTolerance.report();
     if (report === undefined) throw unavailable('This node has not read the state of the cluster yet.');
     const hosts = nodeHosts(node);
     const recommendations = report.recommendations.map((one) => ({ ...one, message: withHosts(one.message, hosts) }));

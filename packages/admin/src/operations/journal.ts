@@ -81,7 +81,7 @@ const getJournalReplication = defineOperation({
     return {
       highestReplicationFactor: await highestReplicationFactor(await meta()),
       worstShardAvailableReplicas: count?.least,
-      underReplicatedSegments: node.facts.clusterHealth?.underReplicatedSegments ?? 0,
+      underReplicatedSegments: node.facts.cluster?.clusterHealth.underReplicatedSegments ?? 0,
     };
   },
 });

@@ -146,7 +146,8 @@ export const getMetricsHistory = defineOperation({
     const { everyMs, steps } = SPANS[span];
     const { answers, missing } = await queryHistory(span, services);
     const samples = sumSamples(answers);
-    const mayBeBroker = (id: number) => services.node.facts.nodeTable?.get(id)?.roles?.includes('broker') ?? true;
+    const mayBeBroker = (id: number) =>
+      services.node.facts.cluster?.nodeTable.get(id)?.roles?.includes('broker') ?? true;
     const untilMs = incompleteUntilMs({ answers, missing, mayBeBroker }, everyMs);
     const points: MetricsHistory['points'] = [];
     let nextMs = samples[0]?.atMs ?? 0;
@@ -176,20 +177,23 @@ async function currentOverview(services: Services<'node'>): Promise<Overview> {
   const { config, facts } = node;
   const [{ nodes, unreachableNodes, answers }, report] = await Promise.all([
     listNodeSummaries(services),
-    facts.backups?.report(),
+    facts.cluster?.backups.report(),
   ]);
   const backup = report && toBackupStatus(report);
   const silence = leadingReport(answers.flatMap(({ silent }) => silent ?? []));
-  const links = facts.peers?.lastingLinks ?? [];
+  const links = facts.cluster?.peers.lastingLinks ?? [];
   const isAnyUnreachable = nodes.some(({ status }) => status === 'unreachable');
   const hasQuorum = isAnyUnreachable && (await confirmsQuorum(node));
   const hosts = nodeHosts(node);
   const alarms = [
     ...[
-      ...unavailableMessageAlarms(facts.clusterHealth?.lostRedundancy?.unavailableMessages),
+      ...unavailableMessageAlarms(facts.cluster?.clusterHealth.lostRedundancy?.unavailableMessages),
       ...brokenLinkAlarms(links),
       ...misconfigurationAlarms(facts),
-      ...alarmsOf(nodes, answers, facts.clusterHealth?.lostRedundancy?.underReplicatedSegments, { links, hasQuorum }),
+      ...alarmsOf(nodes, answers, facts.cluster?.clusterHealth.lostRedundancy?.underReplicatedSegments, {
+        links,
+        hasQuorum,
+      }),
     ].map((alarm) => alarmWithHosts(alarm, hosts)),
     ...(await massDisconnects(answers, services)),
     ...backupAlarms(backup),
@@ -218,8 +222,8 @@ async function currentOverview(services: Services<'node'>): Promise<Overview> {
 const QUORUM_MS_MAX = 1_000;
 
 /** A linearizable read needs a quorum, whichever nodes this one has heard from. */
-async function confirmsQuorum({ facts: { meta, members }, clock }: Node): Promise<boolean> {
-  if (meta === undefined || members?.().leader === null) return false;
+async function confirmsQuorum({ facts: { meta, metaStatus }, clock }: Node): Promise<boolean> {
+  if (meta === undefined || metaStatus?.members()?.leader === null) return false;
   const limit = limitedSignal({ afterMs: QUORUM_MS_MAX, clock });
   const read = meta.get(NODE_KEY_PREFIX, { signal: limit.signal }).finally(() => limit.end());
   return await read.then(
@@ -247,15 +251,17 @@ export async function listNodeSummaries({ cluster, node: local }: Services<'node
   const { facts } = local;
   const [{ answers, missing }, table] = await Promise.all([
     cluster.query('node', {}, 'everybody'),
-    facts.nodeTable?.refresh(),
+    facts.cluster?.nodeTable.refresh(),
   ]);
-  if (missing.length > 0) await facts.peers?.refresh(); // or a node that has just died would keep its last state
-  const { metadata, lostRedundancy } = facts.clusterHealth ?? {};
+  if (missing.length > 0) await facts.cluster?.peers.refresh(); // or a node that has just died would keep its last state
+  const { metadata, lostRedundancy } = facts.cluster?.clusterHealth ?? {};
   // A later entry replaces an earlier one. A lost node that responds has only lost the metadata.
   const byId = new Map<number, Omit<NodeSummary, 'nodeId'>>();
   for (const { node, reason } of missing) {
     // A busy node may miss the deadline of the query, and still respond to the cheaper probe.
-    const probed = facts.peers?.unreachable.includes(node) ? undefined : facts.peers?.observation.states.get(node);
+    const probed = facts.cluster?.peers.unreachable.includes(node)
+      ? undefined
+      : facts.cluster?.peers.observation.states.get(node);
     if (probed?.phase === 'running') byId.set(node, { status: 'ready', roles: [] });
     else byId.set(node, { status: 'unreachable', message: `unreachable: ${reason}`, roles: [] });
   }
@@ -285,7 +291,7 @@ export async function listNodeSummaries({ cluster, node: local }: Services<'node
       ...usage,
     });
   const states = new Map([
-    ...(facts.peers?.observation.states ?? []),
+    ...(facts.cluster?.peers.observation.states ?? []),
     ...answers.map((answer) => [answer.node, nodeStateOf(answer)] as const),
   ]);
   const { voters = [], learners = [] } = metadata ?? {};

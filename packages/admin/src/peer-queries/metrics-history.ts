@@ -136,7 +136,7 @@ export class MetricsHistory {
   }
 
   #registeredBrokers(): number[] {
-    return runningIds(this.#node.facts.nodeTable?.rows ?? [], 'broker');
+    return runningIds(this.#node.facts.cluster?.nodeTable.rows ?? [], 'broker');
   }
 
   #recordBacklogs(atMs: number): void {

@@ -63,7 +63,7 @@ export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'no
       .concat(advice ?? []),
     settingsRemark: settings?.ok ? settings.detail : undefined,
     problems: healthProblems({ checks }),
-    isLeader: facts.members?.().leader === config.node_id,
+    isLeader: facts.metaStatus?.members()?.leader === config.node_id,
     pendingStreams: pending && describePending(pending),
     losing: broker === undefined ? [] : clientsWithDrops(broker, clock.wallTime()),
     silent: broker && describeSilence(broker.admin.silence.report(), 1),

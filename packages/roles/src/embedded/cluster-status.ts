@@ -18,10 +18,10 @@ export interface ClusterStatus {
 
 /** Never rejects. */
 export async function currentClusterStatus({ facts }: Pick<Node, 'facts'>): Promise<ClusterStatus> {
-  await refreshPeers({ facts });
-  const faultTolerance = await facts.faultTolerance?.report();
-  const observation = facts.peers?.observation;
-  const problem = observation && facts.clusterHealth?.describeNow(observation);
+  if (facts.cluster) await refreshPeers(facts.cluster);
+  const faultTolerance = await facts.cluster?.faultTolerance.report();
+  const observation = facts.cluster?.peers.observation;
+  const problem = observation && facts.cluster?.clusterHealth.describeNow(observation);
   const changing = [...(observation?.states ?? [])].flatMap(([node, { phase }]) =>
     phase === 'starting' || phase === 'stopping' ? `node ${node} is ${phase}` : [],
   );

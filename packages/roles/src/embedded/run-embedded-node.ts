@@ -79,10 +79,11 @@ async function serve(node: Node, { host, onReady }: EmbeddedNodeOptions): Promis
   await steps.step(STEPS.admission, {}, (signal) => admitNode(node, meta, signal));
   const journal = await steps.step(STEPS.journal, {}, () => startJournalRole(node, meta, rpc));
   const registration = await steps.step(STEPS.registration, {}, (signal) =>
-    startRegistration(node, meta.client, { signal, journal }),
+    startRegistration(node, meta, { signal, journal }),
   );
   const standbyLimit = limitStandby(node);
   await runBrokers(node, {
+    rpc,
     meta,
     registration,
     journal,

@@ -62,7 +62,8 @@ export async function reportBacklogs(node: ReportingNode, timeoutMs: number): Pr
       missing.set(nodeId, errorMessage(error));
     }
   };
-  const askPeers = async ({ nodes } = facts): Promise<void> => {
+  const askPeers = async (): Promise<void> => {
+    const nodes = facts.cluster?.nodes;
     if (nodes === undefined) return;
     const brokers = (await nodes.list()).filter(
       (one) => one.nodeId !== config.node_id && one.roles?.includes('broker'),

@@ -59,6 +59,8 @@ export class BrokerInstance implements AsyncDisposable {
   activeBroker: { readonly node: number; readonly mqtt?: string | undefined } | undefined;
   /** The brokers that keep this instance on standby, because it cannot reach them. */
   unreachableBrokers: readonly number[] = [];
+  /** The journal nodes to which the link is too slow for the appends. Undefined if no append uses the network. */
+  slowWriters: (() => readonly number[]) | undefined;
   serving: ServingBroker | undefined;
   /** Started after the listeners have opened. */
   bridges: RunningBridges | undefined;

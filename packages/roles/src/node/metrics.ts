@@ -54,19 +54,22 @@ export function registerMemoryMetrics(
   );
 }
 
-export function registerBackupMetric(metrics: NodeMetrics, facts: { readonly backups?: BackupMonitor }): void {
+export function registerBackupMetric(
+  metrics: NodeMetrics,
+  facts: { readonly cluster?: { readonly backups: BackupMonitor } },
+): void {
   metrics.gauge(
     {
       name: 'backup_last_success_timestamp_seconds',
       help: 'The Unix time at which the last successful backup of the cluster started. 0 if there is none.',
     },
-    async () => ((await facts.backups?.report())?.last?.createdMs ?? 0) / 1000,
+    async () => ((await facts.cluster?.backups.report())?.last?.createdMs ?? 0) / 1000,
   );
 }
 
 export function registerFaultToleranceMetric(
   metrics: NodeMetrics,
-  facts: { readonly faultTolerance?: FaultToleranceMonitor },
+  facts: { readonly cluster?: { readonly faultTolerance: FaultToleranceMonitor } },
 ): void {
   metrics.gauge(
     {
@@ -74,10 +77,12 @@ export function registerFaultToleranceMetric(
       help: 'How many nodes may fail at once, by `component`: `metadata`, `messages`, `brokers`. -1 if it is unavailable.',
     },
     async () =>
-      ((await facts.faultTolerance?.report())?.components ?? []).map(({ name, available, toleratedNodeFailures }) => ({
-        labels: { component: name },
-        value: available ? toleratedNodeFailures : -1,
-      })),
+      ((await facts.cluster?.faultTolerance.report())?.components ?? []).map(
+        ({ name, available, toleratedNodeFailures }) => ({
+          labels: { component: name },
+          value: available ? toleratedNodeFailures : -1,
+        }),
+      ),
   );
 }
 

@@ -33,7 +33,7 @@ export async function admitNode(node: Node, role: MetaRole, signal: AbortSignal)
     // The original of a copy may be starting too, and is not registered until its journal has recovered.
     else if (!runsRole(node, 'meta')) await assertNotCopiedDirectory(node, await formerAddress(node, meta));
     const isReplaceable = (holder: NodeRecord | undefined) =>
-      holder?.dataDirectoryId === directory.id && hasExited(node, holder);
+      holder?.dataDirectoryId === directory.id && hasExited(node, holder, role.status);
     await awaitFreeNodeId(id, { isReplaceable, signal }, { meta, clock, log, note: steps.note });
 
     await recordRaftId(meta, restore, raftIds.current);

@@ -5,6 +5,7 @@ import type { Bridge } from '@robustmq/bridges';
 import type { CheckResult } from '@robustmq/node-runtime';
 import { BridgeMetadataStore } from '../node/bridge-metadata-store.js';
 import { type BridgeNodes, ownerOf, whyNoOwner } from '../node/bridge-owners.js';
+import type { ClusterView } from '../node/node.js';
 import type { BridgesOfNode } from '../node-table/node-bridges.js';
 import type { BridgeProblem } from '../status/bridge-status.js';
 import type { BridgeQueueDeps } from './bridge-queues.js';
@@ -14,16 +15,20 @@ import type { BridgeNode } from './bridge-records.js';
 const GRACE_MS = 5000;
 const ASK_MS_MAX = 2000;
 
+export interface BridgeMonitorDeps extends BridgeQueueDeps {
+  readonly cluster: Pick<ClusterView, 'nodeTable' | 'nodes'>;
+}
+
 export class BridgeMonitor {
   readonly #node: BridgeNode;
-  readonly #deps: BridgeQueueDeps;
+  readonly #deps: BridgeMonitorDeps;
   readonly #own: () => BridgesOfNode | undefined;
   #previousVersion = new Map<number, readonly string[] | undefined>();
   /** The queues that take new messages, and the owners at the time when they were read. */
   #open: { readonly names: readonly string[]; readonly owners?: string } = { names: [] };
   #unowned = new Map<string, { readonly sinceMs: number; readonly isReported: boolean }>();
 
-  constructor(node: BridgeNode, deps: BridgeQueueDeps, own: () => BridgesOfNode | undefined) {
+  constructor(node: BridgeNode, deps: BridgeMonitorDeps, own: () => BridgesOfNode | undefined) {
     this.#node = node;
     this.#deps = deps;
     this.#own = own;
@@ -35,9 +40,9 @@ export class BridgeMonitor {
 
   #nodes(): BridgeNodes {
     const { config, facts } = this.#node;
-    const { broker, hasPeers } = this.#deps;
+    const { broker, cluster, hasPeers } = this.#deps;
     const here = config.node_id;
-    const rows = facts.nodeTable?.rows.filter(({ id }) => hasPeers || id === here) ?? [];
+    const rows = cluster.nodeTable.rows.filter(({ id }) => hasPeers || id === here);
     const configured = new Map(rows.flatMap(({ id, bridges }) => (bridges ? [[id, bridges] as const] : [])));
     const own = broker.cluster === undefined && this.#own();
     // The only active broker needs no agreement, and `nodes` does not apply to it.
@@ -83,10 +88,10 @@ export class BridgeMonitor {
 
   /** A broker that does not respond keeps what it said last. */
   async #askPreviousVersions(): Promise<void> {
-    const { nodes, nodeTable } = this.#node.facts;
+    const { nodes, nodeTable } = this.#deps.cluster;
     const ask = async (id: number) => {
-      const { registration, bridges } = nodeTable?.get(id) ?? {};
-      const asked = registration && bridges && nodes?.ask(registration, 'bridges', {}, ASK_MS_MAX);
+      const { registration, bridges } = nodeTable.get(id) ?? {};
+      const asked = registration && bridges && nodes.ask(registration, 'bridges', {}, ASK_MS_MAX);
       const response: { readonly bridges?: readonly { name: string }[] } | undefined = await asked?.catch(() => ({}));
       return [id, response?.bridges?.map(({ name }) => name) ?? this.#previousVersion.get(id)] as const;
     };

@@ -4,7 +4,7 @@
 import { describeWaitForDisks, readReplicaLayout } from '@robustmq/journal-engine/client';
 import { type MetaClient, MetaError } from '@robustmq/meta-raft/client';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
-import { type NodeRegistration, RuntimeError } from '@robustmq/node-runtime';
+import { RuntimeError } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
@@ -13,13 +13,13 @@ import { type BrokerClaim, STANDBY_MS_MAX } from '../broker-election/active-brok
 import { describeRollback } from '../broker-election/rollback-restart-message.js';
 import { BrokerInstance } from '../node/broker-instance.js';
 import type { Reloadable } from '../node/config-reload.js';
-import type { Node } from '../node/node.js';
+import type { ClusterView, Node } from '../node/node.js';
 import { STEPS } from '../node/startup-step-names.js';
 import { isRetryable } from '../rpc-clients/retry-until-ready.js';
 import { claimBroker } from './claim-broker.js';
 import type { JournalRole } from './journal-role.js';
 import type { MetaRole } from './meta-role.js';
-import { reportServingAgain } from './node-startup.js';
+import { type NodeRpcServer, type RegisteredNode, reportServingAgain } from './node-startup.js';
 import { type StorageRole, startStorageRole } from './open-storages.js';
 import type { SharedSettings } from './shared-settings.js';
 
@@ -35,12 +35,14 @@ export interface BrokerRoleDeps {
   readonly instance: BrokerInstance;
   readonly claim: BrokerClaim;
   readonly meta: Pick<MetaRole, 'client' | 'clientOf'>;
+  readonly cluster: ClusterView;
   readonly storages: Pick<StorageRole, 'storage' | 'others'>;
 }
 
 export interface BrokerLifecycleDeps {
+  readonly rpc: Pick<NodeRpcServer, 'brokerStreams'>;
   readonly meta: MetaRole;
-  readonly registration: NodeRegistration;
+  readonly registration: RegisteredNode;
   /** The journal of this process, if it has one. */
   readonly journal?: JournalRole | undefined;
   /** Handles a reload while an instance stands by. */
@@ -121,15 +123,16 @@ interface StartedInstance {
 /** Resolves when clients can connect, or when other brokers have already taken over. */
 async function startInstance(
   node: Node,
-  { meta, journal, registration, standbyReload, settings, startBroker }: BrokerLifecycleDeps,
+  { rpc, meta, journal, registration, standbyReload, settings, startBroker }: BrokerLifecycleDeps,
   { instance, onClaimed }: { readonly instance: BrokerInstance; readonly onClaimed: () => void },
 ): Promise<StartedInstance> {
   const { steps } = node;
+  const { cluster } = registration;
   if (standbyReload) instance.reloadable.push(standbyReload);
   if (settings)
     await steps.step(STEPS.settings, { deadlineMs: STANDBY_MS_MAX }, (signal) => settings.awaitUsable(signal));
   const claim = await steps.step(STEPS.claim, { deadlineMs: STANDBY_MS_MAX }, (signal) =>
-    claimBroker(node, { instance, meta, registration }, signal),
+    claimBroker(node, { instance, meta, registration, brokerStreams: rpc.brokerStreams }, signal),
   );
   onClaimed();
   const { lost } = claim;
@@ -143,10 +146,10 @@ async function startInstance(
     const storages = await steps.step(STEPS.storage, { signal: lost }, async (signal) => {
       await settings?.onClaimed(claim, signal);
       signal.throwIfAborted();
-      return startStorageRole(node, { instance, meta, journal: own, local: journal?.local, claim }, signal);
+      return startStorageRole(node, { instance, meta, journal: own, local: journal?.local, claim, cluster }, signal);
     });
     await steps.step(STEPS.broker, { signal: lost }, (signal) =>
-      startBroker(node, { instance, claim, meta, storages }, signal),
+      startBroker(node, { instance, claim, meta, storages, cluster }, signal),
     );
     // When the claim is lost, close the storages. Otherwise the broker would wait for appends to an unreachable
     // journal. Register this listener after the broker's own abort listener, so that the broker has stopped sending

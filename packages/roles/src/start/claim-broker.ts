@@ -6,6 +6,7 @@ import type { HolderAddress } from '../broker-election/active-broker-monitor.js'
 import { allowsManyBrokers } from '../broker-election/broker-mode.js';
 import { ClusterJoin } from '../broker-election/broker-reachability.js';
 import type { StandbyReason } from '../broker-election/election-attempt.js';
+import type { OwnPorts } from '../broker-links/broker-links.js';
 import type { BrokerInstance } from '../node/broker-instance.js';
 import type { Node } from '../node/node.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
@@ -16,6 +17,7 @@ interface ClaimDeps {
   readonly instance: BrokerInstance;
   readonly meta: MetaRole;
   readonly registration: NodeRegistration;
+  readonly brokerStreams: OwnPorts['grpc'];
 }
 
 /**
@@ -24,7 +26,7 @@ interface ClaimDeps {
  */
 export async function claimBroker(
   node: Node,
-  { instance, meta, registration }: ClaimDeps,
+  { instance, meta, registration, brokerStreams }: ClaimDeps,
   signal: AbortSignal,
 ): Promise<BrokerClaim> {
   const { config, directory, clock, log, tls, processId } = node;
@@ -40,7 +42,7 @@ export async function claimBroker(
   try {
     const open = () => allowsManyBrokers(node, meta.client);
     const isShared = await retryUntilReady(node, 'the metadata', { signal, open });
-    const join = isShared ? await ClusterJoin.open(node, meta.client, node.facts.brokerStreams) : undefined;
+    const join = isShared ? await ClusterJoin.open(node, meta.client, brokerStreams) : undefined;
     const deps = {
       meta: meta.client,
       sessions: meta.clientOf('mqtt'),

@@ -12,7 +12,7 @@ import { ClusterHealth } from '../health/cluster-health.js';
 import { MemoryAlarms } from '../health/memory-alarms.js';
 import { runningBroker } from '../node/broker-instance.js';
 import { localState } from '../node/local-state.js';
-import { type Node, runsRole } from '../node/node.js';
+import { type ClusterView, type Node, runsRole } from '../node/node.js';
 import { AddressConflicts } from '../node/unreachable-address-warnings.js';
 import { PeerMonitor } from '../node-state/peer-monitor.js';
 import { ClusterNodes } from '../node-table/cluster-nodes.js';
@@ -22,9 +22,11 @@ import { FormerVoters } from '../node-table/former-voters.js';
 import { activeIds } from '../node-table/node-rows.js';
 import { NodeTable, readNodeRows } from '../node-table/node-table.js';
 import { mismatchedNodes } from '../rpc-clients/credential-probe.js';
+import { BackupMonitor } from '../status/backup-monitor.js';
+import type { MetaRole } from './meta-role.js';
 import { localHandlers } from './peer-request-handlers.js';
 
-/** Ticks notice what the table does not have, end grace periods, and repeat failed writes. They usually do no I/O. */
+/** A timer ends grace periods, repeats failed writes, and reviews the results of probes. It usually does no I/O. */
 const TICK_MS = 1_000;
 const TICKS_PER_REVIEW = 5;
 
@@ -37,22 +39,21 @@ interface FollowClusterOptions {
 /** Runs in the background until the node stops. */
 export function followCluster(
   node: Node,
-  meta: MetaClient,
+  metaRole: Pick<MetaRole, 'client' | 'clientOf' | 'status'>,
   { expected, confirmMembership }: FollowClusterOptions,
-): void {
-  const { config, clock, log, context, facts } = node;
+): ClusterView {
+  const { config, clock, log, context } = node;
+  const { client: meta, status } = metaRole;
   const signal = AbortSignal.any([context.stopSignal, node.recoveryRequested]);
   const table = new NodeTable({ meta, clock });
-  facts.nodeTable = table;
   const formerVoters = new FormerVoters(meta);
-  facts.formerVoters = formerVoters;
-  facts.nodes = new ClusterNodes(node, localHandlers(node), table);
+  const nodes = new ClusterNodes(node, localHandlers(node), table);
   const alarms = memoryAlarmsOf(node, meta);
-  facts.memoryAlarms = alarms;
-  const { updateHealth, probeAbsent } = monitorHealth(node, meta, table, signal);
+  const { updateHealth, probeAbsent, ...monitors } = monitorHealth(node, metaRole, table, signal);
+  const reviewListeners: (() => void)[] = [];
   const addresses = new AddressConflicts(config, (text) => log.warn(text));
   const forgetAfterMs = config.mqtt.cluster.forget_after_ms;
-  const cleanup = new DepartedNodeCleanup({ meta, sessions: facts.sessionMeta ?? meta, clock, log, forgetAfterMs });
+  const cleanup = new DepartedNodeCleanup({ meta, sessions: metaRole.clientOf('mqtt'), clock, log, forgetAfterMs });
 
   const background = (name: string, task: () => Promise<void>) =>
     coalesced(async () => {
@@ -67,7 +68,8 @@ export function followCluster(
   const storeAlarm = background('storing the memory alarm', () => alarms.store());
   const exclude = background('excluding removed members', async () => {
     if (!table.isLoaded) return;
-    const [rows, removed] = [table.rows, facts.removedMembers?.() ?? []];
+    const { rows } = table;
+    const removed = status.removedMembers();
     await formerVoters.update(rows, removed);
     await cleanup.excludeFromJournal(formerVoters.departed(rows, removed));
   });
@@ -96,7 +98,7 @@ export function followCluster(
         markFormer();
         probeAbsent();
         updateHealth();
-        facts.sharedSettings?.review();
+        for (const listener of reviewListeners) listener();
         addresses.check(table.rows.flatMap(({ registration }) => registration ?? []));
         cleanUp();
       }
@@ -105,6 +107,15 @@ export function followCluster(
   };
   void table.follow(signal);
   void tick();
+  return {
+    ...monitors,
+    nodeTable: table,
+    nodes,
+    memoryAlarms: alarms,
+    backups: new BackupMonitor(config.backup.max_age_ms, { meta, clock }),
+    departedMembers: () => (table.isLoaded ? formerVoters.departed(table.rows, status.removedMembers()) : []),
+    onReview: (listener) => void reviewListeners.push(listener),
+  };
 }
 
 /** Returns a function that starts the task. Calls during a run cause one further run. */
@@ -125,8 +136,8 @@ function coalesced(task: () => Promise<void>): () => void {
 }
 
 function memoryAlarmsOf(node: Node, meta: MetaClient): MemoryAlarms {
-  const { config, log, health, facts, steps } = node;
-  const memory = runsRole(node, 'meta') || runsRole(node, 'broker') ? facts.memory : undefined;
+  const { config, log, health, steps } = node;
+  const memory = runsRole(node, 'meta') || runsRole(node, 'broker') ? node.memory : undefined;
   return new MemoryAlarms({
     nodeId: config.node_id,
     meta,
@@ -139,20 +150,16 @@ function memoryAlarmsOf(node: Node, meta: MetaClient): MemoryAlarms {
   });
 }
 
-/** The former members for which the journal does not wait. */
-export function departedMembersOf({ facts: { nodeTable, formerVoters, removedMembers } }: Node): number[] {
-  return nodeTable?.isLoaded && formerVoters ? formerVoters.departed(nodeTable.rows, removedMembers?.() ?? []) : [];
-}
-
 /** Sets up the probes and the reports on the whole cluster, and returns the functions that update them. */
 function monitorHealth(
   node: Node,
-  meta: MetaClient,
+  { client: meta, status }: Pick<MetaRole, 'client' | 'status'>,
   table: NodeTable,
   signal: AbortSignal,
-): Record<'updateHealth' | 'probeAbsent', () => void> {
-  const { app, config, clock, log, health, tls, facts } = node;
-  const members = () => facts.members?.();
+): Pick<ClusterView, 'peers' | 'faultTolerance' | 'clusterHealth'> &
+  Record<'updateHealth' | 'probeAbsent', () => void> {
+  const { app, config, clock, log, health, tls } = node;
+  const members = () => status.members();
   const access = { secret: config.grpc.secret, credentials: tls?.client };
   let mismatched: readonly number[] = [];
   const peers: PeerMonitor = new PeerMonitor({
@@ -180,9 +187,6 @@ function monitorHealth(
     mismatched: () => mismatched,
   });
   health.bind('cluster', () => cluster.check());
-  facts.peers = peers;
-  facts.faultTolerance = tolerance;
-  facts.clusterHealth = cluster;
   void peers.follow(signal);
   const calls = new NodeCalls(access);
   const probeAbsent = coalesced(async () => {
@@ -206,5 +210,5 @@ function monitorHealth(
     tolerance.update(rows);
     cluster.update(rows);
   };
-  return { updateHealth, probeAbsent };
+  return { peers, faultTolerance: tolerance, clusterHealth: cluster, updateHealth, probeAbsent };
 }

@@ -8,7 +8,7 @@ import {
   parseAddress,
   RuntimeError,
 } from '@robustmq/node-runtime';
-import { type Node, runsRole } from '../node/node.js';
+import { type MetaStatus, type Node, runsRole } from '../node/node.js';
 
 /**
  * Fails startup if another process runs on a copy of this data directory. The two processes would keep replacing each
@@ -40,11 +40,11 @@ function copiedDirectory({ config, directory }: Node, grpc: string): RuntimeErro
  * Whether the process that registered this node's data directory has exited. At another address, it may instead run on
  * the original of a copy, and be slow or cut off. Errors: NODE_ID_TAKEN.
  */
-export async function hasExited(node: Node, { addresses: { grpc } }: NodeRecord): Promise<boolean> {
-  const { config, addresses, facts } = node;
+export async function hasExited(node: Node, { addresses: { grpc } }: NodeRecord, meta: MetaStatus): Promise<boolean> {
+  const { config, addresses } = node;
   const isVoter = runsRole(node, 'meta');
   // The only voter has the metadata to itself.
-  if (grpc === undefined || (isVoter && facts.members?.().voters.join() === `${config.node_id}`)) return true;
+  if (grpc === undefined || (isVoter && meta.members()?.voters.join() === `${config.node_id}`)) return true;
   const found = await findDirectory(node, grpc);
   // A voter may belong to a copy of the whole cluster, in which the registration expires.
   if (found === 'in use' && !isVoter) throw copiedDirectory(node, grpc);

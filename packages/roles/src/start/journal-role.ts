@@ -22,7 +22,7 @@ import { systemMemoryLimitBytes } from '@robustmq/stdx/process-memory';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { withAwaitedDisks } from '../health/awaited-disk-health.js';
 import { checkJournal } from '../health/journal-health.js';
-import { type Node, pathOf, runsRole } from '../node/node.js';
+import { type JournalStatus, type Node, pathOf, runsRole } from '../node/node.js';
 import { readRestoreRecord } from '../node/restore-record.js';
 import { replicationFactorForNewShards } from '../status/actual-replica-count.js';
 import { FULL_DISK_POLL_MS, FullDiskReport } from './full-disk-report.js';
@@ -121,15 +121,15 @@ export async function startJournalRole(
     rpc,
     metrics,
   });
-  node.facts.slowReplicas = () => journal.slowNodes ?? [];
   const lost = new LostRecords(meta.client, clock, node.app.name);
   await lost.log(log.child({ part: 'journal' }));
-  node.facts.journalDisks = () =>
+  const disks: JournalStatus['disks'] = () =>
     journal.disks.map(({ directory, status }) => ({
       role: 'journal',
       directory,
       status: status.kind === 'read-only' ? 'readOnly' : status.kind,
     }));
+  node.facts.journal = { disks, slowReplicas: () => journal.slowNodes ?? [] };
   const fullDisk = new FullDiskReport(node, () =>
     journal.disks.some(
       ({ status, freeBytes }) => status.kind === 'read-only' && freeBytes < 2 * node.config.journal.disk_reserve_bytes,
@@ -191,7 +191,7 @@ function replicaTransport({ config, clock, tls }: Node, meta: MetaClient, rpc: R
 }
 
 /** The cache fills only after the clients are admitted, so its default must fit into the reserve of a small node. */
-function tailCacheBytes({ config, loaded, facts: { memory } }: Node): number {
+function tailCacheBytes({ config, loaded, memory }: Node): number {
   const { tail_cache_bytes: bytes } = config.journal;
   const isFixed = memory === undefined || loaded.given.has('journal.tail_cache_bytes');
   return isFixed ? bytes : Math.min(bytes, Math.floor(memory.limitBytes / 32));
@@ -204,9 +204,7 @@ function tailCacheBytes({ config, loaded, facts: { memory } }: Node): number {
 const FOLLOWER_BYTES_MIN = 48 * MiB;
 
 /** Lowers the journal's buffers to the payload budget. The upper bounds are the journal's defaults. */
-function payloadLimits({
-  facts: { memory },
-}: Node): Record<'flushBytes' | 'followerBytesMax' | 'replicaBytesMax', number> {
+function payloadLimits({ memory }: Node): Record<'flushBytes' | 'followerBytesMax' | 'replicaBytesMax', number> {
   const { appendBytes, replicationBytes } = payloadBudgetOf(memory?.limitBytes ?? systemMemoryLimitBytes());
   const followerBytesMax = Math.min(96 * MiB, Math.max(FOLLOWER_BYTES_MIN, replicationBytes));
   // A replica must also buffer what no quorum has stored yet, which can be one large message from each broker.

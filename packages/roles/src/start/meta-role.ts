@@ -19,7 +19,7 @@ import { cachedProbe } from '../health/cached-probe.js';
 import { DISK_ADVICE } from '../health/disk-monitor.js';
 import { ETCD_ALARMS, MetadataWriteHealth } from '../health/metadata-write-health.js';
 import { followMovedVoters, publishAddress } from '../join/follow-moved-voters.js';
-import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
+import { closeOnRecovery, type MetaStatus, type Node, pathOf, runsRole } from '../node/node.js';
 import { knownMetaEndpoints, metaClientFor, peerAccess } from '../rpc-clients/create-meta-client.js';
 import type { MetadataStatus } from '../status/status-descriptions.js';
 import { ClusterGuard } from './cluster-guard.js';
@@ -36,6 +36,7 @@ export interface MetaRole extends AsyncDisposable {
   flush?(): Promise<void>;
   /** Absent with etcd. Errors: MetaError. */
   readonly countVoters?: (() => Promise<number>) | undefined;
+  readonly status: MetaStatus;
   /** Present if the metadata is on other nodes. */
   readonly guard?: ClusterGuard | undefined;
   /** With etcd, returns a signal that aborts at the next restore from a snapshot. */
@@ -122,19 +123,21 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
   const others = new Map<GroupName, MetaClient>(
     otherGroups.map((group) => [group, writes.monitored(meta.group(group).client)]),
   );
-  node.facts.sessionMeta = others.get('mqtt');
-  node.facts.members = () => membersOf(meta);
-  node.facts.metaDisk = () => ({
-    role: 'meta',
-    directory: pathOf(node, 'meta'),
-    status: meta.isLowOnSpace?.() || meta.isStalled?.() ? 'readOnly' : 'writable',
-    ...(meta.isStalled?.() && { isStalled: true }),
-  });
-  node.facts.removedMembers = () => [
-    ...(meta.status().membership.retired ?? []),
-    ...(isRemoved ? [config.node_id] : []),
-  ];
+  const status: MetaStatus = {
+    members: () => membersOf(meta),
+    removedMembers: () => [...(meta.status().membership.retired ?? []), ...(isRemoved ? [config.node_id] : [])],
+    disks: () => [
+      {
+        role: 'meta',
+        directory: pathOf(node, 'meta'),
+        status: meta.isLowOnSpace?.() || meta.isStalled?.() ? 'readOnly' : 'writable',
+        ...(meta.isStalled?.() && { isStalled: true }),
+      },
+    ],
+  };
+  node.facts.metaStatus = status;
   return {
+    status,
     client: writes.client,
     clientOf: (group) => others.get(group) ?? writes.client,
     countVoters: async () => membersOf(meta).voters.length,
@@ -221,8 +224,11 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
   // Once the node is refused, its final writes must fail instead of delaying its exit.
   const guard = config.meta.backend === 'etcd' ? undefined : new ClusterGuard(node, () => void close());
   const deps = { clock, logger, pin: guard };
-  const onMembership = (members: { readonly voters: readonly number[]; readonly learners: readonly number[] }) => {
-    node.facts.members = () => members;
+  let members: ReturnType<MetaStatus['members']>;
+  const status: MetaStatus = { members: () => members, removedMembers: () => [], disks: () => [] };
+  node.facts.metaStatus = status;
+  const onMembership = (reported: typeof members) => {
+    members = reported;
   };
   const client = await metaClientFor(config, {
     ...deps,
@@ -244,7 +250,6 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
   }
   const writes = new MetadataWriteHealth(config.meta.backend, client, clock);
   for (const [group, other] of others) others.set(group, writes.monitored(other));
-  node.facts.sessionMeta = others.get('mqtt');
   const check = async () => {
     const [read, written] = await Promise.all([probeMetadata(node, client), writes.check('always')]);
     return read.ok ? written : read;
@@ -259,6 +264,7 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
     if (runsRole(node, 'journal')) node.context.fail(first.reason);
   });
   return {
+    status,
     client: writes.client,
     clientOf: (group) => others.get(group) ?? writes.client,
     guard,

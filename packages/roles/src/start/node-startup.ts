@@ -2,7 +2,7 @@
 
 import nodeModule from 'node:module';
 import { META_OPEN_METHODS } from '@robustmq/meta-raft';
-import { type MetaClient, persistClockSteps } from '@robustmq/meta-raft/client';
+import { persistClockSteps } from '@robustmq/meta-raft/client';
 import {
   advertisedGrpcAddress,
   formatAddress,
@@ -15,26 +15,26 @@ import {
 } from '@robustmq/node-runtime';
 import { BrokerStreamServer } from '@robustmq/node-runtime/internal/broker-stream';
 import { pause } from '@robustmq/stdx/pause';
+import type { OwnPorts } from '../broker-links/broker-links.js';
 import { writeServerFile } from '../data-directory/server-address-file.js';
 import { readStanding } from '../join/standing.js';
 import { collectBuffersNearLimit } from '../memory/buffer-collection.js';
 import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
 import { releaseIdleMemory } from '../memory/idle-memory-release.js';
 import { addressesOf, clientCount, runningBroker } from '../node/broker-instance.js';
-import { type Node, runsRole } from '../node/node.js';
+import { type ClusterView, type Node, type QueryHandler, runsRole } from '../node/node.js';
 import { withAllTakenPorts } from '../node/port-conflicts.js';
 import { ExpectedNodes } from '../node-table/expected-nodes.js';
 import { loopbackBindWarning } from '../rpc-clients/loopback-bind.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { servicesOf } from '../rpc-clients/service-list.js';
-import { BackupMonitor } from '../status/backup-monitor.js';
 import { adviceFor, thisMachine } from './choose-process-count.js';
 import { confirmJoinedNode } from './confirm-membership.js';
 import { watchCpuSaturation } from './cpu-saturation-warning.js';
-import { departedMembersOf, followCluster } from './follow-cluster.js';
+import { followCluster } from './follow-cluster.js';
 import { hasExited } from './identity-conflicts.js';
 import type { JournalRole } from './journal-role.js';
-import { explainUnreachable } from './meta-role.js';
+import { explainUnreachable, type MetaRole } from './meta-role.js';
 import { localHandlers } from './peer-request-handlers.js';
 import { bannerLogLines, formatStartupTime, type ShownNode, showBanner, terminalBanner } from './startup-banner.js';
 
@@ -44,14 +44,22 @@ import { bannerLogLines, formatStartupTime, type ShownNode, showBanner, terminal
 const READY_MS_MAX = 30_000;
 const POLL_INTERVAL_MS = 100;
 
+export interface NodeRpcServer extends RpcServer {
+  /** Where other brokers open their gRPC streams. */
+  readonly brokerStreams: OwnPorts['grpc'];
+}
+
+export interface RegisteredNode extends NodeRegistration {
+  readonly cluster: ClusterView;
+}
+
 /**
  * Starts the gRPC server. Services that are not mounted yet respond with UNAVAILABLE. `ask` answers the queries of the
  * HTTP API.
  */
-export async function startGrpc(node: Node, ask: NonNullable<Node['facts']['ask']>): Promise<RpcServer> {
+export async function startGrpc(node: Node, ask: QueryHandler): Promise<NodeRpcServer> {
   const { config, log, clock, health, steps } = node;
-  node.facts.ask = ask;
-  node.facts.standing = () => readStanding(config, node.processId);
+  node.facts.queries = { ask, standing: () => readStanding(config, node.processId) };
   const streams = new BrokerStreamServer(config.grpc.secret);
   const rpc = await startRpcServer(
     {
@@ -71,12 +79,12 @@ export async function startGrpc(node: Node, ask: NonNullable<Node['facts']['ask'
     throw await withAllTakenPorts(error, config, node.addresses.values());
   });
   node.addresses.set('grpc', formatAddress(rpc.address));
-  node.facts.brokerStreams = { streams, address: formatAddress(advertisedGrpcAddress(config, rpc.address.port)) };
+  const brokerStreams = { streams, address: formatAddress(advertisedGrpcAddress(config, rpc.address.port)) };
   const unreached = explainUnreachable(config);
   if (unreached !== undefined) log.warn(unreached);
   if (config.join === undefined && !isLoopback(config.grpc.bind.host))
     void loopbackBindWarning(config.grpc.bind, [...config.meta.peers.values()]).then((text) => text && log.warn(text));
-  return rpc;
+  return Object.assign(rpc, { brokerStreams });
 }
 
 /** Returns the addresses to register. The gRPC address uses the advertised host. */
@@ -94,15 +102,17 @@ function advertised(node: Node): Record<string, string> {
  */
 export async function startRegistration(
   node: Node,
-  meta: MetaClient,
+  metaRole: Pick<MetaRole, 'client' | 'clientOf' | 'status'>,
   { signal, journal }: { readonly signal: AbortSignal; readonly journal?: JournalRole | undefined },
-): Promise<NodeRegistration> {
+): Promise<RegisteredNode> {
   const { app, config, context, clock, log, health, directory, steps } = node;
-  const removed = () => node.facts.removedMembers?.() ?? [];
+  const { client: meta, status } = metaRole;
+  const removed = () => status.removedMembers();
   const confirmMembership = await confirmJoinedNode(node, meta, signal);
   const underReplicated = () => journal?.underReplicatedSegments() ?? 0;
   const expected = new ExpectedNodes({ meta, clock, log, removed, underReplicated });
   let clockSteps: { close(): Promise<void> } | undefined;
+  let cluster: ClusterView | undefined; // the node may leave before it follows the cluster
   const registration: NodeRegistration = await registerNode(
     {
       node: {
@@ -121,14 +131,14 @@ export async function startRegistration(
       clock,
       log: log.child({ part: 'registration' }),
       onReplaced: (error) => context.fail(error),
-      hasExited: (holder) => hasExited(node, holder),
+      hasExited: (holder) => hasExited(node, holder, status),
       note: steps.note,
       beforeLeaving: async () => {
-        await node.facts.backups?.drain();
+        await cluster?.backups.drain();
         await clockSteps?.close();
         const isOrdered = context.stopSignal.reason?.kind === 'signal'; // a graceful shutdown, not a failure
         await Promise.all([
-          journal?.handOver(() => departedMembersOf(node)),
+          journal?.handOver(() => cluster?.departedMembers() ?? []),
           isOrdered ? expected.leave(registration.record) : undefined,
         ]);
       },
@@ -143,10 +153,10 @@ export async function startRegistration(
   }
   health.bind('registration', () => registration.check());
   node.facts.meta = meta;
-  node.facts.backups = new BackupMonitor(config.backup.max_age_ms, { meta, clock });
   await expected.expect(registration.record);
-  followCluster(node, meta, { expected, confirmMembership });
-  return registration;
+  cluster = followCluster(node, metaRole, { expected, confirmMembership });
+  node.facts.cluster = cluster;
+  return Object.assign(registration, { cluster });
 }
 
 /** Updates the registered addresses. Clients are served while this waits for the metadata. */

@@ -17,7 +17,7 @@ import type { BrokerClaim } from '../broker-election/active-broker-election.js';
 import { cachedProbe } from '../health/cached-probe.js';
 import { StorageHealth } from '../health/storage-health.js';
 import type { BrokerInstance } from '../node/broker-instance.js';
-import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
+import { closeOnRecovery, type ClusterView, type Node, pathOf, runsRole } from '../node/node.js';
 import { readRestoreRecord, storageNamespaces } from '../node/restore-record.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { FullDiskReport } from './full-disk-report.js';
@@ -36,6 +36,7 @@ export interface StorageRole extends AsyncDisposable {
 
 export interface StorageRoleDeps {
   readonly instance: BrokerInstance;
+  readonly cluster: Pick<ClusterView, 'nodeTable'>;
   readonly meta: Pick<MetaRole, 'client' | 'clientOf'>;
   /** The local journal, if it is standalone. The caller closes it. */
   readonly journal: ShardStorage | undefined;
@@ -87,7 +88,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
   };
   try {
     const main = await open(type);
-    if (main instanceof RemoteShardStorage) node.facts.slowWriters = () => main.slowNodes;
+    if (main instanceof RemoteShardStorage) deps.instance.slowWriters = () => main.slowNodes;
     // A node with the journal role already has a health check for its local journal.
     if (!runsRole(node, 'journal') || type !== 'journal') {
       const health = new StorageHealth(type, main, node.clock);
@@ -133,10 +134,11 @@ export function withSetting(error: unknown, table: string): unknown {
 async function openStorage(
   node: Node,
   type: StorageType,
-  { instance, meta, local, offsets }: StorageRoleDeps & { readonly offsets: StorageRollbackDetector | undefined },
+  role: StorageRoleDeps & { readonly offsets: StorageRollbackDetector | undefined },
 ): Promise<ShardStorage> {
   const { clock, log, config } = node;
-  if (type === 'journal') return await openRemoteJournal(node, instance, meta, local);
+  if (type === 'journal') return await openRemoteJournal(node, role);
+  const { meta, offsets } = role;
   const { storage } = config;
   const restore = await readRestoreRecord(meta.client);
   if (type === 'memory') return new VolatileStorage({ meta: meta.client, clock, restoredOffset: restore.firstOffset });
@@ -181,13 +183,11 @@ async function openStorage(
 }
 
 function openRemoteJournal(
-  { config, clock, tls, log, steps, facts }: Node,
-  { prng, metrics }: BrokerInstance,
-  { client: meta, clientOf }: StorageRoleDeps['meta'],
-  local: StorageRoleDeps['local'],
+  { config, clock, tls, log, steps }: Node,
+  { instance: { prng, metrics }, meta: { client: meta, clientOf }, local, cluster }: StorageRoleDeps,
 ): Promise<RemoteShardStorage> {
   // Use only live nodes. A call to a stalled node would hang, even though its shards have already failed over.
-  const nodes = new JournalNodeCache(meta, clock, 'alive', facts.nodeTable);
+  const nodes = new JournalNodeCache(meta, clock, 'alive', cluster.nodeTable);
   const findNodes = () => nodes.find();
   return RemoteShardStorage.open(
     {

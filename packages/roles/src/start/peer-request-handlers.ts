@@ -6,7 +6,7 @@ import type { BrokerSummary, ConnectedClients, NodeAnswers } from '@robustmq/nod
 import { STANDING_QUERY } from '../join/standing.js';
 import { clientCount, runningBroker } from '../node/broker-instance.js';
 import { localState } from '../node/local-state.js';
-import type { Node } from '../node/node.js';
+import type { ClusterView, Node } from '../node/node.js';
 import { AWAITING_READINESS, STEPS } from '../node/startup-step-names.js';
 import { NOT_SERVING } from '../node-state/legacy-state.js';
 import type { NodeState } from '../node-state/node-state.js';
@@ -16,13 +16,14 @@ const CLAIMING = `starting ${STEPS.claim.name}`;
 const LIST_MS_MAX = 500;
 const NO_CLIENTS: ConnectedClients = { total: 0, clients: [] };
 
-export function localHandlers(node: Pick<Node, 'health' | 'steps' | 'facts'>): Required<NodeAnswers> {
+export function localHandlers(
+  node: Pick<Node, 'health' | 'steps' | 'facts' | 'memory' | 'diskMonitor'>,
+): Required<NodeAnswers> {
   const { facts } = node;
   return {
     ask: async (query, input) => {
-      if (query === STANDING_QUERY && facts.standing) return facts.standing();
-      if (facts.ask) return facts.ask(query, input);
-      throw new RuntimeError('USAGE', 'it is still starting');
+      if (facts.queries === undefined) throw new RuntimeError('USAGE', 'it is still starting');
+      return query === STANDING_QUERY ? facts.queries.standing() : facts.queries.ask(query, input);
     },
     coordinateGroup: async (request) => {
       const groups = facts.brokerInstance?.kafkaGroups;
@@ -30,8 +31,8 @@ export function localHandlers(node: Pick<Node, 'health' | 'steps' | 'facts'>): R
       throw new RuntimeError('USAGE', 'it has no Kafka listener');
     },
     broker: async ({ skipHealthChecks, probePeers, relayTo } = {}) => {
-      if (relayTo !== undefined) return onlyState(await facts.peers?.relay(relayTo));
-      if (probePeers) await refreshPeers(node);
+      if (relayTo !== undefined) return onlyState(await facts.cluster?.peers.relay(relayTo));
+      if (probePeers && facts.cluster) await refreshPeers(facts.cluster);
       if (!skipHealthChecks) return await summaryOf(node);
       const settingDigests = facts.brokerInstance?.serving?.settings?.digests;
       return onlyState({ ...localState(node), settingDigests, recordsSettings: facts.sharedSettings?.isRecorded });
@@ -62,12 +63,13 @@ function onlyState(state: NodeState | undefined): BrokerSummary {
 }
 
 /** Probes all peers, including those that have just registered. Never rejects. */
-export async function refreshPeers({ facts }: Pick<Node, 'facts'>): Promise<void> {
-  await facts.nodeTable?.refresh({ afterMs: LIST_MS_MAX });
-  await facts.peers?.refresh(0);
+export async function refreshPeers({ nodeTable, peers }: Pick<ClusterView, 'nodeTable' | 'peers'>): Promise<void> {
+  await nodeTable.refresh({ afterMs: LIST_MS_MAX });
+  await peers.refresh(0);
 }
 
-export async function summaryOf({ health, steps, facts }: Parameters<typeof localHandlers>[0]): Promise<BrokerSummary> {
+export async function summaryOf(node: Parameters<typeof localHandlers>[0]): Promise<BrokerSummary> {
+  const { health, steps, facts } = node;
   const report = await health.report();
   const { status, waitsFor, checks } = report;
   const failing = Object.entries(checks).flatMap(([name, check]) => (check.ok ? [] : [`${name}: ${check.reason}`]));
@@ -83,7 +85,7 @@ export async function summaryOf({ health, steps, facts }: Parameters<typeof loca
     sessions: broker?.stats.sessions ?? 0,
     unheard: [...(broker?.cluster?.silent ?? [])],
     runs: broker !== undefined,
-    nodeState: JSON.stringify(localState({ health, facts }, report)),
+    nodeState: JSON.stringify(localState(node, report)),
   };
 }
 

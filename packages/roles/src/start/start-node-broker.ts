@@ -36,17 +36,17 @@ interface BrokerPlan {
 /** Resolves when sessions are recovered and the listeners are open. If it rejects, the broker is closed. */
 export async function startNodeBroker(
   node: Node,
-  { instance, claim, meta, storages }: BrokerRoleDeps,
+  { instance, claim, meta, storages, cluster }: BrokerRoleDeps,
   plan: BrokerPlan,
   signal: AbortSignal,
 ): Promise<AsyncDisposable> {
-  const { clock, steps, facts } = node;
+  const { clock, steps, memory } = node;
   const { checks } = instance;
   const deps = {
     claim,
     isImpaired: impairmentOf(node),
-    memoryPressure: facts.memoryAlarms?.pressure,
-    memoryLimitBytes: facts.memory?.limitBytes,
+    memoryPressure: cluster.memoryAlarms.pressure,
+    memoryLimitBytes: memory?.limitBytes,
     steps,
     onProgress: steps.progress,
     storage: storages.storage,
@@ -95,7 +95,7 @@ const MEMORY_FULL =
 
 function healthOf(
   broker: RunningBroker,
-  { app, facts }: Pick<Node, 'app' | 'facts'>,
+  { app, memory }: Pick<Node, 'app' | 'memory'>,
   { listeners = [] }: BrokerOptions,
   processes: readonly ProcessStats[] = [],
 ): CheckResult {
@@ -105,7 +105,7 @@ function healthOf(
   if (broker.addresses.length === 0 && listeners.length > 0) return { ok: false, reason: 'no listener is open' };
   const losses = broker.stats.lossesUnconfirmed;
   const dataLoss = losses === 0 ? [] : [`DATA_LOSS: ${losses} unconfirmed losses: ${app.name} losses list`];
-  const problems = [...broker.accessProblems, ...(facts.memory?.refusesConnections ? [MEMORY_FULL] : [])];
+  const problems = [...broker.accessProblems, ...(memory?.refusesConnections ? [MEMORY_FULL] : [])];
   const detail = [...problems, ...dataLoss].join('; ');
   // The node stays ready, because its peers depend on the same services, and may be full too.
   if (problems.length > 0) return { ok: true, degraded: true, detail };

@@ -45,7 +45,7 @@ it('reports no backup if the status is missing or malformed', async () => {
 it('exposes a new backup at the next scrape, and retains it while the metadata is unavailable', async () => {
   const meta = createMemoryMeta({ clock }).connect();
   const metrics = createMetrics();
-  registerBackupMetric(metrics, { backups: new BackupMonitor(MAX_AGE_MS, { meta, clock }) });
+  registerBackupMetric(metrics, { cluster: { backups: new BackupMonitor(MAX_AGE_MS, { meta, clock }) } });
   const scrape = async () => /^backup_last_success_timestamp_seconds (.*)$/m.exec(await metrics.expose())?.[1];
   expect(await scrape()).toBe('0');
   await writeBackupStatus(meta, succeeded(1_700_000_000_500));
