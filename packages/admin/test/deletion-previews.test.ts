@@ -48,7 +48,7 @@ let missing: Set<string>;
 let reloaded: string[];
 
 /** Gives the node a configuration to reload, and the queue of a removed bridge. */
-function prepare({ facts }: Node): void {
+function prepare({ facts, reloader }: Node): void {
   const preview = async () => ({
     effective: loadConfig({ set: [`mqtt.topics.streams=${STREAM}`, ...reloaded] }),
     ignored: [],
@@ -64,7 +64,7 @@ function prepare({ facts }: Node): void {
     await api.broker.broker.streams.set(config.mqtt.topics.streams);
     return { ...changes, pending: [], failures: [], say: 'reloaded' };
   };
-  facts.reload = Object.assign(reload, { preview }) as never;
+  Object.assign(reloader, { reload, preview });
   const orphan = { name: 'old', filters: [], queued: 1000, behindMs: 0, isGrowing: true };
   Object.assign(facts.brokerInstance?.bridges ?? {}, { orphanedQueues: async () => [orphan] });
 }

@@ -28,13 +28,13 @@ export { describeBacklogs, localBacklogs, mayNameClients, reportBacklogs } from 
 export { BridgeMetadataStore } from './node/bridge-metadata-store.js';
 export { addressesOf, clientCount, runningBroker } from './node/broker-instance.js';
 export { watchHttpCertificate } from './node/certificate-files.js';
-export { describeSources, INTERIM_RULES } from './node/config-reload.js';
 export { listenerAddresses, listenersOf } from './node/describe-listeners.js';
 export { localState } from './node/local-state.js';
 export { type AppIdentity, type Node, nodeHosts, type Page, runNode, runsRole } from './node/node.js';
 export { clusterBridgeProblems, clusterOrphans, type NodeBridges } from './node/orphaned-bridge-queues.js';
 export { preloadPlugins } from './node/plugin-loader.js';
 export { isInUse, withAllTakenPorts } from './node/port-conflicts.js';
+export { describeSources, INTERIM_RULES } from './node/reload-report.js';
 export {
   assertOwnBridges,
   RESTORE_KEYS,

@@ -39,12 +39,13 @@ function onFirstUse<Value>(load: () => Promise<Value>): () => Promise<Value> {
 
 /** Returns the handler of the queries that other nodes and commands send to this node. */
 export function answerQueries(node: Node): NonNullable<Node['facts']['queries']>['ask'] {
-  const { app, clock, config, facts, health } = node;
+  const { app, clock, config, facts, health, settings } = node;
   const queried = {
     app,
     clock,
     config,
     facts,
+    settings,
     health,
     roles: node.roles,
     history: new MetricsHistory(node),

@@ -18,7 +18,8 @@ import type { MetricsHistory } from './metrics-history.js';
 import type { QueryResult } from './peer-query-schemas.js';
 import { describeSilence } from './silent-topics.js';
 
-export interface NodeWithHistory extends Pick<Node, 'app' | 'clock' | 'config' | 'facts' | 'health' | 'roles'> {
+export interface NodeWithHistory
+  extends Pick<Node, 'app' | 'clock' | 'config' | 'facts' | 'health' | 'roles' | 'settings'> {
   readonly history: MetricsHistory;
   readonly summary: () => Promise<BrokerSummary>;
 }

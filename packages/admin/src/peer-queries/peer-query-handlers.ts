@@ -51,7 +51,8 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
 const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
   node: () => nodeStatus(node),
   settings: () => {
-    const { sharedSettings, withheldBridges = [] } = node.facts;
+    const { sharedSettings } = node.facts;
+    const { withheldBridges = [] } = node.settings;
     if (sharedSettings === undefined) throw new RuntimeError('USAGE', 'it is still starting');
     const { restartRequired, ...state } = sharedSettings.state;
     const pending = node.facts.brokerInstance?.serving?.broker.streams.status.pending?.reason;

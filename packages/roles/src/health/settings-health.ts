@@ -3,7 +3,7 @@
 
 import type { CheckResult } from '@robustmq/node-runtime';
 import { type Difference, describeByNode } from '../settings/compare-settings.js';
-import { OVERRIDE_ADVICE } from '../settings/node-settings.js';
+import { OVERRIDE_ADVICE, PLUGIN_ADVICE } from '../settings/node-settings.js';
 
 export interface SettingsReport {
   /** Why no broker starts. */
@@ -21,9 +21,6 @@ export interface SettingsReport {
   /** The node's own values that the stored configuration overrides. */
   readonly ignored: readonly string[];
 }
-
-export const PLUGIN_ADVICE =
-  'Plug-ins are not stored, so restart this node with the same mqtt.plugins. To serve without them, set mqtt.plugins = [] in its file';
 
 export function checkSettings(report: SettingsReport): CheckResult {
   const { obstacle, failure, missingSupplies, hasDifferedForLong, restarts, ignored } = report;

@@ -7,6 +7,6 @@ const settings = (key: string, topic: string) =>
   loadConfig({ set: [`mqtt.auth.users.ann=scrypt$16384$8$1$c2FsdA$${key}`, `mqtt.acl.rules=["allow all ${topic}"]`] });
 
 it('withholds new grants from a user whose new password awaits a restart', () => {
-  const { config } = interimSettings(settings('a2V5', 'a'), settings('bmV3', '#'), RULE_KEYS);
+  const { config } = interimSettings(settings('a2V5', 'a'), { loaded: settings('bmV3', '#'), keys: RULE_KEYS });
   expect(config.interimRules?.bounds).toMatchObject([{ rules: ['allow all a'] }, { except: ['ann'] }]);
 });

@@ -3,10 +3,11 @@
 import { interimRules, overlaps, type PendingAccess } from '@robustmq/mqtt-broker/internal';
 import { type Config, type LoadedConfig, otherStorages, takeSettings } from '@robustmq/node-runtime';
 import { classifyChanges } from '@robustmq/node-runtime/internal';
-import { enforcedRules, RULE_KEYS } from './node-settings.js';
+import { enforcedRules, type ReloadRequest, RULE_KEYS } from './node-settings.js';
 
 /** Takes these reloadable `keys`, except for the parts that rely on a restart. The new rules must be valid. */
-export function interimSettings(running: LoadedConfig, requested: LoadedConfig, keys: readonly string[]): LoadedConfig {
+export function interimSettings(running: LoadedConfig, request: Pick<ReloadRequest, 'loaded' | 'keys'>): LoadedConfig {
+  const { loaded: requested, keys } = request;
   const [before, after] = [running.config, requested.config];
   const rules = interimRules(before.interimRules ?? rulesOf(before), rulesOf(after), pendingAccess(before, after));
   const [quotas, streams] = [waitingQuotas(before, after), waitingStreams(before, after)];

@@ -1,24 +1,44 @@
-// The one owner of a process's settings. Only a reload changes it (config-reload.ts).
+// The settings of a process. Only its Reloader changes them (config-reload.ts).
 
 import { type Config, type LoadedConfig, overriddenSettings } from '@robustmq/node-runtime';
+import type { Finding } from './findings.js';
 import type { SharedSource } from './stored-settings.js';
 
 /** The settings of a process. They outlast a restart of its node or broker. */
 export interface NodeSettings {
   /** The settings in effect. */
-  effective: LoadedConfig;
+  readonly effective: LoadedConfig;
   /** As last read, including those that await a restart. Only for comparisons and reports. */
-  requested: LoadedConfig;
+  readonly requested: LoadedConfig;
   /** The settings of the node's own sources. */
-  own: LoadedConfig;
+  readonly own: LoadedConfig;
   /** The shared file that `requested` has its cluster settings from. */
-  source?: SharedSource | undefined;
+  readonly source?: SharedSource | undefined;
   /** The shared file that the next reload uses. It differs from `source` until it has been adopted. */
-  wanted?: SharedSource | undefined;
+  readonly wanted?: SharedSource | undefined;
   /** Set once the node has been given shared settings, from any source but inheritance. */
-  hasSharedSettings?: true;
+  readonly hasSharedSettings?: true;
   /** The edits of `own` that the stored file overrides, until a reload has reported them. */
-  ignoredEdits?: readonly string[];
+  readonly ignoredEdits?: readonly string[];
+  /** The bridges for which this node lacks a secret or a file, with the reason. It keeps their queues open. */
+  readonly withheldBridges?: ReadonlyMap<string, string>;
+}
+
+/** New settings that a running node is asked to take. */
+export interface ReloadRequest {
+  readonly loaded: LoadedConfig;
+  readonly withheldBridges: ReadonlyMap<string, string>;
+  /** Where the cluster settings are from, if not from the node's own sources. */
+  readonly source: SharedSource | undefined;
+  /** The settings and tables to take. */
+  readonly keys: readonly string[];
+}
+
+export interface ReloadPlan {
+  /** What is in effect after the reload. */
+  readonly effective: LoadedConfig;
+  /** Those of the new settings that do not prevent it. */
+  readonly findings: readonly Finding[];
 }
 
 export const RULE_KEYS: readonly string[] = ['mqtt.acl.rules', 'mqtt.acl.default'];
@@ -29,6 +49,9 @@ export const enforcedRules = ({ interimRules, mqtt: { acl } }: Config): NonNulla
 
 export const OVERRIDE_ADVICE =
   'To use such a value, add it to the file from `config export`, and run `config apply FILE`';
+
+export const PLUGIN_ADVICE =
+  'Plug-ins are not stored, so restart this node with the same mqtt.plugins. To serve without them, set mqtt.plugins = [] in its file';
 
 /** `stored` has the cluster settings of the stored file. */
 export function overrideWarning(own: LoadedConfig, stored: Config): string | undefined {

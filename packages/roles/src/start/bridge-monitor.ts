@@ -39,7 +39,7 @@ export class BridgeMonitor {
   }
 
   #nodes(): BridgeNodes {
-    const { config, facts } = this.#node;
+    const { config, settings } = this.#node;
     const { broker, cluster, hasPeers } = this.#deps;
     const here = config.node_id;
     const rows = cluster.nodeTable.rows.filter(({ id }) => hasPeers || id === here);
@@ -49,7 +49,9 @@ export class BridgeMonitor {
     if (own)
       configured.set(
         here,
-        new Map(Array.from(own.keys(), (name) => [name, facts.withheldBridges?.has(name) ? 'withheld' : 'eligible'])),
+        new Map(
+          Array.from(own.keys(), (name) => [name, settings.withheldBridges?.has(name) ? 'withheld' : 'eligible']),
+        ),
       );
     const { nodes: serving = [here], drained = [] } = broker.cluster ?? {};
     const previous = broker.nodesWithout('bridgeOwners').map((id) => [id, this.#previousVersion.get(id)] as const);
@@ -100,12 +102,12 @@ export class BridgeMonitor {
 
   /** The bridges that no node runs, and those that this node should be able to run, but is not. */
   problems(): BridgeProblem[] {
-    const { config, facts } = this.#node;
+    const { config, settings } = this.#node;
     const nodes = this.#nodes();
     const unowned = [...this.#unowned]
       .filter(([name, { isReported }]) => isReported && ownerOf(name, nodes) === undefined)
       .map(([name]) => ({ name, message: `no node runs the bridge ${name}. ${whyNoOwner(name, nodes)}` }));
-    const withheld = [...(facts.withheldBridges ?? [])]
+    const withheld = [...(settings.withheldBridges ?? [])]
       .filter(([name]) => nodes.configured.get(config.node_id)?.get(name) !== 'excluded')
       .map(([name, reason]) => ({ name, message: `node ${config.node_id} cannot run the bridge ${name}: ${reason}` }));
     return [...withheld, ...unowned];

@@ -4,11 +4,11 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { type Config, changedSettings, isAmong, otherStorages, RuntimeError } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { runningBroker } from '../node/broker-instance.js';
-import type { ReloadPlan, ReloadRequest } from '../node/config-reload.js';
 import type { Node } from '../node/node.js';
 import { assertOwnBridges, readRestoreRecord } from '../node/restore-record.js';
 import { type Finding, isError, refuseIfAny } from '../settings/findings.js';
 import { interimSettings } from '../settings/interim-settings.js';
+import type { ReloadPlan, ReloadRequest } from '../settings/node-settings.js';
 import { validateSettings } from './validate-settings.js';
 
 /**
@@ -19,7 +19,7 @@ export async function planBrokerReload(node: Node, request: ReloadRequest, meta:
   const { loaded, withheldBridges, keys, source } = request;
   const findings = await validateSettings(node, loaded, withheldBridges);
   refuseIfAny(findings.filter(isError).filter(({ setting }) => setting !== undefined && isAmong(setting, keys)));
-  const effective = interimSettings(node.loaded, loaded, keys);
+  const effective = interimSettings(node.loaded, request);
   const next = effective.config;
   const isWhole = changedSettings(next, loaded.config).length === 0;
   const ofEffective = isWhole ? findings : await validateSettings(node, effective, withheldBridges);
