@@ -36,6 +36,20 @@ it('denies at once, and grants only when the new authorizer runs', async () => {
   expect(await server.readable(topics)).toEqual(['both', 'new']);
 });
 
+it('holds back new rules with the stricter default that they were written for', async () => {
+  await using server = await ConfiguredServer.start({ 'mqtt.acl.default': 'allow', ...rules('deny all payroll') });
+  const topics = ['payroll', 'granted', 'denied', 'unlisted'];
+  server.write({ 'mqtt.acl.default': 'deny', ...rules('allow all granted', 'deny all denied') });
+  const reload = await server.run('reload');
+  expect(reload).toEqual(result(0, /without a confirmation.*mqtt.acl.default, mqtt.acl.rules. Run `reload --yes`/));
+  expect(reload.text).not.toMatch(/restart/);
+  expect(await server.run('status')).toEqual(result(0, /held back until `reload --yes`.*mqtt.acl.rules/));
+  expect(await server.readable(topics)).toEqual(['granted', 'unlisted']);
+  await server.run('reload --yes');
+  expect(await server.readable(topics)).toEqual(['granted']);
+  expect((await server.run('status')).text).not.toMatch(/held back/);
+});
+
 it('holds back only the rule and the quota that use a new claim', async () => {
   await using server = await ConfiguredServer.start({
     ...services.jwt,
@@ -63,7 +77,8 @@ it('grants nothing new to anonymous clients that the new file refuses', async ()
 it('keeps the queue of a client that is anonymous only until the first login runs', async () => {
   await using server = await ConfiguredServer.start();
   const login = services.login('ann', {});
-  const session = { ...login, clientId: 'device', cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
+  const device = { clientId: 'device', cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
+  const session = { ...login, ...device };
   const first = server.open();
   await first.connect(session);
   await first.subscribe('to/ann', { qos: 1 });
@@ -77,8 +92,9 @@ it('keeps the queue of a client that is anonymous only until the first login run
   await server.apply({ ...services.jwt, ...rules(`allow all to/\${username}`) });
   expect(await server.run('reload')).toEqual(result(0));
   expect(await server.readable(['to/ann', 'other'])).toEqual([]);
+  expect(await server.readable(['to/ann', 'to/bob'], login)).toEqual(['to/ann']);
   const early = server.open();
-  await expect(early.connect(session)).rejects.toThrow('the connection was closed');
+  await expect(early.connect(device)).rejects.toThrow('was closed');
 
   await server.restart();
   const late = server.open();

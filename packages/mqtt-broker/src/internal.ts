@@ -2,7 +2,9 @@
 
 export { checkBan } from './access/ban-record-codec.js';
 export { interimRules, type PendingAccess } from './access/interim-rules.js';
+export { DUMMY_HASH } from './access/password-hash.js';
 export type { AccessDifferences } from './access/peer-access.js';
+export { DUMMY_VERIFIER } from './access/scram-verifier.js';
 export { installPlugins } from './aedes/plugin-chaining.js';
 export { currentPlugin, passedErrors, runAsPlugin } from './aedes/plugin-context.js';
 export { BROKER_VERSION } from './broker-version.js';

@@ -15,7 +15,7 @@
 //   - A share group's dead letter is readable only if its original topic is too. A bridge's needs no allow rule for its
 //     original topic, but a deny rule that names that topic applies. Dead letters are checked one by one.
 //   - An unparsable rule acts as `deny all #` at its position, so that a typo never grants access.
-//   - While new rules await a restart, one of their bounds must also allow a request (interim-rules.ts).
+//   - While new rules await a restart or a confirmation, one of their bounds must also allow a request (interim-rules.ts).
 //   - A rule change applies from the next check. Cached verdicts are valid for one generation of the rules.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -35,7 +35,7 @@ import {
 } from './acl-rule.js';
 import type { RuleEntry } from './acl-rule-index.js';
 import { compareEntries, type RuleChanges, RuleTable } from './acl-rule-table.js';
-import type { AclOptions, RuleBound } from './auth-options.js';
+import type { AclOptions, AnonymousClients, RuleBound } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
 import { decodeLogin, LOGIN_SOURCES } from './login-permissions.js';
 import { isAlarm, isOwnState, isRefusedMessage, isReserved } from './reserved-topics.js';
@@ -54,21 +54,31 @@ type Match = RuleEntry | Omit<RuleEntry, 'set'>;
 
 /** Stands for the denial by all bounds. */
 const OUT_OF_BOUNDS: Match = { rule: DENY_ALL, position: 0 };
-const UNTIL_RESTART = 'the previous mqtt.acl.rules, which apply until this broker restarts';
+/** Stands for a rule that may allow the request once a login has identified the client. */
+const AWAITS_LOGIN: Match = { rule: parseConfiguredRule('allow all #'), position: 0 };
+const UNTIL_RESTART = 'the previous mqtt.acl.rules, which apply until this broker restarts or the change is confirmed';
 
-interface Bound {
+interface Bound extends Pick<RuleBound, 'replacesRulesFor' | 'keepsSubscriptions'> {
   readonly rules: readonly AclRule[];
   readonly byDefault: AclDefault;
   readonly except: ReadonlySet<string>;
   readonly bounds: readonly Bound[];
 }
 
-const parseBound = ({ rules, default: byDefault, except, bounds = [] }: RuleBound): Bound => ({
+const parseBound = ({ rules, default: byDefault, except, bounds = [], ...flags }: RuleBound): Bound => ({
+  ...flags,
   rules: rules.map(parseConfiguredRule),
   byDefault,
   except: new Set(except),
   bounds: bounds.map(parseBound),
 });
+
+const IS_AMONG: Readonly<Record<AnonymousClients, (client: ClientIdentity) => boolean>> = {
+  named: ({ claimedName }) => Boolean(claimedName),
+  unnamed: ({ claimedName, due }) => due !== undefined || claimedName === '' || claimedName?.includes('eyJ') === true,
+  withCredentials: ({ claimedName }) => claimedName !== undefined,
+  all: () => true,
+};
 
 const SHARE = '$share/';
 
@@ -181,7 +191,10 @@ export class Acl implements Authorizer {
     if (request?.topicFilter.startsWith(SHARE))
       return this.whyNotMember(client, request.topicFilter) === undefined ? verdict : 'deny';
     if (verdict === 'allow' || request === undefined) return verdict;
-    if (this.#grants === 'whole' || !hasWildcard(topicFilter) || !this.#mayReadPart(client, topicFilter)) return 'deny';
+    const isKept = ({ acl, keepsSubscriptions }: Bound & { readonly acl: Acl }) =>
+      keepsSubscriptions && acl.maySubscribe(client, topicFilter, request) === 'allow';
+    if (this.#grants === 'whole' && !this.#bounds.some(isKept)) return 'deny';
+    if (!hasWildcard(topicFilter) || !this.#mayReadPart(client, topicFilter)) return 'deny';
     this.#cacheOf(client).readsPart = true;
     return 'allow';
   }
@@ -294,7 +307,7 @@ export class Acl implements Authorizer {
     for (const concerns of action === 'publish' ? [concernsName] : [concernsFilter, concernsPart]) {
       const decided = this.#decidingRule(client, action, topic, concerns);
       if ((decided?.rule.permission ?? this.defaultFor(client)) !== verdict) continue;
-      if (decided === OUT_OF_BOUNDS) return UNTIL_RESTART;
+      if (decided === OUT_OF_BOUNDS || decided === AWAITS_LOGIN) return UNTIL_RESTART;
       if (decided !== undefined) return `rule ${decided.position + 1} of ${listOf(decided, client)}`;
       const hasLoginRules = this.#cacheOf(client).login?.rules !== undefined;
       if (hasLoginRules)
@@ -345,14 +358,30 @@ export class Acl implements Authorizer {
     const decided = this.#firstMatch(client, action, topic, concerns);
     if (this.#bounds.length === 0) return decided;
     const needsNoRule = concerns === concernsBridged || (action === 'publish' && isOwnState(client.clientId, topic));
-    const allows = (acl: Acl, match: Match | undefined): boolean =>
-      (match?.rule.permission ?? (needsNoRule ? 'allow' : acl.defaultFor(client))) === 'allow';
-    const isWithin = (acl: Acl): boolean => allows(acl, acl.#decidingRule(client, action, topic, concerns));
-    return !allows(this, decided) || this.#boundsOf(client).some(isWithin) ? decided : OUT_OF_BOUNDS;
+    const allows = (acl: Acl, match: Match | undefined, who = client): boolean =>
+      (match?.rule.permission ?? (needsNoRule ? 'allow' : acl.defaultFor(who))) === 'allow';
+    const isWithin = (acl: Acl, who = client): boolean =>
+      allows(acl, acl.#decidingRule(who, action, topic, concerns), who);
+    const isAllowed = allows(this, decided);
+    if (!isAllowed && !this.#afterLogin(client).some(({ acl, who }) => isWithin(acl, who))) return decided;
+    if (this.#boundsOf(client).some((acl) => isWithin(acl))) return isAllowed ? decided : AWAITS_LOGIN;
+    return isAllowed ? OUT_OF_BOUNDS : decided;
   }
 
   #boundsOf({ username = '' }: ClientIdentity): Acl[] {
-    return this.#bounds.flatMap(({ acl, except }) => (except.has(username) ? [] : acl));
+    return this.#bounds.flatMap(({ acl, except, replacesRulesFor }) =>
+      replacesRulesFor || except.has(username) ? [] : acl,
+    );
+  }
+
+  /** Returns the rules that may apply to an anonymous client after the restart, each with the identity to check. */
+  #afterLogin(client: ClientIdentity): { readonly acl: Acl; readonly who: ClientIdentity }[] {
+    if (client.username !== undefined) return [];
+    const { clientId, claimedName: username, peer, version } = client;
+    return this.#bounds.flatMap(({ acl, replacesRulesFor: clients }) => {
+      if (clients === undefined || !IS_AMONG[clients](client)) return [];
+      return { acl, who: clients === 'named' ? { clientId, username, peer, version } : client };
+    });
   }
 
   #firstMatch(client: ClientIdentity, action: Action, topic: string, concerns: Concerns): Match | undefined {

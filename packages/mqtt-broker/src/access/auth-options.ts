@@ -83,7 +83,19 @@ export interface RuleBound extends Required<Pick<AclOptions, 'rules' | 'default'
   /** The users to whom it allows nothing. An empty name stands for anonymous clients. */
   readonly except?: readonly string[];
   readonly bounds?: readonly RuleBound[];
+  /** Set if it is no bound, but allows these anonymous clients what the rules may allow them after the restart. */
+  readonly replacesRulesFor?: AnonymousClients;
+  /** Whether a subscription that it allows may be partly readable, although `subscriptions` is still `whole`. */
+  readonly keepsSubscriptions?: boolean;
 }
+
+/**
+ * @internal Anonymous clients that a login may identify after the restart:
+ *   - `named`: those that have sent a user name. They are checked under that name.
+ *   - `unnamed`: those with a token, or a password without a name, and the senders of wills and delayed messages.
+ *   - `withCredentials`: those that have sent a user name or a password.
+ */
+export type AnonymousClients = 'named' | 'unnamed' | 'withCredentials' | 'all';
 
 /** Returns the claims that the logins supply. */
 export const claimNames = ({ jwt, http }: AuthOptions): string[] => [...(jwt?.claims ?? []), ...(http?.claims ?? [])];

@@ -11,7 +11,10 @@ export interface ClientIdentity {
   readonly clientId: string;
   /** The authenticated user name, or undefined for an anonymous client. */
   readonly username: string | undefined;
-  /** The unverified user name that an anonymous client sent. Rules for that user do not apply. */
+  /**
+   * The unverified user name that an anonymous client sent; empty if it sent only a password. Rules for that user do not
+   * apply.
+   */
   readonly claimedName?: string | undefined;
   /** @internal The rules and claims of the client's login (login-permissions.ts). */
   readonly loginPermissions?: string | undefined;

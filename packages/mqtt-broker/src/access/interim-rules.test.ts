@@ -73,3 +73,16 @@ it('continues from the interim rules at a second change, and repeats a change wi
     expect(interimRules(interim, third, pending) ?? third).toEqual(interim);
   }
 });
+
+it('takes any number of changes, and keeps the rules with which the broker started as their bound', () => {
+  const pending = { ...NOTHING, restricted: 'all' } as const;
+  const first = { rules: ['allow all a/#'], default: 'deny' } as const;
+  let running: ConfiguredRules = first;
+  const sizes = new Set<number>();
+  for (let change = 100; change < 140; change++) {
+    const next = { rules: [`deny all ${change}`, 'allow all #'], default: 'deny' } as const;
+    running = interimRules(running, next, pending) ?? next;
+    sizes.add(JSON.stringify(running).length);
+  }
+  expect([sizes.size, verdictsOf(running, [])]).toEqual([32, verdictsOf(first, [])]);
+});

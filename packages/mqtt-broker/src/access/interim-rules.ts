@@ -1,22 +1,22 @@
-// The access rules of a broker whose new rules rely on logins or authorizers that await a restart. Pure.
+// The access rules of a broker whose new rules depend on settings that await a restart or a confirmation. Pure.
 //
 // Invariants:
 //   - What the new settings deny for certain is denied at once, and what they allow for certain is allowed at once.
 //   - Everything else keeps its verdict. So nothing is granted that both settings deny, or denied that both allow.
+//   - A client that has a name is judged by its present login, so that no denial waits for a change of the logins.
 //
-// `rules` allow all that the new settings may allow. One of the `bounds` must agree: the old rules, or those of the new
-// rules that are certain.
+// `rules` allow all that the new settings may allow; for anonymous clients, the lists with `replacesRulesFor` add to that.
+// One of the other `bounds` must agree: the old rules, or those of the new rules that are certain.
 
 import { isDeepStrictEqual } from 'node:util';
-import { MqttError } from '../protocol/errors.js';
-import { type AclRule, parseConfiguredRule, widenRule } from './acl-rule.js';
-import type { RuleBound } from './auth-options.js';
+import { type AclRule, claimsIn, parseConfiguredRule, widenRule } from './acl-rule.js';
+import type { AnonymousClients, RuleBound } from './auth-options.js';
 import type { ConfiguredRules } from './peer-access.js';
 
-/** Each change before the restart adds a list that requests are checked against. */
+/** Each change before the restart adds a list that requests are checked against. Beyond this, the oldest is dropped. */
 const CHANGES_MAX = 32;
 
-/** @internal What the broker learns only at its restart. */
+/** @internal What the broker does not have until its restart, or until a confirmation. */
 export interface PendingAccess {
   readonly claims: readonly string[];
   /** Whether clients may get other usernames. */
@@ -25,6 +25,12 @@ export interface PendingAccess {
   readonly hasLoginRules: boolean;
   /** The users to whom another login or authorizer may deny what the new rules allow. `''` is an anonymous client. */
   readonly restricted: readonly string[] | 'all';
+  /** The anonymous clients that a login may identify, and whether it may bring them rules. */
+  readonly identified?: { readonly clients: readonly AnonymousClients[]; readonly getRules: boolean };
+  /** Whether subscriptions that are only partly readable will be granted, and are not yet. */
+  readonly grantsParts?: boolean;
+  /** The stricter default for which the new rules were written. */
+  readonly default?: ConfiguredRules['default'] | undefined;
 }
 
 export interface InterimRules extends ConfiguredRules {
@@ -33,38 +39,61 @@ export interface InterimRules extends ConfiguredRules {
 
 /** @internal `old` may be interim rules too. Returns undefined if the new rules can apply as they are. Errors: INVALID_OPTION. */
 export function interimRules(old: RuleBound, next: ConfiguredRules, pending: PendingAccess): InterimRules | undefined {
-  const { claims, hasUsernames, hasLoginRules, restricted } = pending;
-  const isRestricted = restricted === 'all' || restricted.length > 0;
-  if (isDeepStrictEqual(old, next) || (!isRestricted && claims.length === 0)) return undefined;
-  const rules = next.rules.map(parseConfiguredRule);
-  const ofClaims = claims.map((name) => `claim.${name}`);
-  /** Widens the rules with this permission, and drops the others if they have a pending claim. */
-  const favoring = (permission: AclRule['permission'], unknown: readonly string[]): string[] =>
-    rules.flatMap((rule) => {
-      if (rule.permission === permission) return widenRule(rule, unknown);
-      return widenRule(rule, ofClaims) === rule.line ? rule.line : [];
-    });
+  const { claims, hasUsernames, hasLoginRules, restricted, identified, grantsParts } = pending;
+  if (isDeepStrictEqual(old, next)) return undefined;
   const byDefault = defaultOf(next);
+  const finalDefault = defaultOf({ ...next, default: pending.default ?? next.default });
+  const isRestricted = restricted === 'all' || restricted.length > 0 || finalDefault !== byDefault;
+  if (!isRestricted && claims.length === 0) return undefined;
+  const rules = next.rules.map(parseConfiguredRule);
+  const ofClaims = placeholdersOf(claims);
   const possible = {
-    rules: favoring('allow', hasUsernames ? [...ofClaims, 'username'] : ofClaims),
+    rules: favoring('allow', rules, {
+      widened: hasUsernames ? [...ofClaims, 'username'] : ofClaims,
+      dropped: ofClaims,
+    }),
     default: hasLoginRules ? 'allow' : byDefault,
   };
-  const isKnown = isDeepStrictEqual(possible, { rules: next.rules, default: byDefault });
+  const afterLogin = (identified?.clients ?? []).map((clients) => {
+    const unknown = [...placeholdersOf(rules.flatMap(claimsIn)), ...(clients === 'named' ? [] : ['username'])];
+    const widened = favoring('allow', rules, { widened: unknown, dropped: unknown });
+    return { rules: widened, default: identified?.getRules ? 'allow' : byDefault, replacesRulesFor: clients };
+  });
+  const isKnown =
+    afterLogin.length === 0 && !grantsParts && isDeepStrictEqual(possible, { rules: next.rules, default: byDefault });
   if (isKnown && !(isRestricted && (old.bounds || mayGrantMore(old, next)))) return undefined;
-  const certain =
-    restricted === 'all' ? [] : [{ rules: favoring('deny', ofClaims), default: byDefault, except: restricted }];
-  const after = (previous: RuleBound): InterimRules => ({ ...possible, bounds: [previous, ...certain] });
+  const certainRules = favoring('deny', rules, { widened: ofClaims, dropped: ofClaims });
+  const certain = restricted === 'all' ? [] : [{ rules: certainRules, default: finalDefault, except: restricted }];
+  const after = ({ keepsSubscriptions: _, ...previous }: RuleBound): InterimRules => ({
+    ...possible,
+    bounds: [grantsParts ? { ...previous, keepsSubscriptions: true } : previous, ...certain, ...afterLogin],
+  });
   const repeated = old.bounds?.[0] && after(old.bounds[0]);
   if (isDeepStrictEqual(repeated, old)) return repeated;
-  if (changesIn(old) >= CHANGES_MAX)
-    throw new MqttError(
-      'INVALID_OPTION',
-      `${CHANGES_MAX} changes of the access rules await a restart: restart this broker first`,
-    );
-  return after(old);
+  return after(changesIn(old) < CHANGES_MAX ? old : withoutOldestChange(old));
+}
+
+const placeholdersOf = (claims: readonly string[]): string[] => claims.map((name) => `claim.${name}`);
+
+/** Widens the rules with this permission over some placeholders, and drops the other rules that use some. */
+function favoring(
+  permission: AclRule['permission'],
+  rules: readonly AclRule[],
+  { widened, dropped }: Readonly<Record<'widened' | 'dropped', readonly string[]>>,
+): string[] {
+  return rules.flatMap((rule) => {
+    if (rule.permission === permission) return widenRule(rule, widened);
+    return widenRule(rule, dropped) === rule.line ? rule.line : [];
+  });
 }
 
 const changesIn = ({ bounds: [previous] = [] }: RuleBound): number => (previous ? 1 + changesIn(previous) : 0);
+
+function withoutOldestChange(list: RuleBound): RuleBound {
+  const [previous, ...others] = list.bounds ?? [];
+  if (previous === undefined) return list;
+  return previous.bounds ? { ...list, bounds: [withoutOldestChange(previous), ...others] } : previous;
+}
 
 const defaultOf = ({ rules, default: byDefault }: ConfiguredRules): ConfiguredRules['default'] =>
   byDefault === 'deny-with-rules' && rules.length > 0 ? 'deny' : byDefault;

@@ -242,7 +242,7 @@ export class ConnectSteps {
     const owner = this.#owner;
     owner.username = username;
     if (loginPermissions !== owner.loginPermissions) owner.loginPermissions = loginPermissions;
-    if (username === undefined) owner.claimedName = this.#connect.username;
+    if (username === undefined) owner.claimedName = this.#connect.username ?? (this.#connect.password && '');
     const ban = owner.banFor(username);
     if (ban !== undefined) throw new ConnectRefusal('banned', bannedBecause(ban), reasonOfBan(ban));
     const required = username === undefined ? undefined : this.#deps.clientIds.get(username);

@@ -337,7 +337,7 @@ export interface Config extends Settings {
   /** An absolute path. */
   readonly data_path: string;
   readonly journal: Settings['journal'] & { readonly replication_factor: number };
-  /** @internal What the broker enforces in place of `mqtt.acl.rules` and its default, while new ones await a restart. */
+  /** @internal What the broker enforces in place of `mqtt.acl.rules` and its default, while new ones are held back. */
   readonly interimRules?: (RuleList & { readonly bounds: readonly RuleList[] }) | undefined;
   /** @internal The rules that the broker had before its first login, while that awaits a restart. */
   readonly rulesBeforeLogin?: RuleList | undefined;

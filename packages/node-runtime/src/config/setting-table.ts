@@ -23,6 +23,7 @@ import {
   tableKept,
   tableRemoved,
   tightened,
+  type ValueChange,
   wasSet,
 } from './change-conditions.js';
 
@@ -50,8 +51,11 @@ export interface SettingRow extends Readonly<Partial<Record<Risk, Condition>>> {
   readonly harmless?: Condition;
   /** Whether a reload of the node's own file also needs a confirmation for a change that `tightens`. */
   readonly confirmsReload?: true;
-  /** The changes on which the new access rules may rely. Until the restart, those rules grant nothing new. */
-  readonly holdsGrants?: Condition;
+  /**
+   * For one of ACCESS_SETTINGS: the changes that refuse no client and deny no request. New access rules may rely on any
+   * other change, so they grant nothing new until it is in effect. Default: none.
+   */
+  readonly independent?: Condition;
   /** The setting determines the username, or the rules of a login. */
   readonly supplies?: 'username' | 'rules';
   /** For a queue option: the flag of `queues add` that resets it. */
@@ -59,6 +63,18 @@ export interface SettingRow extends Readonly<Partial<Record<Risk, Condition>>> {
   /** A table with a filter resets this option by omitting it. Otherwise, an omitted option keeps its value. */
   readonly followsTable?: true;
 }
+
+/** The settings and tables that decide who may connect, and what a client may do. */
+export const ACCESS_SETTINGS: readonly string[] = [
+  'mqtt.auth',
+  'mqtt.acl',
+  'mqtt.listeners',
+  'mqtt.plugins',
+  'kafka.bind',
+  'kafka.proxy_protocol',
+  'kafka.proxy_certificates',
+  'kafka.tls',
+];
 
 type Meaning = Omit<SettingRow, 'owner' | 'reloads'>;
 
@@ -69,7 +85,10 @@ const onRestart = (meaning: Meaning = {}): SettingRow => ({ owner: 'cluster', ..
 const [ALLOW, DENY, EXCLUSION] = [/^\s*allow/, /^\s*deny/, /^\s*-/];
 const deniesMore = either(advancesItem(DENY), losesItem(ALLOW));
 const hadNoItems: Condition = ({ before }) => Array.isArray(before) && before.length === 0;
-const checkedTokens: Condition = ({ tableBefore: jwt }) => (jwt?.['jwks_url'] ?? jwt?.['key_file']) !== undefined;
+const hasKeys = (jwt: ValueChange['tableBefore']): boolean => (jwt?.['jwks_url'] ?? jwt?.['key_file']) !== undefined;
+const checkedTokens: Condition = ({ tableBefore }) => hasKeys(tableBefore);
+const checksTokens: Condition = ({ tableAfter }) => hasKeys(tableAfter);
+const admitsSameClients: Condition = ({ path }) => /^(cert|key|advertise|max_connections)$/.test(path.at(-1) ?? '');
 const receives: Condition = ({ tableBefore: bridge }) => [bridge?.['in'] ?? []].flat().length > 0;
 /** Unlike a queue, a share group loses its backlog with its last member. */
 const isShareGroup: Condition = ({ tableAfter: queue }) => queue?.['filter'] === undefined;
@@ -80,12 +99,12 @@ const OPTIONAL_LIMIT: Meaning = { harmless: loosened, liftsLimit: all(omitted, l
 const RETENTION: Meaning = { harmless: loosened, tightens: all(tableKept, tightened) };
 const EXPIRY: Meaning = { harmless: raised, tightens: lowered };
 const PROTECTION: Meaning = { unprotects: omitted };
-const LOGIN: Meaning = { ...PROTECTION, holdsGrants: wasSet };
-const TOKEN_CHECK: Meaning = { ...PROTECTION, holdsGrants: checkedTokens };
+const INDEPENDENT: Meaning = { independent: always };
+const TOKEN_CHECK: Meaning = { ...PROTECTION, independent: not(either(checkedTokens, checksTokens)) };
 /** A client that returns under another name ends its former session. */
-const USERNAME: Meaning = { ...PROTECTION, deletes: always, holdsGrants: always, supplies: 'username' };
-const AUTHORIZER: Meaning = { ...PROTECTION, deletes: isSet, holdsGrants: always };
-const CLAIMS: Meaning = { harmless: appended };
+const USERNAME: Meaning = { ...PROTECTION, deletes: always, supplies: 'username' };
+const AUTHORIZER: Meaning = { ...PROTECTION, deletes: isSet };
+const CLAIMS: Meaning = { harmless: appended, independent: appended };
 const IN_NEW_TABLE: Meaning = { harmless: tableAdded };
 const QUOTA: Meaning = { ...OPTIONAL_LIMIT, harmless: either(tableAdded, loosened) };
 const STREAM_RETENTION: Meaning = { ...RETENTION, harmless: either(tableAdded, loosened) };
@@ -124,17 +143,17 @@ export const SETTING_TABLE: Readonly<Record<string, SettingRow>> = {
 
   'mqtt.processes': NODE,
   'mqtt.commit_delay_ms': NODE,
-  'mqtt.listeners': { ...NODE, holdsGrants: all(tableKept, ({ path }) => path[3] === 'auth') },
-  'mqtt.plugins': { ...NODE, holdsGrants: always },
+  'mqtt.listeners': { ...NODE, independent: admitsSameClients },
+  'mqtt.plugins': NODE,
 
   'mqtt.auth.anonymous': onRestart({ unprotects: all(omitted, movesAlong('nowhere', 'loopback', 'everywhere')) }),
   'mqtt.auth.users': onRestart({ unprotects: losesKey }),
-  'mqtt.auth.password_file': onRestart(LOGIN),
+  'mqtt.auth.password_file': onRestart(PROTECTION),
   'mqtt.auth.client_ids': onRestart({ unprotects: losesKey }),
-  'mqtt.auth.session_takeover': onRestart(PROTECTION),
+  'mqtt.auth.session_takeover': onRestart({ ...PROTECTION, ...INDEPENDENT }),
   'mqtt.auth.certificate_username': onRestart(USERNAME),
   'mqtt.auth.psk_username': onRestart(USERNAME),
-  'mqtt.auth.order': onRestart({ ...PROTECTION, holdsGrants: not(appended) }),
+  'mqtt.auth.order': onRestart(PROTECTION),
   'mqtt.auth.jwt.jwks_url': onRestart(TOKEN_CHECK),
   'mqtt.auth.jwt.key_file': onRestart(TOKEN_CHECK),
   'mqtt.auth.jwt.algorithms': onRestart(TOKEN_CHECK),
@@ -145,10 +164,10 @@ export const SETTING_TABLE: Readonly<Record<string, SettingRow>> = {
   'mqtt.auth.jwt.acl_claim': onRestart({ ...AUTHORIZER, supplies: 'rules' }),
   'mqtt.auth.jwt.claims': onRestart(CLAIMS),
   'mqtt.auth.jwt.list_claims': onRestart(),
-  'mqtt.auth.http.url': onRestart({ ...LOGIN, movesSecret: all(wasSet, gainsHost) }),
-  'mqtt.auth.http.timeout_ms': onRestart({ harmless: raised }),
-  'mqtt.auth.http.cache_ms': onRestart({ harmless: lowered }),
-  'mqtt.auth.http.deny_statuses': onRestart(),
+  'mqtt.auth.http.url': onRestart({ ...PROTECTION, movesSecret: all(wasSet, gainsHost) }),
+  'mqtt.auth.http.timeout_ms': onRestart({ ...INDEPENDENT, harmless: raised }),
+  'mqtt.auth.http.cache_ms': onRestart({ ...INDEPENDENT, harmless: lowered }),
+  'mqtt.auth.http.deny_statuses': onRestart(INDEPENDENT),
   'mqtt.auth.http.acl_field': onRestart({ ...AUTHORIZER, supplies: 'rules' }),
   'mqtt.auth.http.claims': onRestart(CLAIMS),
 
@@ -165,13 +184,12 @@ export const SETTING_TABLE: Readonly<Record<string, SettingRow>> = {
   'mqtt.acl.share_rules': onRestart({
     unprotects: either(omitted, losesItem(DENY)),
     deletes: all(isSet, either(not(wasSet), deniesMore)),
-    holdsGrants: always,
   }),
   'mqtt.acl.http.url': onRestart(AUTHORIZER),
-  'mqtt.acl.http.timeout_ms': onRestart({ harmless: raised }),
-  'mqtt.acl.http.cache_ms': onRestart({ harmless: lowered }),
-  'mqtt.acl.http.deny_statuses': onRestart({ deletes: gainsItem() }),
-  'mqtt.acl.http.max_at_once': onRestart({ harmless: raised }),
+  'mqtt.acl.http.timeout_ms': onRestart({ ...INDEPENDENT, harmless: raised }),
+  'mqtt.acl.http.cache_ms': onRestart({ ...INDEPENDENT, harmless: lowered }),
+  'mqtt.acl.http.deny_statuses': onRestart({ ...INDEPENDENT, deletes: gainsItem() }),
+  'mqtt.acl.http.max_at_once': onRestart({ ...INDEPENDENT, harmless: raised }),
 
   'mqtt.topics.rewrite': onRestart(),
   'mqtt.topics.auto_subscribe': onRestart(),
@@ -270,7 +288,7 @@ export const SETTING_TABLE: Readonly<Record<string, SettingRow>> = {
   'kafka.proxy_protocol': NODE,
   'kafka.proxy_certificates': NODE,
   'kafka.max_connections': NODE,
-  'kafka.tls': NODE,
+  'kafka.tls': { ...NODE, independent: admitsSameClients },
   'kafka.topics.NAME.partitions': onRestart(),
 
   'bridges.NAME.url': onReload({

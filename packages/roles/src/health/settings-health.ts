@@ -1,4 +1,4 @@
-// Reports the shared settings that differ between brokers, await a restart, or are ignored. It names no values, because
+// Reports the shared settings that differ between brokers, await a restart or a confirmation, or are ignored. It names no values, because
 // the health endpoint needs no login. Pure.
 
 import type { CheckResult } from '@robustmq/node-runtime';
@@ -18,12 +18,14 @@ export interface SettingsReport {
   /** The brokers that are down. */
   readonly offline: readonly number[];
   readonly restarts: readonly (readonly [node: number, settings: readonly string[]])[];
+  /** The settings that this node's last reload has held back, because it was not confirmed. */
+  readonly unconfirmed?: readonly string[];
   /** The node's own values that the stored configuration overrides. */
   readonly ignored: readonly string[];
 }
 
 export function checkSettings(report: SettingsReport): CheckResult {
-  const { obstacle, failure, missingSupplies, hasDifferedForLong, restarts, ignored } = report;
+  const { obstacle, failure, missingSupplies, hasDifferedForLong, restarts, ignored, unconfirmed = [] } = report;
   if (obstacle !== undefined) return { ok: false, reason: obstacle };
   const awaited = describeByNode(restarts, 'for');
   const detail = [
@@ -34,6 +36,7 @@ export function checkSettings(report: SettingsReport): CheckResult {
         : `this broker serves without shared settings, although ${missingSupplies}. Store them with \`config apply FILE\`, or restart this node with the same file`),
     describeDifferences(report),
     awaited.length > 0 && `restart ${awaited.join(', and ')}`,
+    unconfirmed.length > 0 && `held back until \`reload --yes\` or a restart: ${unconfirmed.join(', ')}`,
     ignored.length > 0 &&
       `the stored configuration overrides this node's own ${ignored.join(', ')}. ${OVERRIDE_ADVICE}`,
   ]

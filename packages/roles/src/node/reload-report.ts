@@ -10,7 +10,7 @@ import {
 } from '@robustmq/node-runtime';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import { isError } from '../settings/findings.js';
-import { OVERRIDE_ADVICE, type ReloadPlan } from '../settings/node-settings.js';
+import { OVERRIDE_ADVICE, type ReloadPlan, RULE_KEYS } from '../settings/node-settings.js';
 import type { SharedSource } from '../settings/stored-settings.js';
 import { describePending } from '../status/status-descriptions.js';
 
@@ -38,13 +38,20 @@ export interface ChangingBroker {
 }
 
 export const INTERIM_RULES =
-  'the denials of the new access rules apply at once, but what relies on a new claim, login or authorizer awaits the restart';
+  'the denials of the new access rules apply at once, but what relies on a new claim, login, listener or authorizer awaits the restart';
+const UNCONFIRMED_RULES =
+  'the new access rules apply at once, but the previous mqtt.acl.default opens no further topic until the confirmation';
 
 /** A file that failed to reload has been named already. */
-export function describeRestart({ effective, findings }: ReloadPlan, failures: readonly string[]): string[] {
+export function describeRestart(
+  { effective, findings, waiting }: ReloadPlan & Pick<Reloaded, 'waiting'>,
+  failures: readonly string[],
+): string[] {
   const error = failures.length === 0 ? findings.find(isError) : undefined;
   return [
-    ...(effective.config.interimRules ? [INTERIM_RULES] : []),
+    ...(effective.config.interimRules
+      ? [waiting.some((key) => RULE_KEYS.includes(key)) ? INTERIM_RULES : UNCONFIRMED_RULES]
+      : []),
     ...(error ? [`a restart would fail: ${error.message}`] : []),
   ];
 }

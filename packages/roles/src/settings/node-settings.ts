@@ -32,6 +32,8 @@ export interface ReloadRequest {
   readonly source: SharedSource | undefined;
   /** The settings and tables to take. */
   readonly keys: readonly string[];
+  /** The stricter default rule that awaits a confirmation. `loaded` has the previous one. */
+  readonly unconfirmedDefault?: Config['mqtt']['acl']['default'] | undefined;
 }
 
 export interface ReloadPlan {
