@@ -15,8 +15,9 @@ import { checkSink, createSink, type SinkSettings } from './create-sink.js';
 import { BridgeError } from './errors.js';
 import { MqttSession } from './mqtt/bridge-session.js';
 import { checkConnection } from './mqtt/check-connection.js';
-import { publishLocalState } from './mqtt/connection-state-topic.js';
+import { defaultStateTopic, publishLocalState } from './mqtt/connection-state-topic.js';
 import { type Dial, dial, isBrokerUrl } from './mqtt/dial-socket.js';
+import { DisconnectDiagnosis } from './mqtt/disconnect-diagnosis.js';
 import { PoisonDetector } from './mqtt/poison-messages.js';
 import type { RetainedHistory } from './mqtt/retained-sync.js';
 import { clientIdOf } from './queue/local-session.js';
@@ -48,6 +49,9 @@ export interface BridgeSettings extends SinkSettings {
   readonly client_id?: string | undefined;
   readonly keep_alive_seconds: number;
   readonly notify: boolean;
+  readonly notify_topic?: string | undefined;
+  readonly max_qos?: number | undefined;
+  readonly retain?: boolean | undefined;
   readonly preset: keyof typeof PRESETS;
   readonly max_age?: string | undefined;
   readonly path: boolean;
@@ -82,8 +86,14 @@ export function checkBridge(settings: BridgeSettings): void {
   if (settings.server_name !== undefined && settings.url.length > 0 && !hasTls)
     throw new BridgeError('INVALID_URL', 'server_name requires an mqtts or wss URL');
   if (isBroker) return;
-  if (settings.clean_session)
-    throw new BridgeError('INVALID_URL', 'clean_session requires an MQTT broker as the target');
+  const mqttSettings = {
+    clean_session: settings.clean_session === true,
+    max_qos: settings.max_qos === 0,
+    retain: settings.retain === false,
+    notify_topic: settings.notify_topic !== undefined,
+  };
+  for (const [setting, isUsed] of Object.entries(mqttSettings))
+    if (isUsed) throw new BridgeError('INVALID_URL', `${setting} requires an MQTT broker as the target`);
   if (settings.in.length > 0)
     throw new BridgeError('INVALID_ROUTE', '"in" routes require an MQTT broker as the target');
   checkSink(settings);
@@ -195,12 +205,17 @@ function optionsOf(name: string, settings: BridgeSettings, clusterId: string) {
   const preset: Preset = PRESETS[settings.preset];
   const alpn =
     settings.alpn ?? preset.alpn?.[cert === undefined && username !== undefined ? 'password' : 'certificate'];
+  const clientId = settings.client_id ?? `${clusterId}-${name}`;
+  const maximumQoS: 0 | 1 = settings.max_qos === 0 ? 0 : 1;
   return {
     name,
     urls,
-    clientId: settings.client_id ?? `${clusterId}-${name}`,
+    clientId,
     keepAliveSeconds: settings.keep_alive_seconds,
-    notify: settings.notify,
+    stateTopic: settings.notify ? (settings.notify_topic ?? defaultStateTopic(clientId)) : undefined,
+    unforwardedTopic: settings.notify ? settings.notify_topic : undefined,
+    maximumQoS,
+    sendsRetained: settings.retain ?? true,
     username,
     password,
     tls: { ca, cert, key, alpn, serverName: settings.server_name },
@@ -222,6 +237,8 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   const { clock, prng, logger, broker, clusterId, isOwner } = deps;
   const { url: urls } = settings;
   const options = optionsOf(name, settings, clusterId);
+  const { stateTopic } = options;
+  const diagnosis = new DisconnectDiagnosis(clock, { isStateRetained: options.sendsRetained });
   const retained: RetainedHistory = { record: undefined, failures: 0 };
   let history = { ...newHistory(), retained };
   const refused = new RateLimitedLog(clock, logger, { level: 'warn' });
@@ -247,8 +264,8 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
     isOwner: () => isOwner(name),
     resend,
     onConnectionState:
-      options.notify && urls.every(isBrokerUrl)
-        ? (state) => publishLocalState(options.clientId, state, deps)
+      stateTopic !== undefined && urls.every(isBrokerUrl)
+        ? (state) => publishLocalState(stateTopic, state, deps)
         : undefined,
     hasStreamChanged: () => hasStreamChanged(name, deps),
     isOutdated: async () =>
@@ -277,7 +294,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
         isDraining,
       };
       if (urls.every(isBrokerUrl))
-        return await MqttSession.open(reading, { ...session, onWarning, dial: deps.dial ?? dial }, signal);
+        return await MqttSession.open(reading, { ...session, onWarning, diagnosis, dial: deps.dial ?? dial }, signal);
       const sink = newSink(settings, { reader: `${clusterId}-${queue.name}`, clock });
       return await SinkSession.open(reading, { ...session, sink }, signal);
     },

@@ -55,7 +55,8 @@ it.each([
 
 const CHECKED = {
   ...{ urls: ['mqtt://cloud'], clientId: 'edge-cloud', username: undefined, password: undefined, tls: {} },
-  ...{ keepAliveSeconds: 60, notify: true, clusterId: 'edge', preset: PRESETS.none, pathId: 'edge' },
+  ...{ keepAliveSeconds: 60, clusterId: 'edge', preset: PRESETS.none, pathId: 'edge' },
+  ...{ stateTopic: 'link', maximumQoS: 1 as const, sendsRetained: true },
   ...{ out: TopicRoutes.of([]), in: TopicRoutes.of(['x']) },
 };
 
@@ -114,13 +115,18 @@ it.each<[number, Partial<BridgeSettings>, boolean]>([
   expect([two.bridge.state.kind, two.logged.some((line) => line.includes('can echo'))]).toEqual(['connected', warns]);
 });
 
-it.each<Partial<BridgeSettings>>([{ server_name: 'a' }, { url: ['https://erp.example'], clean_session: true }])(
-  'rejects a setting that would have no effect: %j',
-  async (settings) => {
-    await using two = await TwoBrokers.start();
-    await expect(two.startBridge({ out: ['x'], ...settings })).rejects.toThrow(/(server_name|clean_session) requires/);
-  },
-);
+it.each<Partial<BridgeSettings>>([
+  { server_name: 'a' },
+  ...[{ clean_session: true }, { max_qos: 0 }, { retain: false }, { notify_topic: 'a' }].map((one) => ({
+    url: ['https://erp.example'],
+    ...one,
+  })),
+])('rejects a setting that would have no effect: %j', async (settings) => {
+  await using two = await TwoBrokers.start();
+  await expect(two.startBridge({ out: ['x'], ...settings })).rejects.toThrow(
+    `${Object.keys(settings).at(-1)} requires`,
+  );
+});
 
 it.each([
   ...['postgres://ann:se#cret@db/plant', 'mqtt://ann:12#cret@host', 'mqtt://ann:12/cret@host', 'ann:cret@host'],

@@ -206,7 +206,7 @@ describe('an outbound message', () => {
     });
   });
 
-  it('causes one log line for the outage, even if every reconnect fails on the first message', async () => {
+  it('causes one log line for the outage and one for its cause, even if every reconnect fails on the first message', async () => {
     await using two = await TwoBrokers.start();
     const dial = async () => {
       const line = two.cloud.openStream();
@@ -218,7 +218,11 @@ describe('an outbound message', () => {
     await two.edge.broker.publish({ topicName: 'sensors/a', payload: '1', qos: 1 });
     for (let second = 0; second < 12; second++) await two.advance(1000);
     expect(two.bridge.stats.repeated).toBeGreaterThan(1);
-    expect(two.logged).toEqual(['a bridge is connected', expect.stringMatching(/^a bridge is not connected: /)]);
+    expect(two.logged).toEqual([
+      'a bridge is connected',
+      expect.stringMatching(/^a bridge is not connected: /),
+      expect.stringMatching(/likely cause is the QoS 1 message on sensors\/a/),
+    ]);
   });
 
   it.each([
@@ -272,7 +276,7 @@ describe('an outbound message', () => {
     for (const payload of all) device.publish({ topicName: 'sensors/a', payload, qos: 1 });
     await two.idle();
     await until(() => two.bridge.state.kind === 'held', { step: () => two.advance(60_000) });
-    expect(two.bridge.state).toMatchObject({ why: expect.stringMatching(/on every message$/) });
+    expect(two.bridge.state).toMatchObject({ why: expect.stringMatching(/on every message; the likely cause/) });
     expect(texts(refused)).toEqual([]); // unrelated to the messages
     isBroken = false;
     for (let minute = 0; minute < 40; minute++) await two.advance(60_000);

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { TwoBrokers } from './two-brokers.js';
+import { TwoBrokers, texts } from './two-brokers.js';
 
 it('the connection state is published on the remote broker', async () => {
   await using two = await TwoBrokers.start();
@@ -40,4 +40,23 @@ it('the connection state is retained on the local broker, and a stale state is r
   await bridge.close();
   await two.idle();
   expect(await retained()).toBe('0');
+});
+
+it('notify_topic has the state on both brokers, and routes that match it forward no outdated state', async () => {
+  await using two = await TwoBrokers.start();
+  const readers = [await two.edge.connect({ keepAlive: 0 }), await two.cloud.connect({ keepAlive: 0 })];
+  for (const reader of readers) await reader.subscribe('barn/link');
+  await two.startBridge({ out: ['barn/#'], in: ['barn/#'], notify: true, notify_topic: 'barn/link' });
+  await two.advance(10_000);
+  expect(readers.map(texts)).toEqual([
+    ['0', '1'],
+    ['1', '1'],
+  ]);
+  two.cut();
+  await two.idle();
+  expect(readers.map(texts)).toEqual([['0'], ['0']]);
+  await two.advance(20_000);
+  expect(readers.map(texts)).toEqual([['1'], ['1', '1']]);
+  for (const { broker } of [two.edge, two.cloud])
+    expect(String(broker.admin.topic('barn/link').retained?.payload)).toBe('1');
 });

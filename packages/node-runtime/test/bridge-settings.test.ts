@@ -43,6 +43,15 @@ describe('bridge settings', () => {
     });
   });
 
+  it('have only the default values of 0.9.0, whose brokers compare their digests', () => {
+    const bridge = load({ toml: '[bridges.a]\nurl = "mqtt://a"\nout = "a"' }).config.bridges['a'];
+    expect(
+      Object.keys(bridge ?? {})
+        .sort()
+        .join(' '),
+    ).toBe('batch columns concurrency headers in keep_alive_seconds notify out path preset published_at url');
+  });
+
   it('name nodes by id or by host', () => {
     const nodesOf = (value: string) => load({ toml: `${CLOUD}\nnodes = ${value}` }).config.bridges['cloud']?.nodes;
     expect(['["edge1", "10.0.0.7", "fd00::7", 3]', '3', '"edge1"'].map(nodesOf)).toEqual([
@@ -79,6 +88,8 @@ describe('bridge settings', () => {
     ],
     ['[bridges.cloud]\nout = ["b"]', /^bridges.cloud.url is required/],
     ['[bridges.cloud]\nurl = 5\nout = ["b"]', /a.toml:2: bridges.cloud.url must be a list, not 5/],
+    [`${CLOUD}max_qos = 2`, /max_qos must be at most 1/],
+    [`${CLOUD}notify_topic = "a/#"`, /notify_topic must be a topic name/],
     ['[bridges]\ncloud = 5', /bridges.cloud is a table of settings/],
   ])('report the error in %j', (toml, why) => {
     expect(() => load({ toml })).toThrow(why);

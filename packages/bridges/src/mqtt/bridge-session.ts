@@ -2,8 +2,9 @@
 // the local broker. It sets up the configured subscriptions on both, and relays messages until either connection
 // closes.
 
-import { clusterNamedIn, type PublishPacket } from '@robustmq/mqtt-broker/client';
+import { type ConnackPacket, clusterNamedIn, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { pause } from '@robustmq/stdx/pause';
 import type { ClientConnection } from '../client/client-connection.js';
 import { presetViolation } from '../contract/cloud-broker-limits.js';
 import type { QueueRecords } from '../contract/queue-metadata-records.js';
@@ -14,6 +15,7 @@ import { minimumWindow } from '../queue/rejection-hold.js';
 import { connectRemote, type RemoteConnection, type RemoteOptions } from './connect-remote.js';
 import { publishConnected, publishDisconnected } from './connection-state-topic.js';
 import type { Dial } from './dial-socket.js';
+import { QOS_ADVICE, REJECTION_MS_MAX } from './disconnect-diagnosis.js';
 import { echoWarning } from './echo-warning.js';
 import { MessageRelay, type MessageRelayDeps, type MessageRelayOptions, needsPublishedAt } from './message-relay.js';
 import { RemoteSubscriptions } from './remote-subscriptions.js';
@@ -43,7 +45,8 @@ export class MqttSession {
   /** Events that arrive before both sides are subscribed, bounded by the in-flight windows. */
   #early: ((relay: MessageRelay) => void)[] = [];
   #closedBecause: BridgeError | undefined;
-  #beforeEnd: () => void = () => {};
+  /** Set once the state 1 has been published on the remote broker. */
+  #publishDisconnected: (() => void) | undefined;
   #onEnd: ((why: BridgeError) => void) | undefined;
 
   private constructor(options: MqttSessionOptions, deps: MqttSessionDeps) {
@@ -59,8 +62,10 @@ export class MqttSession {
     try {
       await session.#open();
     } catch (error) {
+      // If a connection has closed, the session's reason includes the likely cause.
+      const why = session.#closedBecause ?? error;
       session.close(errorMessage(error));
-      throw error;
+      throw why;
     } finally {
       signal.removeEventListener('abort', onAbort);
     }
@@ -80,8 +85,8 @@ export class MqttSession {
     return this.#relay?.oldest !== undefined;
   }
 
-  get stalled(): MessageRelay['held'] {
-    return this.#relay?.held;
+  get stalled(): MessageRelay['held'] | MessageRelay['skipped'] {
+    return this.#relay?.held ?? this.#relay?.skipped;
   }
 
   get refusal(): string | undefined {
@@ -107,6 +112,12 @@ export class MqttSession {
     const violation = presetViolation(preset, { username, filters: wanted.filters });
     if (violation !== undefined) throw new BridgeError('REFUSED', violation);
     const remote = await this.#connectRemote();
+    const { clock, onWarning, diagnosis } = this.#deps;
+    if (diagnosis.shouldIsolateState) {
+      this.#publishConnected(remote);
+      await pause(clock, REJECTION_MS_MAX, this.#stop.signal);
+      remote.connection.assertOpen();
+    }
     const { properties: { receiveMaximum = preset.window } = {} } = remote.connack;
     const remoteWindow = Math.min(receiveMaximum, preset.window);
     const window = Math.max(remoteWindow, minimumWindow(this.#deps.history, this.#deps.clock));
@@ -126,13 +137,14 @@ export class MqttSession {
     this.#add(local);
     const existing = (await this.#deps.broker.admin.bridges.subscriptionsOf(clientIdOf(queue.name))) ?? [];
     const filters = existing.map(({ filter }) => filter);
-    const { clock, onWarning } = this.#deps;
     const { connection, connack } = remote;
     const subscriptions = new RemoteSubscriptions(wanted, filters, {
       local,
       remote: connection,
       twoWay: this.#twoWay,
       discardsBacklog: !isCleanSession && clusterNamedIn(connack.properties) !== undefined,
+      qos: this.#options.maximumQoS,
+      diagnosis,
       clock,
       signal: this.#stop.signal,
       onWarning,
@@ -186,20 +198,32 @@ export class MqttSession {
   }
 
   async #connectRemote(): Promise<RemoteConnection> {
+    const { stateTopic } = this.#options;
+    const { diagnosis } = this.#deps;
+    diagnosis.onConnecting();
     const remote = await connectRemote(this.#options, {
       ...this.#deps,
       events: {
         onPublish: (packet) => this.#withRelay((relay) => this.#receive(relay, packet)),
         onUnreadable: (packet) => this.#withRelay((relay) => relay.skip(packet)),
         onPuback: (packetId, reasonCode) => this.#withRelay((relay) => relay.onRemoteAck(packetId, reasonCode)),
-        onClosed: (why) => {
-          if (this.#closedBecause === undefined) this.#relay?.onRemoteClosed();
-          this.#end(why);
-        },
+        onClosed: (why) => this.#onRemoteClosed(why),
       },
     });
     this.#add(remote.connection);
+    if (stateTopic !== undefined) diagnosis.onUsed('will', stateTopic);
     return remote;
+  }
+
+  #onRemoteClosed(why: BridgeError): void {
+    if (this.#closedBecause !== undefined) return;
+    this.#relay?.onRemoteClosed();
+    if (why.code === 'TAKEN_OVER') this.#end(why);
+    else {
+      const { diagnosis } = this.#deps;
+      diagnosis.onDisconnect();
+      this.#end(new BridgeError(why.code, diagnosis.explain(why.message)));
+    }
   }
 
   #send(relay: MessageRelay, packet: PublishPacket): void {
@@ -219,33 +243,40 @@ export class MqttSession {
     throw this.#closedBecause;
   }
 
-  #newRelay(
-    local: ClientConnection,
-    { connection: remote, connack: { properties = {} } }: RemoteConnection,
-    window: number,
-  ): MessageRelay {
+  #mayRetain({ properties }: ConnackPacket): boolean {
+    return this.#options.sendsRetained && properties?.retainAvailable !== 0;
+  }
+
+  #newRelay(local: ClientConnection, { connection: remote, connack }: RemoteConnection, window: number): MessageRelay {
+    const { properties = {} } = connack;
     const limits = {
       window,
       maximumPacketSize: Math.min(
         properties.maximumPacketSize ?? Number.POSITIVE_INFINITY,
         this.#options.preset.messageBytesMax,
       ),
-      maximumQoS: properties.maximumQoS ?? 2,
-      acceptsRetained: properties.retainAvailable !== 0,
+      maximumQoS: properties.maximumQoS === 0 ? 0 : this.#options.maximumQoS,
+      acceptsRetained: this.#mayRetain(connack),
       clusterId: clusterNamedIn(properties),
     } as const;
     const onMisconfigured = (why: string) => this.#end(new BridgeError('REFUSED', why));
     return new MessageRelay(this.#options, { local, remote, limits }, { ...this.#deps, onMisconfigured });
   }
 
-  #start(relay: MessageRelay, { connection: remote, connack: { properties = {} } }: RemoteConnection): void {
+  /** Does nothing if the state is not configured, or already published. */
+  #publishConnected({ connection, connack }: RemoteConnection): void {
+    const { stateTopic: topicName } = this.#options;
+    if (topicName === undefined || this.#publishDisconnected !== undefined) return;
+    const state = { topicName, retain: this.#mayRetain(connack) };
+    publishConnected(connection, state, this.#deps.clock);
+    this.#deps.diagnosis.onUsed('state', topicName);
+    this.#publishDisconnected = () => publishDisconnected(connection, state);
+  }
+
+  #start(relay: MessageRelay, remote: RemoteConnection): void {
     this.#relay = relay;
-    const { clientId, keepAliveSeconds, notify } = this.#options;
-    remote.keepAlive(properties.serverKeepAlive ?? keepAliveSeconds);
-    if (notify) {
-      publishConnected(remote, clientId, this.#deps.clock);
-      this.#beforeEnd = () => publishDisconnected(remote, clientId);
-    }
+    remote.connection.keepAlive(remote.connack.properties?.serverKeepAlive ?? this.#options.keepAliveSeconds);
+    this.#publishConnected(remote);
     const early = this.#early;
     this.#early = [];
     for (const work of early) work(relay);
@@ -261,9 +292,9 @@ export class MqttSession {
     const { oldest } = relay;
     this.#deps.clock.setTimer(STALL_MS, () => {
       if (this.#closedBecause !== undefined) return;
-      if (oldest !== undefined && relay.oldest === oldest)
-        this.close(`the remote broker has not acknowledged a message for ${STALL_MS / 1000} seconds`);
-      else this.#watch(relay);
+      if (oldest === undefined || relay.oldest !== oldest) return this.#watch(relay);
+      const advice = this.#deps.diagnosis.supportsQoS1 ? '' : `; ${QOS_ADVICE}`;
+      this.close(`the remote broker has not acknowledged a message for ${STALL_MS / 1000} seconds${advice}`);
     });
   }
 
@@ -272,7 +303,7 @@ export class MqttSession {
     this.#closedBecause = why;
     this.#stop.abort();
     this.#relay?.finish();
-    this.#beforeEnd();
+    this.#publishDisconnected?.();
     for (const connection of this.#connections) connection.close(why.message);
     this.#onEnd?.(why);
   }

@@ -1,4 +1,5 @@
-// Tests the connection to a remote broker and reports its limits and permissions, without publishing.
+// Tests the connection to a remote broker and reports its limits and permissions. It publishes nothing, and has no will,
+// which the remote broker would publish if the connection were lost. So it also reports what it has not tried.
 
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import { type Clock, keepProcessAliveFor } from '@robustmq/stdx/clock';
@@ -12,6 +13,7 @@ import { BridgeError } from '../errors.js';
 import { IGNORED } from '../queue/local-session.js';
 import { connectRemote, type RemoteConnection, type RemoteOptions } from './connect-remote.js';
 import type { Dial } from './dial-socket.js';
+import { QOS_ADVICE } from './disconnect-diagnosis.js';
 import { type BridgeRoutes, echoWarning } from './echo-warning.js';
 import { requestFor } from './remote-subscriptions.js';
 
@@ -30,10 +32,10 @@ const CLEANUP = { attempts: 3, pauseMs: 1500 } as const;
  */
 export async function checkConnection(options: RemoteOptions & BridgeRoutes, deps: CheckDeps): Promise<string[]> {
   const urls = options.urls.map((url) => [maskUrl(url), url] as const);
-  const own = { ...options, clientId: `${options.clientId}-check`, notify: false };
+  const own = { ...options, clientId: `${options.clientId}-check`, stateTopic: undefined };
   const remote = await tryEachAddress(urls, (url) => openCleanSession({ ...own, urls: [url] }, deps));
   try {
-    return await findingsOf(remote, options);
+    return [...(await findingsOf(remote, options)), ...untriedOf(remote, options)];
   } finally {
     remote.connection.close(COMPLETE);
   }
@@ -67,7 +69,7 @@ async function openCleanSession(options: RemoteOptions, deps: CheckDeps): Promis
   }
 }
 
-async function findingsOf(remote: RemoteConnection, options: BridgeRoutes): Promise<string[]> {
+async function findingsOf(remote: RemoteConnection, options: RemoteOptions & BridgeRoutes): Promise<string[]> {
   const { connection, connack } = remote;
   const { maximumQoS = 2, maximumPacketSize, receiveMaximum, retainAvailable } = connack.properties ?? {};
   const found = [`connected to the remote broker with MQTT ${connection.version === 5 ? '5' : '3.1.1'}`];
@@ -82,7 +84,12 @@ async function findingsOf(remote: RemoteConnection, options: BridgeRoutes): Prom
   for (const filter of options.in.filters) {
     // Do not join the share group, which would take messages away from running bridges.
     const topicFilter = unshared(filter);
-    const { reasonCodes } = await connection.subscribe([requestFor(topicFilter, 'none')]);
+    const { reasonCodes } = await connection
+      .subscribe([requestFor(topicFilter, 'none', options.maximumQoS)])
+      .catch((error: unknown) => {
+        const advice = `check that it allows this filter${options.maximumQoS > 0 ? `; ${QOS_ADVICE}` : ''}`;
+        throw new BridgeError('UNREACHED', `${errorMessage(error)}, at the subscription to ${topicFilter}: ${advice}`);
+      });
     const [code = ReasonCode.unspecifiedError] = reasonCodes;
     const isAllowed = code < ReasonCode.unspecifiedError;
     found.push(
@@ -91,4 +98,25 @@ async function findingsOf(remote: RemoteConnection, options: BridgeRoutes): Prom
   }
   const echo = echoWarning(options, remote);
   return echo === undefined ? found : [...found, echo];
+}
+
+function untriedOf({ connection }: RemoteConnection, options: RemoteOptions & BridgeRoutes): string[] {
+  const { out, stateTopic, maximumQoS, sendsRetained } = options;
+  const hasOut = out.filters.length > 0;
+  const publishes = hasOut || stateTopic !== undefined;
+  // An MQTT 5 broker announces its limits for the QoS and the retain flag.
+  const mayHaveLimits = publishes && connection.version !== 5;
+  const untried: string[] = [];
+  if (hasOut) untried.push('publishing to the topics of "out", which the remote broker may forbid');
+  if (stateTopic !== undefined)
+    untried.push(
+      'the will and the state message; if the remote broker forbids their topic, set notify_topic or notify = false',
+    );
+  if (mayHaveLimits && sendsRetained)
+    untried.push('the retain flag; if the remote broker has no retained messages, set retain = false');
+  if (mayHaveLimits && maximumQoS > 0)
+    untried.push(
+      'publishing at QoS 1; if the remote broker supports only QoS 0, set max_qos = 0, which can lose messages',
+    );
+  return untried.map((what) => `not tried: ${what}`);
 }

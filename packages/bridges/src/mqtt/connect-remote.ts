@@ -35,8 +35,12 @@ export interface RemoteOptions {
   /** Whether to use a clean session. */
   readonly isCleanSession?: boolean;
   readonly keepAliveSeconds: number;
-  /** Whether to publish the connection state on the remote broker; see connection-state-topic.ts. */
-  readonly notify: boolean;
+  /** The topic of the will and the state message, or undefined to send neither; see connection-state-topic.ts. */
+  readonly stateTopic: string | undefined;
+  /** The configured limit for messages, the will and subscriptions. CONNACK may announce a lower one. */
+  readonly maximumQoS: 0 | 1;
+  /** Whether messages and the will may have the retain flag, unless CONNACK forbids it. */
+  readonly sendsRetained: boolean;
   /** The id of this cluster, exchanged with RobustMQ brokers for loop detection. */
   readonly clusterId: string;
 }
@@ -79,6 +83,14 @@ const PERMANENT_REFUSALS: ReadonlyMap<ReasonCode, string> = new Map([
   [ReasonCode.banned, 'this client is banned'],
 ]);
 
+/** Refusals that a will on a forbidden topic can cause. */
+const WILL_REFUSALS: ReadonlySet<ReasonCode> = new Set([
+  ReasonCode.notAuthorized,
+  ReasonCode.topicNameInvalid,
+  ReasonCode.unspecifiedError,
+  ReasonCode.implementationSpecificError,
+]);
+
 /** The remote broker rejected the protocol version, or closed the connection without a CONNACK. */
 type ConnectFailure = 'unsupported' | BridgeError;
 
@@ -119,7 +131,22 @@ async function connectMqtt311(url: string, attempt: Attempt): Promise<RemoteConn
   }
   if (outcome === 'unsupported') throw new BridgeError('REFUSED', `${maskUrl(url)} supports neither MQTT 5 nor 3.1.1`);
   const advice = 'if it is running, check the port, and whether it requires TLS (mqtts) or a client certificate';
-  throw new BridgeError('UNREACHED', `${outcome.message}, before CONNACK in MQTT 5 and 3.1.1: ${advice}`);
+  throw new BridgeError(
+    'UNREACHED',
+    `${outcome.message}, before CONNACK in MQTT 5 and 3.1.1: ${advice}${willAdvice(attempt.options, 4)}`,
+  );
+}
+
+/** A remote broker does not say that it refuses a CONNECT because of its will. `bridges check` connects without one. */
+function willAdvice({ stateTopic, maximumQoS, sendsRetained }: RemoteOptions, version: ProtocolVersion): string {
+  if (stateTopic === undefined) return '';
+  const hidesLimits = version !== 5; // MQTT 5 has reason codes for them
+  const settings = [
+    'notify_topic to a topic that the remote broker allows',
+    ...(hidesLimits && sendsRetained ? ['retain = false if it has no retained messages'] : []),
+    ...(hidesLimits && maximumQoS > 0 ? ['max_qos = 0 if it supports only QoS 0'] : []),
+  ];
+  return `. If \`bridges check\` succeeds, the likely cause is the will on ${stateTopic}: set ${settings.join(', ')}, or notify = false`;
 }
 
 async function tryConnect(
@@ -153,6 +180,11 @@ async function tryConnect(
   if (isAccepted) return { connection, connack, hasBridgeFlag: variant.bridge };
   connection.close('the remote broker refused the connection');
   if (reasonCode === ReasonCode.unsupportedProtocolVersion) return 'unsupported';
+  // An MQTT 5 broker refuses a will that exceeds its limits before it can announce them. [MQTT-3.2.2-12] [MQTT-3.2.2-13]
+  if (reasonCode === ReasonCode.qosNotSupported && options.maximumQoS > 0)
+    return await tryConnect(url, variant, { options: { ...options, maximumQoS: 0 }, deps });
+  if (reasonCode === ReasonCode.retainNotSupported && options.sendsRetained)
+    return await tryConnect(url, variant, { options: { ...options, sendsRetained: false }, deps });
   const permanent = PERMANENT_REFUSALS.get(reasonCode);
   const reason = permanent === undefined ? describeReason(reasonCode) : `${permanent} (0x${reasonCode.toString(16)})`;
   const detail = properties?.reasonString === undefined ? '' : `; reason: ${properties.reasonString}`;
@@ -160,12 +192,13 @@ async function tryConnect(
   const advice = permanent && !options.isCleanSession ? '; `bridges check` shows whether it needs clean_session' : '';
   throw new BridgeError(
     permanent === undefined ? 'UNREACHED' : 'REFUSED',
-    `the remote broker refused the connection: ${reason}${detail}${advice}`,
+    `the remote broker refused the connection: ${reason}${detail}${advice}${WILL_REFUSALS.has(reasonCode) ? willAdvice(options, variant.version) : ''}`,
   );
 }
 
 function connectPacket(options: RemoteOptions, { version, bridge }: ProtocolVariant): ConnectPacket {
-  const { clientId, username, password, keepAliveSeconds, notify, clusterId, preset, isCleanSession = false } = options;
+  const { clientId, username, password, keepAliveSeconds, clusterId, preset, isCleanSession = false } = options;
+  const { stateTopic: topicName, sendsRetained: retain, maximumQoS } = options;
   const named = preset.acceptsConnectProperties && { userProperties: [[BRIDGE_PATH, clusterId] as const] };
   const expiry = !isCleanSession && { sessionExpiryInterval: SESSION_SECONDS };
   const properties = { ...expiry, receiveMaximum: RECEIVE_MAXIMUM, ...named };
@@ -174,7 +207,7 @@ function connectPacket(options: RemoteOptions, { version, bridge }: ProtocolVari
     clientId,
     cleanStart: isCleanSession,
     keepAlive: keepAliveSeconds,
-    will: notify ? stateWill(clientId) : undefined,
+    will: topicName === undefined ? undefined : stateWill({ topicName, retain }, maximumQoS),
     username,
     password: password === undefined ? undefined : Buffer.from(password),
     properties: version === 5 ? properties : undefined,

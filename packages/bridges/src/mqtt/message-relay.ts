@@ -26,6 +26,7 @@ import { type DeadLetter, INBOUND_REASON_PREFIX, toDeadLetter } from '../contrac
 import { INVALID_DESTINATION, type TopicRoutes } from '../contract/topic-routes.js';
 import { enlargeWindow, type RejectionHistory, RejectionHold } from '../queue/rejection-hold.js';
 import type { WasRouted } from '../queue/replaced-routes.js';
+import type { DisconnectDiagnosis } from './disconnect-diagnosis.js';
 import type { PoisonDetector } from './poison-messages.js';
 import {
   hasPassed,
@@ -49,13 +50,18 @@ export interface MessageRelayOptions {
   readonly sendsPublishedAt: boolean;
   readonly wasRouted?: WasRouted | undefined;
   readonly preset: Preset;
+  /**
+   * A local topic that is relayed in neither direction, even if a route matches it. The bridge publishes its state
+   * there on both brokers, and a queued copy would overwrite the current state.
+   */
+  readonly unforwardedTopic: string | undefined;
 }
 
 /** Whether the local broker must add the publish time to messages. */
 export const needsPublishedAt = ({ maxAgeMs, sendsPublishedAt, wasRouted }: MessageRelayOptions): boolean =>
   maxAgeMs !== undefined || sendsPublishedAt || wasRouted !== undefined;
 
-/** The limits that the remote broker announced. */
+/** The limits of the remote broker, as announced or configured. */
 export interface RemoteLimits {
   /** The maximum number of unacknowledged messages. */
   readonly window: number;
@@ -77,6 +83,7 @@ export interface MessageRelayDeps {
   readonly stats: BridgeStats;
   /** State that persists across reconnects. */
   readonly history: RelayHistory;
+  readonly diagnosis: DisconnectDiagnosis;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
   readonly onDiscarded: (why: 'tooOld' | 'noDeadLetter' | 'excluded', messages: number) => void;
@@ -117,6 +124,8 @@ interface Outbound {
   readonly sequence: number;
   /** Whether the remote broker has accepted a later retained message on the topic. */
   isSuperseded?: boolean;
+  /** Whether the message had the retain flag when it was last sent. */
+  isSentRetained?: boolean;
   readonly topicName: string;
 }
 
@@ -140,6 +149,7 @@ export class MessageRelay {
   #inSecond = 0;
   /** Messages that are skipped because they caused earlier disconnects. */
   readonly #skipped: Outbound[] = [];
+  #skippedUntilMs = 0;
   #bytesInFlight = 0;
   /** The number of poison messages that are being stored as dead letters. */
   #rejecting = 0;
@@ -186,6 +196,15 @@ export class MessageRelay {
     return this.#hold.state;
   }
 
+  /** Why messages are skipped, and when they are retried. Undefined if there are none. */
+  get skipped(): { readonly why: string; readonly untilMs: number } | undefined {
+    if (this.#skipped.length === 0) return undefined;
+    const why = this.#deps.diagnosis.explain(
+      'a message is skipped for now, because the connection closes when it is sent',
+    );
+    return { why, untilMs: this.#skippedUntilMs };
+  }
+
   /** The oldest message that the remote broker has not acknowledged. */
   get oldest(): PublishPacket | undefined {
     const [first] = this.#inFlight.values();
@@ -194,10 +213,11 @@ export class MessageRelay {
 
   /** Handles a message from the local broker. */
   send(packet: PublishPacket): void {
-    const { out } = this.#options;
+    const { out, unforwardedTopic } = this.#options;
     const { stats } = this.#deps;
     const routed = out.find(packet.topicName);
-    if (routed === undefined) this.#handleUnrouted(packet);
+    if (packet.topicName === unforwardedTopic) this.#done(packet);
+    else if (routed === undefined) this.#handleUnrouted(packet);
     else if (this.#hasLooped(packet)) {
       stats.looped++;
       this.#done(packet);
@@ -286,13 +306,22 @@ export class MessageRelay {
     if (why !== undefined) this.#reject(item, why);
     else if (poison.isRemoteAtFault) {
       poison.reset();
-      this.#deps.onMisconfigured('the remote broker closes the connection on every message');
+      this.#deps.onMisconfigured(
+        this.#deps.diagnosis.explain('the remote broker closes the connection on every message'),
+      );
     } else {
       const verdict = poison.classify(packet.packetId);
       if (verdict === 'send') this.#write(item);
       else if (verdict === 'refused') this.#rejectPoison(item);
-      else if (this.#skipped.push(item) === 1) this.#deps.clock.setTimer(RETRY_MS, () => this.#retrySkipped());
+      else this.#skipForNow(item);
     }
+  }
+
+  #skipForNow(item: Outbound): void {
+    if (this.#skipped.push(item) > 1) return;
+    const { clock } = this.#deps;
+    this.#skippedUntilMs = clock.now() + RETRY_MS;
+    clock.setTimer(RETRY_MS, () => this.#retrySkipped());
   }
 
   #retrySkipped(): void {
@@ -317,6 +346,9 @@ export class MessageRelay {
       return;
     }
     this.#count();
+    if (qos > 0) this.#deps.diagnosis.onUsed('qos', topicName);
+    if (retain) this.#deps.diagnosis.onUsed('retain', topicName);
+    item.isSentRetained = retain;
     if (dup) this.#deps.stats.repeated++;
     if (qos === 0) {
       this.#deps.stats.sent++;
@@ -352,8 +384,9 @@ export class MessageRelay {
       this.#close(`the remote broker acknowledged packet id ${packetId}, which is not in flight`);
       return;
     }
-    const { clock, history, stats } = this.#deps;
+    const { clock, history, stats, diagnosis } = this.#deps;
     const { packet } = item;
+    diagnosis.onPuback({ retain: item.isSentRetained === true });
     const outcome = this.#outcomeOf(packetId, reasonCode);
     if (outcome === 'failed') {
       this.#close(`the remote broker failed to accept a message: ${describeReason(reasonCode)}; it will be resent`);
@@ -452,7 +485,7 @@ export class MessageRelay {
    */
   receive(packet: PublishPacket, { isBacklog }: { readonly isBacklog: boolean }): void {
     const routed = this.#options.in.find(packet.topicName);
-    const { pathId, name } = this.#options;
+    const { pathId, name, unforwardedTopic } = this.#options;
     const { stats } = this.#deps;
     // Other bridges of this cluster must forward inbound messages, so the loop marker is specific to this bridge.
     const mark = `${pathId}-${name}`;
@@ -468,7 +501,8 @@ export class MessageRelay {
       if (isBacklog) reject('it was queued at the remote broker for a route that was removed');
       else if (this.#options.in.hasInvalidDestination(packet.topicName)) reject(INVALID_DESTINATION);
       else acknowledge();
-    } else if (pathId !== undefined && (hasPassed(packet, pathId) || hasPassed(packet, mark))) {
+    } else if (routed.topic === unforwardedTopic) acknowledge();
+    else if (pathId !== undefined && (hasPassed(packet, pathId) || hasPassed(packet, mark))) {
       stats.looped++;
       acknowledge();
     } else {

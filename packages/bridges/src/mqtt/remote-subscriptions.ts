@@ -10,6 +10,7 @@ import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { type ClientConnection, describeReason } from '../client/client-connection.js';
 import { type TopicRoutes, unshared } from '../contract/topic-routes.js';
 import { INBOUND_MARKER, subscribeLocal } from '../queue/local-session.js';
+import type { DisconnectDiagnosis } from './disconnect-diagnosis.js';
 
 const RETAIN_HANDLING = { all: 0, none: 2 } as const;
 /** A backlog counts as drained after `quietMs` without a message, or after `longestMs` in total. */
@@ -17,9 +18,9 @@ const BACKLOG = { quietMs: 10_000, longestMs: 3_600_000 } as const;
 const RETRY_MS = { first: 1000, longest: 60_000 } as const;
 
 /** No Local is not allowed on a shared subscription. [MQTT-3.8.3-4] */
-export function requestFor(topicFilter: string, retained: keyof typeof RETAIN_HANDLING) {
+export function requestFor(topicFilter: string, retained: keyof typeof RETAIN_HANDLING, qos: 0 | 1) {
   const noLocal = unshared(topicFilter) === topicFilter;
-  return { topicFilter, qos: 1, noLocal, retainAsPublished: true, retainHandling: RETAIN_HANDLING[retained] } as const;
+  return { topicFilter, qos, noLocal, retainAsPublished: true, retainHandling: RETAIN_HANDLING[retained] } as const;
 }
 
 interface RemoteSubscriptionsDeps {
@@ -29,6 +30,8 @@ interface RemoteSubscriptionsDeps {
   readonly discardsBacklog: boolean;
   /** The filters whose topics are also routed outbound. */
   readonly twoWay: readonly string[];
+  readonly qos: 0 | 1;
+  readonly diagnosis: DisconnectDiagnosis;
   readonly clock: Clock;
   readonly signal: AbortSignal;
   readonly onWarning: (warning: string) => void;
@@ -161,14 +164,16 @@ export class RemoteSubscriptions {
     if (stopping.length > 0 && !discardsBacklog) return await remote.unsubscribe(stopping);
     // At QoS 0, a filter keeps its backlog, and queues no new messages.
     for (const filter of stopping)
-      if (unshared(filter) === filter) await remote.subscribe([{ ...requestFor(filter, 'none'), qos: 0 }]);
+      if (unshared(filter) === filter) await remote.subscribe([requestFor(filter, 'none', 0)]);
   }
 
   async #subscribe(filter: string, retained: keyof typeof RETAIN_HANDLING): Promise<void> {
-    const { local, remote } = this.#deps;
+    const { local, remote, qos, diagnosis } = this.#deps;
     if (!this.#marked.has(filter)) await subscribeLocal(local, { topicFilter: `${INBOUND_MARKER}${filter}` });
     this.#marked.add(filter);
-    const { reasonCodes } = await remote.subscribe([requestFor(filter, retained)]);
+    diagnosis.onUsed('subscription', filter);
+    const { reasonCodes } = await remote.subscribe([requestFor(filter, retained, qos)]);
+    diagnosis.onSuback();
     const [code = ReasonCode.unspecifiedError] = reasonCodes;
     if (code >= ReasonCode.unspecifiedError) this.#refused.set(filter, code);
     else if (this.#refused.delete(filter)) this.#wanted = [...this.#wanted, filter];

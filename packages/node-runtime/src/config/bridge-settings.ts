@@ -35,6 +35,14 @@ const duration = z
 
 const text = () => z.string().min(1, 'must not be empty').optional();
 
+const topicName = z
+  .string()
+  .min(1, 'must not be empty')
+  .refine((topic) => !/[+#\0]/.test(topic), 'must be a topic name, without the wildcards + and #')
+  .refine((topic) => Buffer.byteLength(topic) <= 65_535, 'must have at most 65535 bytes');
+
+// A setting that is added here must be optional() instead of having a prefault(). Brokers compare digests of the parsed
+// settings, so a new default value would make this release differ from the previous one.
 const bridge = z.strictObject({
   url: setting(
     stringList(),
@@ -72,8 +80,22 @@ const bridge = z.strictObject({
   ),
   notify: setting(
     z.boolean().prefault(false),
-    'Whether to publish the connection state (1 or 0) to $SYS/broker/connection/<client id>/state on both brokers.',
+    'Whether to publish the connection state (1 or 0) to notify_topic on both brokers.',
   ),
+  notify_topic: setting(topicName.optional(), {
+    description: 'The topic of the connection state on both brokers. The routes do not forward it. Requires notify.',
+    defaultText: '$SYS/broker/connection/<client id>/state',
+  }),
+  max_qos: setting(z.int().min(0).max(1).optional(), {
+    description:
+      'The highest QoS of the messages, the will and the subscriptions that the bridge sends to the remote broker. With 0, messages in flight are lost if the connection drops, and the remote broker need not queue inbound messages.',
+    defaultText: '1',
+  }),
+  retain: setting(z.boolean().optional(), {
+    description:
+      'Whether outbound messages keep their retain flag. With false, the state message and the will are not retained on the remote broker either.',
+    defaultText: 'true',
+  }),
   nodes: setting(nodes(), {
     description:
       'The nodes that can reach the target and may run the bridge, by host name, advertise_host or id, such as ["edge1", "edge2"] or [1, 2].',

@@ -12,3 +12,11 @@ it.each(['secret\n', 'secret\r\nx: y', 'secret\0', 'secret €'])(
     expect(warnings.join()).not.toContain('secret');
   },
 );
+
+it.each([
+  [false, ['bridges.up.notify_topic has no effect: set notify = true, or remove it']],
+  [true, []],
+])('with notify = %s, the warnings of notify_topic are %j', async (notify, expected) => {
+  const up = { url: ['mqtt://cloud'], out: [], in: [], headers: {}, columns: {}, notify, notify_topic: 'link' };
+  expect(await bridgeWarnings({ bridges: { up } as unknown as Config['bridges'] })).toEqual(expected);
+});

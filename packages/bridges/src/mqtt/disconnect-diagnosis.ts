@@ -1,0 +1,121 @@
+// Finds the likely cause when a remote broker closes the connection again and again. A service that supports only part
+// of MQTT 3.1.1 cannot give a reason: it closes the connection as soon as the bridge uses a feature that it lacks. So a
+// feature is a suspect if each of the recent connections ended just after its first use.
+
+import type { PublishPacket } from '@robustmq/mqtt-broker/client';
+import type { Clock } from '@robustmq/stdx/clock';
+
+/** `state` is the state message. `qos` and `retain` are QoS 1 and the retain flag of a forwarded message. */
+type Feature = 'will' | 'state' | 'subscription' | 'qos' | 'retain';
+
+/** A remote broker that rejects a feature is assumed to close the connection within this time. */
+export const REJECTION_MS_MAX = 3000;
+/** A single disconnect may be a network failure. */
+const DISCONNECTS_MIN = 2;
+
+export const QOS_ADVICE = 'if it supports only QoS 0, set max_qos = 0, which can lose messages';
+
+export class DisconnectDiagnosis {
+  readonly #clock: Clock;
+  /** Whether the will and the state message have the retain flag. */
+  readonly #isStateRetained: boolean;
+  /** The first use of each feature on the current connection. */
+  readonly #uses = new Map<Feature, { readonly topic: string; readonly atMs: number }>();
+  /** Whether the remote broker has acknowledged a message on the current connection. */
+  #hasAcknowledged = false;
+  #supportsQoS1 = false;
+  #supportsRetain = false;
+  /** The suspects that the last `#disconnects` connections have in common, with the topic of their latest use. */
+  #suspects: ReadonlyMap<Feature, string> = new Map();
+  #disconnects = 0;
+
+  constructor(clock: Clock, { isStateRetained }: { readonly isStateRetained: boolean }) {
+    this.#clock = clock;
+    this.#isStateRetained = isStateRetained;
+  }
+
+  /** Whether the remote broker has ever acknowledged a message. */
+  get supportsQoS1(): boolean {
+    return this.#supportsQoS1;
+  }
+
+  /**
+   * Whether the next connection should send nothing else for REJECTION_MS_MAX after the state message, to tell it from
+   * the other suspects. That happens once in a series of disconnects, so that it cannot block the bridge.
+   */
+  get shouldIsolateState(): boolean {
+    const hasOthers = [...this.#suspects.keys()].some((feature) => feature !== 'state' && feature !== 'will');
+    return this.#disconnects === 1 && this.#suspects.has('state') && hasOthers;
+  }
+
+  onConnecting(): void {
+    this.#uses.clear();
+    this.#hasAcknowledged = false;
+  }
+
+  onUsed(feature: Feature, topic: string): void {
+    if (!this.#uses.has(feature)) this.#uses.set(feature, { topic, atMs: this.#clock.now() });
+  }
+
+  /** Forgets the subscription that was answered, so that the next one can become a suspect. */
+  onSuback(): void {
+    this.#uses.delete('subscription');
+  }
+
+  onPuback({ retain }: Pick<PublishPacket, 'retain'>): void {
+    this.#hasAcknowledged = true;
+    this.#supportsQoS1 = true;
+    this.#supportsRetain ||= retain;
+  }
+
+  /** Records the loss of the connection to the remote broker. */
+  onDisconnect(): void {
+    const sinceMs = this.#clock.now() - REJECTION_MS_MAX;
+    const suspects = new Map<Feature, string>();
+    for (const [feature, { topic, atMs }] of this.#uses) if (atMs > sinceMs) suspects.set(feature, topic);
+    if (this.#hasAcknowledged) suspects.delete('qos');
+    const isStateAccepted = this.#uses.has('state') && !suspects.has('state');
+    if (this.#supportsRetain || (isStateAccepted && this.#isStateRetained)) suspects.delete('retain');
+    const common = new Map([...suspects].filter(([feature]) => this.#suspects.has(feature)));
+    this.#disconnects = common.size > 0 ? this.#disconnects + 1 : 1;
+    this.#suspects = common.size > 0 ? common : suspects;
+  }
+
+  /** Appends the likely cause and its remedy to the reason for a disconnect, if a cause is known. */
+  explain(why: string): string {
+    if (this.#disconnects < DISCONNECTS_MIN) return why;
+    return `${why}; the likely cause is ${this.#causes().join('. Otherwise, it is ')}`;
+  }
+
+  #causes(): string[] {
+    const state = this.#suspects.get('state');
+    if (state !== undefined) return [`the state message or the will on ${state}: ${this.#stateAdvice()}`];
+    // The remedy that can lose messages comes last.
+    return (['will', 'subscription', 'retain', 'qos'] as const).flatMap((feature) => {
+      const topic = this.#suspects.get(feature);
+      return topic === undefined ? [] : this.#describe(feature, topic);
+    });
+  }
+
+  #describe(feature: Exclude<Feature, 'state'>, topic: string): string {
+    switch (feature) {
+      case 'will':
+        return `the will on ${topic}: ${this.#stateAdvice()}`;
+      case 'subscription':
+        return `the subscription to ${topic}: check that the remote broker allows it${this.#qosAdvice()}`;
+      case 'retain':
+        return `the retain flag of the message on ${topic}: set retain = false`;
+      case 'qos':
+        return `the QoS 1 message on ${topic}: check that the remote broker allows its topic and size${this.#qosAdvice()}`;
+    }
+  }
+
+  #stateAdvice(): string {
+    const retain = this.#isStateRetained && !this.#supportsRetain;
+    return `set notify_topic to a topic that the remote broker allows, ${retain ? 'retain = false if it has no retained messages, ' : ''}or notify = false`;
+  }
+
+  #qosAdvice(): string {
+    return this.#supportsQoS1 ? '' : `; ${QOS_ADVICE}`;
+  }
+}
