@@ -16,8 +16,8 @@ export interface Conversion {
 
 /** Facts about this machine. */
 export interface Host {
-  /** Returns the addresses of a network interface. */
-  addressesOf(networkInterface: string): readonly string[];
+  /** The addresses of each network interface that is up, by its name. */
+  readonly interfaces: ReadonlyMap<string, readonly string[]>;
   /** Returns whether the account of the server can read a file. */
   isReadable(path: string): boolean;
   /** Returns whether a program listens on a TCP port of the loopback address. */

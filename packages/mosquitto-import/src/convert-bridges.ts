@@ -2,6 +2,7 @@
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { MosquittoBridge, MosquittoLine } from './bridges/convert-mosquitto-bridges.js';
+import { PREFERS_MQTT_5, SYSTEM_AUTHORITIES } from './bridges/mosquitto-options.js';
 import type { Conversion } from './conversion.js';
 import { isTrue, wordOf } from './mosquitto-conf.js';
 import { printable } from './report.js';
@@ -17,7 +18,6 @@ export interface ConvertedBridge {
   readonly localClientId: string | undefined;
 }
 
-const SYSTEM_AUTHORITIES = /^\/etc\/(?:ssl|pki\/tls)\/certs\/?$/;
 const HOST_NAMES_SHOWN_MAX = 10;
 
 /** Unlike `bridges import`, this copies the password, as the bridge replaces the old one. */
@@ -47,6 +47,7 @@ export function convertBridge(
     if (restrictsRemote(source)) report.requireAcceptance(source.option, 'not enforced on the remote broker', source);
     else report.add(isSkipped ? 'skipped' : 'differs', `${source.option}${isSkipped ? '' : ':'} ${remark}`, source);
   }
+  if (option('bridge_protocol_version') === undefined) report.add('differs', PREFERS_MQTT_5, lines[0]);
   return {
     name,
     line: lines[0],

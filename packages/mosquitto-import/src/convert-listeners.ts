@@ -1,7 +1,8 @@
 // Writes the settings of the selected listeners.
 
+import { isIP } from 'node:net';
 import { formatAddress } from '@robustmq/node-runtime';
-import type { Conversion } from './conversion.js';
+import type { Conversion, Host } from './conversion.js';
 import type { ServedListener } from './convert-access.js';
 import type { Candidate } from './listener-policy.js';
 import { isTrue, numberOf, wordOf } from './mosquitto-conf.js';
@@ -49,7 +50,7 @@ export async function chooseHttpPort(served: readonly ServedListener[], conversi
 
 function convertListener(name: string, listener: Candidate, conversion: Conversion): void {
   const { settings, report } = conversion;
-  const { kind, host = '::', port, options, line } = listener;
+  const { kind, host = '::', port, options, line, boundInterface } = listener;
   const bind = formatAddress({ host, port: Number(port) });
   const connections = numberOf(options.get('max_connections'), report) ?? -1;
   const values = {
@@ -59,18 +60,29 @@ function convertListener(name: string, listener: Candidate, conversion: Conversi
   };
   for (const [key, value] of Object.entries(values)) settings.set(`mqtt.listeners.${name}.${key}`, value);
   report.add('imported', `${kind} listener on ${bind}`);
-  const remarks = {
-    bind_interface: `the listener is bound to ${host}, the current address of the interface`,
-    ...((kind === 'tcp' || kind === 'ws') && {
-      cafile: 'cafile has no effect without certfile: the listener has no TLS',
-    }),
-  };
-  for (const [option, text] of Object.entries(remarks))
-    if (options.has(option)) report.add('differs', text, options.get(option));
+  if (boundInterface !== undefined)
+    report.add(
+      'differs',
+      `the listener is bound to ${host}, the current address of the interface`,
+      boundInterface.line,
+    );
+  const risk = bindRisk(host, conversion.host);
+  if (risk !== undefined) report.add('differs', `${risk}; otherwise change mqtt.listeners.${name}.bind`, line);
+  if ((kind === 'tcp' || kind === 'ws') && options.has('cafile'))
+    report.add('differs', 'cafile has no effect without certfile: the listener has no TLS', options.get('cafile'));
   const versions = options.get('accept_protocol_versions');
   if (versions !== undefined && !['3', '4', '5'].every((one) => versions.value.split(/[\s,]+/).includes(one)))
     report.requireAcceptance(versions.option, 'not enforced; every MQTT version is accepted', versions);
   if (kind === 'ws' || kind === 'wss') report.add('differs', 'WebSocket clients must use the path / or /mqtt', line);
+}
+
+/** Says why the server may be unable to bind an address, as when Mosquitto ran in a container or on another machine. */
+function bindRisk(address: string, { interfaces }: Host): string | undefined {
+  if (/^(?:localhost|127\.[\d.]+|0\.0\.0\.0|::1?)$/.test(address)) return undefined;
+  if (isIP(address) === 0)
+    return `${address} is not a network interface of this machine, so the server starts only if that name resolves to one of its addresses`;
+  if ([...interfaces.values()].flat().includes(address.toLowerCase())) return undefined;
+  return `this machine lacks the address ${address}, and the server starts only on one that has it`;
 }
 
 function tlsSettings(listener: Candidate, conversion: Conversion): Record<string, Value | undefined> {
@@ -85,6 +97,7 @@ function tlsSettings(listener: Candidate, conversion: Conversion): Record<string
       'a user name in CONNECT must match the TLS identity',
       options.get('use_identity_as_username'),
     );
+  if (proof === 'psk') report.add('differs', 'psk_hint: the hint is not sent to clients', options.get('psk_hint'));
   const common = {
     psk_file: convertPskFile(pskFile, conversion),
     ciphers: ciphersOf(listener, conversion),

@@ -17,6 +17,8 @@ bridge_cafile /etc/ssl/ca.pem
 remote_clientid plant7
 remote_password secret
 keepalive_interval 30
+notification_topic plant7/link
+bridge_outgoing_retain false
 bridge_protocol_version mqttv311
 topic sensors/# out 2 "" plant7/
 topic commands/# in 1 "" plant7/
@@ -33,12 +35,14 @@ topic commands/# in 1 "" plant7/
         client_id: 'plant7',
         keep_alive_seconds: 30,
         notify: true,
+        notify_topic: 'plant7/link',
+        retain: false,
         out: [`sensors/# -> plant7/sensors/\${1}`],
         in: [`plant7/commands/# -> commands/\${1}`],
       },
     });
     expect(settings).not.toContain('secret');
-    expect(note).toBe('2 lines need review: see the comments');
+    expect(note).toBe('3 lines need review: see the comments');
   } finally {
     await rm(directory, { recursive: true, force: true });
   }

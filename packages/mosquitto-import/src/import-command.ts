@@ -40,6 +40,8 @@ export interface ImportDeps {
   readonly auditOffline: (config: Config, what: string) => Promise<void>;
   /** Default: tries to listen on the port. */
   readonly isPortInUse?: Host['isPortInUse'];
+  /** Default: those of this machine. */
+  readonly interfaces?: Host['interfaces'];
   /** Cancels the import. */
   readonly stop?: AbortSignal;
 }
@@ -54,7 +56,7 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
   const [settings, report] = [new Settings(), new Report(flags.accept)];
   for (const [key, value] of [...identity, ['data_path', dataPath] as const]) settings.set(key, value);
   const host = {
-    addressesOf: (name: string) => (networkInterfaces()[name] ?? []).map(({ address }) => address),
+    interfaces: deps.interfaces ?? interfacesOfMachine(),
     isReadable: (path: string) => destination.isReadable(path),
     isPortInUse: deps.isPortInUse ?? ((port: number) => isInUse({ host: '127.0.0.1', port })),
   };
@@ -106,6 +108,9 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
   );
   return EXIT_CODES.ok;
 }
+
+const interfacesOfMachine = (): Host['interfaces'] =>
+  new Map(Object.entries(networkInterfaces()).map(([name, all = []]) => [name, all.map(({ address }) => address)]));
 
 function assertNotCancelled({ stop }: ImportDeps): void {
   if (stop?.aborted) throw new RuntimeError('INTERRUPTED', 'interrupted; nothing was imported');

@@ -20,6 +20,8 @@ interface Policy {
 
 export interface Candidate extends Listener {
   readonly kind: 'tcp' | 'tls' | 'ws' | 'wss';
+  /** The network interface whose address is `host`, and the line that names it. */
+  readonly boundInterface: BoundInterface | undefined;
   readonly policy: Policy;
   readonly pskFile: MosquittoLine | undefined;
   /** What the TLS handshake proves about a client. */
@@ -29,6 +31,11 @@ export interface Candidate extends Listener {
   readonly isLocal: boolean;
   /** A restriction of the listener that RobustMQ cannot enforce. */
   readonly obstacle: Obstacle | undefined;
+}
+
+interface BoundInterface {
+  readonly name: string;
+  readonly line: MosquittoLine | undefined;
 }
 
 type Obstacle = readonly [line: MosquittoLine | undefined, reason: string];
@@ -105,10 +112,12 @@ function candidateOf(listener: Listener, conf: MosquittoConf, { host, report, ve
   const [plain, secure] =
     wordOf(options.get('protocol')) === 'websockets' ? (['ws', 'wss'] as const) : (['tcp', 'tls'] as const);
   const certificate = isTrue(options.get('require_certificate')) ? 'certificate' : undefined;
-  const address = addressOf(listener, host);
+  const boundInterface = interfaceOf(listener, host);
+  const address = addressOf(listener, boundInterface, host);
   const candidate = {
     ...listener,
     host: address,
+    boundInterface,
     kind: isTls ? secure : plain,
     policy: policyOf(listener, conf, version),
     pskFile,
@@ -119,23 +128,35 @@ function candidateOf(listener: Listener, conf: MosquittoConf, { host, report, ve
   return { ...candidate, obstacle: transportObstacle(candidate) ?? accessObstacle(candidate, conf, report) };
 }
 
-/** Returns the address to bind, or undefined for all addresses. */
-function addressOf({ host, options }: Listener, machine: Host): string | undefined {
+/** Mosquitto's WebSocket library also accepts the name of an interface as the address of a listener. */
+function interfaceOf({ line, host, options }: Listener, { interfaces }: Host): BoundInterface | undefined {
+  const option = options.get('bind_interface');
+  if (option !== undefined) return { name: wordOf(option) ?? '', line: option };
+  return host !== undefined && interfaces.has(host) ? { name: host, line } : undefined;
+}
+
+/** Binding such an IPv6 address needs a zone, which `bind` does not have. */
+const LINK_LOCAL = /^fe[89ab].:/i;
+
+/** Returns the address to bind. Undefined means all addresses, or that the interface has no usable one. */
+function addressOf({ host, options }: Listener, bound: BoundInterface | undefined, machine: Host): string | undefined {
   const domain = wordOf(options.get('socket_domain'));
-  const name = wordOf(options.get('bind_interface'));
-  if (name === undefined) return host ?? (domain === 'ipv4' ? '0.0.0.0' : undefined);
-  const addresses = machine.addressesOf(name).filter((one) => host === undefined || one === host);
+  if (bound === undefined) return host ?? (domain === 'ipv4' ? '0.0.0.0' : undefined);
+  const required = host === bound.name ? undefined : host;
+  const addresses = (machine.interfaces.get(bound.name) ?? []).filter(
+    (one) => (required === undefined || one === required) && !LINK_LOCAL.test(one),
+  );
   return addresses.find((one) => isIP(one) === (domain === 'ipv6' ? 6 : 4));
 }
 
 function transportObstacle(candidate: Omit<Candidate, 'obstacle'>): Obstacle | undefined {
-  const { line, port, host, options } = candidate;
+  const { line, port, host, boundInterface, options } = candidate;
   if (!/^\d+$/.test(port)) return [line, 'its port is invalid'];
   if (Number(port) === 0) return [line, 'Unix sockets are not supported'];
   if (!['mqtt', 'websockets'].includes(wordOf(options.get('protocol')) ?? 'mqtt'))
     return [options.get('protocol'), 'its protocol is not supported'];
-  if (options.has('bind_interface') && host === undefined)
-    return [options.get('bind_interface'), 'this machine has no address on that interface; set one in "bind"'];
+  if (boundInterface !== undefined && host === undefined)
+    return [boundInterface.line, 'this machine has no address on that interface; set one in "bind"'];
   if (wildcardFamily(candidate) === 'ipv6') return [line, 'it is for IPv6 only, and [::] accepts IPv4 too'];
   if (Number(wordOf(options.get('max_connections'))) === 0 && options.has('max_connections'))
     return [options.get('max_connections'), 'max_connections is 0'];

@@ -95,6 +95,22 @@ describe('listeners', () => {
     async (conf) => expect((await imported(conf)).open).toEqual([]),
   );
 
+  it.each([
+    ['listener 18883 lo\nprotocol websockets', ['ws 127.0.0.1:18883'], 'conf:1: the listener is bound to 127.0.0.1'],
+    ['port 1883\nbind_address eth0', ['tcp 192.0.2.7:1883'], 'the listener is bound to 192.0.2.7'],
+    ['listener 1883\nbind_interface eth0', ['tcp 192.0.2.7:1883'], 'conf:2: the listener is bound to 192.0.2.7'],
+    ['listener 1883 eth0\nsocket_domain ipv6', ['tcp [2001:db8::7]:1883'], 'the listener is bound to 2001:db8::7'],
+    ['listener 1883 wlan0', [], 'conf:1: listener 1883 stays closed: this machine has no address on that interface'],
+    ['listener 1883 eth1', ['tcp eth1:1883'], 'conf:1: eth1 is not a network interface of this machine'],
+    ['listener 1883 192.0.2.8', ['tcp 192.0.2.8:1883'], 'conf:1: this machine lacks the address 192.0.2.8'],
+  ])('resolves an interface, and reports an address that may prevent the start: %j', async (conf, open, remark) => {
+    expect(await imported(conf)).toMatchObject({ open, output: expect.stringContaining(remark) });
+  });
+
+  it('has no remark on an address of this machine', async () => {
+    expect((await imported('listener 1883 192.0.2.7\nlistener 1884 localhost')).output).not.toContain('server starts');
+  });
+
   it('opens a listener without its restriction if the operator accepts that', async () => {
     const conf = 'listener 1883\nmount_point tenant/';
     expect((await imported(conf)).output).toContain('add --accept mount_point');

@@ -12,6 +12,12 @@ import { type ImportFlags, importMosquitto } from '../src/import-command.js';
 export const APP = { name: 'robust-server', version: '0.0.0' };
 export const PASSWORD = 'secret-password';
 
+const INTERFACES = new Map([
+  ['lo', ['127.0.0.1', '::1']],
+  ['eth0', ['fe80::1', '192.0.2.7', '2001:db8::7']],
+  ['wlan0', ['fe80::2']],
+]);
+
 const salt = Buffer.from('twelve bytes');
 /** The fields of PASSWORD in dynamic-security.json of Mosquitto 2.0. */
 export const HASH_FIELDS = {
@@ -58,6 +64,7 @@ export class ImportFixture implements Disposable {
         check: (loaded, warn) => checkConfig({ app: APP, loaded, toleratesTlsProblems: true }, warn),
         stop,
         isPortInUse: async (port) => this.portsInUse.includes(port),
+        interfaces: INTERFACES,
         print,
         result: (_json, text) => void [text].flat().map(print),
         auditOffline: async () => {},

@@ -38,8 +38,11 @@ export interface CommandContext extends Terminal {
   readonly report: (output: Result, format?: (message: string) => string) => undefined;
   /** Reads a time in the user's time zone, which may differ from the server's. */
   readonly parseTime: (text: string) => ReturnType<typeof parseTime>;
-  /** Loads the configuration, by default with the flags of the command. Errors: CONFIG_UNREADABLE, CONFIG_INVALID. */
-  readonly load: (flags?: ConfigFlags) => LoadedConfig;
+  /**
+   * Loads the configuration, by default with the flags and the environment of the command. Errors: CONFIG_UNREADABLE,
+   * CONFIG_INVALID.
+   */
+  readonly load: (flags?: ConfigFlags, environment?: Required<RunContext>['environment']) => LoadedConfig;
   /** Audits a change that the command made to the files of a node. `what` is a sentence without a subject. */
   readonly auditOffline: (config: Config, what: string) => Promise<void>;
 }

@@ -123,12 +123,13 @@ async function run(
     input: streams.input,
     stop: runContext.stopSignal,
   });
-  const loadWith = (named: ConfigFlags) =>
-    command.onlyLocatesServer
-      ? loadToFind(app, runContext, named)
-      : loadFor(app, runContext, named, { onlyLocatesServer: 'url' in command.flags });
-  const load = (named: ConfigFlags & SettingFlags = flags) =>
-    loadWith({ ...named, set: [...(named.set ?? []), ...settingsOfFlags(named, () => loadWith(named).config)] });
+  const load = (named: ConfigFlags & SettingFlags = flags, environment = runContext.environment) => {
+    const loadWith = (given: ConfigFlags) =>
+      command.onlyLocatesServer
+        ? loadToFind(app, { ...runContext, environment }, given)
+        : loadFor(app, { ...runContext, environment }, given, { onlyLocatesServer: 'url' in command.flags });
+    return loadWith({ ...named, set: [...(named.set ?? []), ...settingsOfFlags(named, () => loadWith(named).config)] });
+  };
   const context = commandContext(flags, terminal, {
     app,
     runContext,

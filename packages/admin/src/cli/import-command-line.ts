@@ -21,11 +21,13 @@ export const importCommand = localCommand({
     { typed: 'import /etc/mosquitto/mosquitto.conf --dry-run', does: 'shows what would differ' },
     { typed: 'import mosquitto.conf --map /mosquitto/data=./volume', does: 'for a Mosquitto in a container' },
   ],
-  run: async (flags, { app, load, print, result, stop, auditOffline }) => {
+  run: async (flags, { app, runContext: { environment }, load, print, result, stop, auditOffline }) => {
     const { checkConfig } = await import('@robustmq/roles');
     const { importMosquitto } = await import('@robustmq/mosquitto-import');
+    // A variable for a bridge is invalid without the bridge's table, and the import has yet to write that.
+    const variables = Object.entries(environment.settings).filter(([name]) => !/^ROBUSTMQ_BRIDGES__/i.test(name));
     return importMosquitto(flags, {
-      load,
+      load: (files) => load(files, { ...environment, settings: Object.fromEntries(variables) }),
       print,
       result,
       stop,

@@ -1,7 +1,13 @@
 // Converts the bridges in a mosquitto.conf to `[bridges.NAME]` tables. Every line that cannot be converted is reported
 // in a comment.
 
-import { BRIDGE_OPTIONS, type ImportedBridge, isBridgeOption } from './mosquitto-options.js';
+import {
+  BRIDGE_OPTIONS,
+  type ImportedBridge,
+  isBridgeOption,
+  SYSTEM_AUTHORITIES,
+  wordOf,
+} from './mosquitto-options.js';
 
 const NAME_LENGTH_MAX = 32;
 
@@ -77,7 +83,7 @@ export function convertBridges(lines: readonly MosquittoLine[]): {
       if (option !== 'include_dir') others.push(line);
     } else {
       const use = BRIDGE_OPTIONS.get(option);
-      const remark = use === undefined ? 'is not supported' : use(value, bridge);
+      const remark = use === undefined ? 'is not supported: Mosquitto 2.1 has no such option' : use(value, bridge);
       bridge.lines.push(line);
       if (remark !== undefined) bridge.remarks.set(line, remark);
     }
@@ -85,7 +91,7 @@ export function convertBridges(lines: readonly MosquittoLine[]): {
   const bridges = drafts.map((one) => ({
     name: one.name,
     lines: one.lines,
-    remarks: one.remarks,
+    remarks: remarksOf(one),
     settings: settingsOf(one),
   }));
   return { bridges, others };
@@ -118,6 +124,7 @@ function newBridge(line: MosquittoLine, others: readonly Draft[]): Draft {
     addresses: [],
     out: [],
     in: [],
+    qos: { out: [], in: [] },
     settings: new Map(),
     isEncrypted: false,
     isNotifying: true,
@@ -150,7 +157,33 @@ function settingsOf(bridge: Draft): MosquittoBridge['settings'] {
   for (const [key, value] of bridge.settings) settings.set(key, value);
   for (const way of ['out', 'in'] as const) if (bridge[way].length > 0) settings.set(way, bridge[way]);
   if (isNotifying && !isSilent) settings.set('notify', true);
+  else settings.delete('notify_topic');
   return settings;
+}
+
+/** Adds the remarks that depend on several lines. */
+function remarksOf({ lines, qos, remarks: ofSingleLines }: Draft): MosquittoBridge['remarks'] {
+  const remarks = new Map(ofSingleLines);
+  const add = (line: MosquittoLine | undefined, remark: string): void => {
+    if (line !== undefined) remarks.set(line, remarks.has(line) ? `${remarks.get(line)}. ${remark}` : remark);
+  };
+  const find = (...options: string[]) => lines.findLast(({ option }) => options.includes(option));
+
+  // A service that has only QoS 0 may be the reason for such routes, but QoS 0 is also Mosquitto's default.
+  const levels = qos.out.length > 0 ? qos.out : qos.in;
+  if (levels.length > 0 && levels.every((level) => level === 0))
+    add(lines[0], 'if the remote broker refuses QoS 1, set max_qos = 0, which can lose messages');
+
+  const [file, directory] = [find('bridge_cafile'), find('bridge_capath')];
+  const usesOsCertificates = wordOf(find('bridge_tls_use_os_certs')?.value ?? '') === 'true';
+  if (usesOsCertificates || SYSTEM_AUTHORITIES.test(directory?.value ?? ''))
+    add(file, 'only the CAs in this file are trusted: remove "ca" if the remote broker needs one of the default CAs');
+  if (!usesOsCertificates && (file ?? directory ?? find('bridge_psk')) === undefined)
+    add(
+      find('bridge_certfile', 'bridge_keyfile', 'bridge_alpn'),
+      'the bridge uses TLS, which Mosquitto does only with a CA: change the scheme to mqtt if the remote broker has no TLS',
+    );
+  return remarks;
 }
 
 function printBridge({ name, settings, remarks }: MosquittoBridge): string[] {

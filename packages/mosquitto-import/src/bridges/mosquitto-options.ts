@@ -1,4 +1,5 @@
-// Converts each bridge option of mosquitto.conf, as documented in mosquitto.conf(5).
+// Converts each bridge option of mosquitto.conf, as documented in mosquitto.conf(5) of Mosquitto 2.1. An option that is
+// skipped or approximated has a remark, which says what the bridge does instead.
 
 import { routesOf } from './mosquitto-topic.js';
 
@@ -9,6 +10,8 @@ export interface ImportedBridge {
   readonly addresses: string[];
   readonly out: string[];
   readonly in: string[];
+  /** The QoS of each route in `out`, and in `in`. */
+  readonly qos: { readonly out: number[]; readonly in: number[] };
   readonly settings: Map<string, string | number | boolean>;
   isEncrypted: boolean;
   isNotifying: boolean;
@@ -20,9 +23,8 @@ export interface ImportedBridge {
 type Option = (value: string, bridge: ImportedBridge) => string | undefined;
 
 const DEFAULT_PORT = 1883;
-const VERSIONS = new Set(['mqttv50', 'mqttv311']);
 
-const SYSTEM_AUTHORITIES = /^\/etc\/(ssl|pki\/tls)\/certs\/?$/;
+export const SYSTEM_AUTHORITIES = /^\/etc\/(?:ssl|pki\/tls)\/certs\/?$/;
 
 /**
  * Mosquitto reads a number or keyword only up to the next space, so a comment may follow it. A string value extends to
@@ -43,10 +45,10 @@ const setting =
 const only =
   (always: string, why: string): Option =>
   (value) =>
-    wordOf(value) === always ? undefined : `is not supported: ${why}`;
+    [firstWord(value), wordOf(value)].includes(always) ? undefined : `is not supported: ${why}`;
 
 /** Mosquitto also accepts 1 for true and 0 for false. */
-const wordOf = (value: string): string => firstWord(value).replace(/^1$/, 'true').replace(/^0$/, 'false');
+export const wordOf = (value: string): string => firstWord(value).replace(/^1$/, 'true').replace(/^0$/, 'false');
 
 const without =
   (why: string): Option =>
@@ -87,10 +89,11 @@ const topic: Option = (value, bridge) => {
   if (typeof routes === 'string') return `is skipped: ${routes}`;
   bridge.out.push(...routes.out);
   bridge.in.push(...routes.in);
+  for (const way of ['out', 'in'] as const) if (routes[way].length > 0) bridge.qos[way].push(routes.qos);
+  if (routes.qos === 1) return undefined;
   if (routes.qos === 2) return 'QoS 2 becomes 1: a message may be duplicated after a reconnect';
-  return routes.qos === 0
-    ? 'messages are not downgraded to QoS 0: those published with QoS 1 or 2 are queued during an outage; use max_age to drop old ones'
-    : undefined;
+  const misplaced = routes.wordAsQoS === undefined ? '' : `${routes.wordAsQoS} is read as QoS 0, as in Mosquitto; `;
+  return `${misplaced}messages are not downgraded to QoS 0: those published with QoS 1 or 2 are forwarded at QoS 1, and queued during an outage; use max_age to drop old ones`;
 };
 
 const password: Option = (_value, { name }) =>
@@ -99,14 +102,26 @@ const password: Option = (_value, { name }) =>
 const keepAlive: Option = (value, { settings }) => {
   const seconds = firstWord(value);
   if (!/^\d+$/.test(seconds) || Number(seconds) > 65_535)
-    return 'is skipped: it must be a number of seconds up to 65535';
+    return 'is skipped: it must be a number of seconds up to 65535; the keep alive is 60 s';
   settings.set('keep_alive', `${Math.max(Number(seconds), 5)}s`); // Mosquitto also raises values below 5
   return undefined;
 };
 
-/** A bridge uses MQTT 5, and falls back to 3.1.1. */
-const version: Option = (value) =>
-  VERSIONS.has(firstWord(value)) ? undefined : 'is not supported: a bridge uses MQTT 5 or 3.1.1';
+/** How a bridge differs from one of Mosquitto that uses MQTT 3.1.1, as those do by default. */
+export const PREFERS_MQTT_5 =
+  'the bridge uses MQTT 5 if the remote broker supports it. It then also sends the properties of messages, and adds the user property bridge-path unless you set path = false';
+
+const version: Option = (value) => {
+  if (firstWord(value) === 'mqttv50') return undefined;
+  if (firstWord(value) === 'mqttv311') return PREFERS_MQTT_5;
+  return `is not supported: the remote broker needs MQTT 3.1.1 or 5, and ${PREFERS_MQTT_5}`;
+};
+
+const outgoingRetain: Option = (value, { settings }) => {
+  settings.delete('retain'); // the last line applies
+  if (wordOf(value) === 'false') settings.set('retain', false);
+  return undefined;
+};
 
 const notifications: Option = (value, bridge) => {
   bridge.isNotifying = wordOf(value) === 'true';
@@ -117,10 +132,12 @@ const cleanSession: Option = (value, { settings }) => {
   settings.delete('clean_session'); // the last line applies
   if (wordOf(value) !== 'true') return undefined;
   settings.set('clean_session', true);
-  return 'inbound messages can be missed while the bridge is disconnected: remove clean_session unless the remote broker requires it. The local queue stays persistent';
+  return 'inbound messages can be missed while the bridge is disconnected: remove clean_session unless the remote broker requires it. Outbound messages are still queued, and sent after an outage';
 };
 
 const localLogin = without('a bridge needs no credentials for the local broker');
+const tcpTimeout = without('only keep_alive detects a dead connection');
+const ciphers = without('the bridge offers the default cipher suites of Node.js');
 const CLIENT_ID = setting('client_id');
 const USERNAME = setting('username');
 
@@ -153,13 +170,22 @@ export const BRIDGE_OPTIONS: ReadonlyMap<string, Option> = new Map<string, Optio
     (value, bridge) => {
       if (wordOf(value) !== 'true') return undefined;
       bridge.isSilent = true;
-      return 'is not supported: use "robust-server bridges list" to see the state';
+      return 'is not supported: the state is published on neither broker; "robust-server bridges list" shows it';
     },
   ],
   ['start_type', only('automatic', 'a bridge always stays connected')],
   ['cleansession', cleanSession],
-  ['local_cleansession', only('false', 'the local session is always persistent')],
-  ['try_private', without('a bridge always tries to prevent echoes, and "bridges check" warns if it cannot')],
+  [
+    'local_cleansession',
+    only('false', 'outbound messages are queued, and sent after an outage; use max_age to drop old ones'),
+  ],
+  [
+    'try_private',
+    only(
+      'true',
+      'with MQTT 3.1.1, the bridge first connects with the bridge flag, and without it if the remote broker rejects that protocol version or closes the connection',
+    ),
+  ],
   ['round_robin', only('false', 'addresses are always tried in order')],
   ['restart_timeout', without('the retry delay grows from 1 s to 60 s')],
   ['idle_timeout', without('a bridge always stays connected')],
@@ -167,7 +193,7 @@ export const BRIDGE_OPTIONS: ReadonlyMap<string, Option> = new Map<string, Optio
   ['local_clientid', localLogin],
   ['local_username', localLogin],
   ['local_password', localLogin],
-  ['notification_topic', without('the topic is $SYS/broker/connection/<client id>/state')],
+  ['notification_topic', setting('notify_topic')],
   [
     'bridge_insecure',
     only(
@@ -175,8 +201,34 @@ export const BRIDGE_OPTIONS: ReadonlyMap<string, Option> = new Map<string, Optio
       'the name in the certificate is always verified; set server_name to the one that "bridges check" shows',
     ),
   ],
-  ['bridge_attempt_unsubscribe', without('removed filters are always unsubscribed')],
-  ['bridge_outgoing_retain', only('true', 'the retain flag is preserved if the remote broker supports it')],
+  ['bridge_attempt_unsubscribe', only('true', 'the bridge sends UNSUBSCRIBE for a filter that you remove from "in"')],
+  ['bridge_outgoing_retain', outgoingRetain],
+  [
+    'bridge_bind_address',
+    without('the routing table chooses the source address, so the bridge may use another interface'),
+  ],
+  [
+    'bridge_max_packet_size',
+    only(
+      '0',
+      'larger messages are sent too, unless the remote broker announces its limit with MQTT 5. One that makes it close the connection becomes a dead letter after several reconnects',
+    ),
+  ],
+  ['bridge_max_topic_alias', only('0', 'the remote broker cannot use topic aliases')],
+  ['bridge_receive_maximum', without('the remote broker may have up to 1,024 messages in flight to the bridge')],
+  [
+    'bridge_session_expiry_interval',
+    without(
+      'with MQTT 5, the bridge asks the remote broker to keep its session for 7 days, unless you set clean_session = true',
+    ),
+  ],
+  ['bridge_tcp_keepalive', tcpTimeout],
+  ['bridge_tcp_user_timeout', tcpTimeout],
+  ['bridge_reload_type', only('immediate', 'a reload reconnects a changed bridge at once')],
+  ['bridge_require_ocsp', only('false', 'the bridge also connects to a remote broker whose certificate is revoked')],
+  ['bridge_tls_version', only('tlsv1.2', 'the bridge uses TLS 1.2 or 1.3, whichever the remote broker chooses')],
+  ['bridge_ciphers', ciphers],
+  ['bridge_ciphers_tls1.3', ciphers],
 ]);
 
 /** Whether the option configures a bridge. All bridge options that are not in the table start with `bridge_`. */

@@ -7,21 +7,25 @@ export interface TopicRoutes {
   readonly out: readonly string[];
   readonly in: readonly string[];
   readonly qos: number;
+  /** The word in the position of the QoS, if it is neither a number nor empty. Usually, it is a misplaced prefix. */
+  readonly wordAsQoS: string | undefined;
 }
 
 /** Returns the routes for the arguments of a `topic` line, or an error message. */
 export function routesOf(line: string): TopicRoutes | string {
-  const [pattern = '', way = 'out', qos = '0', localPrefix = '', remotePrefix = ''] = wordsOf(line);
+  const [pattern = '', way = 'out', qosWord = '', localPrefix = '', remotePrefix = ''] = wordsOf(line);
   const direction = way.toLowerCase();
   if (direction !== 'out' && direction !== 'in' && direction !== 'both') return `${way} is not out, in or both`;
-  if (!/^[012]$/.test(qos)) return `${qos} is not a valid QoS`;
+  const qos = Number.parseInt(qosWord, 10) || 0; // like atoi(), with which Mosquitto reads it
+  if (qos < 0 || qos > 2) return `${qosWord} is not a valid QoS`;
   const [local, remote] = [localPrefix + pattern, remotePrefix + pattern];
   if (local === '' || remote === '') return 'an empty pattern needs a topic on both sides';
   if ([local, remote].some((topic) => topic.includes('${'))) return 'a route cannot have a topic that contains "${"';
   return {
     out: direction === 'in' ? [] : [routeFrom(local, remote)],
     in: direction === 'out' ? [] : [routeFrom(remote, local)],
-    qos: Number(qos),
+    qos,
+    wordAsQoS: /^\d*$/.test(qosWord) ? undefined : qosWord,
   };
 }
 
