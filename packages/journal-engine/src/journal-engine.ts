@@ -204,7 +204,8 @@ export class JournalEngine {
     const { shards } = this;
     const ofEach = { ...options, tailCacheBytes: shareOf(options, 'tailCacheBytes') };
     const damaged = (segment: Segment) => this.scrubber.suspect(segment);
-    const deps = { clock, logger, indexes, transport, shards, damaged };
+    const isClusterFull = () => this.#isClusterFull;
+    const deps = { clock, logger, indexes, transport, shards, damaged, isClusterFull };
     const disks = this.#deps.disks.map((disk) => new JournalDisk(ofEach, disk, deps));
     return new NodeDiskSet(disks, this.#deps);
   }
@@ -326,6 +327,9 @@ export class JournalEngine {
       open: (log, registered, disk) => this.#add(log, registered, disk),
       closed: (handle) => this.#compact(handle),
       startRepair: () => void this.segmentRepair.rounds.runOnce(),
+      onHeartbeat: () => {
+        if (this.#isClusterFull) this.#cleaner.request(); // this node may have space, and write for those that do not
+      },
     });
   }
 
@@ -479,6 +483,18 @@ export class JournalEngine {
 
   get replicationFactor(): number {
     return this.replication.directory.policy.replicationFactor ?? this.#deps.options.replicationFactor;
+  }
+
+  get #isClusterFull(): boolean {
+    return this.replication.directory.lacksSpaceFor(this.replicationFactor);
+  }
+
+  /** Returns an error if a replicated shard could commit an append only into the reserves of full disks. */
+  quorumShortage({ registration }: ShardHandle): StorageError | undefined {
+    const { replication = 1 } = registration.current.record;
+    if (!this.replication.directory.lacksSpaceFor(replication)) return undefined;
+    const why = 'too few journal nodes have free space for a quorum';
+    return new StorageError('DISK_FULL', `${why}. Deliver or delete a backlog, or free other space on the full nodes`);
   }
 
   listShards(prefix: string): ShardId[] {

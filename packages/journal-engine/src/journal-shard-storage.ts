@@ -114,8 +114,8 @@ export class JournalShardStorage extends ShardStorage {
     if (!handle) return this.#engine.absence(shard).then((error) => Promise.reject(error));
     const refusal = refusalOf(handle.registration.current.record, this.#own);
     if (refusal) return Promise.reject(refusal);
-    const appended = handle.log.append(records, options);
-    if (!handle.log.isReplicated) return appended;
+    if (!handle.log.isReplicated) return handle.log.append(records, options);
+    const appended = handle.log.append(records, options, this.#engine.quorumShortage(handle));
     return appended.catch(async (error: unknown) => Promise.reject(await this.#engine.confirmed(handle, error)));
   }
 

@@ -30,7 +30,7 @@ it('a segment rolls once for a disk that was full, and only after that disk has 
   expect(await appendFor(60)).toEqual([inBoth, inBoth]);
 });
 
-it('data for which no disk has space is resent with backoff, and arrives once there is space', async () => {
+it('data for which no follower has a reserve left is resent with backoff, and arrives once there is space', async () => {
   const cluster = new SimulatedNodes({ diskReserveBytes: RESERVE_BYTES, diskCheckIntervalMs: 100 });
   const [writer, ...others] = cluster.nodes;
   await cluster.pass(1_000, () => {
@@ -39,13 +39,13 @@ it('data for which no disk has space is resent with backoff, and arrives once th
   const { storage } = lifeOf(writer);
   await cluster.pass(1_000, () => storage.createShard(SHARD, { cleanup: 'keep' }));
   const disks = others.flatMap((node) => node.disks.map(({ disk }) => disk));
-  for (const disk of disks) disk.capacityBytes = disk.usedBytes + RESERVE_BYTES / 2;
+  for (const disk of disks) disk.capacityBytes = disk.usedBytes + RESERVE_BYTES / 4;
   await cluster.pass(1_000, () => {});
   const stores = others.flatMap((node) => lifeOf(node).engine.disks.all.map(({ store }) => store));
   const sent = stores.map((store) => jest.spyOn(store, 'append'));
   let isKept = false;
   await cluster.pass(30_000, async () => {
-    await storage.append(SHARD, [{ payload: Buffer.from('a') }]);
+    await storage.append(SHARD, [{ payload: Buffer.from('a') }], { priority: 'reclaim' });
     isKept = true;
   });
   expect(isKept).toBe(false);
@@ -53,4 +53,28 @@ it('data for which no disk has space is resent with backoff, and arrives once th
   for (const disk of disks) disk.capacityBytes = Number.POSITIVE_INFINITY;
   await cluster.pass(3_000, () => {});
   expect(isKept).toBe(true);
+});
+
+it('a full follower soon deletes its part of a segment that was closed without it and trimmed', async () => {
+  const cluster = new SimulatedNodes({ diskReserveBytes: RESERVE_BYTES, diskCheckIntervalMs: 100 });
+  const [writer, , full] = cluster.nodes;
+  await cluster.pass(1_000, () => {
+    for (const node of cluster.nodes) node.start();
+  });
+  const { storage, engine } = lifeOf(writer);
+  const append = () => storage.append(SHARD, [{ payload: Buffer.alloc(RESERVE_BYTES) }]);
+  await cluster.pass(1_000, () => storage.createShard(SHARD, { cleanup: 'keep' }));
+  await cluster.pass(11_000, append);
+  await cluster.pass(1_000, async () => {
+    for (const { flusher } of lifeOf(full).engine.disks.all) await flusher.shrinkWal();
+    for (const { disk } of full.disks) disk.capacityBytes = disk.usedBytes + 0.9 * RESERVE_BYTES;
+  });
+  await cluster.pass(10_000, append);
+  await cluster.pass(1_000, async () => {
+    await engine.replication.replicator.roll(await engine.present(SHARD));
+    await storage.trim(SHARD, 2);
+  });
+  expect(lifeOf(full).engine.disks.status.kind).toBe('read-only');
+  await cluster.pass(40_000, () => {});
+  expect(lifeOf(full).engine.disks.status.kind).toBe('writable');
 });

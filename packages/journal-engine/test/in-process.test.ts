@@ -1,14 +1,16 @@
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
 import { RemoteShardStorage } from '../src/client/index.js';
 import { mountJournalService } from '../src/service/journal-grpc-server.js';
+import { ShardLog } from '../src/shard/shard-log.js';
 import { startJournal } from '../src/start-journal.js';
 
 const opened: { close(): unknown }[] = [];
 afterEach(async () => {
+  jest.restoreAllMocks();
   for (const resource of opened.splice(0).reverse()) await resource.close();
 });
 
@@ -41,6 +43,20 @@ it('appends, reads and reports log ends without the network', async () => {
   expect(await grown).toBe(2);
   const { records } = await second.read('orders', { from: 0 });
   expect(records.map(({ payload }) => String(payload))).toEqual(['a', 'b']);
+});
+
+it('passes the priority of an append to the writer, unless an ordinary append is sent with it', async () => {
+  const { first } = await start();
+  const { mock } = jest.spyOn(ShardLog.prototype, 'append');
+  const append = (priority?: 'reclaim') => first.append('orders', [{ payload: 'a' }], { priority });
+  await append('reclaim');
+  await append();
+  await Promise.all([append('reclaim'), append()]);
+  expect(mock.calls.map(([records, options]) => [records.length, options?.priority])).toEqual([
+    [1, 'reclaim'],
+    [1, undefined],
+    [2, undefined],
+  ]);
 });
 
 it('fences the streams and calls of an earlier claim', async () => {

@@ -12,7 +12,7 @@ class Cluster extends SimulatedNodes {
   readonly acknowledged: string[] = [];
   #sequence = 0;
 
-  static async start(cleanup: 'keep' | 'delete' = 'keep'): Promise<Cluster> {
+  static async start(cleanup: 'keep' | 'delete' | 'compact' = 'keep'): Promise<Cluster> {
     const cluster = new Cluster({ diskReserveBytes: RESERVE_BYTES, diskCheckIntervalMs: 100 });
     await cluster.pass(1_000, () => {
       for (const node of cluster.nodes) node.start();
@@ -129,3 +129,35 @@ it.each([
     expect((await cluster.meta.range({ prefix: 'journal/tombstones/' })).kvs).toEqual([]);
   },
 );
+
+it.each([[[1, 2, 3]], [[2, 3]]])('deletions empty the full disks of nodes %j, and appends resume', async (full) => {
+  const cluster = await Cluster.start('compact');
+  const { storage } = lifeOf(cluster.nodes[0]);
+  const outcomeOf = (...append: Parameters<typeof storage.append>) =>
+    cluster.pass(1_000, () =>
+      storage.append(...append).then(
+        () => 'stored',
+        ({ code }: StorageError) => code,
+      ),
+    );
+  const keys = Array.from({ length: 10 }, (_, n) => `key ${n}`);
+  const values = keys.map((key) => ({ key, payload: Buffer.alloc(RESERVE_BYTES / 10) }));
+  const producer = { id: 'test', epoch: 1, sequence: 0 };
+  expect(await outcomeOf(SHARD, values, { producer })).toBe('stored');
+  await cluster.pass(11_000, () => {}); // until the records are in their segment files
+  await cluster.pass(5_000, async () => {
+    for (const node of cluster.nodes.filter(({ id }) => full.includes(id))) {
+      for (const { flusher } of lifeOf(node).engine.disks.all) await flusher.shrinkWal();
+      for (const { disk } of node.disks) disk.capacityBytes = disk.usedBytes + 0.9 * RESERVE_BYTES;
+    }
+  });
+
+  const value = [{ key: 'new', payload: Buffer.from('a') }];
+  expect(await outcomeOf(SHARD, value)).toBe('DISK_FULL');
+  expect(await outcomeOf(SHARD, values, { producer })).toBe('stored'); // a retry
+  expect(await outcomeOf(SHARD, value, { priority: 'reclaim' })).toBe('stored');
+  const tombstones = keys.map((key) => ({ key, payload: Buffer.alloc(0) }));
+  expect(await outcomeOf(SHARD, tombstones)).toBe('stored');
+  await cluster.pass(15_000, () => {});
+  expect(await outcomeOf(SHARD, value)).toBe('stored');
+});

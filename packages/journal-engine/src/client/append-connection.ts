@@ -24,6 +24,7 @@ import {
   takesDelay,
   takesFeedHints,
   takesIfEnd,
+  takesPriority,
   takesSlices,
   withProgress,
 } from '../transport/call-metadata.js';
@@ -84,6 +85,7 @@ export class AppendConnection {
   #supportsIfEnd = false;
   #supportsHints = false;
   #supportsDelay = false;
+  #supportsPriority = false;
   #supportsSlices = false;
   /** The message whose slices are being written. */
   #sliced: Buffer | undefined;
@@ -144,6 +146,7 @@ export class AppendConnection {
     assert(!this.#outgoing.has(group), 'a group is queued once');
     if (!this.#supportsHints) group.hints = undefined;
     if (!this.#supportsDelay) group.delayMs = 0;
+    if (!this.#supportsPriority) group.priority = undefined;
     const bytes = group.framedBytes;
     this.#outgoing.set(group, { queue, group, attempt: group.attempt, bytes });
     this.#outgoingBytes += bytes;
@@ -187,11 +190,13 @@ export class AppendConnection {
     this.#supportsHints = false;
     this.#supportsSlices = false;
     this.#supportsDelay = false;
+    this.#supportsPriority = false;
     call.on('metadata', (abilities) => {
       this.#supportsIfEnd = takesIfEnd(abilities);
       this.#supportsHints = takesFeedHints(abilities);
       this.#supportsSlices = takesSlices(abilities);
       this.#supportsDelay = takesDelay(abilities);
+      this.#supportsPriority = takesPriority(abilities);
     });
     return call;
   }

@@ -7,6 +7,7 @@ import type {
   Producer,
   StorageError,
 } from '@robustmq/storage-adapter';
+import { freesSpace } from '@robustmq/storage-adapter/internal';
 import { framedBytes, hintBytes, type RangeHint } from '../transport/append-frame.js';
 
 /** Maximum group size. The journal stores a group atomically, and the client buffers it until it is acknowledged. */
@@ -37,6 +38,8 @@ export class ShardAppendBatch {
   #hintBytes = 0;
   /** How long the writer may hold the group: the shortest delay of its appends. */
   delayMs = 0;
+  /** `reclaim` if all its appends free space. */
+  priority: AppendOptions['priority'] = 'reclaim';
   recordCount = 0;
   recordBytes = 0;
   /** `written`: the group may have reached a journal node. */
@@ -66,10 +69,11 @@ export class ShardAppendBatch {
     return this.recordCount + recordCount <= GROUP_RECORDS_MAX && this.recordBytes + recordBytes <= GROUP_BYTES_MAX;
   }
 
-  add(append: WaitingAppend, recordBytes: number, { feedHints = [], delayMs = 0 }: AppendOptions = {}): void {
+  add(append: WaitingAppend, recordBytes: number, { feedHints = [], delayMs = 0, priority }: AppendOptions = {}): void {
     const isFree = this.origin === 'gathered' ? this.producer === undefined : this.appends.length === 0;
     assert(isFree, 'a group does not grow after it has a sequence');
     this.delayMs = this.appends.length === 0 ? delayMs : Math.min(this.delayMs, delayMs);
+    if (!freesSpace({ priority, records: append.records })) this.priority = undefined;
     this.appends.push(append);
     const from = this.recordCount;
     this.recordCount += append.records.length;

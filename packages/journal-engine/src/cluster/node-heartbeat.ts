@@ -48,6 +48,8 @@ export interface NodeHeartbeatDeps {
   readonly convertShards: (replicationFactor: number) => Promise<void>;
   /** Resigns from the shards that another node has taken over. */
   readonly resignOvertaken: () => Promise<void>;
+  /** Called in each round, once the list of nodes is current. */
+  readonly onRound?: () => void;
 }
 
 /** Lease renewals per TTL. The lease survives two lost renewals. */
@@ -251,6 +253,7 @@ export class NodeHeartbeat {
     const { audits } = this.#lastRead;
     if (this.#stopped) return; // stopped during the reads
     this.#fullNodes.update(this.#deps.directory.known);
+    this.#deps.onRound?.();
     const isMaintenanceDue = this.#rounds % ROUNDS_BETWEEN_REMOVALS === 0;
     // A follower that kept deleted segments until then could fill its disk while the writer has space.
     if (isMaintenanceDue || this.#hasNewTombstones) this.#removeTombstoned();
@@ -259,10 +262,11 @@ export class NodeHeartbeat {
     this.#inBackground('the check for incomplete replicas', () => this.#deps.replicas.closeIncomplete());
     this.#applyPolicy();
     const ownId = this.#options.nodeId;
-    const drains = this.#deps.directory.known.some(({ replica, mode }) => replica.node === ownId && mode === 'drains');
+    const own = this.#deps.directory.known.filter(({ replica }) => replica.node === ownId);
     // Sweep a draining node more often. If a file is left on its disk, the node cannot start again once it has been
-    // unregistered.
-    if (this.#rounds % (drains ? ROUNDS_BETWEEN_REMOVALS : ROUNDS_BETWEEN_SWEEPS) === 0)
+    // unregistered. A full disk holds the beginnings of segments that were closed without it, which get no tombstones.
+    const isUrgent = own.some(({ mode, full, hangs }) => mode === 'drains' || (full && !hangs));
+    if (this.#rounds % (isUrgent ? ROUNDS_BETWEEN_REMOVALS : ROUNDS_BETWEEN_SWEEPS) === 0)
       this.#inBackground('sweep', () => this.#deps.removal.sweep());
     this.#audits = audits && this.#renewal === 'works';
     if (this.#audits) this.#inBackground('audit', () => this.#audit());

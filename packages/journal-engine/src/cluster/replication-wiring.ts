@@ -63,6 +63,8 @@ export interface NodeReplicationDeps {
   readonly closed: (handle: ShardHandle) => void;
   /** Starts a repair of the corrupt replicas of closed segments. */
   readonly startRepair: () => void;
+  /** Called at each heartbeat, when the list of nodes is current. */
+  readonly onHeartbeat: () => void;
 }
 
 export class NodeReplication {
@@ -166,6 +168,7 @@ export class NodeReplication {
       removal,
       replicas: this.#supervisor,
       self: () => this.#liveRecord(),
+      onRound: deps.onHeartbeat,
       convertShards: (factor) => converter.run(factor),
       maintainLocalReplicas: () => this.maintainLocalReplicas(),
       resignOvertaken: async () => {

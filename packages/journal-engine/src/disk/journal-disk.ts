@@ -44,6 +44,8 @@ export interface JournalDiskDeps {
   readonly shards: OpenShardHandles;
   /** Called when a peer hits corruption in a segment on this disk. */
   readonly damaged: (segment: Segment) => void;
+  /** Returns whether too few nodes have space for a quorum. */
+  readonly isClusterFull: () => boolean;
 }
 
 export class JournalDisk implements HomeDisk, DiskCapacity {
@@ -61,7 +63,7 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
 
   constructor(options: JournalDiskOptions, opened: OpenDisk, deps: JournalDiskDeps) {
     const { wal, files, state, replica, guard } = opened;
-    const { clock, logger, indexes, transport, shards: all, damaged } = deps;
+    const { clock, logger, indexes, transport, shards: all, damaged, isClusterFull } = deps;
     this.#opened = opened;
     this.#shards = all;
     this.#logger = logger;
@@ -75,6 +77,7 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
       wal,
       state,
       logger,
+      isClusterFull,
       stored: (segment, bytes) => {
         guard.noteAccepted(bytes);
         writer.stored(segment, bytes);

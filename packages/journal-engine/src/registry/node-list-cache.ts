@@ -16,8 +16,10 @@ import {
   type ReplicationPolicy,
 } from '../model/meta-records.js';
 import { type PlacedShard, seedOf } from '../model/open-segment-placement.js';
+import { ackQuorum } from '../model/quorum.js';
 import { newSegmentReplicas } from '../model/replica-count.js';
 import {
+  countNodes,
   countNodesWithContinuePolicy,
   isSameDisk,
   type NodeView,
@@ -86,6 +88,13 @@ export class NodeListCache {
     return newSegmentReplicas(wanted, { disks: this.#known, isRecovered: this.#isRecovered }, without);
   }
 
+  /** Returns whether full disks leave too few live nodes for a quorum. A hung disk does not count as full. */
+  lacksSpaceFor(replicationFactor: number): boolean {
+    if (!this.#known.some(isFull)) return false;
+    const withSpace = this.#known.filter((view) => view.standing === 'live' && !isFull(view));
+    return countNodes(withSpace.map(({ replica }) => replica)) < ackQuorum(this.copiesFor(replicationFactor));
+  }
+
   /** Returns the target replica count of a closed segment for replication factor `wanted`. */
   plannedFor(wanted: number): number {
     return targetReplicaCount(wanted, this.#goingOnAlone);
@@ -136,6 +145,8 @@ export class NodeListCache {
     }
   }
 }
+
+const isFull = ({ standing, full, hangs }: NodeView): boolean => standing === 'live' && full === true && !hangs;
 
 function viewsOf(node: number, record: JournalNodeRecord, live: LiveRecord | undefined): NodeView[] {
   const { mode = 'serves', leftAlone, zone = live?.zone } = record;

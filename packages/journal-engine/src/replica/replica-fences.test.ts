@@ -20,7 +20,7 @@ async function openStore(): Promise<ReplicaStore> {
   const wal = await Wal.open({ directory: '/wal', name: 'journal' }, { disk, clock: new ManualClock() }, () => {});
   const state = new DiskState('/data', nullLogger);
   const options = { indexIntervalBytes: 1024, producersMax: 10, replicaBytesMax: 1024 };
-  return new ReplicaStore(options, { wal, state, logger: nullLogger, stored: () => {} });
+  return new ReplicaStore(options, { wal, state, logger: nullLogger, isClusterFull: () => false, stored: () => {} });
 }
 
 function pushTo(store: ReplicaStore, position = 0): Promise<PushReply> {

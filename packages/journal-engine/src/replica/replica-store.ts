@@ -11,6 +11,8 @@
 //     re-created.
 //   - A partial replica does not vote, and accepts nothing from the segment's writer, whose fence it may have lost.
 //   - Accepted bytes that are not yet durable are bounded. Beyond the bound, appends are rejected rather than queued.
+//   - A full disk accepts batches into its reserve only while no quorum has space. Writers then admit only the appends
+//     that free space. Otherwise the other replicas form the quorum, and the reserve is kept for that case.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -33,6 +35,8 @@ export interface ReplicaStoreDeps {
   readonly wal: Wal;
   readonly state: DiskState;
   readonly logger: Logger;
+  /** Returns whether too few nodes have space for a quorum. */
+  readonly isClusterFull: () => boolean;
   /** Called when a batch is durable and ready to be written to its segment file. */
   readonly stored: (segment: Segment, bytes: number) => void;
 }
@@ -255,14 +259,15 @@ export class ReplicaStore {
     }
     if (header.position !== replica.nextPosition || header.baseOffset !== replica.nextOffset) return 'gap';
     if (this.#pendingBytes > 0 && this.#pendingBytes + batch.length > this.#options.replicaBytesMax) return 'busy';
-    if (this.#deps.state.refusal()) return 'busy';
+    const { state, isClusterFull } = this.#deps;
+    if (state.refusal() && (state.reserveRefusal() || !isClusterFull())) return 'busy';
     try {
       const { parts, lastCrc } = walParts(batch);
       const onDurable = (error?: WalError) => {
         this.#pendingBytes -= batch.length;
         assert(this.#pendingBytes >= 0, 'the pending byte count is not negative');
         if (error) {
-          if (error.code !== 'DISK_FULL') this.#deps.state.fail(error);
+          if (error.code !== 'DISK_FULL') state.fail(error);
           replica.takeBack();
           return lost();
         }

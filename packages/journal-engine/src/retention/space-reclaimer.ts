@@ -19,8 +19,6 @@ import {
 import { BatchCursor } from '../batch/batch-decoder.js';
 import { BATCH_HEADER_BYTES } from '../batch/batch-format.js';
 import type { NodeDiskSet } from '../disk/node-disk-set.js';
-import { ackQuorum } from '../model/quorum.js';
-import { onePerNode } from '../model/replica-placement.js';
 import type { NodeListCache } from '../registry/node-list-cache.js';
 import { countPerTransaction } from '../registry/transaction-builders.js';
 import { readWholeSegment, type WholeSegmentDeps } from '../replica/read-whole-segment.js';
@@ -36,7 +34,7 @@ import type { ShardTrimmer } from './shard-trimmer.js';
 interface SpaceReclaimerDeps extends WholeSegmentDeps {
   readonly clock: Clock;
   readonly disks: NodeDiskSet;
-  readonly directory: Pick<NodeListCache, 'known' | 'copiesFor'>;
+  readonly directory: Pick<NodeListCache, 'known' | 'lacksSpaceFor'>;
   readonly reader: ShardReader;
   readonly roller: SegmentRoller;
   readonly trimmer: ShardTrimmer;
@@ -202,11 +200,7 @@ export class SpaceReclaimer {
   #isFull({ log, registration }: ShardHandle): boolean {
     const { disks, directory } = this.#deps;
     if (disks.next?.isRejecting) return true;
-    const live = log.isReplicated ? directory.known.filter(({ standing }) => standing === 'live') : [];
-    const withSpace = live.filter(({ full, hangs }) => !full || hangs !== undefined);
-    if (withSpace.length === live.length) return false;
-    const { replication = 1 } = registration.current.record;
-    return onePerNode(withSpace).length < ackQuorum(directory.copiesFor(replication));
+    return log.isReplicated && directory.lacksSpaceFor(registration.current.record.replication ?? 1);
   }
 
   /** Returns the least free space among the nodes that may hold the shard, each of which uses its emptiest disk. */

@@ -188,11 +188,12 @@ export class AppendStream {
   }
 }
 
-function appendTo(storage: ShardStorage, { shard, producer, ifEnd, records }: ReceivedAppend) {
+function appendTo(storage: ShardStorage, { shard, producer, ifEnd, priority, records }: ReceivedAppend) {
   try {
     return storage.append(parseShardId(shard), records, {
       ...(producer === undefined ? {} : { producer }),
       ...(ifEnd === undefined ? {} : { ifEnd: parseOffset(ifEnd) }),
+      ...(priority === undefined ? {} : { priority }),
     });
   } catch (error) {
     return Promise.reject(error);

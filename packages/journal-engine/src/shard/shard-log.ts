@@ -158,14 +158,21 @@ export class ShardLog implements BatchSource {
     return corrections;
   }
 
-  /** The hot path. Never throws; rejects with a StorageError. */
-  append(records: readonly AppendRecord[], { producer, ifEnd, priority }: AppendOptions = {}): Promise<AppendResult> {
+  /**
+   * The hot path. Never throws; rejects with a StorageError. `quorumShortage` is the error for an append that frees no
+   * space, if too few nodes have space for a quorum.
+   */
+  append(
+    records: readonly AppendRecord[],
+    { producer, ifEnd, priority }: AppendOptions = {},
+    quorumShortage?: StorageError,
+  ): Promise<AppendResult> {
     try {
       const bytes = recordBytes(records);
-      // Followers keep their reserve.
-      const kind = !this.isReplicated && freesSpace({ priority, records }) ? 'freesSpace' : 'ordinary';
-      const refusal = this.#refusal() ?? this.#writer.admit(bytes, kind);
-      if (refusal) return Promise.reject(refusal);
+      const kind = freesSpace({ priority, records }) ? 'freesSpace' : 'ordinary';
+      const shortage = kind === 'ordinary' ? quorumShortage : undefined;
+      const refusal = this.#refusal() ?? shortage ?? this.#writer.admit(bytes, kind);
+      if (refusal) return this.#refuse(refusal, producer, records.length);
       if (producer || ifEnd !== undefined) return this.#appendAlone(records, { producer, ifEnd }, bytes);
       const accepted = this.#accept(records, bytes);
       if (this.#gathered.bytes >= this.#options.batchBytes) this.makeBatch();
@@ -368,6 +375,14 @@ export class ShardLog implements BatchSource {
     const accepted = this.#accept(records, bytes);
     this.makeBatch(producer);
     return accepted;
+  }
+
+  /** A retry needs no space. DISK_FULL would tell its producer that the append is not stored. */
+  #refuse(refusal: StorageError, producer: Producer | undefined, count: number): Promise<AppendResult> {
+    const isRetry = refusal.code === 'DISK_FULL' && producer && this.producers.isDuplicate(producer, count);
+    const admission = isRetry ? this.producers.admit(producer, count, this.#nextOffset) : undefined;
+    if (admission?.kind !== 'repeated') return Promise.reject(refusal);
+    return this.commits.repeat(resultOf(admission.firstOffset, count));
   }
 
   /** Rejects once the earlier appends are readable. Otherwise a caller that reads and retries would never yield. */

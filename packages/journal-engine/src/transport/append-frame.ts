@@ -6,7 +6,8 @@
 //     8  u64  ordinal: counts the appends of the stream from 1
 //    16  u16  size of the shard name, then the name
 //        u16  size of the producer id, 0 for no producer; otherwise the id, u32 epoch, u64 sequence (producer-codec.ts)
-//        u32  record count; its three highest bits tell whether ifEnd, feed hints and a delay are present
+//        u32  record count; its three highest bits tell whether ifEnd, feed hints and a delay are present, and the
+//             fourth marks the priority `reclaim`
 //        u64  ifEnd
 //        u32  number of feed hints, each: u64 listener, u64 version, u32 first record, u32 record count,
 //             u32 number of needed records, and a u32 index for each, counted from the first record
@@ -32,7 +33,7 @@ import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { crc32 } from '@robustmq/stdx/crc32';
 import { writeU64 } from '@robustmq/stdx/u64';
-import type { AppendRecord, FeedHint, Producer } from '@robustmq/storage-adapter';
+import type { AppendOptions, AppendRecord, FeedHint, Producer } from '@robustmq/storage-adapter';
 import { encodeProducer, encodeRecords, producerBytes } from '../batch/batch-encoder.js';
 import { fromEncodedProducer } from '../batch/producer-codec.js';
 import { RecordReader } from '../batch/record-reader.js';
@@ -44,6 +45,7 @@ const NO_PRODUCER_BYTES = 2;
 const HAS_IF_END = 0x8000_0000;
 const HAS_HINTS = 0x4000_0000;
 const HAS_DELAY = 0x2000_0000;
+const IS_RECLAIM = 0x1000_0000;
 
 /** A feed hint for the records from `from` to `to`, exclusive. Its indexes count from `from`. */
 export interface RangeHint extends FeedHint {
@@ -57,6 +59,7 @@ export interface FramedAppend {
   readonly ifEnd?: number | undefined;
   readonly hints?: readonly RangeHint[] | undefined;
   readonly delayMs?: number;
+  readonly priority?: AppendOptions['priority'];
   /** The caller's appends that are sent as one. */
   readonly appends: readonly { readonly records: readonly AppendRecord[] }[];
   readonly recordCount: number;
@@ -71,6 +74,7 @@ export interface ReceivedAppend {
   readonly ifEnd: number | undefined;
   readonly hints: readonly RangeHint[] | undefined;
   readonly delayMs: number;
+  readonly priority: AppendOptions['priority'];
   readonly records: readonly AppendRecord[];
   /** The encoded size of the append. */
   readonly bytes: number;
@@ -107,10 +111,10 @@ export function writeAppend(into: Buffer, append: FramedAppend, target: { ordina
   writeU64(into, target.ordinal, start + 8);
   let at = writeName(into, append.shard, start + FIXED_BYTES);
   at = append.producer ? encodeProducer(into, append.producer, at) : into.writeUInt16BE(0, at);
-  const { recordCount, ifEnd, hints, delayMs } = append;
-  assert(recordCount < HAS_DELAY, 'the record count leaves the flag bits free');
+  const { recordCount, ifEnd, hints, delayMs, priority } = append;
+  assert(recordCount < IS_RECLAIM, 'the record count leaves the flag bits free');
   const flags = (ifEnd === undefined ? 0 : HAS_IF_END) + (hints ? HAS_HINTS : 0) + (delayMs ? HAS_DELAY : 0);
-  at = into.writeUInt32BE(flags + recordCount, at);
+  at = into.writeUInt32BE(flags + (priority === 'reclaim' ? IS_RECLAIM : 0) + recordCount, at);
   if (ifEnd !== undefined) {
     writeU64(into, ifEnd, at);
     at += 8;
@@ -186,7 +190,8 @@ function readAppend(frame: Buffer, start: number, end: number): ReceivedAppend {
       : fromEncodedProducer({ id: reader.raw(idBytes).toString(), epoch: reader.u32(), sequence: reader.u64() });
   const counted = reader.u32();
   const ifEnd = counted >= HAS_IF_END ? reader.u64() : undefined;
-  const count = counted % HAS_DELAY;
+  const count = counted % IS_RECLAIM;
+  const priority = counted & IS_RECLAIM ? 'reclaim' : undefined;
   const hints = counted & HAS_HINTS ? readHints(reader, count) : undefined;
   const delayMs = counted & HAS_DELAY ? reader.u8() : 0;
   const found = new RecordReader(frame, start + reader.position, end);
@@ -196,7 +201,7 @@ function readAppend(frame: Buffer, start: number, end: number): ReceivedAppend {
     records.push(key === undefined ? { tags, payload } : { key, tags, payload });
   }
   if (!found.done) throw new RangeError('an append is longer than its records');
-  return { ordinal, shard, producer, ifEnd, hints, delayMs, records, bytes: end - start };
+  return { ordinal, shard, producer, ifEnd, hints, delayMs, priority, records, bytes: end - start };
 }
 
 /** Encodes outcomes into one frame, after `header` reserved bytes. */

@@ -16,6 +16,7 @@ const KEYS = {
   takesIfEnd: 'robustmq-takes-if-end',
   takesFeedHints: 'robustmq-takes-feed-hints',
   takesDelay: 'robustmq-takes-delay',
+  takesPriority: 'robustmq-takes-priority',
   takesSlices: 'robustmq-takes-slices',
   takesProgress: 'robustmq-takes-progress',
 } as const;
@@ -86,6 +87,7 @@ export function appendCapabilities(): Metadata {
   metadata.set(KEYS.takesIfEnd, 'yes');
   metadata.set(KEYS.takesFeedHints, 'yes');
   metadata.set(KEYS.takesDelay, 'yes');
+  metadata.set(KEYS.takesPriority, 'yes');
   return metadata;
 }
 
@@ -120,6 +122,10 @@ export function takesFeedHints(capabilities: Metadata): boolean {
 
 export function takesDelay(capabilities: Metadata): boolean {
   return capabilities.get(KEYS.takesDelay).length > 0;
+}
+
+export function takesPriority(capabilities: Metadata): boolean {
+  return capabilities.get(KEYS.takesPriority).length > 0;
 }
 
 /** Returns the reason to reject a call, if any. The server has already checked the cluster secret. */

@@ -75,7 +75,7 @@ export interface AppendOptions<Position extends number = Offset> {
   readonly ifEnd?: Position;
   /**
    * `reclaim` marks a small record that is needed to delete other records. Redis accepts it even when it is out of
-   * memory. LevelDB, and the journal without replication, let it use half of the disk reserve. Default: none.
+   * memory. LevelDB and the journal let it use half of the disk reserve. Default: none.
    */
   readonly priority?: 'reclaim' | undefined;
   /** The records that listeners of watch() need. Default: each listener needs all. */
