@@ -63,6 +63,15 @@ async function work(
 const fail = (topics?: string[], subscription?: string) => work(ReasonCode.unspecifiedError, topics, subscription);
 const succeed = (subscription?: string) => work(ReasonCode.success, [], subscription);
 
+/** Rejects all appends except those that may use the disk reserve. */
+function fillDisk() {
+  const append = test.storage.append.bind(test.storage);
+  return jest.spyOn(test.storage, 'append').mockImplementation(async (shard, records, options) => {
+    if (options?.priority !== 'reclaim') throw new StorageError('DISK_FULL', 'the disk is full');
+    return await append(shard, records, options);
+  });
+}
+
 it('gives a new queue the defaults of work(), and changes only the given options', async () => {
   await start();
   await done(queues().add('mail', { filter: 'mail/#' }));
@@ -250,15 +259,21 @@ it.each([
 it('does not run a job again after a crash on a full disk, although its dead letter was not stored', async () => {
   await start();
   await done(test.broker.publish({ topicName: 'jobs/0', payload: '', qos: 1 }));
-  const append = test.storage.append.bind(test.storage);
-  const full = jest.spyOn(test.storage, 'append').mockImplementation(async (shard, records, options) => {
-    if (options?.priority !== 'reclaim') throw new StorageError('DISK_FULL', 'the disk is full');
-    return await append(shard, records, options);
-  });
+  const full = fillDisk();
   expect(await fail()).toEqual(['jobs/0']);
   await test.kill();
   full.mockRestore();
   expect([await work(ReasonCode.success), await deadTopics()]).toEqual([[], ['jobs/0']]);
+});
+
+it('retries and dismisses dead letters on a full disk', async () => {
+  await start();
+  await fail(jobs(2));
+  fillDisk();
+  await done(queues().retry('q', [await idOf(0)]));
+  expect(await succeed()).toEqual(['jobs/0']);
+  await done(queues().dismiss('q', 'all'));
+  expect(await done(queues().get('q'))).toMatchObject({ deadLetters: 0, jobs: { waiting: 0 } });
 });
 
 it('refuses a selection that could be mistaken for all, and an unknown queue', async () => {

@@ -134,7 +134,8 @@ export class DeadLetterShard {
   }
 
   requestRetry(queue: string, entries: readonly LetterEntry[]): Promise<void> {
-    return this.#append(entries.map(({ id }) => ({ key: `retry/${queue}/${id}`, payload: REQUESTED })));
+    const requests = entries.map(({ id }) => ({ key: `retry/${queue}/${id}`, payload: REQUESTED }));
+    return this.#append(requests, 'reclaim'); // a job that succeeds deletes its dead letter
   }
 
   remove(queue: string, entries: readonly LetterEntry[]): Promise<void> {
