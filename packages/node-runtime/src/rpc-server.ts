@@ -175,7 +175,7 @@ class MountableServer implements RpcServer {
       });
     });
     acceptBulkTransfers(this.#server, this.#clock);
-    if (rawMethod) serveRaw(this.#server, rawMethod, secretsOf(this.#options));
+    if (rawMethod) serveRaw(this.#server, rawMethod, { clock: this.#clock, secrets: secretsOf(this.#options) });
     this.#destroySockets = trackAcceptedSockets(bind.host, this.#port);
     this.#log.debug({ address: formatAddress(this.address) }, 'gRPC server is listening');
   }

@@ -1,6 +1,8 @@
 // The links between two brokers, over real sockets.
 
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { type AddressInfo, connect as connectTo, createServer, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { BrokerPort, type ClientTransport } from '@robustmq/mqtt-broker';
 import type { BrokerAddresses } from '@robustmq/mqtt-broker/internal';
@@ -9,6 +11,7 @@ import { BrokerStreamServer } from '@robustmq/node-runtime/internal/broker-strea
 import { loadClusterTls } from '@robustmq/node-runtime/tls';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
+import { until } from '@robustmq/stdx/internal/waits';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { BrokerLinks } from '../src/broker-links/broker-links.js';
 import { GrpcTransport } from '../src/broker-links/grpc-transport.js';
@@ -56,6 +59,26 @@ function read(transport: ClientTransport, length = Number.POSITIVE_INFINITY): Pr
   });
 }
 
+/** Forwards one connection. `upstream` is its socket to the target. */
+async function proxyTo(target: string) {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const upstream = once(server, 'connection').then(([client]: Socket[]) => {
+    const socket = connectTo(Number(target.split(':')[1]), '127.0.0.1').on('error', () => {});
+    client
+      ?.on('error', () => {})
+      .pipe(socket)
+      .pipe(client);
+    cleanups.push(
+      () => socket.destroy(),
+      () => client?.destroy(),
+    );
+    return socket;
+  });
+  cleanups.push(() => server.close());
+  return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, upstream };
+}
+
 describe.each([
   ['in plaintext', []],
   ['with TLS', ['grpc.tls.from_secret=true']],
@@ -85,6 +108,33 @@ describe.each([
     const closing = Promise.all(ends.map((end) => read(end)));
     ends[index]?.destroy();
     expect((await closing).map(String)).toEqual(['', '']);
+  });
+
+  it('closes the connection if the accepting end is destroyed while the network takes none of its backlog', async () => {
+    const [one, other] = [await startBroker(set), await startBroker(set)];
+    const network = await proxyTo(other.both.grpc?.address ?? '');
+    const grpc = other.both.grpc && { ...other.both.grpc, address: network.address };
+    const receiver = (await one.dial({ ...other.onlyGrpc, grpc })) as ClientTransport;
+    const sender = await other.accepted;
+    const upstream = await network.upstream;
+    upstream.unpipe().pause();
+    void read(sender);
+    sender.write(Buffer.alloc(32 * MiB));
+    let unsentBytes = 0;
+    const isStalled = () => {
+      const before = unsentBytes;
+      unsentBytes = sender.unsentBytes;
+      return unsentBytes === before;
+    };
+    await until(isStalled, { intervalMs: 200 });
+
+    sender.destroy();
+    const isReset = () => {
+      receiver.write(Buffer.from('a heartbeat'));
+      return upstream.destroyed;
+    };
+    await until(isReset);
+    receiver.destroy();
   });
 
   it('reports progress before a large message is complete', async () => {

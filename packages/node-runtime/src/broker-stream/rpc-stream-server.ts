@@ -3,7 +3,7 @@
 // elsewhere.
 
 import { randomUUID } from 'node:crypto';
-import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
+import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import { status } from '@grpc/grpc-js';
 import { BrokerLinkServiceService } from '../gen/robustmq/node/v1/broker_link.js';
 import { type BrokerStream, endedProof, INSTANCE_HEADER, MessageSplitter, prefixed } from './stream-messages.js';
@@ -34,7 +34,7 @@ export class BrokerStreamServer {
     this.#running.delete(instance);
   }
 
-  handle(call: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+  handle(call: ServerHttp2Stream, headers: IncomingHttpHeaders, reset: () => void): void {
     call.on('error', () => {}); // it also closes
     if (!isOpen(call)) return;
     const instance = String(headers[INSTANCE_HEADER]);
@@ -48,7 +48,7 @@ export class BrokerStreamServer {
     const frames = Buffer.alloc(0);
     const answer = { frames, endedProof: accept ? frames : endedProof(instance, this.#secret) };
     call.write(prefixed([this.service.exchange.responseSerialize(answer)]), () => {
-      if (accept && isOpen(call)) accept(streamOf(call));
+      if (accept && isOpen(call)) accept(streamOf(call, reset));
       else call.resume().end();
     });
   }
@@ -56,13 +56,13 @@ export class BrokerStreamServer {
 
 const isOpen = ({ closed, destroyed }: ServerHttp2Stream): boolean => !closed && !destroyed;
 
-function streamOf(call: ServerHttp2Stream): BrokerStream {
+function streamOf(call: ServerHttp2Stream, reset: () => void): BrokerStream {
   const { remoteAddress: address = '', remotePort: port = 0 } = call.session?.socket ?? {};
   const abort = (): void => {
     call.resume(); // a stream with unread data is never released
     // A reset could overtake the first response, and the caller would conclude that the link does not work.
     if (call.writableLength === 0) call.end();
-    else call.close(constants.NGHTTP2_CANCEL);
+    else reset();
   };
   return { peer: { address, port }, call, splitter: new MessageSplitter(), abort };
 }

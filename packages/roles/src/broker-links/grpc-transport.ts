@@ -122,15 +122,25 @@ export class GrpcTransport implements ClientTransport {
   readonly #onWritten = (error?: Error | null): void => {
     if (error) this.#close(errorMessage(error));
     if (this.#state === 'closed') return;
-    if (this.#clock.now() - this.#writeStartedMs >= SLOW_WRITE_MS) this.#writeBytesMax = WRITE_BYTES_MIN;
-    else if (this.#writingBytes === this.#writeBytesMax)
+    if (this.#clock.now() - this.#writeStartedMs >= SLOW_WRITE_MS) {
+      this.#writeBytesMax = WRITE_BYTES_MIN;
+      // Older releases of Node read only between writes, and only if the event loop polls before the next one.
+      this.#clock.setTimer(1, () => this.#endWrite());
+      return;
+    }
+    if (this.#writingBytes === this.#writeBytesMax)
       this.#writeBytesMax = Math.min(this.#writeBytesMax + WRITE_BYTES_MIN, STREAM_CHUNK_BYTES_MAX);
+    this.#endWrite();
+  };
+
+  #endWrite(): void {
+    if (this.#state === 'closed') return;
     this.pendingBytes -= this.#writingBytes;
     this.#writingBytes = 0;
     if (this.pendingBytes > 0) this.#writeNext();
     else if (this.#state === 'ending') this.#stream.call.end();
     else this.#receiver?.onDrain();
-  };
+  }
 
   #close(cause: string): void {
     if (this.#state === 'closed') return;
