@@ -1,11 +1,14 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Connection } from './connection/connection.js';
 
-/** Moves remote workers between their jobs: each gets no new job, and is disconnected when it runs none. */
+/**
+ * Disconnects remote workers without interrupting their jobs: each gets no new job, and is disconnected when it is
+ * idle.
+ */
 export class WorkerDrain {
   readonly #clock: Clock;
   readonly #disconnect: (worker: Connection) => void;
-  /** With the earliest time at which each is disconnected. */
+  /** The draining workers, each with the earliest time at which it may be disconnected. */
   readonly #workers = new Map<Connection, number>();
 
   constructor(clock: Clock, disconnect: (worker: Connection) => void) {
@@ -22,7 +25,7 @@ export class WorkerDrain {
     return this.#workers.has(connection);
   }
 
-  /** Disconnects the idle workers, and from `deadlineMs` on all. */
+  /** Disconnects the idle workers. From `deadlineMs` on, it also disconnects the busy ones. */
   step(deadlineMs: number): void {
     const nowMs = this.#clock.now();
     for (const [worker, notBeforeMs] of this.#workers) {

@@ -1,12 +1,16 @@
-// The access rules of a broker whose new rules depend on settings that await a restart or a confirmation. Pure.
+// Computes the access rules that apply between a reload and the restart or confirmation that completes it. A reload can
+// change the rules at once, but not the logins that the new rules may depend on, such as a new JWT claim. Until then,
+// some verdicts of the new rules are unknown. This file has no side effects.
 //
 // Invariants:
 //   - What the new settings deny for certain is denied at once, and what they allow for certain is allowed at once.
 //   - Everything else keeps its verdict. So nothing is granted that both settings deny, or denied that both allow.
-//   - A client that has a name is judged by its present login, so that no denial waits for a change of the logins.
+//   - A client with a username is judged by its current login, so that no denial has to wait for the new login
+//     settings.
 //
-// `rules` allow all that the new settings may allow; for anonymous clients, the lists with `replacesRulesFor` add to that.
-// One of the other `bounds` must agree: the old rules, or those of the new rules that are certain.
+// A request is checked twice. First, `rules` must allow it: they allow everything that the new settings might allow.
+// (For anonymous clients, the entries of `bounds` with `replacesRulesFor` allow more.) Second, one of the other
+// `bounds` must allow it: either the old rules, or those new rules whose verdict is already certain.
 
 import { isDeepStrictEqual } from 'node:util';
 import { type AclRule, claimsIn, parseConfiguredRule, widenRule } from './acl-rule.js';
@@ -16,7 +20,7 @@ import type { ConfiguredRules } from './peer-access.js';
 /** Each change before the restart adds a list that requests are checked against. Beyond this, the oldest is dropped. */
 const CHANGES_MAX = 32;
 
-/** @internal What the broker does not have until its restart, or until a confirmation. */
+/** @internal The parts of the new settings that take effect only after a restart or a confirmation. */
 export interface PendingAccess {
   readonly claims: readonly string[];
   /** Whether clients may get other usernames. */
@@ -75,7 +79,10 @@ export function interimRules(old: RuleBound, next: ConfiguredRules, pending: Pen
 
 const placeholdersOf = (claims: readonly string[]): string[] => claims.map((name) => `claim.${name}`);
 
-/** Widens the rules with this permission over some placeholders, and drops the other rules that use some. */
+/**
+ * Resolves unknown placeholders in favor of `permission`. In rules with that permission, the `widened` placeholders
+ * match anything. Rules with the opposite permission are dropped if they use a `dropped` placeholder.
+ */
 function favoring(
   permission: AclRule['permission'],
   rules: readonly AclRule[],

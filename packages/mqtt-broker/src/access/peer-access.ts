@@ -1,7 +1,8 @@
-// Tells whether another broker would keep what the access settings of this one deny. Each broker of a server may read
-// its own file. While those differ, a denial refuses the client, and deletes nothing. The same holds for an
-// anonymous client that this broker may know by name after its restart. A denial by rules that all brokers share is final,
-// unless a differing setting changes what those rules decide.
+// Decides whether a denial may delete data. Each broker of a cluster may read its own configuration file, so another
+// broker may allow what this one denies. Such a denial is "contested": the client is refused, but its subscription and
+// messages are kept. The same applies to an anonymous client that may get a username from a login that awaits this
+// broker's restart. A denial by rules that all brokers share is final, unless a differing setting changes what those
+// rules decide.
 
 import { covers, overlaps } from '../protocol/topic-filter.js';
 import { type Acl, type AclDefault, plainNamesOf } from './acl.js';
@@ -14,7 +15,7 @@ export interface ConfiguredRules {
 }
 
 /**
- * @internal A difference because of which a broker with the same rules may allow more:
+ * @internal A difference in the settings that can make another broker allow more, even with the same rules:
  *   - `names`: it may know a client by another name.
  *   - `logins`: it may know an anonymous client by name, or get other rules and claims for a login that has some.
  *   - `loginRules`: it may take rules from a login that has none here.
@@ -38,7 +39,7 @@ export const NO_DIFFERENCES: AccessDifferences = { rules: [], hasOthers: false }
 
 interface PeerAcl {
   readonly acl: Acl;
-  /** The rules because of which the peer may allow more: its additional allow rules, and the deny rules that it lacks. */
+  /** The rules that can make the peer allow more: its additional allow rules, and the deny rules that it lacks. */
   readonly widening: readonly AclRule[];
 }
 
@@ -46,7 +47,7 @@ export class PeerAccess {
   readonly #own: Acl;
   #differences = NO_DIFFERENCES;
   #peers: readonly PeerAcl[] = [];
-  /** What an anonymous client could read before, and what it may read once it has a name. */
+  /** While a first login awaits a restart: the earlier rules, and the new rules as they would apply to any user. */
   #aroundLogin: readonly PeerAcl[] | undefined;
 
   constructor(own: Acl) {

@@ -13,7 +13,7 @@ export class SizeLimitDetector {
   readonly #log: Pick<BacklogDeps, 'storage' | 'ids' | 'shards'>;
   readonly #checking = new Set<number>();
   #listener: ((shard: FullShard) => void) | undefined;
-  /** What was detected during the startup. */
+  /** A detection from before the listener was set, during startup. */
   #unreported: FullShard | undefined;
 
   constructor(log: Pick<BacklogDeps, 'storage' | 'ids' | 'shards'>) {
@@ -27,7 +27,9 @@ export class SizeLimitDetector {
     this.#unreported = undefined;
   }
 
-  /** Called when a queue has lost messages of this shard. A stream has a limit of its own. */
+  /**
+   * Called when a queue has lost messages of this shard. Ignores the shards of streams, which have a separate limit.
+   */
   check(shard: number): void {
     const { storage, ids, shards } = this.#log;
     if (!shards.trimmed.has(shard) || this.#checking.has(shard)) return;

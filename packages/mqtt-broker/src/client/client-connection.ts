@@ -190,7 +190,7 @@ export class ClientConnection<Failure extends Error> implements ClientPacketHand
       this.ping(() => {});
       this.keepAlive(seconds);
     };
-    // After a pause of this process, the bytes that have arrived are read first.
+    // If this process was blocked, data may be waiting in the socket. Read it before declaring a timeout.
     this.#keepAlive = this.#clock.setTimer((seconds * 1000 * 3) / 4, () =>
       this.#hasReceived ? check() : this.#clock.setImmediate(check),
     );

@@ -2,7 +2,7 @@
 //
 //   - Workers have their own connections, so a quota that delays a PUBLISH delays no acknowledgement of a job.
 //   - A lost connection fails all pending messages, including the unsent ones, which would otherwise overtake the rest.
-//   - They are sent again only if the server's DISCONNECT says that it has stored none of them.
+//   - Pending messages are sent again only if the server's DISCONNECT says that it has stored none of them.
 
 import { randomBytes } from 'node:crypto';
 import type { Backoff } from '@robustmq/stdx/backoff';
@@ -19,16 +19,16 @@ import { hasUserProperty, PUBLISHER_PROPERTY, UNSTORED_PROPERTY } from '../proto
 import { KEEP_ALIVE_SECONDS, refusal, type ServerConnection, type ServerConnector } from './server-connector.js';
 
 const PENDING_MAX = { messages: 1_000_000, bytes: 512 * MiB };
-/** The last packet id belongs to the connection's other requests. */
+/** Packet id 65,535 is reserved for SUBSCRIBE and UNSUBSCRIBE. */
 const PACKET_ID_MAX = 65_534;
-/** Outlasts the failover of a cluster. */
+/** Longer than the failover of a cluster. */
 const RECONNECT_MS_MAX = 30_000;
 /** A password function may return its cached token for some seconds after the server regards it as expired. */
 const REFUSED_MS_MAX = 10_000;
-/** Outlasts the longest delay by a quota, which is half the keep alive. */
+/** How long to wait for an acknowledgement. Longer than a quota can delay a message, which is half the keep alive. */
 const STALL_MS_MAX = 40_000;
 
-/** How many connections in a row may end with that DISCONNECT before any message is answered. */
+/** How often in a row the pending messages are sent again on a new connection without any being acknowledged. */
 const RESENDS_MAX = 20;
 
 interface PublisherDeps {
@@ -49,7 +49,7 @@ export class Publisher {
   readonly #clientId = `publisher-${randomBytes(8).toString('hex')}`;
   readonly #unsent = new BoundedQueue<Pending>(PENDING_MAX.messages);
   readonly #inflight = new Map<number, Pending>();
-  /** The messages that precede `#unsent` on the next connection, last first. */
+  /** Unacknowledged messages of a lost connection, in reverse order. They are sent before `#unsent`. */
   #returned: Pending[] = [];
   #resends = 0;
   /** Aborts the attempts to connect. */
@@ -69,7 +69,7 @@ export class Publisher {
   }
 
   async connect(): Promise<void> {
-    this.#connecting = new AbortController(); // a socket keeps its listener
+    this.#connecting = new AbortController(); // a new one each time, because sockets never remove their abort listeners
     const { connection, connack } = await this.#deps.connector.open({
       clientId: this.#clientId,
       pingSeconds: KEEP_ALIVE_SECONDS,
@@ -77,7 +77,8 @@ export class Publisher {
       signal: this.#connecting.signal,
       events: {
         onPublish: ({ qos, packetId }) => {
-          if (qos === 1 && typeof this.#link === 'object') this.#link.connection.acknowledge(packetId); // of an automatic subscription
+          // The server may have subscribed this client automatically.
+          if (qos === 1 && typeof this.#link === 'object') this.#link.connection.acknowledge(packetId);
         },
         onPuback: (packetId, reasonCode, properties) => this.#onPuback(packetId, reasonCode, properties),
         onClosed: (why, properties) => this.#onClosed(why, properties),
@@ -165,7 +166,7 @@ export class Publisher {
     );
   }
 
-  /** A server that answers pings may still store nothing. */
+  /** Closes the connection if acknowledgements stop, because a server that answers pings may still store nothing. */
   #watch(connection: ServerConnection): void {
     if (this.#stallTimer !== undefined || this.#isIdle) return;
     const { clock } = this.#deps;
@@ -173,7 +174,8 @@ export class Publisher {
     const dueMs = this.#progressAtMs + STALL_MS_MAX;
     this.#stallTimer = clock.setTimer(Math.max(0, remainingMs()), () => {
       this.#stallTimer = undefined;
-      if (isLate(clock, dueMs)) this.#progressAtMs = clock.now(); // this process has neither written nor read
+      // A late timer means that this process was blocked, not the server.
+      if (isLate(clock, dueMs)) this.#progressAtMs = clock.now();
       if (this.#isIdle || remainingMs() > 0) this.#watch(connection);
       else connection.close(`the server acknowledged nothing for ${STALL_MS_MAX / 1000} seconds`);
     });

@@ -26,7 +26,7 @@ import type { Membership, QueueHost, QueueName } from '../workers/worker.js';
 import type { RenewalEvents } from './renew-login.js';
 import { refusal, type ServerConnection, type ServerConnector } from './server-connector.js';
 
-/** A broker that has vanished is noticed within 1.5 times this. */
+/** The ping interval. An unreachable broker is noticed within 1.5 intervals. */
 const PING_SECONDS = 12;
 const TOKEN_NOT_RENEWED =
   "the renewal of a worker's token has gained no time, and its expiry aborts the running jobs: let the password function fetch a new token a minute before the cached one expires";
@@ -148,7 +148,7 @@ class RemoteMembership implements Membership {
     if (this.#state !== 'ended') this.#state = 'leaving';
   }
 
-  /** Aborts first, so that no job runs twice without a signal. */
+  /** Aborts the running jobs before it disconnects, so that a handler is signalled before its job is redelivered. */
   evict(_cause: unknown, text: string): void {
     if (this.#state === 'ended') return;
     const reason = this.#abort(text);
@@ -211,7 +211,10 @@ class RemoteMembership implements Membership {
   }
 }
 
-/** An earlier release would send jobs before its SUBACK, and count their return against them. */
+/**
+ * Refuses a server without the worker protocol. It would send jobs before its SUBACK, and count each returned job as a
+ * failed attempt.
+ */
 function checkConnack({ properties }: ConnackPacket): void {
   if (hasUserProperty(properties, WORKER_PROPERTY)) return;
   throw new MqttError(

@@ -3,12 +3,15 @@ import { pause } from '@robustmq/stdx/pause';
 import type { Properties } from '../protocol/packets.js';
 import { EXPIRES_IN_MS, RENEWAL_INTERVAL_MS_MIN, userProperty } from '../protocol/worker-protocol.js';
 
-/** A password function may return its cached token for as long as this much time is left for another attempt. */
+/**
+ * With less time than this left after a renewal, `onExpiring` is called. Until then, a cached token is harmless,
+ * because there is time for another attempt.
+ */
 const LAST_CHANCE_MS = 4 * RENEWAL_INTERVAL_MS_MIN;
 
 export interface RenewalEvents {
   readonly onFailure: (error: unknown) => void;
-  /** Called when a renewal has gained no time, and the login is about to expire. */
+  /** Called when a renewal has not extended the login, which is about to expire. */
   readonly onExpiring: () => void;
 }
 

@@ -44,7 +44,7 @@ export interface Opened {
   readonly connack: ConnackPacket;
 }
 
-/** The server allows half as much again, which is how long a handler may block the event loop. */
+/** The server disconnects after 1.5 times this, which is therefore how long a handler may block the event loop. */
 export const KEEP_ALIVE_SECONDS = 60;
 const CREDENTIALS_MS_MAX = 30_000;
 const PEM_OPTIONS = ['ca', 'cert', 'key'] as const;
@@ -93,13 +93,13 @@ export class ServerConnector {
     this.#network = network;
   }
 
-  /** Whether a refused password may be followed by another. */
+  /** Whether a retry after a refused login may use a different password. */
   get hasPasswordFunction(): boolean {
     return typeof this.#options.password === 'function';
   }
 
   open(request: Request): Promise<Opened> {
-    setMaxListeners(0, request.signal); // a few for each address
+    setMaxListeners(0, request.signal); // each address adds a few abort listeners
     const attempt = (url: URL): Promise<Opened> =>
       this.#openAt(url, request).catch((error: unknown) => {
         if (!request.signal.aborted) this.#demote(url);
@@ -108,7 +108,7 @@ export class ServerConnector {
     const addresses = Array.from(this.#urls, (url) => [url.href, url] as const);
     const opened = tryEachAddress(addresses, attempt, (errors, message) => {
       const known = errors.filter((error) => error instanceof MqttError);
-      // A server's answer says more than an address that is down.
+      // Prefer a server's refusal as the cause: it is more informative than an unreachable address.
       const cause = known.find(({ code }) => code !== 'CONNECTION_CLOSED') ?? known[0];
       const names = addresses.map(([name]) => name).join(', ');
       const options = { cause: cause ?? errors[0], ...(cause && { reasonCode: cause.reasonCode }) };
@@ -217,7 +217,7 @@ function parseUrl(text: string, hasTls: boolean): URL {
   return url;
 }
 
-/** Node ignores a `ca` that is a file name. */
+/** Rejects a file name in place of PEM text, which Node would silently ignore in `ca`. */
 function checkedTls(tls: ConnectionOptions | undefined): ConnectionOptions | undefined {
   if (tls === undefined) return undefined;
   check.object('tls', tls);

@@ -1,8 +1,9 @@
 // Pauses the publishers that send faster than one peer receives.
 //
 // Invariants:
-//   - While the link moves, the unconfirmed frames stay near its send window. Heartbeats are queued in order with them,
-//     because a response must prove that the peer has what was sent earlier. So they too wait only briefly.
+//   - While the link makes progress, the size of the unconfirmed frames stays near its send window. This also keeps
+//     heartbeats from waiting long. They are queued behind the other frames, because a response must prove that the
+//     peer has everything sent earlier.
 //   - A message counts from its arrival, even if it is stored first. Otherwise all publishers would resume together,
 //     and their messages would reach the link at once.
 //   - Messages that wait for storage pause only publishers of such messages, so that slow storage delays no others.
@@ -50,7 +51,7 @@ export class PeerBackpressure {
     return this.#largeReservations > 0 || (this.isPausing && this.window.isNarrow);
   }
 
-  /** Whether a narrow link has a good part of its window in flight. */
+  /** Whether the link is slow, and has at least a quarter of its send window in flight. */
   get isSaturated(): boolean {
     return this.window.isNarrow && this.#sent.bytes >= this.window.bytes / 4;
   }
@@ -108,7 +109,8 @@ export class PeerBackpressure {
     const { bytes, isNarrow } = this.window;
     const sentBytesMax = this.#progress === 'moving' ? Math.min(bytes, this.#bytesMax) : this.#bytesMax;
     this.#sent.setBytesMax(sentBytesMax);
-    // On a fast link, the window would limit the appends in flight instead.
+    // Only a slow link applies its window to messages that wait for storage. On a fast link, that would throttle the
+    // appends.
     this.#accepted.setBytesMax(isNarrow ? sentBytesMax : this.#bytesMax);
   }
 }

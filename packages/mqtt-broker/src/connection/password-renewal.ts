@@ -31,7 +31,7 @@ export class PasswordRenewal {
     this.#renew = renew;
   }
 
-  /** For CONNACK and AUTH. */
+  /** The properties for CONNACK and AUTH, which tell the worker when its login expires. */
   get properties(): Properties {
     const ms = this.#renew && this.#owner.expiresInMs;
     return {

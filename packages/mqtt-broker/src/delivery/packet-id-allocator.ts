@@ -3,8 +3,9 @@
 //
 // Invariants:
 //   - An id in use is never allocated again. [MQTT-2.2.1-3]
-//   - A session cycles through one range of ids. While its client is connected, its record names the next range, so a
-//     crash needs no write to abandon the ids in flight. The first range follows the last.
+//   - A session cycles through one range of ids. While its client is connected, the stored session record already names
+//     the next range. After a crash, the session therefore avoids the ids that were in flight, without a write per
+//     message. After the last range, it wraps around to the first.
 //   - A released id is not allocated for the next REUSE_DISTANCE messages, unless no other is free.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -16,7 +17,10 @@ const RANGE_SIZE_MIN = 4096;
 /** A bridge forwards a message under its local id, and needs the largest for SUBSCRIBE. */
 const LAST_CYCLED_ID = LARGEST_PACKET_ID - 1;
 
-/** A power of two that exceeds the ids of release 0.8, with room for the window and the recently released ids. */
+/**
+ * Returns the number of ids in a range: a power of two with room for the send window and the recently released ids. The
+ * minimum exceeds every id that release 0.8 used.
+ */
 export function rangeSizeFor(inflightMax: number): number {
   let size = RANGE_SIZE_MIN;
   while (size < 2 * (inflightMax + REUSE_DISTANCE) && size < LARGEST_PACKET_ID) size *= 2;
@@ -87,7 +91,10 @@ export class PacketIdAllocator {
     return true;
   }
 
-  /** The largest window, or the restored messages of a larger one, can fill the range. */
+  /**
+   * Searches outside the range. The range can be full with the largest send window, or with messages restored from a
+   * session that had a larger window.
+   */
   #anyFree(): number {
     assert(this.#inUse.size < LARGEST_PACKET_ID, 'a packet id must be free');
     let packetId = this.#next;

@@ -6,7 +6,10 @@ import { OffsetSets } from '../log/offset-sets.js';
 import { toLoggedPosition } from './qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
 
-/** Per shard. Only an unacknowledged QoS 1 message holds a cursor back this far; a crash may then repeat the rest. */
+/**
+ * The limit per shard. It is reached only if an unacknowledged QoS 1 message holds the cursor back. After a crash, the
+ * messages beyond the limit may be sent again.
+ */
 const UNCOMMITTED_MAX = 65_536;
 
 export class ReplayedOffsets {

@@ -1,5 +1,5 @@
-// What a graceful shutdown or a migration saves of a session's outbound messages, in addition to its QoS 2 state. It is
-// true until the client connects again.
+// What a graceful shutdown or a migration saves of a session's outbound messages, in addition to its QoS 2 state. It
+// stays valid until the client connects again.
 
 import type { StoredAt } from '../log/message-position.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
@@ -24,7 +24,9 @@ export interface SavedInflight {
   readonly nextPacketId: number;
   /** Ids without a saved message that the client may still acknowledge. */
   readonly skippedIds: readonly number[];
-  /** By shard. Every earlier message of the plain subscriptions is in flight or settled. */
+  /**
+   * The first unread offset of each shard. Every earlier message of the plain subscriptions is in flight or settled.
+   */
   readonly firstUnread: readonly number[];
   readonly deliveries: readonly SavedDelivery[];
   /** The ids of the QoS 1 and 2 messages, in the order of their resends. */

@@ -1,7 +1,8 @@
 // Charges the messages of one connection to its accounts.
 //
-//   - A message waits for the debt of the messages before it, and is charged at once. The connections of an account
-//     therefore take turns, and a new connection gains nothing. For large messages, see large-message-debt.ts.
+//   - A message is charged at once, even if that overdraws the account. It waits only until the debt of earlier
+//     messages is repaid. The connections of an account therefore take turns, and a new connection gains nothing. For
+//     large messages, see large-message-debt.ts.
 //   - A message that does not fit into `stored_per_day` is refused. So are the stored messages that its client may have
 //     sent before it saw the refusal, which would otherwise overtake the retry.
 
@@ -12,9 +13,15 @@ import type { QuotaLimit } from './quota-options.js';
 
 /** A message counts once more for this many connected subscribers. */
 export const SUBSCRIBERS_PER_MESSAGE = 20;
-/** The time in which a client learns of a refusal. */
+/**
+ * After a refusal, other stored messages are refused for this long, because the client may have sent them before it saw
+ * the refusal.
+ */
 const REFUSAL_MS = 1000;
-/** How many delayed messages can extend that time. A client has no more in flight, by the default Receive Maximum. */
+/**
+ * How many rate-limited messages can extend REFUSAL_MS. With the default Receive Maximum, a client has no more in
+ * flight.
+ */
 const FOLLOWERS_MAX = 1024;
 
 /** Who a quota applies to. The user name is verified. */
@@ -47,7 +54,10 @@ export interface MessageToStore {
 
 interface Refusal {
   readonly account: QuotaAccount;
-  /** Undefined if nothing but the end of the connection lifts the refusal. */
+  /**
+   * The checksum of the refused message, whose retry lifts the refusal. Undefined if the refusal lasts until the
+   * connection ends.
+   */
   readonly content: number | undefined;
   untilMs: number;
   followers: number;
@@ -66,7 +76,7 @@ export class ClientQuota {
     this.#deps = deps;
   }
 
-  /** Charges a message if that needs no reading of the clock. If it returns false, call delay() and charge(). */
+  /** The fast path: charges a message without reading the clock. If it returns false, call delay() and charge(). */
   tryCharge(size: number): boolean {
     const { accounts } = this;
     for (let i = 0; i < accounts.length; i++) {
@@ -96,7 +106,10 @@ export class ClientQuota {
     return longest;
   }
 
-  /** A delay postpones the moment at which the broker reads what the client sent after it saw a refusal. */
+  /**
+   * Extends the current refusal, because after a delay the broker is still reading messages that the client sent before
+   * it saw the refusal.
+   */
   onDelayed(ms: number): void {
     const refusal = this.#refusal;
     if (refusal !== undefined && refusal.followers++ < FOLLOWERS_MAX) refusal.untilMs += ms;

@@ -9,7 +9,10 @@ const OTHERS_SHARE = 0.9;
  */
 export class LargeMessageDebt {
   readonly others: TokenBucket;
-  /** When each sender's message is paid for. Each one adds more than a second, so the longest delay bounds them. */
+  /**
+   * By client id, when its large message is repaid. The map is bounded, because each entry adds more than a second of
+   * debt, and delays have a limit.
+   */
   readonly #paidAtMs = new Map<string, number>();
 
   /** `remaining` is what the account had before the first large message. */

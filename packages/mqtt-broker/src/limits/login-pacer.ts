@@ -4,7 +4,8 @@
 // requests the spent credits back from the broker's LoginPacer, which grants them only while it keeps up. So the rate
 // needs no setting, and a broker that keeps up delays nobody.
 //
-// A credit does not wait for its client. Idle sockets, slow clients and wrong passwords therefore cannot hold any.
+// A spent credit is returned without waiting for its client to log in. So idle sockets, slow clients and wrong
+// passwords cannot use up the credits.
 
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -15,7 +16,7 @@ import type { TimeSlicedQueue } from './time-sliced-queue.js';
 export const GRANT_CREDITS = 16;
 /** Two grants, so that a process has credits while its request is in flight. */
 export const CREDITS_MAX = 2 * GRANT_CREDITS;
-/** Enough logins to fill two metadata transactions. More would only wait. */
+/** The limit on logins that are claiming their sessions. It fills two metadata transactions; more would only wait. */
 export const CLAIMS_MAX = 256;
 /** A congested broker still grants at this interval, so that no backlog locks all clients out. */
 const CONGESTED_INTERVAL_MS = 250;

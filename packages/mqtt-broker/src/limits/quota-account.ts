@@ -14,7 +14,10 @@ const UNCHECKED_MAX = 2 ** 30 - 1;
 /** A limit counts as exceeded for this long after it has delayed or refused a request. */
 export const EXCEEDED_MS = 30_000;
 
-/** Wills add no debt beyond one allowance and the refill of this time, so that clients are admitted again soon. */
+/**
+ * Wills can overdraw `stored_per_day` by at most one day's amount plus this many seconds of refill. This bounds how
+ * long clients with a will are then refused.
+ */
 const WILL_LOCKOUT_SECONDS = 570;
 
 /**
@@ -23,7 +26,7 @@ const WILL_LOCKOUT_SECONDS = 570;
  */
 export class Allowance {
   readonly amount: number;
-  /** What may be subtracted without a call of charge(). */
+  /** The amount that callers may spend by subtracting from this field, without calling charge(). */
   unchecked = 0;
   #granted = 0;
   readonly #bucket: TokenBucket;
@@ -65,7 +68,10 @@ export class Allowance {
   }
 }
 
-/** A changed limit keeps what was used, but no debt, which a lower rate would take far longer to repay. */
+/**
+ * Returns the allowance for a changed limit. The used amount carries over, but debt does not, because a lower rate
+ * would take far longer to repay it.
+ */
 function resized(before: Allowance | undefined, amount: number | undefined, periodSeconds: number, nowMs: number) {
   if (amount === undefined) return undefined;
   if (amount === before?.amount) return before;

@@ -74,7 +74,7 @@ export class QuotaTable implements ClientQuotaDeps {
   /** The sessions that count in some account. */
   readonly #sessions = new Map<QuotaSession, readonly QuotaAccount[]>();
   readonly #idle = new Set<QuotaAccount>();
-  /** Circles through `#idle`. */
+  /** The position of the sweep through `#idle`. It restarts at the end. */
   #hand = this.#idle.values();
   /** Returns all sessions of the broker. */
   sessions: () => Iterable<QuotaSession> = () => [];
@@ -115,7 +115,8 @@ export class QuotaTable implements ClientQuotaDeps {
   }
 
   /**
-   * Counts a new or renewed login, which must leave(). Undefined if no quota selects it. Errors: QUOTA_EXCEEDED.
+   * Counts a new or renewed login. The caller must call leave() later. Returns undefined if no quota selects it.
+   * Errors: QUOTA_EXCEEDED.
    */
   join(client: QuotaClient, joined?: ClientQuota): ClientQuota | undefined {
     if (this.#quotas.size === 0) return joined;
@@ -295,7 +296,7 @@ export class QuotaTable implements ClientQuotaDeps {
     return { name, key: per === 'client' ? `${name}\0${shortened(username)}` : name }; // no client id contains NUL
   }
 
-  /** A new account has room, because no limit is 0. */
+  /** Returns the client's accounts without creating any. A missing account cannot be full, because no limit is 0. */
   #existingAccounts(client: QuotaClient, limit: QuotaLimit): QuotaAccount[] {
     return [...this.#quotas.values()].flatMap((active) => {
       const id = this.#accountOf(active.quota, client, limit);
@@ -309,7 +310,10 @@ export class QuotaTable implements ClientQuotaDeps {
     return account;
   }
 
-  /** Returns the client's accounts, in which the caller must count a connection or a session, or release them. */
+  /**
+   * Returns the client's accounts, and creates the missing ones. The caller must count a connection or a session in
+   * each, or release it.
+   */
   #open(client: QuotaClient, limit?: QuotaLimit): QuotaAccount[] {
     const opened = [...this.#quotas.values()].flatMap((active) => {
       const id = this.#accountOf(active.quota, client, limit);
@@ -319,7 +323,7 @@ export class QuotaTable implements ClientQuotaDeps {
       this.#idle.delete(account);
       return account;
     });
-    return opened.slice(); // without spare capacity
+    return opened.slice(); // the copy has no spare capacity, which saves memory per connection
   }
 
   /** Returns undefined if the account's quota was removed or replaced. */

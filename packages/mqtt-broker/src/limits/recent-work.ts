@@ -3,8 +3,8 @@ import type { Clock } from '@robustmq/stdx/clock';
 const PERIOD_MS = 1000;
 
 /**
- * Counts unfinished operations, each for one to two seconds. One that takes longer waits for something other than this
- * broker, such as a failed peer, and must not hold up the others.
+ * Counts unfinished operations that began in the last one to two seconds. An older one is waiting for something other
+ * than this broker, such as a failed peer, and must not hold up new ones.
  */
 export class RecentWork {
   readonly #clock: Clock;

@@ -1,4 +1,4 @@
-// The user properties and reason codes of the client's connections (docs/reference/worker-protocol.md).
+// The user properties and reason codes that connect() and the broker exchange (docs/reference/worker-protocol.md).
 
 import type { Properties } from './packets.js';
 import { ReasonCode } from './reason-codes.js';
@@ -16,7 +16,7 @@ export const UNSTORED_PROPERTY = ['unacknowledged', 'not-stored'] as const;
 export const RENEWAL_METHOD = 'robustmq-password';
 /** In CONNACK and AUTH, with that method: the remaining lifetime of the login. */
 export const EXPIRES_IN_MS = 'expires-in-ms';
-/** Checking a password can be expensive. */
+/** The minimum time between two renewals, because checking a password can be expensive. */
 export const RENEWAL_INTERVAL_MS_MIN = 250;
 
 /** In SUBACK: the number of jobs that the broker lets the worker hold. */

@@ -1,5 +1,6 @@
-// Selects the messages that may use the disk reserve. Each replaces a stored message, which cannot be deleted before it
-// is stored. If such messages had filled the disk, nothing could free it.
+// Selects the messages that may use the disk reserve: due delayed messages, and the dead letters of bridges. Each
+// replaces a stored message, which can be deleted only after its replacement is stored. Without the reserve, a disk
+// full of such messages could never be freed.
 
 import { isBridge } from '../access/bridge-client-id.js';
 import { isOutboundDeadLetter } from '../protocol/dead-letter-format.js';

@@ -1,5 +1,6 @@
 // Admits the workers that connect over MQTT (protocol/worker-protocol.ts) to declared queues, and disconnects them when
-// their queue no longer suits them. In an ordinary group, they would get no jobs from the time that they were away.
+// their queue no longer suits them. An undeclared share group is refused, because it would not keep the jobs that are
+// published while no worker is connected.
 
 import { shellQuoted } from '@robustmq/stdx/shell-quoting';
 import type { SessionPort } from '../delivery/session-connection-interface.js';

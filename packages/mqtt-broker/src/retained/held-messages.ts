@@ -1,10 +1,13 @@
-// Holds a session's live messages behind the retained messages of an earlier SUBSCRIBE. The messages and the positions
-// of the SUBSCRIBE packets form one list.
+// Holds back a session's live messages until the retained messages of an earlier SUBSCRIBE are sent. One list contains
+// the held messages in order of arrival, and a `Position` marker at each point where a SUBSCRIBE arrived. See
+// session-order.ts for an example.
 //
 //   - Held messages keep their order across QoS levels. A stored one is also unread in its session, so that a
 //     disconnect or a crash loses nothing.
-//   - At PASS_AT of a limit, the positions stop blocking. The held messages still leave in order, behind the queue.
-//   - At the limit itself, the client is simply behind: all messages take their usual path, on which QoS 0 can overtake.
+//   - When the held messages reach the fraction PASS_AT of a time or memory limit, they stop waiting for the retained
+//     messages. They still leave in order, after the session's queue.
+//   - At the full limit, the client is treated like any slow client: all held messages are released to normal delivery,
+//     where QoS 0 messages can overtake queued ones.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -23,16 +26,17 @@ const PASS_AT = 2 / 3;
 /** The memory of a held message, besides its content. */
 const ENTRY_BYTES = 384;
 
+/** A pending read of the retained messages for one subscription. */
 interface Read {
   readonly subscription: ActiveSubscription;
   readonly wait: ReadWait;
 }
 
-/** The position of consecutive SUBSCRIBE packets. */
+/** Marks where a SUBSCRIBE arrived among the held messages. Consecutive SUBSCRIBE packets share one. */
 export class Position {
-  /** The packets whose retained messages are not known yet. */
+  /** The number of SUBSCRIBE packets whose retained messages are not known yet. */
   pending = 0;
-  /** By filter, as of its SUBSCRIBE. */
+  /** What each filter's read must wait for, decided when its SUBSCRIBE arrived. */
   readonly waits = new Map<string, ReadWait>();
   /** By filter, the reads that wait for the messages before this position. */
   readonly reads = new Map<string, Read>();
@@ -73,7 +77,7 @@ export class HeldMessages {
   #entries: (Held | Position)[] = [];
   /** The positions that no message may pass yet. */
   readonly #blocking = new Set<Position>();
-  /** The part of the session's queue that precedes the first entry. */
+  /** Where the session's queue ended when holding began. The first entry waits until the queue is sent up to here. */
   #queueEnd: QueueEnd = [];
   /** The held messages that have the RETAIN flag, by topic. */
   readonly #changes = new Map<string, OutgoingMessage[]>();
@@ -81,7 +85,7 @@ export class HeldMessages {
   /** What the held messages would add to the queue of a clean session. */
   readonly #toQueue = { messages: 0, bytes: 0 };
   #timer: Timer | undefined;
-  /** A delivery hook may publish, subscribe or disconnect. */
+  /** Guards against reentry: a delivery hook may publish, subscribe or disconnect. */
   #isSending = false;
 
   constructor(session: Session, deps: HeldMessagesDeps, owner: HeldMessagesOwner) {
@@ -137,7 +141,10 @@ export class HeldMessages {
     if (known.logEnds !== undefined) this.#moveBehind(position, known.logEnds);
   }
 
-  /** Peers may have stored messages before the SUBSCRIBE that this broker has dispatched after it. */
+  /**
+   * Moves the position behind the messages that peers stored before the SUBSCRIBE, but that this broker dispatched
+   * after it.
+   */
   #moveBehind(position: Position, logEnds: QueueEnd): void {
     const from = this.#entries.indexOf(position);
     const rest = this.#entries.slice(from);
@@ -146,7 +153,7 @@ export class HeldMessages {
     const moved = rest.filter((one) => earlier.has(one));
     const others = rest.filter((one) => !earlier.has(one));
     this.#entries = [...this.#entries.slice(0, from), ...moved, ...others];
-    position.isSettled = false; // the store may still lack what the client now gets first
+    position.isSettled = false; // the retained store may not have the moved messages yet
   }
 
   addRead(position: Position, read: Read): void {
@@ -177,7 +184,10 @@ export class HeldMessages {
     return true;
   }
 
-  /** Returns the highest share of a limit. A message that could expire or be dropped while it is held reaches it. */
+  /**
+   * Returns the used fraction of the nearest limit if this entry were added. Returns 1 if the message could expire or
+   * be dropped while it is held.
+   */
   #usageWith(entry: Held): number {
     const { clock, memory } = this.#deps;
     const { openPort: port, delivery } = this.#session;
@@ -294,7 +304,7 @@ export class HeldMessages {
     return true;
   }
 
-  /** Extends the queue by a stored message, which stays first until the session has sent it. */
+  /** Lets the session send its log up to this stored message. The entry stays first until the session has sent it. */
   #stepInLog(message: OutgoingMessage, at: StoredAt): void {
     const end = [...this.#queueEnd];
     if (at.offset < (end[at.shard] ?? 0)) this.#shift();
@@ -358,7 +368,8 @@ export class HeldMessages {
 
 /**
  * Returns the messages below `logEnds`, and those that must precede them in a shard, on a topic or from a publisher.
- * The ends are read just after the SUBSCRIBE, so they may include the subscriber's own end marker, which is left out.
+ * `logEnds` is read just after the SUBSCRIBE, so it may cover a message that the subscriber has since published to
+ * detect the end of its retained messages. The subscriber's own messages are therefore left out.
  */
 function storedBefore(logEnds: QueueEnd, held: readonly Held[], subscriberId: string): Set<Held> {
   const ends = [...logEnds];

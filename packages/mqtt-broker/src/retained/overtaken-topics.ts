@@ -1,5 +1,5 @@
 // When a held retained value joins the queue of a client that is behind, a newer value at QoS 0 can overtake it. The
-// client would end with the older one, so the newer one is repeated behind the queue.
+// client would receive the older value last, and take it as current. So the newer value is sent again after the queue.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { QueueEnd } from '../delivery/delivery-interfaces.js';
@@ -26,7 +26,7 @@ interface WatchedTopic {
 export class OvertakenTopics {
   readonly #session: Session;
   readonly #deps: OvertakenTopicsDeps;
-  /** In the order of their ends. */
+  /** By topic name, in ascending order of `end`. */
   readonly #topics = new Map<string, WatchedTopic>();
 
   constructor(session: Session, deps: OvertakenTopicsDeps) {
@@ -76,7 +76,10 @@ export class OvertakenTopics {
     }
   }
 
-  /** A newer change may have been queued while the client was offline, and its subscription may have ended. */
+  /**
+   * Whether the value must still be repeated. A newer change may have been queued while the client was offline, or the
+   * subscription may have ended.
+   */
   #isStillDue(message: OutgoingMessage): boolean {
     const { retained, clock } = this.#deps;
     const { topicName, payload } = message;

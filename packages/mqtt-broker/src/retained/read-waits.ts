@@ -1,13 +1,17 @@
 // Decides what the retained messages of a SUBSCRIBE must wait for, so that no older message on their topics follows them.
 //
-// The topics of the messages in memory are known. Those in the log are not read: any of them may match a filter that
-// overlaps a subscription with a queue. That includes what the subscription has inherited from an ended one.
+// For messages in memory, the topics are compared with the filter. Messages in the log are not read. Instead, they are
+// assumed to match if the filter overlaps any subscription that can have queued messages, including those that it has
+// inherited from an ended subscription.
 
 import { overlaps, topicMatches } from '../protocol/topic-filter.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import { type LiveMessage, needsQueue } from './live-message.js';
 
-/** `memory`: only for the messages that are held, or are about to be resent. `queue`: also for the unsent queue. */
+/**
+ * What a read waits for. `memory`: the messages that are held, or are about to be resent. `queue`: also the unsent
+ * queue.
+ */
 export type ReadWait = 'none' | 'memory' | 'queue';
 
 export interface Subscribing {

@@ -25,10 +25,10 @@ import { readWaits, type Subscribing } from './read-waits.js';
 import { RESENDS_END, type WaitingFor, WaitingReads } from './waiting-reads.js';
 
 export interface Resolution {
-  /** Those that have retained messages. */
+  /** The subscriptions that have retained messages. */
   readonly subscriptions: readonly ActiveSubscription[];
   readonly isSettled?: boolean;
-  /** The log ends at the time of the SUBSCRIBE, if peers append too. */
+  /** The end offset of each shard at the time of the SUBSCRIBE. Set only if peers append to the log too. */
   readonly logEnds?: QueueEnd | undefined;
 }
 

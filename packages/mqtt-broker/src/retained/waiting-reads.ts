@@ -3,7 +3,7 @@
 import type { QueueEnd, SessionDelivery } from '../delivery/delivery-interfaces.js';
 import type { ActiveSubscription } from '../session/session.js';
 
-/** The point between a session's resends and its unsent messages. */
+/** A queue position that is reached once a session has resent its unacknowledged messages, before any unsent one. */
 export const RESENDS_END: QueueEnd = [];
 
 /** Returns the subscriptions to a filter whose reads have not begun. */
@@ -20,7 +20,10 @@ export class WaitingReads {
   /** Each set is in the order of its ends, so only its first read needs to be checked. */
   readonly #afterResends = new Set<WaitingRead>();
   readonly #afterQueue = new Set<WaitingRead>();
-  /** The oldest read of a filter, which nothing may postpone, and its newest, which follows all that the others would. */
+  /**
+   * At most two reads per filter: the oldest, so that repeated SUBSCRIBE packets cannot postpone it, and the newest,
+   * which waits for everything that the reads in between would.
+   */
   readonly #byFilter = new Map<string, readonly WaitingRead[]>();
 
   constructor(delivery: Pick<SessionDelivery, 'hasSent'>, begin: (subscription: ActiveSubscription) => void) {

@@ -1,7 +1,8 @@
 // Publishes the stored wills of a shutdown in batches, for as long as the shutdown has time.
 //
-// A peer that takes over a session triggers its will, whether that waits here or has been left. Otherwise, if the
-// time runs out, the record keeps the will, and the next start or another broker publishes it, as after a crash.
+// If a peer takes over a session, it publishes the will, whether the will is still waiting here or was skipped. If time
+// runs out, the remaining wills stay in their session records. The next start or another broker publishes them, as
+// after a crash.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -61,7 +62,8 @@ export class ShutdownWills {
       'the shutdown has no time for all wills: the next start or another node publishes the rest. To publish them all now, raise shutdown.deadline',
     );
     await forEachTimeSliced(clock, waiting.slice(started), (detach) => void detach('left'));
-    // Behind the wills that are left, the next start could not recognize the last published ones as duplicates.
+    // Wait for the last batch to finish. Otherwise the next start would publish it again, after so many skipped wills
+    // that it could not recognize the duplicates.
     if (!isStalled) await waitAtMost(clock, BATCH_MS_MAX, previous);
   }
 }

@@ -9,7 +9,10 @@ interface Indexed {
   readonly target: { readonly filter: string };
 }
 
-/** By the filter with its prefix. Most keys have one subscription, which needs no Map. */
+/**
+ * The subscriptions under one key. A Map is keyed by the full filter, including a prefix such as `$share/`. Most keys
+ * have one subscription, which needs no Map.
+ */
 type Bucket<Subscription> = Subscription | Map<string, Subscription>;
 
 interface Buckets<Subscription> {
@@ -59,7 +62,7 @@ export class SubscriptionLookup<Subscription extends Indexed> {
     const found = new Set<Subscription>();
     let stepsLeft = this.#size;
     for (const filter of filters) {
-      stepsLeft += 2 * filter.length; // enough for its own path
+      stepsLeft += 2 * filter.length; // enough steps to walk down the trie to this filter
       for (const bucket of this.#byFilter.overlapping(filter)) {
         for (const subscription of valuesOf(bucket))
           if (found.add(subscription).size > countMax || --stepsLeft < 0) return undefined;

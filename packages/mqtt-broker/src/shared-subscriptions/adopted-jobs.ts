@@ -8,7 +8,10 @@ export interface AdoptedJob {
   readonly job: InheritedJob;
 }
 
-/** The inherited jobs of one group that its reader, or the retry of their dead letters, has yet to reach. */
+/**
+ * The jobs that one share group has inherited from its previous coordinator. Each stays here until the group's reader,
+ * or a retry of its dead letter, reaches its message.
+ */
 export class AdoptedJobs {
   readonly #byId = new Map<string, AdoptedJob>();
   readonly #byKey = new Map<string | undefined, Set<AdoptedJob>>();

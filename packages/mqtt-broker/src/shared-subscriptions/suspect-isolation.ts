@@ -1,9 +1,11 @@
-// Limits what one member holds beside a suspect, so that the next lost connection tells which message is poison.
+// Finds out which message crashes a share group's members. A "suspect" is a message that was in flight when a member
+// lost its connection. It is redelivered with few other messages, so that the next lost connection narrows down the
+// cause.
 //
-//   - A suspect waits until the member has fewer messages than its `batchMax`, and then keeps further ones out.
-//   - Both together last at most its `isolationMs`, because any job may run for hours.
-//   - A message that has outlasted one wait does not cause the next suspect to wait as long again. Beside
-//     such messages, a suspect cannot be told apart anyway, so it keeps none out.
+//   - A suspect is sent once the member has fewer than `batchMax` messages in flight. While it runs, that limit stays.
+//   - The wait and the limit together last at most `isolationMs`, because any job may run for hours.
+//   - A message that is still in flight after one such wait does not delay the next suspect again. A suspect that runs
+//     beside such messages cannot be singled out anyway, so it sets no limit.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Assignment } from '../delivery/delivery-interfaces.js';

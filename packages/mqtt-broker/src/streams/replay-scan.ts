@@ -1,7 +1,8 @@
 // Reads the history of a shard once for many replays of one session. Each would otherwise read all of it.
 //
-// The members follow the scan: each is at the scan's position, unless it is already beyond. If a member refuses a message,
-// the scan waits there, because they all have the same client. At the log end, the members leave.
+// The replays that share a scan are its members. Each is at the scan's position, unless it was already further ahead.
+// If one member cannot take a message, the whole scan waits, because all members deliver to the same client. At the end
+// of the log, the members leave the scan.
 
 import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { StoredAt } from '../log/message-position.js';

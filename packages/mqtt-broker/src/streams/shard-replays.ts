@@ -42,9 +42,12 @@ export class ShardReplays implements Followed {
     this.unpark(replay);
   }
 
-  /** Moves past a new message, and returns the replays to visit. The followers among them have it as unread. */
+  /**
+   * Moves past a new message, and returns the replays to visit. For the followers among them, the message is marked as
+   * unread.
+   */
   advance(topicName: string, offset: number): ReplayCursor[] {
-    // The followers were not told of the records in between.
+    // Offsets were skipped, and may contain messages for the followers, so they must read the log again.
     if (offset !== this.end) for (const replay of this.all) if (replay.followed === this) replay.unfollow();
     this.end = offset;
     const due: ReplayCursor[] = [];

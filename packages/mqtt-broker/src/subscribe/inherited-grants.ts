@@ -1,5 +1,6 @@
 // When a subscription of a persistent session ends, the remaining ones inherit its queued messages on the topics that
-// both match. A newer subscription would not cover them, because it starts at the log end.
+// both match. Without this, a newer subscription would not deliver those messages, because it starts at the log end. A
+// "grant" is a range of offsets in which a subscription receives the messages of a filter at some QoS.
 
 import { intersectionOf } from '../protocol/topic-filter.js';
 import type { EarlierGrant } from '../routing/subscription.js';
@@ -74,7 +75,7 @@ function between(grant: EarlierGrant, cursors: readonly number[], end: Offsets):
   return { ...grant, since, until };
 }
 
-/** Keeps a client that changes back and forth between two filters at one grant. */
+/** Merges two grants, so that a client that alternates between two filters does not accumulate grants. */
 function union(one: EarlierGrant, other: EarlierGrant): EarlierGrant {
   const [since, until] = [new Map(one.since), new Map(one.until)];
   for (const [shard, from] of other.since) since.set(shard, Math.min(from, since.get(shard) ?? from));
