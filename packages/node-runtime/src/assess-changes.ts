@@ -1,4 +1,5 @@
-// Says what a change of the cluster settings means for an operator, according to the table of settings. Pure.
+// Classifies a change of the cluster settings for the operator's confirmation: what is notable, and what is risky. The
+// rules are in config/setting-table.ts. This file has no side effects.
 
 import { shellQuoted } from '@robustmq/stdx/shell-quoting';
 import { type ClassifiedChange, classifyChanges } from './changed-settings.js';
@@ -14,7 +15,7 @@ export interface Assessment {
   readonly kept: string[];
 }
 
-/** `secrets` are the keys of those that the nodes add to the new settings. */
+/** `secrets` lists the keys of the secrets that each node adds to the new settings from its own configuration. */
 export function assessChanges(before: LoadedConfig, after: LoadedConfig, secrets?: readonly string[]): Assessment {
   const changes = classifyChanges(before.config, after, secrets).filter(({ row }) => row.owner === 'cluster');
   const risksOf = (change: ClassifiedChange) => RISKS.filter((risk) => change.row[risk]?.(change));

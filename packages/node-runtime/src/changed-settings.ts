@@ -11,7 +11,8 @@ import type { SettingRow } from './config/setting-table.js';
 
 function changed(before: Config, after: Config): Setting[] {
   return settingsIn(before, after)
-    .filter((setting) => existsInForm(setting, 'current')) // the tables include the entries of the lists
+    // Skip the earlier lists, whose entries also appear as tables.
+    .filter((setting) => existsInForm(setting, 'current'))
     .filter(({ path }) => !isDeepStrictEqual(valueAt(before, path), valueAt(after, path)));
 }
 
@@ -64,7 +65,7 @@ export function overriddenSettings(own: LoadedConfig, effective: Config): string
   return keys.filter((key) => isClusterSetting(key) && own.given.has(key)).map((key) => settingKey(key, 'current'));
 }
 
-/** Returns those of overriddenSettings() that have another value than in `previous`, or were not given there. */
+/** Returns the overridden settings that the operator has added or edited since `previous` was loaded. */
 export function overriddenEdits(previous: LoadedConfig, own: LoadedConfig, effective: Config): string[] {
   const edits = [...own.given].filter(([key, value]) => !isDeepStrictEqual(previous.given.get(key), value));
   return overriddenSettings({ ...own, given: new Map(edits) }, effective);
@@ -75,7 +76,7 @@ export interface ClassifiedChange extends ValueChange {
   readonly row: SettingRow;
 }
 
-/** `secrets` are the keys of those that the nodes add to the new settings. */
+/** `secrets` lists the keys of the secrets that each node adds to the new settings from its own configuration. */
 export function classifyChanges(
   before: Config,
   { config: after, given }: { readonly config: Config; readonly given?: LoadedConfig['given'] },
@@ -84,7 +85,8 @@ export function classifyChanges(
   return changed(before, after).map(({ path }) => {
     const [row, table] = [rowOf(path), path.slice(0, -1)];
     assert(row !== undefined, 'every setting has a row', path);
-    const tableOf = (config: Config) => valueAt(config, table) as ValueChange['tableBefore']; // above a setting
+    // The parent of a setting is a table.
+    const tableOf = (config: Config) => valueAt(config, table) as ValueChange['tableBefore'];
     return {
       path,
       row,

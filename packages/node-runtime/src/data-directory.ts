@@ -177,7 +177,7 @@ function adviceFor(why: string): string {
 
 async function rejectForeignFiles(disk: Disk, path: string): Promise<void> {
   const names = await disk.list(path);
-  // A node that waits for its cluster says so in server.json.
+  // A node that is waiting to join writes server.json before it has an identity file.
   const isOfJoin = (name: string) => names.includes('join.json') && name.startsWith('server.json');
   const foreign = names.filter((name) => !IGNORED_FILES.test(name) && !isOfJoin(name));
   if (foreign.length === 0 || names.includes(IDENTITY_FILE)) return;

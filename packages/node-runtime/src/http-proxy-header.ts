@@ -15,7 +15,7 @@ interface ProxyHeaderOptions {
 
 /**
  * Removes an optional header before the server's current listeners see a connection. The address in the header is
- * ignored, so it grants nothing. Returns the connections that are still awaited.
+ * ignored, so it grants nothing. Returns the live set of connections whose header has not arrived yet.
  */
 export function skipProxyHeaders(
   server: Server,
@@ -43,7 +43,7 @@ export function skipProxyHeaders(
       if (header.kind === 'incomplete') return;
       release();
       socket.unshift(bytes.subarray(header.kind === 'header' ? header.length : 0));
-      process.nextTick(accept, socket); // a stream notices only then that its listener is gone
+      process.nextTick(accept, socket); // a stream notices only in the next tick that its `readable` listener is gone
     };
     awaited.add(socket);
     socket.on('readable', onReadable).on('error', destroy).once('end', destroy).once('close', release);

@@ -22,7 +22,10 @@ export interface NodeIdClaimDeps {
   readonly log: Logger;
   /** Reports what the claim is waiting for. */
   readonly note: (waitingFor: string) => void;
-  /** Whether the earlier process on this directory has exited, and does not run on a copy. Default: it has. */
+  /**
+   * Whether the registered process with this data directory's id has exited. It may instead be running on a copy of the
+   * directory. By default, it is assumed to have exited.
+   */
   readonly hasExited?: ((holder: NodeRecord) => Promise<boolean>) | undefined;
 }
 

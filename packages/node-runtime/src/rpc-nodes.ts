@@ -211,7 +211,8 @@ export class NodeProbe {
   /** Errors: NO_ANSWER, USAGE. */
   query(query: BrokerQuery): Promise<BrokerSummary> {
     const { secret, credentials } = this.#options;
-    // The probes make keepalive pings unnecessary. A shared connection would outlive close().
+    // The probes make keepalive pings unnecessary. Use a private connection, because a pooled one would outlive
+    // close().
     const options = { ...CHANNEL_OPTIONS, 'grpc.keepalive_time_ms': -1, 'grpc.use_local_subchannel_pool': 1 };
     this.#client ??= new NodeServiceClient(this.#target.address, channelCredentials(credentials), options);
     const client = this.#client;
@@ -219,7 +220,8 @@ export class NodeProbe {
     return new Promise((resolve, reject) => {
       client.getBroker(query, headersOf(secret, this.#target.to), { deadline }, (error, response) => {
         if (!error) return resolve(response);
-        // A connection that has lost packets may stay silent long after the network has recovered.
+        // Reconnect next time: after packet loss, TCP's backoff can stall a connection long after the network has
+        // recovered.
         if (error.code !== status.FAILED_PRECONDITION && client === this.#client) this.close();
         reject(errorOf(error, timeoutOf(query)));
       });

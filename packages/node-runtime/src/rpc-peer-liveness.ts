@@ -63,7 +63,10 @@ export class PeerLiveness {
     return (await this.findDirectory(grpc, { directoryId, askedBy })) === 'in use';
   }
 
-  /** Like hasDirectory(), but tells silence from a denial or a closed port. @internal */
+  /**
+   * Like hasDirectory(), but distinguishes no response (`unknown`) from a negative response or a closed port
+   * (`absent`). @internal
+   */
   async findDirectory(
     grpc: string,
     { directoryId, askedBy }: { readonly directoryId: string; readonly askedBy: string },
@@ -71,7 +74,7 @@ export class PeerLiveness {
     const peer = parseAddress(grpc);
     if (peer === undefined) return 'absent';
     try {
-      // This also keeps a slow lookup out of the call's timeout.
+      // Connect first, to detect a closed port. This also keeps a slow DNS lookup out of the call's timeout.
       (await dialPeer({ ...peer, timeoutMs: PROBE_TIMEOUT_MS }, this.#clock)).destroy();
     } catch (error) {
       return Object(error).code === 'ECONNREFUSED' ? 'absent' : 'unknown';

@@ -113,7 +113,8 @@ class Run {
       fail: (error) => {
         if (!(error instanceof RuntimeError && error.code === 'DATA_PATH_IN_USE'))
           return this.#stop.request({ kind: 'failure', error });
-        // The directory has another owner. Only an exit stops LevelDB's background writes.
+        // Another process has taken over the data directory. Exit at once: nothing else stops LevelDB's background
+        // writes.
         const { exitCode, lines } = this.#report(error);
         this.#exit(exitCode, lines);
       },

@@ -4,7 +4,10 @@ import { settingsIn, valueAt } from './config/schema-key-tree.js';
 import { existsInForm, settingKey } from './config/setting-forms.js';
 import { isSecret, isSharedSetting } from './config/setting-owners.js';
 
-/** The access rules, the logins, also those of a listener, and the limits. Brokers of 0.7.0 compare the same keys. */
+/**
+ * The settings that brokers compare in health probes: access rules, logins (also those of a listener), limits and
+ * retention. The list must stay equal to that of 0.7.0, whose brokers compare the same keys.
+ */
 const PROBED = /^(mqtt\.(acl|auth|limits|listeners\.[^.]+\.auth)\.|journal\.(retention|compaction_interval))/;
 
 /** Returns the settings that brokers compare through their probes, by dotted key. Defaults are omitted. @internal */
@@ -12,8 +15,9 @@ export const sharedSettings = (config: Config): Map<string, unknown> =>
   changedFromDefaults(config, (key) => PROBED.test(key));
 
 /**
- * Returns the cluster settings and the plug-ins, by dotted key. Defaults and secrets are omitted, and a path is `true`,
- * because it may differ. @internal
+ * Returns the settings that a broker records in the metadata for comparison, by dotted key: the cluster settings and
+ * the plug-ins. Defaults and secrets are omitted. A file path becomes `true`, because it may differ between nodes.
+ * @internal
  */
 export function recordedSettings(config: Config): Map<string, unknown> {
   const settings = changedFromDefaults(config, isSharedSetting);

@@ -38,7 +38,7 @@ interface Chunk {
   readonly bytes: Buffer;
   /** The lines that it contains, or reports as dropped. */
   readonly lines: number;
-  /** The end of the report. */
+  /** The length of the notice about dropped lines with which `bytes` starts. 0 if there is none. */
   readonly noticeBytes: number;
 }
 

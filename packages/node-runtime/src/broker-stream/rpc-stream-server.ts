@@ -1,5 +1,6 @@
-// Accepts the streams of other brokers. The gRPC port stays open when a broker ends, so the node says that it has ended.
-// It says so only of its own instances: an outdated address or a proxy may bring it calls for a broker that runs
+// Accepts the streams of other brokers. The gRPC port stays open when this node's broker stops, so a refused connection
+// cannot tell peers that it has stopped. Instead, the node answers with a proof of that. It does so only for broker
+// instances that it started itself, because an outdated address or a proxy may bring it calls for a broker that runs
 // elsewhere.
 
 import { randomUUID } from 'node:crypto';
@@ -35,7 +36,7 @@ export class BrokerStreamServer {
   }
 
   handle(call: ServerHttp2Stream, headers: IncomingHttpHeaders, reset: () => void): void {
-    call.on('error', () => {}); // it also closes
+    call.on('error', () => {}); // a `close` event follows every error
     if (!isOpen(call)) return;
     const instance = String(headers[INSTANCE_HEADER]);
     if (!instance.startsWith(this.#prefix)) {

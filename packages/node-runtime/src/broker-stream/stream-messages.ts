@@ -1,4 +1,5 @@
-// The messages of a broker stream. Those with frames bypass the generated codec, which would copy every byte again.
+// Encodes and decodes the gRPC messages of a broker stream. Messages that carry frames bypass the generated codec,
+// which would copy every byte again.
 
 import { createHmac } from 'node:crypto';
 import type { Duplex } from 'node:stream';
@@ -10,8 +11,8 @@ export const INSTANCE_HEADER = 'robustmq-broker-instance';
 /** The most bytes of frames in one write, and in a received message. */
 export const STREAM_CHUNK_BYTES_MAX = 512 * KiB;
 /**
- * The peer confirms frames only when their gRPC message is complete. If that takes seconds on a slow network, the peer
- * counts as stalled, and backpressure on the publishers ends.
+ * The limit on the frames in one sent gRPC message. The peer confirms frames only when their gRPC message is complete.
+ * If that takes seconds on a slow network, the peer counts as stalled, and backpressure on the publishers ends.
  */
 export const SENT_FRAMES_BYTES_MAX = 32 * KiB;
 /** On the wire, a compression flag and a 32-bit length precede each gRPC message. */
@@ -32,6 +33,7 @@ export interface BrokerStream {
   abort(): void;
 }
 
+/** The HMAC with which a node proves that one of its broker instances has stopped. */
 export const endedProof = (instance: string, secret = ''): Buffer =>
   createHmac('sha256', secret).update(`ended/${instance}`).digest();
 

@@ -6,7 +6,7 @@ import type { Config } from './schema.js';
 /** Returns the gRPC address to register. */
 export function advertisedGrpcAddress(config: Config, boundPort: number): Address {
   const { grpc, meta, roles, node_id: nodeId, advertise_host: host } = config;
-  // Nobody connects to the entry of a single voter, so its port may be stale.
+  // With a single voter, nobody connects to its entry in meta.peers, so the port there may be outdated.
   const entry = roles.includes('meta') && meta.peers.size > 1 ? meta.peers.get(nodeId) : undefined;
   return grpc.advertise ?? (entry?.host === host ? entry : { host, port: boundPort });
 }

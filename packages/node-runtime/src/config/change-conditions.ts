@@ -43,13 +43,13 @@ export const tableKept: Condition = not(either(tableAdded, tableRemoved));
 export const raised: Condition = ({ before, after }) => Number(after) > Number(before);
 export const lowered: Condition = ({ before, after }) => Number(after) < Number(before);
 
-/** For a limit that is off if it is 0, `off` or unset. */
+/** Returns a limit as a number. A limit that is 0, `off` or unset counts as infinite. */
 const limitOf = (value: unknown): number =>
   (typeof value === 'string' ? parseDuration(value) : Number(value)) || Number.POSITIVE_INFINITY;
 export const loosened: Condition = ({ before, after }) => limitOf(after) > limitOf(before);
 export const tightened: Condition = ({ before, after }) => limitOf(after) < limitOf(before);
 
-/** The new value comes later among these choices. */
+/** True if the new value comes after the old one in this list of choices. */
 export const movesAlong =
   (...choices: string[]): Condition =>
   ({ before, after }) =>
@@ -76,8 +76,8 @@ export const appended: Condition = ({ before, after }) =>
   isDeepStrictEqual(itemsOf(after).slice(0, itemsOf(before).length), itemsOf(before));
 
 /**
- * For a list whose first match decides: an item of this kind is new, or no longer follows all other items that
- * preceded it.
+ * For a list in which the first match decides, such as access rules. True if an item that matches the pattern is new,
+ * or has moved ahead of a non-matching item that preceded it, or if that item was removed.
  */
 export const advancesItem =
   (pattern: RegExp): Condition =>

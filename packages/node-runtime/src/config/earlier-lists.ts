@@ -1,4 +1,5 @@
-// The lists of one-line entries that named tables have replaced, and the table for each entry.
+// Earlier releases configured queues, streams and Kafka topics as lists of one-line entries. This file converts each
+// entry to the named table that replaces it.
 
 import { invalidEntry } from '@robustmq/stdx/config-entry';
 import { parseShareGroupEntry, parseStreamEntry } from '@robustmq/stdx/config-entry-formats';
@@ -7,7 +8,7 @@ import { publicName } from './units.js';
 
 interface NamedTable {
   readonly name: string;
-  /** By declared name. */
+  /** The table's values, keyed by their names in the schema, such as `retention_ms`. */
   readonly values: Readonly<Record<string, unknown>>;
 }
 
@@ -24,14 +25,15 @@ export const EARLIER_LISTS: ReadonlyMap<string, EarlierList> = new Map([
   ['kafka.partitions', { tables: 'kafka.topics', parse: kafkaTable }],
 ]);
 
-/** Returns the key of the list that the table with this setting replaces. */
+/** For a setting in a named table, such as `queues.jobs.filter`, returns the key of the earlier list. */
 export const earlierListOf = (key: string): string | undefined =>
   [...EARLIER_LISTS].find(([, { tables }]) => `${key}.`.startsWith(`${tables}.`))?.[0];
 
 function queueTable(line: string): NamedTable | string {
   const entry = parseShareGroupEntry(line);
   if (typeof entry === 'string') return invalidEntry('share group entry', line, entry);
-  const omitted = entry.filter === undefined ? undefined : 'off'; // an entry's queue has no default retries
+  // Unlike a table, a list entry gives a queue no retries by default.
+  const omitted = entry.filter === undefined ? undefined : 'off';
   const values = {
     filter: entry.filter,
     strategy: entry.strategy,

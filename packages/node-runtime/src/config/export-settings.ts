@@ -6,7 +6,7 @@ import { existsInForm } from './setting-forms.js';
 import { isClusterSetting } from './setting-owners.js';
 import { publicName, publicValue } from './units.js';
 
-/** Returns the given cluster settings as a file for `config apply`. A comment stands for each secret. */
+/** Returns the explicitly set cluster settings as a file for `config apply`. Each secret is replaced by a comment. */
 export function exportSettings({ config, given }: LoadedConfig): string {
   const tables = new Map<string, string>();
   for (const setting of settingsIn(config)) {

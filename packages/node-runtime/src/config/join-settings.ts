@@ -1,4 +1,5 @@
-// Translates `join`, and what the node has learned with it, into the settings that name a node and its peers explicitly.
+// Derives `node_id`, `meta.peers` and related settings for a node that is started with `join`. The cluster assigns
+// these values, and the node keeps them in join.json (join-record.ts).
 
 import { join as joinPath } from 'node:path';
 import { SAMPLE_SECRET } from '@robustmq/stdx/derived-certificates';
@@ -18,7 +19,10 @@ interface RecalledSources {
   readonly record: JoinRecord | undefined;
 }
 
-/** Puts the settings of the last start below the given ones, and drops those that the cluster assigns. */
+/**
+ * Adds the settings from join.json as the source with the lowest precedence. Drops, with a warning, explicit values for
+ * the settings that the cluster assigns.
+ */
 export function recallJoin(written: readonly (readonly Assignment[])[], warn: Warn): RecalledSources {
   const keyOf = ({ path }: Assignment) => path.join('.');
   const all = written.flat();
@@ -81,7 +85,7 @@ function withAssignment(
     meta: {
       ...meta,
       peers: new Map(Object.entries(peers).map(([id, address]) => [Number(id), parsed(address)])),
-      // The only member, as after a restore, has nobody to join.
+      // A sole member, for example after a restore, has no cluster to join.
       join: isVoter && !isFounder && Object.keys(peers).length > 1,
       bootstrap: false,
     },
@@ -95,7 +99,10 @@ function bindHostFor(list: readonly Address[]): string {
   return list.every(({ host }) => /^(localhost|127\.0\.0\.1)$/.test(host)) ? '127.0.0.1' : '0.0.0.0';
 }
 
-/** grpc-js would quote the secret in its error. Errors: CONFIG_INVALID. */
+/**
+ * Rejects a secret that gRPC cannot send, before grpc-js does, because its error would quote the secret. Errors:
+ * CONFIG_INVALID.
+ */
 export function assertSendableSecret(secret: string | undefined): void {
   if (secret !== undefined && /[^ -~]/.test(secret))
     throw new RuntimeError(
@@ -104,7 +111,10 @@ export function assertSendableSecret(secret: string | undefined): void {
     );
 }
 
-/** Not part of loading, because a command such as `status` needs no secret. Errors: CONFIG_INVALID. */
+/**
+ * Checks that the cluster's secret is set where it is required. This is separate from loading the configuration,
+ * because a command such as `status` needs no secret. Errors: CONFIG_INVALID.
+ */
 export function assertClusterSecret({
   join,
   grpc: { secret, additional_secret, tls },

@@ -5,8 +5,8 @@ import type { Assignment, Warn } from './setting-assignment.js';
 import { programAssignments } from './sources.js';
 
 /**
- * Returns the assignment that must follow the user's, if any. An impossible role is only a warning, because several
- * programs may share one file.
+ * Returns an assignment that overrides the user's `roles` with those that the program supports, if one is needed. An
+ * unsupported role is only a warning, because several programs may share one file.
  */
 export function limitRoles(
   written: readonly Assignment[],

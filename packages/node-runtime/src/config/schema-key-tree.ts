@@ -47,7 +47,7 @@ export interface Setting {
   readonly minimum: number | undefined;
   readonly maximum: number | undefined;
   readonly secret: boolean;
-  /** The built-in tables beside ANY_NAME, which have settings of their own. */
+  /** The names that ANY_NAME does not match, because they are built-in tables with settings of their own. */
   readonly reserved?: readonly string[];
 }
 

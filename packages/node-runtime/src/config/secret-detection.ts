@@ -1,5 +1,6 @@
-// Looks for secrets in a file that the cluster stores. Stored revisions are parsed again at each start, so the patterns
-// that refuse a file must never grow. A new pattern only warns. Pure.
+// Looks for secrets in a file that the cluster stores. Stored revisions are parsed again at each start, so a new
+// pattern must only warn. If it refused the file, an upgraded node could not load a revision that is already stored.
+// Pure.
 
 import { maskUrl } from '@robustmq/stdx/url-secrets';
 import type { Assignment } from './setting-assignment.js';
@@ -9,7 +10,7 @@ const WARNINGS_MAX = 20;
 
 const variableOf = (key: string): string => `ROBUSTMQ_${key.toUpperCase().replaceAll('.', '__')}`;
 
-/** Says where a secret goes. */
+/** Returns advice on where to put a secret instead of the stored file. */
 export const secretAdvice = (key: string): string =>
   `set ${key} in the file of each broker, or in the variable ${variableOf(key)}`;
 
@@ -34,12 +35,15 @@ function isSuspectUrl(url: string): boolean {
 export const mayBeSecret = (assignment: Pick<Assignment, 'path' | 'value'>): boolean =>
   isSecret(assignment, isSuspectUrl);
 
-/** Returns the bridges of which these assignments have nothing but what a node may add to a stored bridge. */
+/**
+ * Returns the names of the bridges for which these assignments contain only secrets. Such a bridge is not declared
+ * here: the node only adds secrets to a bridge in the stored configuration.
+ */
 export function secretOnlyBridges(assignments: readonly Assignment[]): Set<string> {
   const ofBridges = assignments.filter(({ path }) => path[0] === 'bridges');
   const isAdded = (one: Assignment): boolean => isSecret(one) || mayBeSecret(one);
   const names = new Set(ofBridges.filter(isAdded).map(({ path }) => path[1] ?? ''));
-  // A value of another type must reach the validation.
+  // Keep a bridge with a value that is not text, so that validation reports it.
   const isText = (value: unknown): boolean =>
     typeof value === 'string' || (typeof value === 'object' && Object.values(value ?? {}).every(isText));
   for (const one of ofBridges) if (!isAdded(one) || !isText(one.value)) names.delete(one.path[1] ?? '');

@@ -78,7 +78,10 @@ function formOf({ path }: Assignment): SettingForm | undefined {
   return EARLIER_LISTS.has(key) || (unitOf(key) && settingAt(path)?.kind === 'number') ? 'earlier' : undefined;
 }
 
-/** Returns the key of what one source may write in only one form: a quantity, or a whole named table. */
+/**
+ * Returns the key of a duration or size, or of a whole named table. One source must not write such a unit in both
+ * forms.
+ */
 function subjectOf({ path }: Assignment): string {
   const key = path.join('.');
   return earlierListOf(key) === undefined ? publicName(key) : path.slice(0, -1).join('.');

@@ -28,8 +28,9 @@ import {
 } from './change-conditions.js';
 
 /**
- * Why even a script must confirm a change. `deletesUncounted` applies only if the brokers cannot count the deletions.
- * `liftsLimit` does not apply to a rollback, which is how a limit that is too tight is undone.
+ * The risks for which a change needs confirmation even from a script. `deletesUncounted` applies only if the brokers
+ * cannot count the deletions. `liftsLimit` does not apply to a rollback, which is how a limit that is too tight is
+ * undone.
  */
 export const RISKS = [
   'tightens',
@@ -45,15 +46,15 @@ export type Risk = (typeof RISKS)[number];
 
 export interface SettingRow extends Readonly<Partial<Record<Risk, Condition>>> {
   readonly owner: 'cluster' | 'node';
-  /** The part of a running node that takes a new value. Without one, the value awaits a restart. */
+  /** The component that applies a new value while the node runs. If absent, the value takes effect after a restart. */
   readonly reloads?: 'broker' | 'process';
-  /** The changes about which a terminal does not ask. Default: none. */
+  /** The changes that an interactive command applies without asking. Default: none. */
   readonly harmless?: Condition;
   /** Whether a reload of the node's own file also needs a confirmation for a change that `tightens`. */
   readonly confirmsReload?: true;
   /**
-   * For one of ACCESS_SETTINGS: the changes that refuse no client and deny no request. New access rules may rely on any
-   * other change, so they grant nothing new until it is in effect. Default: none.
+   * For one of ACCESS_SETTINGS: the changes that cannot refuse a client or deny a request. After any other change, new
+   * access rules grant nothing new until that change is in effect, because they may rely on it. Default: none.
    */
   readonly independent?: Condition;
   /** The setting determines the username, or the rules of a login. */

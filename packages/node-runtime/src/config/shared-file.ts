@@ -1,5 +1,5 @@
-// Combines a node's own settings with a file that the cluster shares. That file is then the only source of the cluster
-// settings, apart from their secrets.
+// Combines a node's own settings with the configuration file that is stored in the cluster (the shared file). That file
+// is then the only source of the cluster settings, apart from their secrets, which each node adds.
 
 import { isDeepStrictEqual } from 'node:util';
 import { formatByteSize, KiB } from '@robustmq/stdx/byte-size';
@@ -37,7 +37,10 @@ export interface SharedConfig extends LoadedConfig {
 
 const keyOf = ({ path }: Pick<Assignment, 'path'>): string => path.join('.');
 
-/** Finds what makes a file unfit for sharing, on any node. Errors: CONFIG_UNREADABLE, CONFIG_INVALID. */
+/**
+ * Parses a shared file, and rejects secrets and settings that belong to a node. The result is the same on every node.
+ * Errors: CONFIG_UNREADABLE, CONFIG_INVALID.
+ */
 export function parseSharedFile({ name, text }: SharedFile, warn = (_warning: string): void => {}): Assignment[] {
   const { assignments: written, skipped } = parseFileContents(name, text, warn);
   const known = written
@@ -134,7 +137,10 @@ export function readSharedFile(file: SharedFile): LoadedConfig {
 const ownWarnings = ({ warnings = [], unusedSecrets = [] }: LoadedConfig): string[] =>
   warnings.filter((warning) => !unusedSecrets.includes(warning));
 
-/** Each header is a secret of its own. Names of variables have no case. */
+/**
+ * Returns one key for each header, because each is a separate secret. Header names are lowercased, because environment
+ * variables cannot preserve their case.
+ */
 function secretKeysOf({ path, value }: Assignment): string[] {
   if (path[2] !== 'headers') return [path.join('.')];
   const headers = path.length > 3 ? path.slice(3) : Object.keys(value ?? {});

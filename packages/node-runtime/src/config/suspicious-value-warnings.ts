@@ -10,7 +10,7 @@ import type { Assignment, Warn } from './setting-assignment.js';
 /** Matches `${NAME}` anywhere, or `$NAME` as the whole value or at the start of a path. */
 const VARIABLE = /\$\{[A-Z][A-Z\d_]+\}|^\$[A-Z][A-Z\d_]+(?:\/|$)/;
 
-/** The parser of an earlier entry has already checked its filter. */
+/** Warns of suspicious queue and stream filters. Skips those from earlier lists, whose parser has already warned. */
 export function warnOfFilters(assignments: readonly Assignment[], warn: Warn): void {
   const filters = assignments.filter(({ path }) => path.length === 3 && settingAt(path)?.path[2] === 'filter');
   for (const [key, { value, origin, form }] of new Map(filters.map((one) => [one.path.join('.'), one])))

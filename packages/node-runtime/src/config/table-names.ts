@@ -1,5 +1,5 @@
-// Matches the names in variables with the tables that they mean. The name of a variable has no case, and a shell allows
-// no punctuation in it but `_`, so `ROBUSTMQ_QUEUES__EMAIL_JOBS__CONSUMERS` is about `[queues.email-jobs]`.
+// Maps the table names in environment variables to tables that are declared elsewhere. A variable cannot express case,
+// or punctuation other than `_`, so `ROBUSTMQ_QUEUES__EMAIL_JOBS__CONSUMERS` may refer to `[queues.email-jobs]`.
 
 import { foldName } from '@robustmq/stdx/spelling-suggestion';
 import { EARLIER_LISTS, earlierListOf } from './earlier-lists.js';
@@ -46,8 +46,9 @@ const hasFilter = (table: readonly Named[], name: string): boolean =>
   table.some((one) => one.name === name && one.assignment.path.at(-1) === 'filter');
 
 /**
- * Returns the variables with the names of the tables that they mean. Variables that declare a queue, a stream or a user
- * of their own keep their name, because data may be stored under it, and get a warning.
+ * Returns the assignments of the variables, with each table name replaced by that of the table it refers to. A variable
+ * that itself declares a queue, a stream or a user keeps its name, because data may be stored under it, and gets a
+ * warning.
  */
 export function matchTableNames(
   variables: readonly Assignment[],

@@ -9,18 +9,20 @@ import { type Assignment, parseSettingText } from './setting-assignment.js';
 import { existsInForm } from './setting-forms.js';
 import { parseQuantity, publicName, QUANTITIES, unitOf } from './units.js';
 
-/** These have so few settings that a list helps more than a guess. */
+/** For these tables, the message lists all settings, because they have only a few. */
 const SMALL_TABLES = ['queues', 'quotas', 'streams'];
 /** The maximum number of suggestions for an unknown key. */
 const SUGGESTIONS_MAX = 3;
-/** A search compares the key with every setting, so only the first mistakes get one, and no key that is far too long. */
+/**
+ * Finding a suggestion compares the key with every setting, so it is limited to the first mistakes and to short keys.
+ */
 const SEARCHES_MAX = 10;
 const KEY_CHARACTERS_MAX = 120;
 
 /** Among equal matches, most users mean the setting for MQTT clients. The last prefix matches every key. */
 const PREFERRED = ['mqtt.limits.', 'mqtt.auth.', 'mqtt.listeners.', ''];
 
-/** The words that other servers use for ours. An empty string adds no meaning. */
+/** Maps the terms of other servers to ours. A term that maps to an empty string is ignored. */
 const SYNONYMS = new Map(
   Object.entries({
     bind: ['port', 'host', 'address', 'addr', 'listen', 'listener'],

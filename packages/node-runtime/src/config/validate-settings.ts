@@ -66,7 +66,7 @@ export function validate(
   }
 }
 
-/** Returns a name for the settings that must be valid together with this one. */
+/** Returns the name of a setting's area: the group of settings that are validated together, and set aside together. */
 function areaOf(path: Path): string {
   const [first = '', second] = path;
   if (first === 'roles' || first === 'node_id') return 'meta';

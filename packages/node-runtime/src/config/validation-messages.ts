@@ -68,8 +68,8 @@ const NO_LIMIT = /^(-1[a-z]*|never|unlimited|no[ _-]?limit|none|off|false|disabl
 const LIMIT = /max|limit|retention|per_second|keep|timeout|deadline|_(ms|seconds|bytes)$/;
 
 /**
- * Answers a value that asks for no limit. Zero is advised only in the words of the setting's description, because for
- * some settings it is the strictest limit.
+ * Returns advice for a value such as `-1` or `unlimited`. It suggests 0 only by quoting the setting's description,
+ * because for some settings 0 is the strictest limit.
  */
 export function noLimitAdvice(
   input: unknown,

@@ -21,7 +21,7 @@ export async function loadClusterTls(config: TlsSettings): Promise<ClusterTls | 
   assertClusterSecret(config);
   if (!tls.from_secret || secret === undefined) return undefined;
   const secrets: [string, ...string[]] = additional === undefined ? [secret] : [secret, additional];
-  // Whoever has the secret could sign any name.
+  // Checking host names would add nothing, because anyone with the secret can sign a certificate for any name.
   return new ClusterTls(await deriveCertificates(config.cluster_name, secrets), { checksHostName: false });
 }
 
