@@ -44,7 +44,7 @@ const LINK_TEXTS = {
 } as const;
 
 interface JoinRecord extends Omit<BrokerAddresses, 'node'> {
-  /** `waiting`: the broker is blocked, and does not block others. */
+  /** `arriving`: the broker is about to join. `waiting`: it cannot join yet, so later brokers need not reach it. */
   readonly state: 'arriving' | 'waiting';
   readonly machine: string;
   /** The host:port of each MQTT listener. */

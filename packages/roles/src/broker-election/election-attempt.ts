@@ -28,7 +28,10 @@ import { CLAIM_KEYS, type ClaimRecord, decodeClaim, encodeClaim, type Holder } f
 export const CLAIM_TTL_MS = 2_000;
 /** Brokers of earlier releases renew a shared claim only once a second. */
 const SHARED_TTL_MS = 4_000;
-/** Every broker renews the same lease, and restores the claim if it expires. So one spare attempt is enough. */
+/**
+ * The renewal interval of a shared claim. It allows only one retry within the TTL, which is enough, because every
+ * broker renews the same lease and restores the claim if it expires.
+ */
 const SHARED_RENEW_MS = 1_500;
 
 export interface Candidate {

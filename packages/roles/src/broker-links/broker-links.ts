@@ -45,7 +45,7 @@ export class BrokerLinks implements BrokerNetwork, AsyncDisposable {
   readonly #own: OwnPorts;
   readonly #routes = new Set<PeerRoute>();
   readonly #transports = new Set<GrpcTransport>();
-  /** Until the broker has started, its peers retry. */
+  /** Receives incoming connections. Until the broker has started, they are closed, and the peers retry. */
   #accept: (transport: ClientTransport) => void = hangUp;
   #isClosed = false;
 
@@ -107,7 +107,10 @@ export class BrokerLinks implements BrokerNetwork, AsyncDisposable {
     return { kind: 'grpc', address: endpoint.address, dial, accepts: () => this.#accepts(endpoint.address) };
   }
 
-  /** Containers on one host advertise the same direct address if only their gRPC ports are mapped. */
+  /**
+   * A peer may advertise this node's own direct address, as containers on one host do if only their gRPC ports are
+   * mapped. That address is never dialed.
+   */
   #directLink(address: string): Link {
     const isOwn = address === this.#own.address;
     const dial = async () => {
@@ -128,7 +131,7 @@ export class BrokerLinks implements BrokerNetwork, AsyncDisposable {
     const transport = new GrpcTransport(stream, this.#node.tls ? 'tls' : 'tcp', this.#node.clock);
     this.#transports.add(transport);
     void transport.closed.then(() => this.#transports.delete(transport));
-    if (this.#isClosed) transport.destroy(); // it was being dialed
+    if (this.#isClosed) transport.destroy(); // the dial completed after the links were closed
     return transport;
   }
 }

@@ -2,8 +2,8 @@
 //
 // Invariants:
 //   - The link that last worked is tried first. The other is used only after that attempt has failed.
-//   - A peer has stopped only if its node says so, or if the endpoint last connected refuses connections while the
-//     other link accepts none. Any other failure is silence, because a proxy or a firewall can cause it.
+//   - A peer counts as stopped only if its node reports that, or if the last connected endpoint refuses connections and
+//     the other link accepts none. Any other failure proves nothing, because a proxy or a firewall can cause it.
 
 import type { ClientTransport } from '@robustmq/mqtt-broker';
 import { hangUp, type LinkKind } from '@robustmq/mqtt-broker/internal';
@@ -13,9 +13,12 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import type { Taken } from '@robustmq/stdx/port-liveness-probe';
 
-/** The attempts overlap after this time, so that a port that drops packets does not delay the next round. */
+/**
+ * If the first link has not connected after this time, the other is dialed too, so that a port that drops packets does
+ * not delay the next round.
+ */
 const HEAD_START_MS = 1_000;
-/** The wait for a port that was closed while the peer ran, beyond two round trips. */
+/** How long to wait, beyond two round trips, for a port that was already unreachable while the peer was running. */
 const CLOSED_PORT_MS = 25;
 
 export interface Link {
@@ -91,7 +94,10 @@ export class LinkSelector {
     return 'result' in outcome;
   }
 
-  /** Learns whether a firewall closes the unused port, so that a failover need not wait for its timeout. */
+  /**
+   * Checks whether a firewall blocks the unused link's port, so that a later failover need not wait for that port to
+   * time out.
+   */
   async checkUnusedPort(): Promise<void> {
     const unused = this.#otherThan(this.#first);
     this.#closed = (await unused?.accepts()) ? undefined : unused;

@@ -1,5 +1,6 @@
-// The route to one peer. It knows which link is in use, and checks that a new connection would work: only the younger
-// broker connects, and firewalls spare open connections, so a closed port would otherwise show only at a restart.
+// The route to one peer. It tracks which link is in use, and periodically checks that a new connection would work. Only
+// the broker that started later opens the connection, and a new firewall rule does not affect open connections. Without
+// the check, a blocked port would therefore be noticed only at the next restart.
 
 import type { ClientTransport } from '@robustmq/mqtt-broker';
 import { hangUp, type LinkKind, type LinkStatus, type PeerRoute } from '@robustmq/mqtt-broker/internal';
@@ -58,7 +59,10 @@ export class MonitoredRoute implements PeerRoute {
     if (this.status.isFallback && !wasFallback && transport === this.#dialed) void this.#confirmFallback(transport);
   }
 
-  /** Whatever has accepted the connection may not be the peer, so its link does not count as working. */
+  /**
+   * The process that accepted the connection may not be the peer, so the next dial starts with the preferred link
+   * again.
+   */
   onHandshakeFailed(): void {
     this.#selector.reset();
   }
@@ -68,7 +72,10 @@ export class MonitoredRoute implements PeerRoute {
     this.#deps.routes.delete(this);
   }
 
-  /** An outage of the peer or of the network may have ended between the attempts on the two links. */
+  /**
+   * Checks that the fallback to the direct link is needed. gRPC may have failed only because of an outage that ended
+   * before the direct link was tried.
+   */
   async #confirmFallback(transport: ClientTransport): Promise<void> {
     const { node, log } = this.#deps;
     const isNeedless = await this.#selector.reachesPreferred();
@@ -98,7 +105,7 @@ export class MonitoredRoute implements PeerRoute {
         throw new RuntimeError('NO_ANSWER', this.#selector.links.map(({ address }) => address).join(' or '));
       hangUp(transport);
     } catch (error) {
-      this.#failures = isHeard() ? this.#failures + 1 : 0; // silence has its own report
+      this.#failures = isHeard() ? this.#failures + 1 : 0; // a peer that is down is reported elsewhere
       if (this.#failures === FAILURES_MIN)
         log.warn(
           `this node cannot open a new connection to the broker of node ${node} at ${errorMessage(error)}, so it would stay on standby after a restart: check the firewall and the advertised address of node ${node}`,

@@ -88,7 +88,10 @@ export function ignoreChownError(error: unknown): void {
   if (!['ENOENT', 'EPERM', 'EACCES', 'ENOTSUP', 'EROFS', 'EINVAL'].includes(Object(error).code)) throw error;
 }
 
-/** A mistyped path must not give root's files to the owner of some other directory. */
+/**
+ * Whether the directory belongs to a node. A mistyped path must not give root's files to the owner of some other
+ * directory.
+ */
 const isOfNode = (directory: string): boolean => NODE_FILES.some((name) => existsSync(join(directory, name)));
 
 function isUnused(directory: string): boolean {

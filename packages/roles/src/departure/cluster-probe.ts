@@ -1,5 +1,5 @@
-// Reads the topology for a decision about a stop or a removal, from no cache. It asks every node, because a node stays
-// registered for some seconds after a crash. Each node in turn probes its links.
+// Reads the current topology, bypassing all caches, to decide whether a node may stop or be removed. It queries every
+// node, because a node stays registered for some seconds after a crash. Each node also probes its own links.
 
 import type { MembershipStatus, MetaClient } from '@robustmq/meta-raft/client';
 import type { NodeRecord } from '@robustmq/node-runtime';

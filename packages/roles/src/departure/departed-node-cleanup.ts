@@ -1,6 +1,6 @@
-// Completes what no command waits for: the removal of a replaced node, once its replicas have moved, and the deletion of
-// the keys of a node that is gone for good. That includes a joined broker that stores nothing, and has been offline for
-// a while. It reads the metadata only while something is due.
+// Cleans up in the background after nodes that have left. It finishes the removal of a replaced node once its replicas
+// have moved, and deletes the keys of nodes that are gone for good. A broker that was started with `join` and stores
+// nothing counts as gone after `forgetAfterMs` offline. The metadata is read only while there is work to do.
 
 import { excludeJournalNode } from '@robustmq/journal-engine/client';
 import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
@@ -25,7 +25,10 @@ export class DepartedNodeCleanup {
   /** When this process first saw each node offline, or `deleted` once only its decommission record is left. */
   #offline = new Map<number, number | 'deleted'>();
   readonly #excluded = new Set<number>();
-  /** A recovery either restarts this node, or deletes the rows of offline nodes. */
+  /**
+   * Whether to look for nodes that `recover` has given up. True at startup and after the row of an offline node
+   * disappears, because a recovery either restarts this node or deletes such rows.
+   */
   #mayHaveLostNodes = true;
 
   constructor(deps: CleanupDeps) {
@@ -72,7 +75,10 @@ export class DepartedNodeCleanup {
         this.#excluded.add(node);
   }
 
-  /** The other brokers no longer keep messages for the sake of one that stores nothing, whether it joined or not. */
+  /**
+   * Deletes the settings record of an offline broker that stores nothing, whether or not it was started with `join`.
+   * The other brokers then stop keeping messages that only its settings would retain.
+   */
   async #deleteSettings({ id, entries }: NodeRow): Promise<void> {
     const key = keyOf('settings', id);
     const when = [unchanged(keyOf('registration', id), undefined), unchanged(key, entries.settings)];
@@ -81,7 +87,8 @@ export class DepartedNodeCleanup {
 
   async #isGone(row: NodeRow, isOverdue: boolean): Promise<boolean> {
     const { id, joined, decommission, isInJournal } = row;
-    // The record of a joined broker is deleted with its keys, and `nodes delete` needs it to report that it is done.
+    // Wait before deleting the keys of a broker-only node: its decommission record goes with them, and `nodes delete`
+    // needs that record to report completion.
     if (isOnlyBroker(row) && !isOverdue) return false;
     if (decommission !== 'removed')
       return isOverdue && !isInJournal && joined?.roles.includes('broker') === true && !joined.roles.includes('meta');
@@ -107,7 +114,7 @@ export class DepartedNodeCleanup {
       await sessions.delete({ key: keyOf('fence', id) });
     }
     const keys = prefixesDeletedBy('forget', 'removal', 'adoption').map((prefix) => prefix + id);
-    // Any other node must stay out, because its directory has data.
+    // Other nodes keep their decommission record, so that they cannot rejoin with their old data.
     if (isOnlyBroker(row)) keys.push(keyOf('decommission', id));
     if (!(await meta.transact({ when, then: keys.map((key) => ({ delete: { key } })) })).succeeded) return;
     this.#offline.set(id, 'deleted');

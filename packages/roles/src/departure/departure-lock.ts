@@ -1,5 +1,5 @@
-// A lock in the metadata lets one running node leave at a time, so that two requests cannot both take the last spare
-// node.
+// A lock in the metadata lets one running node leave at a time, so that two concurrent requests cannot together remove
+// more nodes than the cluster tolerates.
 
 import { hostname } from 'node:os';
 import { LeaseRenewer, unchanged } from '@robustmq/meta-raft/client';
@@ -44,7 +44,10 @@ export async function tryLockForStop(node: number, access: ClusterAccess): Promi
   }
 }
 
-/** Calls `act` with the result of the check: under the lock, unless there is an obstacle. Errors: those of probeCluster(). */
+/**
+ * Runs the check and calls `act` with its obstacle, if any. If there is none, `act` runs under the lock. Errors: those
+ * of probeCluster().
+ */
 export async function withDepartureLock<Result>(
   node: number,
   check: DepartureCheck,

@@ -1,5 +1,6 @@
-// Removes a node for good. A command, a successor, a recovery and the cleanup all run these steps, in this order. They
-// follow from the state of the cluster and can be repeated, so any of them can continue what another has begun.
+// Removes a node permanently. The same steps, in the same order, serve `nodes delete`, a node that replaces a dead one,
+// `recover` and the background cleanup. The next step is derived from the state of the cluster and is idempotent, so
+// any of them can continue a removal that another has begun.
 
 import { forgetJournalNode, setJournalNodeMode } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -15,14 +16,16 @@ import type { DepartureCheck } from './departure-lock.js';
 
 export interface Removal {
   readonly node: number;
-  /** Undefined until it is recorded and the node's journal drains. */
+  /** Undefined until the removal is recorded in the metadata and the node's journal is draining. */
   readonly progress: NodeRow['decommission'];
   readonly isMember: boolean;
   /** Set while the node is registered. */
   readonly running?: Pick<ProbedNode, 'isStopping' | 'clients'> | undefined;
   /** Whether to wait for the re-replication controller. */
   readonly hasReplicasToMove: boolean;
-  /** A recovery has taken it out of the metadata and the journal. Its id stays free. */
+  /**
+   * Whether `recover` has already removed the node from the metadata and the journal. Its id may then be used again.
+   */
   readonly isLost?: boolean;
 }
 
@@ -40,12 +43,12 @@ export type RemovalStep =
   | 'awaitReplicas'
   | 'awaitStop';
 
-/** What depends on who removes the node. */
+/** The actions that differ between the callers that remove a node. */
 export interface Remover {
   readonly meta: MetaClient;
   /** Calls `act` if the check allows it, and throws otherwise. Default: the caller has checked. */
   readonly guard?: (check: DepartureCheck, act: () => Promise<void>) => Promise<unknown>;
-  /** Needed for a member. */
+  /** Required if the node is a member of the metadata. */
   readonly removeMember?: () => Promise<unknown>;
   /** Needed for a running node. `drainClients` returns false if the clients cannot move before the stop. */
   readonly process?: { drainClients(): Promise<boolean>; stop(): Promise<void> } | undefined;
@@ -70,7 +73,7 @@ export function removalSteps({ progress, isMember, running, hasReplicasToMove, i
   if (isLost) return ['giveUp'];
   const steps: RemovalStep[] = progress === undefined ? ['drainJournal'] : [];
   if (running === undefined) {
-    // The membership comes before the replicas, because a dead voter weakens the quorum.
+    // Remove the member before waiting for the replicas, because a dead voter weakens the quorum.
     if (isMember) steps.push('removeMember');
     if (progress !== 'removed') steps.push('excludeNode');
     return [...steps, hasReplicasToMove ? 'awaitReplicas' : 'unregister'];
@@ -113,13 +116,14 @@ async function take(step: RemovalStep, node: number, remover: Remover): Promise<
     case 'removeMember':
       await guard(checkNodeRemoval, async () => {
         await needed(remover.removeMember)();
-        // This may be the removed node itself. It cannot restart as a member, and a later step repeats the write.
+        // This write can fail if the removed node itself runs it. That is harmless: the node cannot restart as a
+        // member, and a later step repeats the write.
         await exclude().catch(() => {});
       });
       return undefined;
     case 'stop':
       await guard(checkNodeRemoval, async () => {
-        await exclude(); // a service manager may restart it at once
+        await exclude(); // before the stop, because a service manager may restart the node at once
         await needed(remover.process).stop();
       });
       return undefined;

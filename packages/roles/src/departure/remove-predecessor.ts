@@ -1,5 +1,6 @@
-// Begins the removal of a dead node for its successor, under the checks of an unforced `nodes delete`. The replicas
-// can move only once the successor runs, so departed-node-cleanup.ts finishes the removal.
+// Starts removing a dead node (the predecessor) when an empty node starts at its address. The checks are those of
+// `nodes delete` without `--force`. The replicas can move only once the new node runs, so departed-node-cleanup.ts
+// finishes the removal.
 
 import { type ReplicaLayout, segmentsToMove } from '@robustmq/journal-engine/client';
 import { type MemberEndpoint, removeMember } from '@robustmq/meta-raft/client';

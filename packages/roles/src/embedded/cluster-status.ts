@@ -1,4 +1,5 @@
-// What an application needs to know before it stops its node. Both answers use current facts, without a grace period.
+// Tells an application whether it is safe to stop its embedded node. Unlike the health checks, these functions report
+// the current state without a grace period.
 
 import { fetchMembership } from '@robustmq/meta-raft/client';
 import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';

@@ -1,5 +1,6 @@
-// The journal replicates the shards of a former single node only if its peers are live when it starts. The instances of
-// an application are deployed together, so their peers usually join later.
+// Replicates the shards of a single embedded node after it has grown into a cluster. The journal does that by itself
+// only if the peers are live when it starts. But the instances of an application are deployed together, so the peers
+// usually join later.
 
 import { readReplicaLayout, updateReplicationPolicy } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';

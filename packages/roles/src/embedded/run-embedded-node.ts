@@ -94,7 +94,10 @@ async function serve(node: Node, { host, onReady }: EmbeddedNodeOptions): Promis
   onReady(node);
 }
 
-/** A server may stand by forever, but an application waits for its start. */
+/**
+ * Fails the startup if the broker is still on standby at the deadline. A server may stand by forever, but an
+ * application is waiting for its start to complete.
+ */
 function limitStandby({ clock, config, context, health }: Node) {
   return clock.setTimer(config.start.deadline_ms, () => {
     if (health.standsBy !== undefined)
@@ -102,7 +105,7 @@ function limitStandby({ clock, config, context, health }: Node) {
   });
 }
 
-/** After USAGE, a command that needs only the metadata runs its operation itself. */
+/** Refuses all queries with USAGE. On that error, a command that needs only the metadata runs its operation itself. */
 async function refuseQuery(): Promise<never> {
   throw new RuntimeError('USAGE', EMBEDDED_ADVICE);
 }

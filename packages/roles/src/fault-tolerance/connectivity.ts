@@ -1,4 +1,5 @@
-// Which nodes can work together over gRPC. Peers call each other, so a link that fails in one direction is cut. Pure.
+// Computes which nodes can reach each other over gRPC. Peers call each other in both directions, so a link that fails
+// in one direction counts as cut. Pure.
 
 import type { BrokenLink } from '../node-state/broken-links.js';
 
@@ -14,7 +15,7 @@ export class Connectivity {
     }
   }
 
-  /** For a client, only its own direction matters. */
+  /** Whether `client` can call `server`. Only that direction matters here. */
   connects(client: number, server: number): boolean {
     return !this.#links.some(({ fromNodeId, toNodeId }) => fromNodeId === client && toNodeId === server);
   }
@@ -23,7 +24,7 @@ export class Connectivity {
     return [...(this.#cut.get(node) ?? [])];
   }
 
-  /** A node reaches itself. */
+  /** Returns those of `nodes` that `node` reaches, which includes itself. */
   reachedBy(node: number, nodes: readonly number[]): readonly number[] {
     const cut = this.#cut.get(node);
     return cut ? nodes.filter((other) => !cut.has(other)) : nodes;

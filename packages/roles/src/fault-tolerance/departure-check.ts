@@ -18,7 +18,7 @@ import { repairAdvice } from './observed-topology.js';
 import { type ClusterTopology, countOf, describeOutage, type Outage, outagesWithout } from './outages.js';
 
 export interface Obstacle {
-  /** What ends it: time, the return of other nodes, or only a change of the cluster. */
+  /** What removes the obstacle: waiting, the return of other nodes, or only a reconfiguration of the cluster. */
   readonly needs: 'time' | 'nodes' | 'reconfiguration';
   readonly reason: string;
   readonly advice: string;
@@ -52,11 +52,15 @@ export function checkDecommission(topology: ClusterTopology, node: number): Obst
 export function checkNodeRemoval(topology: ClusterTopology, node: number): Obstacle | undefined {
   const { voters = [], learners = [] } = topology.metadata ?? {};
   const obstacle = checkDeparture(topology, node, 'removal');
-  // To its peers, a node that is not a member has merely stopped until it is removed from the journal.
+  // A node that is not a metadata member must also pass the check for a stop. Until it is removed from the journal, its
+  // peers see it as merely stopped.
   return obstacle ?? ([...voters, ...learners].includes(node) ? undefined : checkDeparture(topology, node, 'stop'));
 }
 
-/** Considers only what the node takes part in, so that an outage elsewhere does not prevent its own repair. */
+/**
+ * Checks only the components that the node takes part in. Otherwise an unrelated outage would block the stop or removal
+ * that is meant to repair it.
+ */
 function checkDeparture(topology: ClusterTopology, node: number, kind: Departure['kind']): Obstacle | undefined {
   const own = dependingOn(topology, node);
   const isOnline = topology.nodes.some((one) => one.id === node && one.isOnline);
@@ -78,7 +82,10 @@ function checkDeparture(topology: ClusterTopology, node: number, kind: Departure
   return { needs, reason, advice: repairAdvice(topology).join(' ') || 'The other nodes are catching up.' };
 }
 
-/** Until a lower factor is applied, any replica that makes a departure look safe may be deleted. */
+/**
+ * Blocks a departure while the replication factor is being lowered, because a replica that makes it look safe may be
+ * about to be deleted.
+ */
 function checkSurplusReplicas({ journal: { sets, disks, targetFactor } }: ClusterTopology): Obstacle | undefined {
   if (targetFactor === undefined) return undefined;
   if (sets.every(({ replicas }) => liveNodesOf(replicas, disks).length <= targetFactor)) return undefined;
@@ -86,6 +93,7 @@ function checkSurplusReplicas({ journal: { sets, disks, targetFactor } }: Cluste
   return { needs: 'time', reason, advice: `\`${replicationFactorCommand(targetFactor)}\` shows the progress.` };
 }
 
+/** Reduces the topology to the components that the node takes part in. */
 function dependingOn(topology: ClusterTopology, node: number): ClusterTopology {
   const { nodes, metadata, journal, brokers, brokenLinks = [] } = topology;
   const isOnline = nodes.some((one) => one.id === node && one.isOnline);

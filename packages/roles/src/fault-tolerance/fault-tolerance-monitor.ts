@@ -33,7 +33,7 @@ interface MonitorDeps {
   readonly clock: Clock;
   readonly program: string;
   readonly peers: Pick<PeerMonitor, 'observation' | 'refresh' | 'unreachable'>;
-  /** See Observation. */
+  /** The absent nodes that respond with another secret or certificate. */
   readonly mismatched?: () => readonly number[];
   readonly read: () => Promise<ClusterTopology>;
   /** Whether this node is a member, and knows that the metadata has no leader. */
@@ -130,7 +130,10 @@ export class FaultToleranceMonitor {
   }
 }
 
-/** An earlier report must not promise any tolerance without the metadata. The other components are unknown then. */
+/**
+ * Returns the report for a node that cannot reach the metadata: no failure is tolerated, whatever the last report said,
+ * and the other components are unknown.
+ */
 function withoutMetadata({ zones, measuredAt }: FaultToleranceReport): FaultToleranceReport {
   const message = 'This node cannot reach a quorum of the metadata.';
   return {

@@ -13,7 +13,7 @@ import {
 } from './outages.js';
 
 export interface FaultTolerance {
-  /** Any nodes of this number may fail at once. */
+  /** How many nodes may fail at once, whichever nodes they are. */
   readonly toleratedNodeFailures: number;
   readonly limitedBy: Component[];
   readonly message: string;
@@ -184,7 +184,8 @@ function replicationAdvice({ metadata, journal }: ClusterTopology): Recommendati
   const voters = metadata?.voters.length ?? 1;
   const wanted = 2 * (voters - quorumOf(voters)) + 1;
   const factor = lowestReplicationFactor(journal) ?? wanted;
-  const nodes = servingNodes(journal) + drainingNodes(journal).length; // those have their own advice
+  // Draining nodes count, because they get their own advice.
+  const nodes = servingNodes(journal) + drainingNodes(journal).length;
   const finding = 'Messages tolerate fewer failures than the metadata.';
   const add = `Add ${countOf(wanted - nodes, 'journal node')}`;
   if (factor === wanted) return nodes < wanted ? [{ message: `${finding} ${add}.` }] : [];

@@ -6,7 +6,9 @@ import type { Observation } from '../node-state/peer-monitor.js';
 import { describeMissingRole } from '../node-table/missing-roles.js';
 import type { ClusterTopology } from './outages.js';
 
-/** A node without a state keeps what the metadata says about it. */
+/**
+ * Applies the nodes' own reports to the topology. For a node that has not reported, the state in the metadata stays.
+ */
 export function withObservation(
   { nodes, metadata, journal, brokers, missingRoles = [] }: ClusterTopology,
   { states, unresponsive, brokenLinks, mismatched = [] }: Observation,

@@ -22,7 +22,7 @@ export interface ClusterTopology {
   readonly brokers: { readonly all: readonly number[]; readonly healthy: readonly number[] };
   readonly brokenLinks?: readonly BrokenLink[];
   readonly missingRoles?: readonly MissingRole[];
-  /** See Observation. */
+  /** The absent nodes that respond with another secret or certificate. */
   readonly mismatched?: readonly number[];
 }
 
@@ -98,7 +98,10 @@ export function outagesWithout(topology: Partial<ClusterTopology>, departure: De
   return COMPONENTS.flatMap((name) => outages.find((outage) => outage?.component === name) ?? []);
 }
 
-/** Returns the nodes that lose the metadata, and thus all their roles. Only non-members can use any voter. */
+/**
+ * Returns the nodes that cannot reach the metadata under this leader, and so lose all their roles. A member must reach
+ * the leader itself; any other node can use any voter that follows it.
+ */
 function isolatedUnder(
   leader: number,
   { voters, learners }: Members,
@@ -132,7 +135,8 @@ function messageOutage(journal: ReplicaLayout, departure: Departure): Outage | u
 
 function withoutNodes(journal: ReplicaLayout, nodes: readonly number[]): ReplicaLayout {
   if (nodes.length === 0) return journal;
-  // These nodes may still be live in the metadata, and then no peer continues alone.
+  // Clear `leftAlone`, because these nodes may still be live in the metadata, and a peer continues alone only if they
+  // are not.
   const disks = journal.disks.map((disk) =>
     nodes.includes(disk.replica.node) ? { ...disk, standing: 'gone' as const, leftAlone: undefined } : disk,
   );
@@ -141,7 +145,7 @@ function withoutNodes(journal: ReplicaLayout, nodes: readonly number[]): Replica
 
 const nodesOf = (disks: ReplicaLayout['disks']): number[] => [...new Set(disks.map(({ replica }) => replica.node))];
 
-/** Never empty. */
+/** Removes duplicate lists. Returns one empty list if there are none, so that a loop over the result runs once. */
 const distinct = (lists: readonly number[][]): number[][] =>
   lists.length === 0 ? [[]] : [...new Map(lists.map((list) => [list.join(), list])).values()];
 

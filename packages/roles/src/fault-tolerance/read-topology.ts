@@ -6,7 +6,10 @@ import { missingRoles } from '../node-table/missing-roles.js';
 import { activeIds, type NodeRow, runningIds } from '../node-table/node-rows.js';
 import type { ClusterTopology, Members } from './outages.js';
 
-/** The roles that a node runs count as healthy; see withObservation(). Errors: MetaError; JournalError UNAVAILABLE. */
+/**
+ * Every role of a registered node counts as healthy here. withObservation() corrects that from the nodes' reports.
+ * Errors: MetaError; JournalError UNAVAILABLE.
+ */
 export async function readTopology(
   meta: MetaClient,
   rows: readonly NodeRow[],

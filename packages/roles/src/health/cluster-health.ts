@@ -101,7 +101,7 @@ export class ClusterHealth {
     ];
   }
 
-  /** As counted by the journal's auditor. */
+  /** The count that the journal node which audits the replicas has stored in its row of the node table. */
   get underReplicatedSegments(): number {
     const active = this.#rows?.filter(({ state }) => state === 'active') ?? [];
     return Math.max(0, ...active.map(({ expectation }) => expectation?.underReplicated ?? 0));
@@ -124,7 +124,7 @@ export class ClusterHealth {
     const isLost = isReduced && (isLasting || unreachableNodes(rows).length > 0);
     this.#lost = isLost ? { metadata, underReplicatedSegments, unavailableMessages } : undefined;
     const problem = this.#describe();
-    // The count changes during a repair, which is no news.
+    // Ignore the exact count, so that the progress of a repair is not logged as a new problem.
     const uncounted = this.#lost && { ...this.#lost, underReplicatedSegments: Math.min(1, underReplicatedSegments) };
     const state = this.#describe(uncounted) ?? '';
     if (state === this.#logged) return;

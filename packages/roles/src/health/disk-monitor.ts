@@ -87,7 +87,7 @@ export class DiskMonitor {
     return this.#timesOf(path)?.writes.isStalled ?? false;
   }
 
-  /** The roles decide whether the node stays ready. */
+  /** Reports a slow disk only as degraded. The checks of the roles decide whether the node stays ready. */
   check(): CheckResult {
     const problems = this.#directories.flatMap(({ problem }) => problem ?? []);
     if (problems.length === 0) return { ok: true };

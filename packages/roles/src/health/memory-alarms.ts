@@ -39,7 +39,7 @@ export class MemoryAlarms {
     return local === 'normal' && this.#nodes.length > 0 ? 'high' : local;
   };
 
-  /** Takes the alarms of the other nodes, and reports any change of the pressure. */
+  /** Reads the stored alarms from the node table, and logs any change of the pressure. */
   update(rows: readonly NodeRow[]): void {
     this.#nodes = rows.flatMap(({ id, isLowOnMemory, expectation }) => (isLowOnMemory && expectation ? id : []));
     this.#report();

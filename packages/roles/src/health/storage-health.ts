@@ -66,7 +66,8 @@ export class StorageHealth {
     const storage = this.#storage;
     if (storage.state !== 'open') return { ok: false, reason: `the storage ${this.#type} is ${storage.state}` };
     const isExternal = storage instanceof ExternalShardStorage;
-    // A probe calls every journal node, and proves no more than a recent append.
+    // Probe the journal only if no append has succeeded recently. A probe calls every journal node, and proves no more
+    // than an append.
     const isIdleJournal = storage instanceof RemoteShardStorage && !this.#monitor.hasSucceededWithin(RECENT_MS);
     const probed = isExternal || isIdleJournal ? storage.probe(PROBE_MS_MAX) : undefined;
     const [unavailable, diagnosis] = await Promise.all([

@@ -44,7 +44,7 @@ export interface JoinDeps extends ConnectionDeps {
 }
 
 const RETRY_MS = { first: 100, longest: 1_000 } as const;
-/** Nodes that are started together need no warning. */
+/** No warning is logged during this time, because nodes that are started together find each other within it. */
 const QUIET_MS = 2_000;
 const REPEAT_WARNING_MS = 30_000;
 
@@ -66,7 +66,7 @@ export async function awaitAssignment(deps: JoinDeps): Promise<void> {
   const attempt = async (): Promise<string | undefined> => {
     const { record, waitingFor, warning } = await findAssignment(node, cluster);
     if (record === undefined) return waitingFor;
-    signal.throwIfAborted(); // the lock has been released
+    signal.throwIfAborted(); // after an abort, the directory lock may be released, so do not write
     // An unchanged record is not written, so that a node with a full disk can start.
     if (JSON.stringify(record) !== JSON.stringify(readJoinRecord(path)))
       await writeJsonFile(disk, path, JOIN_FILE, record);
@@ -111,7 +111,7 @@ async function readJoiningNode(
     // With an assignment, a damaged identity is left to the repair at startup.
     if (stored?.assignment === undefined) throw error;
   });
-  // Another name would derive other certificates, and the node would wait forever.
+  // Reject a changed cluster_name now. The certificates are derived from it, so the node would otherwise wait forever.
   if (identity && stored?.cluster_name !== config.cluster_name)
     await checkDataDirectory(
       { path, clusterName: config.cluster_name, nodeId: identity.node_id, metadata: config.meta.backend },
@@ -169,7 +169,10 @@ async function repeat(attempt: () => Promise<string | undefined>, deps: JoinDeps
   }
 }
 
-/** The first broker creates the shards, which needs a majority of their replicas. Its start has a deadline. */
+/**
+ * Makes a broker-only node wait here until enough journal nodes run. The first broker creates the shards, which needs a
+ * majority of their replicas, and its own startup step would time out.
+ */
 async function missingJournalNodes(
   { config: { storage, journal }, given }: LoadedConfig,
   { assignment }: JoinRecord,

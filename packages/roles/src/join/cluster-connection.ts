@@ -24,7 +24,7 @@ import { findOwnAddress, ipv6Advice, localHostTowards } from './own-address.js';
 import type { Answer, Probe } from './probes.js';
 import { STANDING_QUERY, sortedList, standingSchema } from './standing.js';
 
-/** The IP addresses of one name that are probed. */
+/** The maximum number of IP addresses that are probed for one host name. */
 const TARGETS_MAX = 32;
 
 export interface ConnectionDeps {
@@ -34,7 +34,7 @@ export interface ConnectionDeps {
   readonly log: Logger;
 }
 
-/** Asks the node at an address what it belongs to. Never rejects. */
+/** Asks the node at an address for its standing: whether it belongs to a cluster, and to which. Never rejects. */
 export async function askStanding(calls: NodeCalls, address: string): Promise<Answer> {
   try {
     return {
@@ -71,7 +71,8 @@ export class ClusterConnection implements JoinEnvironment, AsyncDisposable {
   async probe(address: string): Promise<Probe> {
     const { host, port } = parseAddress(address) as Address; // validated with the settings
     const { bind } = this.#deps.loaded.config.grpc;
-    // The call reports a failed lookup. A slow one must not count toward its timeout.
+    // Resolve the name first, so that a slow lookup does not count toward the call's timeout. If it fails, the call
+    // reports that.
     const found = isIP(host) ? [] : await peerAddresses.resolve(host).catch(() => []);
     const several = found.filter((one) => found.some((other) => other !== one && other.family === one.family));
     const ask = (at: string) => askStanding(this.#calls, at);

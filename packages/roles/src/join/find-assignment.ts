@@ -67,7 +67,10 @@ export interface JoinEnvironment {
   newId(): string;
 }
 
-/** Either the record to store, or what the node waits for. It can start once the record has an assignment. */
+/**
+ * The result of one attempt: the record to store in join.json, or what the node waits for. The node can start once the
+ * record has an assignment.
+ */
 export type Attempt =
   | { readonly record: JoinRecord; readonly warning?: string | undefined; readonly waitingFor?: undefined }
   | { readonly record?: undefined; readonly warning?: undefined; readonly waitingFor: string };
@@ -77,7 +80,7 @@ interface Search {
   readonly environment: JoinEnvironment;
   readonly probes: readonly Probe[];
   readonly silent: readonly Probe[];
-  /** The first entry in the list that leads to this node alone. */
+  /** The first entry of the join list at which this node, and no other, responds. */
   readonly entry: string | undefined;
 }
 
@@ -138,7 +141,7 @@ function found({ node: { record, roles }, entry }: Search, id: number): Attempt 
   return { record: { ...record, assignment: { node_id: id, roles, ...own, is_founder: true, peers } } };
 }
 
-/** The founders' protocol has a deadline, so wait here until it can succeed. */
+/** Waits until all founders respond or the cluster exists, because the Raft bootstrap that follows has a deadline. */
 function continueFounding({ node, probes, silent }: Search): Attempt {
   const canSucceed = silent.length === 0 || probes.some(({ standing }) => standing?.state === 'member');
   return canSucceed ? { record: node.record } : { waitingFor: `waiting for ${describeProbes(silent)}` };
@@ -167,15 +170,16 @@ async function enroll(search: Search): Promise<Attempt> {
   const self = joinedNodeOf(record.id, { ...own, roles }, node.machine);
   const joined = await listJoinedNodes(meta);
   const earlier = joined.find(({ directoryId }) => directoryId === record.id);
-  // The damaged file may have had an id with which the node had not started yet.
+  // The damaged join.json may have held an id that was allocated but never used. If so, take that id again.
   const lost =
     node.isRecordDamaged &&
     !earlier &&
     joined.find((other) => other.directoryId !== '' && other.address === self.address && isPredecessor(other, self));
   if (lost && !(await hasRun(meta, lost.id))) return { record: { ...record, id: lost.directoryId } };
-  // A node stores its id before it runs, so this directory is not the one that ran.
+  // A node stores its id in join.json before it runs. This directory has none, so it is a copy of the one that ran.
   if (earlier && (await hasRun(meta, earlier.id))) throw copiedImage(earlier.id, earlier.address);
-  // Either this node has a new address after a crash, or a copy of it is joining right now.
+  // Either this node has a new address after a crash, or a copy of its directory is joining right now. A new directory
+  // id is safe in both cases.
   if (earlier && (earlier.address !== self.address || earlier.machine !== self.machine))
     return { record: { ...record, id: environment.newId() } };
   const predecessors = await removePredecessors(search, { self, joined, membership });
@@ -225,7 +229,8 @@ async function removePredecessors(
     ...occupants.filter((other) => isReplaceable && isPredecessor(other, self)).map(({ id }) => id),
   ]);
   for (const id of predecessors) {
-    // With a record, the other nodes finish the removal.
+    // Make sure that the predecessor has a join record, because the background cleanup finishes the removal only for
+    // such nodes.
     if (!joined.some((other) => other.id === id))
       await recordJoinedNode(environment.meta(membership), id, { ...self, directoryId: '' });
     const obstacle = await environment.removePredecessor(id, membership);
@@ -235,7 +240,10 @@ async function removePredecessors(
   return predecessors;
 }
 
-/** Refuses a directory before join.json is changed. Without a quorum, start/admission.ts does that later. */
+/**
+ * Rejects a directory of another cluster or of a decommissioned node, before join.json is changed. Without a quorum
+ * this cannot be checked, and start/admission.ts does it later.
+ */
 async function assertStillMember(
   { node, environment, probes }: Search,
   id: number,
@@ -289,7 +297,7 @@ async function resumeVoter(search: Search, id: number, membership: MembershipSta
     };
   const located = locateVoters(voters, answers);
   const address = located[id] ?? current;
-  // A member that never started may still have this address.
+  // Omit any other member that is still stored with this node's address, such as one that never started.
   const peers = Object.fromEntries(Object.entries(located).filter(([peer, at]) => peer === `${id}` || at !== address));
   const moved = location.kind === 'moved' && { has_moved: true };
   const assignment = { node_id: id, roles: node.roles, address, is_detected: false, is_founder: false, peers };
@@ -342,18 +350,25 @@ async function resumeNonVoter(search: Search, id: number, membership: Membership
   };
 }
 
-/** Disregards an entry that is a voter's address, or that the voters cannot reach. */
+/**
+ * Returns the address of a node that does not vote. Ignores its entry in the join list if that is a voter's address, or
+ * if the voters cannot reach it.
+ */
 function addressOfNonVoter({ environment, entry }: Search, membership: MembershipStatus): Promise<OwnAddress> {
   const voters = Object.values(votersIn(membership));
   const isUsable = entry !== undefined && !voters.includes(entry) && !isLocalOnly(entry, voters);
   return environment.ownAddress(membership, isUsable ? entry : undefined);
 }
 
-/** A shared name may lead to a node that knows no members, so its addresses are asked too. */
+/**
+ * Fetches the membership. If a name resolves to several nodes, it may lead to one that knows no members, so each of its
+ * IP addresses is asked too.
+ */
 function membershipOf({ node, environment, probes }: Search): Promise<MembershipStatus | undefined> {
   const targets = probes.filter(isShared).flatMap((probe) => probe.targets ?? []);
   const members = targets.filter(({ standing }) => standing?.state === 'member').map(({ address }) => address);
-  // A short list may lead only to this voter, which must learn of a `members update` before it publishes its address.
+  // A join list with fewer entries than voters may lead only to this voter. Ask the stored peers too, so that it sees a
+  // `members update` before it publishes its own address.
   const { has_moved: hasMoved, peers = {} } = node.record.assignment ?? {};
   if (hasMoved && isShortList(probes, peers)) members.push(...Object.values(peers));
   return environment.membership([...members, ...(node.known?.addresses ?? [])]);

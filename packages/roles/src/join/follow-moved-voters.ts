@@ -25,7 +25,8 @@ export function followMovedVoters(
     for (await pause(deps.clock, RETRY_MS, signal); !signal.aborted; await pause(deps.clock, RETRY_MS, signal)) {
       const probes = await probeAll(record.list);
       const answers: Answers = { probes, isOurs: (standing) => isOfCluster(standing, record) };
-      // A voter that misses one probe at its stored address gets that address back.
+      // With a short list, start from the stored addresses each time. Otherwise a single missed probe would move a
+      // voter permanently.
       const known = isShortList(probes, stored) ? stored : voters;
       voters = locateVoters(known, { ...answers, confirmations: await probeAll(addressesToConfirm(known, answers)) });
     }

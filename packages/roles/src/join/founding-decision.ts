@@ -22,7 +22,8 @@ export function decideFounding(
   if (obstacles.length > 0) return { kind: 'wait', reason: `waiting for ${obstacles.join('; ')}` };
   const position = probes.findIndex(({ standing }) => standing?.processId === own.processId);
   if (position < 0) return { kind: 'wait', reason: `waiting for ${own.list.join(', ')} to form their cluster` };
-  // Each machine behind a shared name would follow the advice to bootstrap.
+  // If the name also resolves to other machines, do not advise --bootstrap: each of them would follow that advice and
+  // found its own cluster.
   const [only] = probes.length === 1 && !bootstrap ? probes : [];
   if (only && silentTargetsOf(only).length > 0) return { kind: 'wait', reason: `waiting for ${describeShared(only)}` };
   if (only)
@@ -46,7 +47,8 @@ function obstacleAt(
   if (standing.list.join() !== own.list.join())
     return `${address}, whose list is ${standing.list}, but here it is ${own.list}: they must be equal`;
   if (!standing.hasMetaRole) return `${address}, which lacks the meta role: list only nodes that have it`;
-  // It has seen another directory at this node's position, with which the founders may already have succeeded.
+  // That node has agreed on a set of founders that includes an earlier data directory at this node's position. The
+  // cluster may already exist with that directory.
   if (standing.state === 'agreed')
     return `${address}, which is forming a cluster. If this lasts, a founder was wiped before the cluster existed: move the data directories of all listed nodes aside, and start them again`;
   return undefined;

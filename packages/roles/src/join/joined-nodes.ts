@@ -44,7 +44,10 @@ export async function recordJoinedNode(meta: MetaClient, id: number, node: Joine
   if (!(await meta.get(key))?.value.equals(value)) await meta.put(key, value);
 }
 
-/** Returns the id of this directory, which is a new one at the first call. `members` are taken. Errors: MetaError. */
+/**
+ * Returns the node id of this directory, and allocates one at the first call. The ids in `members` are never allocated.
+ * Errors: MetaError.
+ */
 export async function allocateNodeId(meta: MetaClient, node: JoinedNode, members: readonly number[]): Promise<number> {
   for (;;) {
     const counter = await meta.get(JOIN_KEYS.nextId);
@@ -80,7 +83,10 @@ export async function ensureClusterId(meta: MetaClient, proposed: string): Promi
   return (await readClusterId(meta)) ?? proposed;
 }
 
-/** For restored metadata. Unless it `keepsNodes`, it gets another cluster id, which the original's nodes refuse. Errors: MetaError. */
+/**
+ * Resets the join records in restored metadata. Without `keepsNodes`, the cluster also gets a new id, so that the nodes
+ * of the original cluster refuse to join it. Errors: MetaError.
+ */
 export async function resetJoinedNodes(
   meta: MetaClient,
   { keepsNodes }: { readonly keepsNodes: boolean },

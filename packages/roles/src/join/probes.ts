@@ -16,11 +16,11 @@ export type Answer =
 export type Probe = Answer & {
   /** The answer of each IP address, if the name has several of one family. */
   readonly targets?: readonly Answer[];
-  /** Why this node would not respond at the address, if the entry is meant for it. */
+  /** Advice in case the entry is meant for this node, but grpc.bind keeps it from responding there. */
   readonly bindAdvice?: string | undefined;
 };
 
-/** The distinct processes behind an entry. */
+/** Returns the distinct processes that respond at an entry of the join list. */
 export function respondersOf({ standing, targets = [] }: Probe): Standing[] {
   const all = [standing, ...targets.map((target) => target.standing)].flatMap((one) => one ?? []);
   return [...new Map(all.map((one) => [one.processId, one])).values()];
@@ -29,7 +29,7 @@ export function respondersOf({ standing, targets = [] }: Probe): Standing[] {
 export const leadsTo = (probe: Probe, processId: string): boolean =>
   respondersOf(probe).some((one) => one.processId === processId);
 
-/** Whether the name stands for several nodes, as that of a headless Service does. */
+/** Whether the name resolves to several nodes, as that of a headless Kubernetes Service does. */
 export const isShared = (probe: Probe): boolean => respondersOf(probe).length > 1;
 
 /** The addresses of a name at which nothing responds. They may be those of other nodes. */

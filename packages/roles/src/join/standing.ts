@@ -1,4 +1,5 @@
-// What a node tells another that is looking for its cluster. It reports only durable state.
+// A node's "standing" is its answer to a node that is looking for its cluster: whether it is empty, is founding a
+// cluster, or belongs to one. It reports only durable state.
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -49,7 +50,10 @@ export function standingOf(
   return { ...node, list, state: raft?.isAgreed ? 'agreed' : 'founding', nodeId: id };
 }
 
-/** A node that has not reached its metadata since it got `join` does not know the cluster's id. */
+/**
+ * Whether that node may belong to this cluster. An unknown cluster id matches, because a node learns it only when it
+ * first reaches the metadata with `join`.
+ */
 export const isOfCluster = ({ clusterId }: Standing, { cluster_id: own }: JoinRecord): boolean =>
   clusterId === undefined || own === undefined || clusterId === own;
 

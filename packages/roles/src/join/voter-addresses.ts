@@ -1,10 +1,11 @@
-// Decides where the voters are, from their known addresses and the answers of the listed ones. Pure.
+// Determines the current address of each voter, from its stored address and from who responds at the entries of the
+// join list. Pure.
 //
-// A voter has moved if it responds at another entry of the list. A name record may be outdated for a while, so a name
-// never passes from one voter to another. An IP address does, once its former holder has responded elsewhere.
+// A voter has moved if it responds at another entry of the list. DNS may be outdated for a while, so a host name is
+// never reassigned from one voter to another. An IP address is, once its former holder has responded elsewhere.
 //
-// A list with fewer entries than voters may have a name that leads to another voter on each machine. It therefore moves
-// only a voter that no longer responds at its known address.
+// A "short list" has fewer entries than there are voters. One of its names may resolve to a different voter on each
+// machine. So a short list moves a voter only if that voter has stopped responding at its stored address.
 
 import { isIP } from 'node:net';
 import { isLoopback, parseAddress } from '@robustmq/node-runtime';
@@ -25,11 +26,11 @@ export type Location =
   | { readonly kind: 'taken'; readonly entry: string; readonly holder: string };
 
 export interface Answers {
-  /** Those of the list. */
+  /** The answers of the entries of the join list. */
   readonly probes: readonly Probe[];
   /** Tells the nodes of this cluster from those of another. */
   readonly isOurs: (standing: Standing) => boolean;
-  /** Those of addressesToConfirm(). */
+  /** The answers of the addresses that addressesToConfirm() has returned. */
   readonly confirmations?: readonly Probe[];
 }
 

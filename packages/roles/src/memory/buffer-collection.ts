@@ -17,7 +17,7 @@ const HEAP_BYTES_MAX = 128 * MiB;
 const POLL = { intervalMs: 10, count: 100 };
 
 export interface BufferMemory extends Omit<ProcessMemory, 'usage' | 'requestCollection'> {
-  /** Including dead ones. */
+  /** The size of all buffers, including unreachable ones that are not collected yet. */
   bufferBytes(): number;
 }
 

@@ -1,11 +1,15 @@
 // Derives from the resident memory how many connections a node can hold. Most of a TLS connection is outside the heap.
 //
-// Resident memory alone would refuse too much: it includes garbage, and the allocator keeps the pages of closed
-// connections for new ones. So garbage counts only near the limit, and a node may return to the connections it has had.
+// Resident memory overstates what is in use: it includes garbage, and the allocator keeps the pages of closed
+// connections for reuse. So garbage counts as used only near the limit, and a node may always grow back to its earlier
+// peak of connections.
 
 import { GiB, KiB } from '@robustmq/stdx/byte-size';
 
-/** A TLS connection with its session. Smaller ones are not refused earlier, because the memory is measured again. */
+/**
+ * The memory of a TLS connection with its session. Cheaper connections are not refused too early, because resident
+ * memory is measured again as they arrive.
+ */
 const CONNECTION_BYTES = 64 * KiB;
 
 /** What the traffic of a connection may add after its admission. */
@@ -15,11 +19,11 @@ const TRAFFIC_BYTES = 48 * KiB;
 const LEVELS = {
   /** This much is always available for connections, because refusing so few would not save the node. */
   guaranteed: 0.02,
-  /** Below this, the pages of earlier connections do not matter. */
+  /** Below this, the earlier peak is forgotten, because there is enough free memory anyway. */
   ample: 0.5,
-  /** From here, garbage counts, and fewer connections are admitted than have left. */
+  /** Above this, garbage counts as used, and the capacity falls below the earlier peak. */
   ceiling: 0.9,
-  /** From here, closed connections evidently free too little for others. */
+  /** Above this, closed connections have not freed enough memory, so the capacity is at most half the peak. */
   exhausted: 0.95,
 };
 
@@ -49,7 +53,7 @@ export class ConnectionBudget {
     const connectionsIn = (fraction: number) => Math.floor((fraction * this.#limitBytes) / CONNECTION_BYTES);
     this.#peak = resident < LEVELS.ample ? connections : Math.max(this.#peak, Math.min(connections, this.capacity));
     const belowThreshold = connectionsIn(this.threshold + garbage - resident);
-    // A small fleet needs less than that reserve.
+    // With few connections, the reserve above the threshold is more than their traffic needs, so admit more.
     const freeBytes = (LEVELS.ceiling + garbage - resident) * this.#limitBytes - connections * TRAFFIC_BYTES;
     const withTraffic = Math.floor(freeBytes / (CONNECTION_BYTES + TRAFFIC_BYTES));
     const belowCeiling = connectionsIn(LEVELS.ceiling - resident);

@@ -15,7 +15,10 @@ const FULL_GC_BYTES_MAX = 256 * MiB;
 
 const LARGE_HEAP_BYTES = 512 * MiB;
 
-/** The copies of this many transferred bytes are less than the growth that starts a major GC in a small heap. */
+/**
+ * A minor GC runs after this many transferred bytes. Their copies stay below the growth that would start a major GC in
+ * a small heap.
+ */
 const TRANSFER_BYTES_PER_GC = 1.5 * MiB;
 
 export type Steps = 'large steps' | 'small steps';
@@ -102,7 +105,10 @@ export function collectDuringTransfers(clock: Clock, signal: AbortSignal, onTran
   onAbort(signal, () => bulkTransfers.unsubscribe(count));
 }
 
-/** For a command that only moves data. Its heap is so small that a few promoted pages would double it. */
+/**
+ * Tunes the GC for a command that only moves data. Its heap is so small that a few promoted pages would double it and
+ * start a major GC, so it may grow fivefold instead.
+ */
 export function tuneGcForTransfer(clock: Clock, signal: AbortSignal): void {
   collectDuringTransfers(clock, signal, () => setFlagsFromString('--heap-growing-percent=400'));
 }

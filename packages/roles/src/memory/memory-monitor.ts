@@ -14,14 +14,23 @@ import { unreclaimableBytes } from '@robustmq/stdx/process-memory';
 import { ConnectionBudget } from './connection-budget.js';
 import { collector } from './gc-tuning.js';
 
-/** The usage at which each level begins. The rest above `high` is for a restart, and for the sessions of a peer. */
+/**
+ * The usage at which each pressure level begins. The memory above `high` is kept for a restart, and for taking over the
+ * sessions of a peer.
+ */
 const THRESHOLDS = { high: 0.6, critical: 0.8 };
 /** A level ends this far below its threshold. A collection is also due after this much growth. */
 const MARGIN = 0.05;
-/** An idle process never collects, and would stay under pressure after its sessions are deleted. */
+/**
+ * Under pressure, a collection is requested at this interval. An idle process never collects by itself, and would stay
+ * under pressure after its sessions are deleted.
+ */
 const RECHECK_MS = 30_000;
 const POLL_INTERVAL_MS = 1000;
-/** V8 starts an incremental collection after 64 MiB of off-heap allocations, but newer versions may not. */
+/**
+ * Allocating a buffer of this size requests a collection: V8 starts an incremental one after 64 MiB of off-heap
+ * allocations, although newer versions may not.
+ */
 const GC_TRIGGER_BYTES = 80 * MiB;
 /** V8's heap limit includes the young generation, which has this size under the launcher. */
 const YOUNG_BYTES = 96 * MiB;
@@ -31,7 +40,10 @@ const FORCED_GC_BYTES_MAX = 256 * MiB;
 const RESIDENT_GROWTH = 0.03;
 /** In a storm, resident memory is measured again after this many connections. */
 const SAMPLE_CONNECTIONS = 32;
-/** A full node admits a client whenever one leaves, so it counts as full for a while. */
+/**
+ * How long a node counts as full after it reached its capacity. Otherwise the state would flap whenever a client
+ * leaves.
+ */
 const FULL_MS = 5000;
 
 /** How long a requested collection may take, which is ten times the time for marking. */
@@ -63,7 +75,7 @@ export class MemoryMonitor {
   #collectedMs = Number.NEGATIVE_INFINITY;
   /** The lowest usage since the last major collection. */
   #lowest = 0;
-  /** The same for the collection before. */
+  /** The lowest usage between the two last major collections. */
   #lowestBefore = 0;
   #forceAtMs = Number.POSITIVE_INFINITY;
   /** The heap after the last major collection, and the lowest resident fraction since. */
@@ -148,7 +160,7 @@ export class MemoryMonitor {
       (this.#pressureAt(usage) !== this.pressure && usage >= this.#lowest + MARGIN) ||
       ((this.#pressureAt(usage) !== 'normal' || this.refusesConnections) && nowMs - this.#collectedMs >= RECHECK_MS);
     if (!isDue || nowMs - this.#requestedMs < RECHECK_MS) return;
-    if (collection === 'major') return; // the last trigger may not be freed yet
+    if (collection === 'major') return; // the buffer that requested this collection may not be freed yet
     this.#requestedMs = nowMs;
     this.#forceAtMs = Math.min(this.#forceAtMs, nowMs + collectionMs(this.#memory.heap().usedBytes));
     this.#memory.requestCollection();

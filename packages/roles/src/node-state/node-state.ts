@@ -21,7 +21,7 @@ export const NodeState = z.object({
   ),
   /** The peers to which this node cannot connect, whether they are running or not. */
   unreachablePeers: z.array(z.object({ nodeId: z.number(), port: z.enum(['grpc', 'broker']) })),
-  /** The peers to which this node's link moves, but is too slow for its messages. Absent if there are none. */
+  /** The peers to which this node's link works, but is too slow for its messages. Absent if there are none. */
   slowPeers: z.array(z.number()).optional(),
   /** The result of the health checks. Periodic probes omit it, because the checks cost reads and writes. */
   isHealthy: z.boolean().optional(),

@@ -27,7 +27,7 @@ export interface Observation {
   /** The nodes that count as down, even if they are still registered. */
   readonly unresponsive: readonly number[];
   readonly brokenLinks: readonly BrokenLink[];
-  /** The absent nodes that respond with another secret or certificate. */
+  /** The unregistered nodes that respond, but with another secret or certificate. */
   readonly mismatched?: readonly number[];
 }
 
@@ -49,7 +49,7 @@ interface Peer {
   readonly id: number;
   readonly address: string;
   readonly probe: Probe;
-  /** From the peer itself or through a relay. */
+  /** The last state, reported by the peer itself or by another node that probed it on this node's behalf. */
   state?: NodeState | undefined;
   failingSinceMs?: number | undefined;
   probedMs: number;
@@ -169,7 +169,8 @@ export class PeerMonitor {
       state?.unreachablePeers.every(({ nodeId, port }) => nodeId !== peer.id || port !== 'grpc');
     const ask = async ({ probe }: Peer) => {
       const summary = await probe.query({ relayTo: peer.id });
-      return summary.nodeState === undefined ? undefined : nodeStateOf(summary); // an older relay describes itself
+      // An older version ignores `relayTo`, and returns its own state.
+      return summary.nodeState === undefined ? undefined : nodeStateOf(summary);
     };
     const relays = [...this.#peers.values()].filter(reaches).slice(0, RELAYS_MAX);
     const states = await Promise.all(relays.map((relay) => ask(relay).catch(() => undefined)));

@@ -1,6 +1,7 @@
-// Writes the keys that tell a failed node from a stopped one. A node writes its expectation when it registers, and
-// deletes it when it shuts down gracefully. If it is left without a registration, any other node adds the time. So every
-// node reports the same failures, even after a restart.
+// Writes the metadata keys that distinguish a failed node from a stopped one. A node writes its "expectation" key when
+// it registers, and deletes it when it shuts down gracefully. If that key outlives the registration, the node has
+// failed, and any other node adds the time of the failure to it. So every node reports the same failures, even after a
+// restart.
 
 import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { limitedSignal, type NodeRecord } from '@robustmq/node-runtime';
@@ -63,7 +64,10 @@ export class ExpectedNodes {
     end();
   }
 
-  /** Writes what is due, which is usually nothing. Every node runs this. Errors: MetaError. */
+  /**
+   * Records new failures, drops removed nodes, and refreshes this node's own key. Usually there is nothing to write.
+   * Every node runs this. Errors: MetaError.
+   */
   async update(rows: readonly NodeRow[]): Promise<void> {
     const { clock, log, removed } = this.#deps;
     const sinceMs = ({ expectation }: NodeRow) => expectation?.silentSince ?? Number.MAX_SAFE_INTEGER;
@@ -77,7 +81,7 @@ export class ExpectedNodes {
         );
         await forgetNode(this.#deps.meta, id);
       }
-      // A former member may continue to run a broker.
+      // Only with the meta role, because a removed member may continue to run as a broker.
       else if (row.roles?.includes('meta') && removed().includes(id)) await this.#replace(row, undefined);
       else if (expectation && expectation.silentSince === undefined)
         await this.#replace(row, { ...expectation, underReplicated: undefined, silentSince: clock.wallTime() });

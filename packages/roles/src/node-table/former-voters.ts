@@ -1,5 +1,6 @@
-// Records the nodes that have only given up their vote, because the roles of a stopped node may be unknown or outdated.
-// If the journal took such a node for departed, one of three replicas could acknowledge alone.
+// Records the nodes that were removed from the metadata membership but still run a journal. This is stored because the
+// roles of a stopped node may be unknown or outdated. If the journal mistook such a node for one that has left the
+// cluster, it could acknowledge writes with only one of three replicas.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { keyOf } from './node-keys.js';

@@ -5,9 +5,9 @@
 // Earlier releases write only the names, and take `erp:excluded` for a name that matches no queue.
 
 /**
- * Each of these keeps the bridge's queue open. `excluded`: the bridge's `nodes` omits the node. `withheld`: the node
- * lacks a secret or a file. `unconfigured`: the node had the bridge, and was then started without shared settings;
- * also, for a moment, a bridge that it is dropping.
+ * Whether a node may run a bridge. With any of these values, messages are still queued for the bridge. `excluded`: the
+ * bridge's `nodes` omits the node. `withheld`: the node lacks a secret or a file. `unconfigured`: the node had the
+ * bridge, and was then started without shared settings; also, for a moment, a bridge that it is dropping.
  */
 export type BridgeEligibility = 'eligible' | 'excluded' | 'withheld' | 'unconfigured';
 
@@ -24,7 +24,8 @@ export function decodeBridges(value: Buffer | string): BridgesOfNode {
   return new Map(
     items.map((item) => {
       const [name = '', eligibility = 'eligible'] = item.split(':');
-      return [name, eligibility as BridgeEligibility]; // an unknown word is not `eligible`, which is what counts
+      // A value from a later version is safe, because it is not `eligible`.
+      return [name, eligibility as BridgeEligibility];
     }),
   );
 }

@@ -1,4 +1,4 @@
-// Shows people the host of a node beside its id, because with `join` nobody chose that number. Pure.
+// Adds a node's host to its id in messages, because an id that `join` has assigned means nothing to an operator. Pure.
 
 import { isIP } from 'node:net';
 import { type Address, formatAddress, isLoopback, parseAddress } from '@robustmq/node-runtime';
@@ -18,7 +18,7 @@ export function hostsOf(rows: readonly NodeRow[], peers: ReadonlyMap<number, Add
     if (address === undefined || (joined === undefined && isLoopback(address.host))) continue;
     addresses.set(id, { ...address, host: (isIP(address.host) !== 0 && joined?.machine) || address.host });
   }
-  // A successor has the same address as its predecessor, so the port would not tell them apart.
+  // Add the port only if it differs. A node that replaces another has the same host and port.
   const isShared = ({ host, port }: Address) =>
     [...addresses.values()].some((other) => other.host === host && other.port !== port);
   return Object.fromEntries(

@@ -27,7 +27,9 @@ const Expectation = z.object({
   address: z.string().optional(),
   /** When a peer noticed that the node is not registered. */
   silentSince: z.int().optional(),
-  /** The journal's auditor counts the segments here, so that the other nodes need not read them. */
+  /**
+   * The number of under-replicated segments, if this node audits the journal. It saves the other nodes from counting.
+   */
   underReplicated: z.number().optional(),
 });
 export type Expectation = z.infer<typeof Expectation>;
@@ -87,7 +89,7 @@ export const NODE_KEYS = {
   /** A node that `recover` has given up, until its last keys are deleted. Unlike a decommission, it leaves the id free. */
   lost: { prefix: 'lost-nodes/', deletedBy: 'adoption' },
   clockSteps: { prefix: CLOCK_STEP_KEYS, deletedBy: 'adoption' },
-  /** A write needs the exact epoch in the fence, so a missing fence admits none. */
+  /** The epoch that fences a broker's session writes. Deleting it is safe, because a write needs that exact epoch. */
   fence: { prefix: BROKER_KEYS.fences, deletedBy: 'adoption' },
 } as const satisfies Record<string, KeyDefinition>;
 

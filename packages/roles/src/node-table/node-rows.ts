@@ -19,9 +19,9 @@ export interface NodeRow extends NodeValues {
   readonly journalMode?: 'serves' | 'drains' | undefined;
   /** Whether the node is known to have no broker role. Unset for a broker that is down, starting or on standby. */
   readonly lacksBrokerRole?: boolean;
-  /** Replaces `settings` once the node has given up its broker role. Only what its file supplied still counts. */
+  /** Set instead of `settings` once the node has given up its broker role. Only its `supplies` still matter. */
   readonly formerSettings?: NodeValues['settings'];
-  /** For conditional writes, because a row may be out of date. */
+  /** The raw keys, whose revisions make a write conditional, because a row may be out of date. */
   readonly entries: { readonly [Name in keyof NodeValues]?: KeyValue };
 }
 
@@ -54,15 +54,18 @@ export function rowsOf(keys: Iterable<readonly [keyof NodeValues, Iterable<KeyVa
       ? { ...row, lacksBrokerRole: true, settings: undefined, formerSettings: row.settings }
       : row;
   }).sort((one, other) => one.id - other.id);
-  // Until a broker says which bridges should exist, those of a former broker keep their queues open.
+  // Ignore the bridges of former brokers only once a current broker has a configuration. Until then they are the only
+  // record of which bridges exist, and keep those queues open.
   const areBridgesKnown = rows.some(({ settings }) => settings?.hasFile || settings?.source === 'stored');
   return rows.map((row) => (row.lacksBrokerRole && areBridgesKnown ? { ...row, bridges: undefined } : row));
 }
 
-/** In doubt, a node is a broker, because ignoring the settings of one deletes messages. */
+/**
+ * If in doubt, the node counts as a broker, because ignoring a broker's settings can delete messages that it retains.
+ */
 function lacksBrokerRole(row: NodeRow): boolean {
   const { settings, entries } = row;
-  // The key of a safe stop is left out, because it outlasts the next start.
+  // The roles in `restart` are not used, because that key outlives the next start, which may have other roles.
   const source = (['registration', 'expectation', 'joined'] as const).find((name) => row[name]);
   if (source && row[source]?.roles.includes('broker')) return false;
   if (settings?.isFormer) return true;
@@ -83,7 +86,7 @@ export const activeIds = (rows: readonly NodeRow[]): number[] =>
 export const runningIds = (rows: readonly NodeRow[], role: NodeRecord['roles'][number]): number[] =>
   rows.flatMap(({ id, registration }) => (registration?.roles.includes(role) ? id : []));
 
-/** Those of the removed members that are not expected back. A node that has only given up its vote is. */
+/** Returns the removed members that are not expected back. A node that has only given up its vote is still expected. */
 export const departedMembers = (rows: readonly NodeRow[], removed: readonly number[]): number[] =>
   removed.filter((member) => {
     const { roles, decommission } = rows.find(({ id }) => id === member) ?? {};

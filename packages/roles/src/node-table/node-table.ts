@@ -16,12 +16,12 @@ interface Keys {
   readonly entries: Map<string, KeyValue>;
 }
 
-/** A request must also be answered while the metadata has no quorum. */
+/** The timeout of a refresh, so that requests are also answered while the metadata has no quorum. */
 const REFRESH_MS_MAX = 1_000;
 /** After a failed refresh, requests do not wait for this long. Otherwise each of their queries would time out. */
 const UNAVAILABLE_MS = 5_000;
 
-/** The current rows, from no cache. Errors: MetaError. */
+/** Reads the current rows directly from the metadata. Errors: MetaError. */
 export async function readNodeRows(meta: MetaClient): Promise<NodeRow[]> {
   const read = async (name: Name) => [name, (await meta.range({ prefix: NODE_KEYS[name].prefix })).kvs] as const;
   return rowsOf(await Promise.all(FOLLOWED_KEYS.map(read)));
@@ -45,7 +45,7 @@ export class NodeTable {
     return this.#keys.size === FOLLOWED_KEYS.length;
   }
 
-  /** Sorted by id. Another array after each change. */
+  /** Sorted by id. Each change creates a new array. */
   get rows(): readonly NodeRow[] {
     return this.#rows;
   }
@@ -102,7 +102,8 @@ export class NodeTable {
       const known = this.#keys.get(name);
       if (known && known.revision >= revision) continue;
       const isSame = (kv: KeyValue) => known?.entries.get(kv.key)?.modRevision === kv.modRevision;
-      // Unchanged keys keep their revision. A higher one would hide the changes after a restore that their watch misses.
+      // If the keys are unchanged, keep the known revision. After a restore lowers the revisions, a higher one would
+      // make this code skip changes that the watch has missed.
       if (known?.entries.size === kvs.length && kvs.every(isSame)) continue;
       hasChanged = true;
       this.#keys.set(name, { revision, entries: new Map(kvs.map((kv) => [kv.key, kv])) });
@@ -114,7 +115,8 @@ export class NodeTable {
     const { prefix } = NODE_KEYS[name];
     for await (const update of readAndWatch(this.#meta, { prefix }, { clock: this.#clock, signal })) {
       const known = this.#keys.get(name);
-      // A read always counts, because a restore lowers the revision. A refresh may be ahead of the watch.
+      // Always accept a full read, because a restore lowers the revision. Skip watch events that a refresh has already
+      // covered.
       if (update.kind === 'read') this.#keys.set(name, update);
       else if (update.kind === 'watch' && known && update.revision > known.revision) {
         applyEvents(update.events, known.entries);

@@ -20,7 +20,7 @@ export interface Backlog extends Omit<Measured, 'oldestAtMs'> {
 }
 
 export interface BacklogReport {
-  /** The largest queues, and then the oldest of the others, by size. */
+  /** The largest queues and the oldest ones, sorted by size. */
   readonly items: Backlog[];
   readonly unreachableNodes: { readonly nodeId: number; readonly reason: string }[];
 }

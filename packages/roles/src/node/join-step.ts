@@ -23,10 +23,13 @@ interface JoinStepDeps {
   readonly disk: Disk;
 }
 
-/** The deadline of one attempt of a server. It waits for its cluster for any time, unlike an application. */
+/**
+ * The deadline of one attempt in a server. A server retries forever, whereas an embedded node fails at its start
+ * deadline.
+ */
 const ATTEMPT_MS_MAX = 3_600_000;
 
-/** Returns settings that name the node's id and peers, as an operator would have. */
+/** Joins the cluster, and returns the settings with the assigned `node_id` and `meta.peers`. */
 export async function runJoinStep(deps: JoinStepDeps): Promise<LoadedConfig> {
   const { loaded, load, context, isEmbedded, log, clock } = deps;
   const { config } = loaded;
@@ -43,7 +46,7 @@ export async function runJoinStep(deps: JoinStepDeps): Promise<LoadedConfig> {
   const tls = await loadClusterTls(config);
   const problem = (await checkCertificates(deps, 'grpc.tls'))?.problem;
   if (problem !== undefined) log.error(problem); // it may be the reason for the wait
-  if (config.http.bind !== 'off') await checkCertificates(deps, 'http.tls'); // it would fail only after the wait
+  if (config.http.bind !== 'off') await checkCertificates(deps, 'http.tls'); // fail now instead of after the wait
   using ownership = preserveOwnership(config);
   await using steps = new StartupShutdownSequence({
     log,

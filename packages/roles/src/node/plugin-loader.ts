@@ -62,7 +62,8 @@ function adoptSocket(message: unknown): void {
     try {
       return runAsPlugin(plugin, () => Reflect.apply(emit, socket, values));
     } catch (error) {
-      runAsPlugin(plugin, () => void Promise.reject(error)); // an exception would leave the context
+      // Reject instead of throwing, which would lose the plug-in's context.
+      runAsPlugin(plugin, () => void Promise.reject(error));
       return true;
     }
   };
@@ -156,7 +157,8 @@ function pluginAtFault(fault: unknown, plugins: readonly Pick<Plugin, 'name' | '
   const [innermost = ''] = frames;
   const authorOf = (frame: string) => plugins.find(({ file }) => frame.startsWith(`${file}:`))?.name;
   if (innermost.startsWith(SERVER_DIRECTORY) && authorOf(innermost) === undefined) {
-    // The server's code was interrupted, unless it has reported the error to the plug-in on purpose.
+    // The error was thrown in the server's code, whose state is then unknown. It counts as the plug-in's only if the
+    // server passed it to the plug-in on purpose.
     const isReported = fault instanceof CodedError || passedErrors.has(Object(fault));
     return isReported ? currentPlugin() : undefined;
   }

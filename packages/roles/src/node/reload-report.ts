@@ -42,7 +42,10 @@ export const INTERIM_RULES =
 const UNCONFIRMED_RULES =
   'the new access rules apply at once, but the previous mqtt.acl.default opens no further topic until the confirmation';
 
-/** A file that failed to reload has been named already. */
+/**
+ * Describes what awaits a restart or a confirmation, and why a restart would fail. The latter is omitted if a file
+ * failed to reload, because that failure is already reported.
+ */
 export function describeRestart(
   { effective, findings, waiting }: ReloadPlan & Pick<Reloaded, 'waiting'>,
   failures: readonly string[],

@@ -218,7 +218,7 @@ export async function fetchStatus(address: ServerAddress): Promise<ServerStatus>
       'NO_ANSWER',
       `the server at ${at} requires a login for its status (http.open): run this command as the user that runs the server, with its data directory (--data-path)`,
     );
-  // the same in every version
+  // these fields identify a RobustMQ server of any version
   if (status && 'dataPath' in status && health && 'status' in health) return { ...status, health } as ServerStatus;
   throw new RuntimeError('NO_ANSWER', `another application is listening at ${at}. ${NO_SERVER_ADVICE}`);
 }

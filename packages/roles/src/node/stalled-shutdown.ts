@@ -4,9 +4,9 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 
-/** Longer than an election. */
+/** How long to wait without a quorum. Longer than an election. */
 const UNAVAILABLE_MS_MAX = 4000;
-/** The rest of the deadline is for closing files. */
+/** The fraction of the shutdown deadline that may be spent waiting for other nodes. The rest is for closing files. */
 const DEADLINE_FRACTION = 0.85;
 const POLL_INTERVAL_MS = 500;
 

@@ -23,9 +23,9 @@ export const STEPS = {
     notDone: 'this node was not registered',
     waitsFor: 'waiting for the metadata to store the registration of this node',
   },
-  // A broker without usable settings may wait forever too.
+  // No `waitsFor`: like a standby, a broker without usable settings may wait forever.
   settings: { number: 6, name: 'settings', notDone: 'this broker has no usable shared settings' },
-  // A standby may wait forever, and logs its reason itself.
+  // No `waitsFor`: a standby may wait forever, and logs its reason itself.
   claim: { number: 6, name: 'claim', notDone: 'this node did not become the broker' },
   storage: {
     number: 6,

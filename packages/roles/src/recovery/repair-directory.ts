@@ -158,7 +158,7 @@ class DirectoryRepair {
       )
         throw error;
       const damage = joinRecordDamage(path);
-      // The settings then have the default id, which must not replace the node's.
+      // With a damaged join.json, the settings have the default node id, which must not be written to identity.json.
       if (damage !== undefined) throw damagedJoinRecord(damage);
       return { path: join(path, 'identity.json'), why: 'the node identity in it is unreadable', error };
     }

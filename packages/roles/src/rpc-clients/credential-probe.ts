@@ -1,9 +1,9 @@
-// Tells a node that is down from one that runs with another secret or certificate.
+// Distinguishes a node that is down from one that runs with another secret or certificate.
 
 import { CredentialMismatch } from '@robustmq/node-runtime/internal';
 import type { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 
-/** Each probe opens a connection. */
+/** The maximum number of nodes to probe, because each probe opens a connection. */
 const PROBED_MAX = 10;
 
 /** Returns the nodes whose credentials do not match those of this node. Never rejects. */
