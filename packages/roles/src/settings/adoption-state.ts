@@ -1,4 +1,5 @@
-// How far a broker has adopted the source of its shared settings, and what it must do next. Pure.
+// The state machine with which a broker adopts its shared settings, that is, puts those of the chosen source into
+// effect (source-choice.ts). decide() returns the next state and the effects to perform. Pure.
 //
 //   unread ──prepared──▶ standby ──claimed──▶ starting ──serving──▶ serving
 //                         ▲   │                                        │
@@ -25,7 +26,10 @@ export type AdoptionState =
     };
 
 export type AdoptionEvent =
-  /** No broker runs, and the node has taken all settings of the source, unless it is refused or cannot use them. */
+  /**
+   * While no broker runs, the node has tried to take all settings of the wanted source. `wanted` has an obstacle if the
+   * broker must not serve, and `unusable` says why the settings could not be used.
+   */
   | {
       readonly kind: 'prepared';
       readonly history: History;
@@ -98,7 +102,7 @@ function onSourceRead(state: Usable, wanted: WantedSource, inUse: SharedSource |
   const isAdopted = state.failure?.rulesOf === undefined && isDeepStrictEqual(source, inUse);
   const adopted = isAdopted ? { ...state, failure: undefined } : state;
   const effects: AdoptionEffect[] = isAdopted ? [] : [{ kind: 'adopt', source }];
-  // A broker that serves while no other has a file is no longer new.
+  // No other broker has a file to inherit, so this serving broker uses its own settings from now on.
   if (state.history.inherits && state.phase === 'serving' && source === undefined)
     return next(
       { ...adopted, history: { ...state.history, inherits: false } },
@@ -108,7 +112,7 @@ function onSourceRead(state: Usable, wanted: WantedSource, inUse: SharedSource |
   return next(adopted, ...effects);
 }
 
-/** The access rules need no file, so the broker still tries to adopt those. */
+/** After a failed adoption, the broker still tries to adopt the access rules alone, because they need no local file. */
 function onAdoptionFailed(state: Usable, source: SharedSource | undefined, reason: string): Decision {
   const message = `this broker could not adopt ${source?.name ?? 'its own file'}: ${reason}`;
   const rulesOf = state.failure?.rulesOf;

@@ -1,4 +1,5 @@
-// Derives the settings of a running broker from new ones, of which some may await a restart or a confirmation. Pure.
+// Computes the settings that a running broker uses after a reload, while some of the new ones still await a restart or
+// a confirmation. Pure.
 
 import { interimRules, overlaps } from '@robustmq/mqtt-broker/internal';
 import { type Config, type LoadedConfig, otherStorages, takeSettings } from '@robustmq/node-runtime';
@@ -23,7 +24,8 @@ export function interimSettings(
   ];
   const taken = takeSettings(takeSettings(running, requested, keys), running, held);
   const { storage } = taken.config;
-  // A storage stays open after its last stream has gone, which a rule without a filter expresses.
+  // A storage stays open until the restart, even if its last stream was removed. A storage rule without a filter
+  // expresses that.
   const open = [...otherStorages(before)].filter((name) => !otherStorages(taken.config).has(name));
   const config = { ...taken.config, storage: { ...storage, rules: [...storage.rules, ...open] }, interimRules: rules };
   const rulesBeforeLogin = pending.identified ? (before.rulesBeforeLogin ?? enforcedRules(before)) : undefined;
@@ -42,7 +44,9 @@ function waitingQuotas(before: Config, after: Config): string[] {
   );
 }
 
-/** Memory streams and storages are opened at the start. */
+/**
+ * Returns the streams whose change awaits a restart, because memory streams and storages are opened only at startup.
+ */
 function waitingStreams(before: Config, after: Config): string[] {
   const closed: string[] = [after.storage.type, ...otherStorages(after)].filter(
     (name) => name !== 'memory' && name !== before.storage.type && !otherStorages(before).has(name),
@@ -53,7 +57,7 @@ function waitingStreams(before: Config, after: Config): string[] {
       return (old === 'memory') !== (next === 'memory') || closed.includes(next ?? '');
     }),
   );
-  // A topic belongs to one stream, so a stream also waits for the topics of one that waits.
+  // A topic belongs to only one stream. So a stream must also wait if it overlaps the old filter of a waiting stream.
   for (const name of waiting) {
     const kept = before.streams[name];
     for (const [other, { filter }] of Object.entries(after.streams))

@@ -49,7 +49,7 @@ export const claimsOf = (logins: Logins) => ({
 
 /** Whether a client that sends a user name may be admitted without it. */
 function ignoresNames({ mqtt: { auth, listeners } }: Config): boolean {
-  // A password file may be empty.
+  // A password file does not count, because it may be empty.
   const hasUsers = Object.keys(auth.users).length > 0 && auth.order.includes('password');
   const checksNames = hasUsers || checksTokens(auth) || auth.http.url !== undefined;
   return !checksNames || enabledListeners(listeners).some((listener) => listener.auth.order !== undefined);

@@ -1,4 +1,5 @@
-// Compares the settings of this broker with those of the others, and tells the broker what it must keep for their sake.
+// Compares the settings of this broker with those of the others. While they differ, it configures the broker not to
+// delete what another broker would keep (compare-settings.ts).
 
 import { isDeepStrictEqual } from 'node:util';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
@@ -12,7 +13,7 @@ import { SettingDigests } from '../node-state/setting-digests.js';
 import { accessDifferences, type Difference, describeSettings, longestRetention } from './compare-settings.js';
 import { isOfNode, type OtherBrokers, type OwnSettings } from './other-brokers.js';
 
-/** Brokers differ during every change, but not for this long. */
+/** A difference becomes a health problem after this time. Brokers differ briefly during every change. */
 const GRACE_MS = 300_000;
 
 type AgreeingBroker = Pick<RunningBroker, 'files' | 'setAccessDifferences' | 'setRetention'>;
@@ -28,7 +29,7 @@ interface SettingAgreementDeps {
   readonly log: Pick<Logger, 'warn'>;
 }
 
-/** For one broker instance. */
+/** Each broker instance has its own. */
 export class SettingAgreement {
   readonly #deps: SettingAgreementDeps;
   readonly #retentionChanges = new SerialQueue();
@@ -38,9 +39,9 @@ export class SettingAgreement {
   #differences: readonly Difference[] = [];
   #differsSinceMs: number | undefined;
   #access: AccessDifferences;
-  /** Undefined after a failed change. */
+  /** The retention last given to the broker. Undefined if that failed, so that review() retries it. */
   #retention: Retention | undefined;
-  /** What the broker must start with. */
+  /** The options with which the broker must start. */
   readonly initial: { readonly accessDifferences: AccessDifferences; readonly retention: Retention };
 
   constructor(effective: EffectiveSettings, deps: SettingAgreementDeps) {
@@ -65,7 +66,7 @@ export class SettingAgreement {
     return nowMs - (this.#differsSinceMs ?? nowMs) >= GRACE_MS;
   }
 
-  /** For the probes of other nodes. Computed on first use, because a single node needs none. */
+  /** The digests with which this node answers probes. Computed on first use, because a single node needs none. */
   get digests(): string {
     this.#probe ??= new SettingDigests(sharedSettings(this.config), this.config.grpc.secret);
     return this.#probe.encode(this.#broker?.files ?? []);
@@ -76,7 +77,7 @@ export class SettingAgreement {
     this.review();
   }
 
-  /** Call it in the same turn in which the broker gets its new rules. Resolves when the retention has followed. */
+  /** Must be called synchronously with the change of the broker's rules. Resolves when the new retention is applied. */
   update(effective: EffectiveSettings): Promise<void> {
     [this.#effective, this.#probe] = [effective, undefined];
     this.review();

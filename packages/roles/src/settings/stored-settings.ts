@@ -17,7 +17,10 @@ const REVISIONS_PREFIX = 'settings/revisions/';
 
 export const REVISIONS_MAX = 20;
 
-/** 0.7.0 quotes a value that is not JSON in its error, if it has at most 20 characters. */
+/**
+ * The value of the key that keeps brokers of 0.7.0 from starting while settings are stored. It is advice, because their
+ * error quotes a value that is not JSON if it has at most 20 characters.
+ */
 const MARKER = 'run config release';
 
 const Revision = z.object({
@@ -36,7 +39,7 @@ export type Revision = z.infer<typeof Revision>;
 /** The shared settings in the file of the broker that last started or reloaded with some. */
 const SuppliedSettings = z.object({
   nodeId: z.number(),
-  /** As in a SettingsRecord. */
+  /** The features of that file that cannot be inherited, such as `access rules`. */
   supplies: z.array(z.string()),
   /** The other settings as TOML, without bridges. */
   text: z.string(),
@@ -95,7 +98,7 @@ export async function readRevisions(meta: MetaClient): Promise<Revision[]> {
 export const readRevision = async (meta: MetaClient, number: number): Promise<Revision | undefined> =>
   decode(Revision, await meta.get(keyOf(number)));
 
-/** The numbers have no gaps. */
+/** Returns the highest revision number, or 0. The numbers have no gaps, so the first key and the count determine it. */
 async function lastNumber(meta: MetaClient): Promise<number> {
   const { kvs, count } = await meta.range({ prefix: REVISIONS_PREFIX }, { limit: 1 });
   return kvs[0] ? Number(kvs[0].key.slice(REVISIONS_PREFIX.length)) + count - 1 : 0;

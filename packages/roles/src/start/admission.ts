@@ -30,7 +30,8 @@ export async function admitNode(node: Node, role: MetaRole, signal: AbortSignal)
     const restore = await assertSameCluster(node, meta, raftIds);
     await assertNotDecommissioned(meta, id);
     if (config.join === undefined) await assertNotAssigned(meta, id, directory.id);
-    // The original of a copy may be starting too, and is not registered until its journal has recovered.
+    // If this directory is a copy, the original may be starting too. It is not registered until its journal has
+    // recovered, so probe its last known address.
     else if (!runsRole(node, 'meta')) await assertNotCopiedDirectory(node, await formerAddress(node, meta));
     const isReplaceable = (holder: NodeRecord | undefined) =>
       holder?.dataDirectoryId === directory.id && hasExited(node, holder, role.status);
@@ -55,7 +56,9 @@ async function formerAddress({ config }: Node, meta: MetaClient): Promise<string
   return address === readJoinRecord(config.data_path)?.assignment?.address ? undefined : address;
 }
 
-/** A founder, or a node that was configured explicitly, learns the cluster's id only now. */
+/**
+ * Stores the cluster's id in join.json. A founder, or a node that had an explicit node_id before, learns it only now.
+ */
 async function storeClusterId({ config, disk }: Node, meta: MetaClient): Promise<void> {
   const record = config.join && readJoinRecord(config.data_path);
   if (record === undefined || record.cluster_id !== undefined) return;

@@ -68,7 +68,8 @@ export async function runBrokers(node: Node, deps: BrokerLifecycleDeps): Promise
     };
     const started = await startInstance(node, deps, { instance, onClaimed }).catch(async (error: unknown) => {
       failingSinceMs ??= node.clock.now();
-      // The operator needs this node running, to see which disk is awaited and to give up on it.
+      // Keep retrying while the journal waits for a disk. The operator needs this node running to see which disk that
+      // is, and to declare it lost.
       if (await isWaitingForDisk(deps.meta.client, error)) failingSinceMs = node.clock.now();
       const mayRetry = isTransient(error) && node.clock.now() - failingSinceMs <= node.config.start.deadline_ms;
       if (node.context.stopSignal.aborted) throw error;

@@ -1,7 +1,8 @@
 // Keeps a node without the meta role attached to the cluster that admitted it.
 //
-// Its metadata clients are pinned to one Raft cluster, so no other executes their calls. `recover` also changes the
-// Raft cluster's id. So when another id responds, the node is admitted again, and either follows it or exits.
+// Its metadata clients are pinned to the id of one Raft cluster, so that no other cluster executes their calls. But
+// `recover` also changes that id. So when a cluster with another id responds, the admission check runs again, and the
+// node either follows the new id or exits.
 
 import {
   type ClusterPin,
@@ -77,7 +78,7 @@ export class ClusterGuard implements ClusterPin {
   async #follow(address: string, clusterId: string): Promise<void> {
     const { config, clock, log, tls } = this.#node;
     const access = peerAccess(config, tls);
-    // The address may have passed to another cluster, while this node's own still runs.
+    // Ignore the other cluster if this node's own still has a quorum. The address may simply have been reused.
     const endpoints = await knownMetaEndpoints(config);
     const memberships = endpoints.map((endpoint) =>
       fetchMembership({ endpoints: [endpoint], ...access }, { clock }).catch(() => undefined),

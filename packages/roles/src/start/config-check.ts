@@ -97,7 +97,7 @@ export async function checkConfig(
   await check(() => loadTlsFiles(filesInUrl(config.storage.postgres.url), 'storage.postgres.url'));
   if (roles.includes('broker')) {
     const warnings = new Set<string>();
-    // The node's own settings count too, because they apply after a release.
+    // Check the node's own settings too, because they apply again after `config release`.
     for (const one of new Set([loaded, stored]))
       for (const { kind, message } of await validateSettings({ app, clock: systemClock }, one))
         if (kind === 'warning') warnings.add(message);

@@ -1,4 +1,5 @@
-// Keeps the record of a joined node, and stops the node if the metadata is no longer that of its cluster.
+// Keeps the metadata record of a node that was started with `join` up to date, and stops the node if the metadata now
+// belongs to another cluster.
 
 import { hostname } from 'node:os';
 import type { MetaClient } from '@robustmq/meta-raft/client';

@@ -26,7 +26,10 @@ import { BackupMonitor } from '../status/backup-monitor.js';
 import type { MetaRole } from './meta-role.js';
 import { localHandlers } from './peer-request-handlers.js';
 
-/** A timer ends grace periods, repeats failed writes, and reviews the results of probes. It usually does no I/O. */
+/**
+ * The interval of the work that no change of the table triggers: ending grace periods, repeating failed writes, and
+ * reviewing the results of probes. A tick usually does no I/O.
+ */
 const TICK_MS = 1_000;
 const TICKS_PER_REVIEW = 5;
 

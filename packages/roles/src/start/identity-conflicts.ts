@@ -43,10 +43,10 @@ function copiedDirectory({ config, directory }: Node, grpc: string): RuntimeErro
 export async function hasExited(node: Node, { addresses: { grpc } }: NodeRecord, meta: MetaStatus): Promise<boolean> {
   const { config, addresses } = node;
   const isVoter = runsRole(node, 'meta');
-  // The only voter has the metadata to itself.
+  // If this node is the only voter, no other process can be using its metadata, so the earlier one has exited.
   if (grpc === undefined || (isVoter && meta.members()?.voters.join() === `${config.node_id}`)) return true;
   const found = await findDirectory(node, grpc);
-  // A voter may belong to a copy of the whole cluster, in which the registration expires.
+  // A voter does not fail here, because the whole cluster may have been copied. The copied registration then expires.
   if (found === 'in use' && !isVoter) throw copiedDirectory(node, grpc);
   const own = advertisedGrpcAddress(config, parseAddress(addresses.get('grpc') ?? '')?.port ?? 0);
   return found === 'absent' || (found === 'unknown' && grpc === formatAddress(own));

@@ -49,7 +49,8 @@ export class JournalNodeCache {
     );
     // A single-node journal writes no liveness key.
     if (live.size === 0) return found;
-    // It still has none after other journal nodes have joined. But it is the only metadata node, and has just responded.
+    // A journal that started as a single node writes no liveness key even after other journal nodes have joined. It is
+    // alive nevertheless, because its node is the only metadata node, which has just responded.
     const [first, second] = nodes.filter(({ roles }) => roles.includes('meta'));
     if (first && !second) live.add(JOURNAL_KEYS.liveNode(first.nodeId));
     return found.filter(({ node }) => live.has(JOURNAL_KEYS.liveNode(node)));

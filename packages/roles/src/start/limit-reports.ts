@@ -1,5 +1,5 @@
-// The health checks that say when a quota refuses requests, and whose backlogs made the size limit delete messages.
-// Neither is a problem of the node, so they only have a detail.
+// Two informational health checks: which quotas are refusing requests, and which backlogs caused the size limit to
+// delete messages. Neither is a fault of the node, so both pass, with a detail text.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { RunningBroker } from '@robustmq/mqtt-broker';

@@ -175,7 +175,7 @@ function noSpace(reserveBytes: number, meta: MetaService): MetaError {
 async function metadataHealth({ roles }: Node, meta: MetaService, writes: MetadataWriteHealth): Promise<CheckResult> {
   if (meta.isStalled?.()) {
     const text = `${meta.warnings().join(' ')} ${DISK_ADVICE}`;
-    // The other roles of this node use the other members.
+    // A node with other roles stays ready, because they can use the other metadata members.
     return roles.size > 1 ? { ok: true, degraded: true, detail: text } : { ok: false, reason: text, serves: 'reads' };
   }
   if (!meta.isReady()) return { ok: false, reason: meta.noLeaderReason() ?? NO_QUORUM };

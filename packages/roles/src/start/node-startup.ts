@@ -217,7 +217,7 @@ export async function becomeReady(node: Node, registration: NodeRegistration): P
   return 'serving';
 }
 
-/** Lets the clients that have waited for the startup connect first. */
+/** The delay before the compile cache is written, so that clients that have waited for the startup connect first. */
 const CACHE_FLUSH_DELAY_MS = 500;
 
 /** The last step of a server: tunes the process, awaits readiness and shows the startup banner. */
@@ -232,7 +232,8 @@ export async function reportReady(
   if (runningBroker(node) !== undefined) promoteNewClients(node.clock, () => clientCount(node), node.recoveryRequested);
   adviseCores(node);
   const state = await becomeReady(node, registration);
-  // Node writes the cache only at a normal exit, so the start after a first crash would have none. Node 20 has no cache.
+  // Node.js writes its compile cache only at a normal exit, so without this a start after a first crash would be slow.
+  // Node 20 has no such cache.
   node.clock.setTimer(CACHE_FLUSH_DELAY_MS, () => (nodeModule as { flushCompileCache?(): void }).flushCompileCache?.());
   if (state === 'standby') return;
   const replicas = await node.facts.brokerInstance?.serving?.replicas();

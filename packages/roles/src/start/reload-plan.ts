@@ -1,4 +1,4 @@
-// Decides what a broker that is running, starting or on standby takes of new settings.
+// Decides which of the reloaded settings take effect now in a broker that is running, starting or on standby.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { type Config, changedSettings, isAmong, otherStorages, RuntimeError } from '@robustmq/node-runtime';
@@ -12,8 +12,8 @@ import type { ReloadPlan, ReloadRequest } from '../settings/node-settings.js';
 import { validateSettings } from './validate-settings.js';
 
 /**
- * Only an error in the settings that are taken refuses a reload, so that a missing file cannot delay a denial. Errors:
- * CONFIG_INVALID, MetaError.
+ * Refuses the reload only for errors in the settings that it would apply. So a missing file of another setting cannot
+ * delay a new deny rule. Errors: CONFIG_INVALID, MetaError.
  */
 export async function planBrokerReload(node: Node, request: ReloadRequest, meta: MetaClient): Promise<ReloadPlan> {
   const { loaded, withheldBridges, keys, source } = request;
@@ -36,7 +36,8 @@ export async function planBrokerReload(node: Node, request: ReloadRequest, meta:
     throw new RuntimeError('CONFIG_INVALID', errorMessage(error), { cause: error });
   }
   const staying = streamsStayingOnDisk(node.config, loaded.config);
-  if (source === undefined && keys.includes('streams')) refuseIfAny(staying); // it must not prevent a rollback
+  // Only for the node's own file, so that `config rollback` still works.
+  if (source === undefined && keys.includes('streams')) refuseIfAny(staying);
   return { effective, findings: [...findings, ...staying] };
 }
 

@@ -83,7 +83,10 @@ export async function startNodeBroker(
   return claim.join ? addClusterControls(node, instance, broker) : broker;
 }
 
-/** The share of the shutdown deadline after which stored wills are left. The rest is for the final writes. */
+/**
+ * The fraction of the shutdown deadline for publishing stored wills. The remaining wills are published by the next
+ * start or by another node, and the remaining time is for the final writes.
+ */
 const WILLS_FRACTION = 0.5;
 
 function willsUntilMs({ config, facts }: Pick<Node, 'config' | 'facts'>): number {

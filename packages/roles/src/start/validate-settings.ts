@@ -1,5 +1,5 @@
-// Finds what would keep a broker from starting with some settings. It reads files, and changes nothing. Each command has
-// its own reaction to the findings (DESIGN.md).
+// Finds what would keep a broker from starting with some settings. It reads files, and changes nothing. The caller
+// decides which findings are fatal (DESIGN.md).
 
 import { findOptionProblems, type OptionProblem } from '@robustmq/mqtt-broker/internal';
 import { type LoadedConfig, otherStorages } from '@robustmq/node-runtime';
@@ -25,7 +25,7 @@ const SETTING_OF: Readonly<Record<OptionProblem['option'], string | undefined>> 
   several: undefined,
 };
 
-/** Of the `withheld` bridges, only the routes are checked. */
+/** `withheld` names the bridges for which this node lacks a secret or a file. Only their routes are checked. */
 export async function validateSettings(
   { app, clock }: Pick<Node, 'app' | 'clock'>,
   loaded: LoadedConfig,

@@ -72,6 +72,7 @@ interface StoredShard {
 
 interface StoredNode {
   readonly mode?: 'serves' | 'drains';
+  /** The stored form of `twoNodePolicy: 'continue'`. */
   readonly leftAlone?: 'goes on';
 }
 
