@@ -6,7 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { CREDITS_MAX, LoginAllowance } from '../src/limits/login-pacer.js';
+import { CREDITS_MAX, GRANT_CREDITS, LoginAllowance } from '../src/limits/login-pacer.js';
 import { OpenSocketLimiter } from '../src/limits/open-socket-limiter.js';
 import { resolveListener } from '../src/transport/listener-options.js';
 import { openListener } from '../src/transport/open-listener.js';
@@ -14,6 +14,7 @@ import { openListener } from '../src/transport/open-listener.js';
 const PROXY = 'PROXY TCP4 203.0.113.1 192.0.2.9 40000 1883\r\n';
 const connectOf = (name: string) => `\x10\x01${name}`;
 const PUBLISH = '\x30\x01x';
+const itOnLinux = process.platform === 'linux' ? it : it.skip;
 
 async function overloaded(options: { kind: 'tcp' | 'ws'; proxyProtocol?: readonly string[] }) {
   const clock = new ManualClock();
@@ -79,6 +80,32 @@ describe.each([
     const received = server.received(4);
     server.grant();
     expect(await received).toEqual([...'cdba'].map(connectOf));
+  });
+
+  itOnLinux(
+    'leaves new connections to the kernel while one waits, once a client has given up after a second',
+    async () => {
+      await using server = await overloaded(options);
+      const impatient = await server.arrive(connectOf('x'));
+      server.clock.advance(1000);
+      await impatient.end().whenClosed;
+      await server.arrive('');
+      for (const name of 'abc') await server.arrive(connectOf(name));
+      expect(server.sockets.size).toBe(2); // the idle one and the first
+      const received = server.received(3);
+      server.grant();
+      expect(await received).toEqual([...'abc'].map(connectOf));
+    },
+  );
+
+  it('spends no credit on silent sockets', async () => {
+    await using server = await overloaded(options);
+    await server.arrive('');
+    server.grant();
+    for (let i = 0; i < GRANT_CREDITS; i++) await server.arrive('');
+    const received = server.received(1);
+    await server.arrive(connectOf('a'));
+    expect(await received).toEqual([connectOf('a')]);
   });
 
   it('keeps the message of a client that closes without waiting for CONNACK', async () => {

@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { LoginBackpressure } from '../limits/login-backpressure.js';
+import { AcceptThrottle, BACKLOG, RECOVERY_MS, THROTTLED_BACKLOG } from './accept-throttle.js';
 import { AdmissionQueue } from './admission-queue.js';
 import { holdSocket } from './hold-socket.js';
 
@@ -10,7 +11,14 @@ function setUp(logins: 'congested' | 'clear') {
   const [clock, backpressure] = [new ManualClock(), new LoginBackpressure()];
   const [started, refusals]: [string[], string[]] = [[], []];
   backpressure.report(clock, logins);
+  const listening = { isPaused: false, backlog: BACKLOG };
+  const throttle = new AcceptThrottle(clock, () => ({
+    pause: () => Object.assign(listening, { isPaused: true }),
+    resume: () => Object.assign(listening, { isPaused: false }),
+    setBacklog: (backlog) => Object.assign(listening, { backlog }),
+  }));
   const queue = new AdmissionQueue({
+    throttle,
     clock,
     backpressure,
     timeoutMs: 100,
@@ -27,7 +35,7 @@ function setUp(logins: 'congested' | 'clear') {
     if (hello !== undefined) socket.write(hello);
     return socket;
   };
-  return { clock, started, refusals, arrive, clear: () => backpressure.report(clock, 'clear') };
+  return { clock, listening, started, refusals, arrive, clear: () => backpressure.report(clock, 'clear') };
 }
 
 async function settle() {
@@ -84,4 +92,32 @@ it('starts a few handshakes under lasting backpressure, and bounds the wait of t
   await settle();
   expect(refusals[0]).toMatch(/too many logins are queued/);
   expect(started.length + refusals.length).toBe(2020);
+});
+
+it('throttles accept() from when a client gives up after it has yielded, until no socket waits for a second', async () => {
+  const { arrive, listening, clock, clear } = setUp('congested');
+  const idle = arrive();
+  const early = arrive('early');
+  const late = arrive('late');
+  await settle();
+  early.end();
+  await settle();
+  await clock.advance(80);
+  idle.end();
+  arrive('recent');
+  await settle();
+  expect(listening).toEqual({ isPaused: false, backlog: BACKLOG });
+  late.end();
+  await settle();
+  expect(listening).toEqual({ isPaused: true, backlog: THROTTLED_BACKLOG });
+  clear();
+  await settle();
+  await clock.advance(RECOVERY_MS - 1);
+  arrive('next');
+  await settle();
+  await clock.advance(RECOVERY_MS - 1);
+  expect(listening).toEqual({ isPaused: false, backlog: THROTTLED_BACKLOG });
+  await clock.advance(1);
+  expect(listening).toEqual({ isPaused: false, backlog: BACKLOG });
+  expect(clock.pendingTimers).toBe(0);
 });

@@ -5,11 +5,14 @@
 //   - Sockets start in order of arrival. One that has waited for `yieldAfterMs` yields to all newer ones, because in
 //     strict order a long storm would serve only clients that are about to give up.
 //   - A waiting socket stays open. If it were closed, its client would return sooner and cost another accept.
+//   - A client that gives up after it has yielded shows a lasting overload. The listener then accepts further sockets
+//     only while none waits that has not yielded (accept-throttle.ts).
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { LoginBackpressure } from '../limits/login-backpressure.js';
 import type { LoginAllowance } from '../limits/login-pacer.js';
 import { connectTimedOut } from '../limits/refused-connection-log.js';
+import type { AcceptThrottle } from './accept-throttle.js';
 
 /** Sockets that start per event-loop iteration, so that connected clients are served in between. */
 const BATCH = 8;
@@ -39,6 +42,7 @@ interface AdmissionQueueDeps {
   /** Default: unlimited. */
   readonly allowance?: LoginAllowance | undefined;
   readonly backpressure?: LoginBackpressure | undefined;
+  readonly throttle?: AcceptThrottle | undefined;
 }
 
 interface Entry {
@@ -63,9 +67,12 @@ export class AdmissionQueue {
     this.#deps = deps;
   }
 
-  /** Returns whether a new socket may start at once. If not, the caller must add it. */
+  /**
+   * Returns whether a new socket may start at once. If not, the caller must add it. In a storm every socket waits for
+   * its first bytes: silent ones would otherwise collect credits, and could then all log in at the same moment.
+   */
   admitsAtOnce(): boolean {
-    return this.#newest === undefined && (this.#deps.allowance?.take() ?? true);
+    return this.#entries.size === 0 && (this.#deps.allowance?.take() ?? true);
   }
 
   add(socket: WaitingSocket): Place {
@@ -73,12 +80,13 @@ export class AdmissionQueue {
     const timer = clock.setTimer(timeoutMs, () => this.#close(entry, connectTimedOut(awaited)));
     const entry: Entry = { socket, timer, sinceMs: undefined, older: undefined, newer: undefined };
     this.#entries.add(entry);
-    return { onBytes: () => this.#enqueue(entry), leave: () => this.#remove(entry) };
+    return { onBytes: () => this.#enqueue(entry), leave: () => this.#leave(entry) };
   }
 
   /** Closes all waiting sockets. */
   close(): void {
     for (const entry of this.#entries) this.#close(entry);
+    this.#deps.throttle?.stop();
   }
 
   #enqueue(entry: Entry): void {
@@ -97,10 +105,25 @@ export class AdmissionQueue {
     this.#newest = entry;
     this.#next ??= entry;
     this.#schedule();
+    this.#updateThrottle();
+  }
+
+  #leave(entry: Entry): void {
+    if (!this.#entries.has(entry)) return;
+    const { clock, yieldAfterMs, throttle } = this.#deps;
+    if (entry.sinceMs !== undefined && clock.now() - entry.sinceMs >= yieldAfterMs) throttle?.onOverload();
+    this.#remove(entry);
+    this.#updateThrottle();
+  }
+
+  #updateThrottle(): void {
+    if (this.#next === undefined) this.#deps.throttle?.resume();
+    else this.#deps.throttle?.pause();
   }
 
   #close(entry: Entry, why?: string): void {
     this.#remove(entry);
+    this.#updateThrottle();
     entry.socket.close(why);
   }
 
@@ -144,5 +167,6 @@ export class AdmissionQueue {
     }
     this.#isScheduled = false;
     this.#schedule();
+    this.#updateThrottle();
   };
 }

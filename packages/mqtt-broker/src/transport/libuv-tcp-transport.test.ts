@@ -4,9 +4,11 @@ import { randomBytes } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import { acceptDirectly } from './libuv-tcp-transport.js';
+import { listeningSocketOf } from './listening-socket.js';
 import { peerOfSocket } from './socket-acceptor.js';
 import { StreamTransport } from './stream-transport.js';
 import { boundPort } from './tcp-listener.js';
@@ -188,6 +190,23 @@ function overfill(transport: ClientTransport): Buffer {
   await once(first.events, 'close');
   expect((await open()).log).toEqual([]);
 });
+
+(process.platform === 'linux' ? it : it.skip)(
+  'a paused listening socket leaves connections to the kernel',
+  async () => {
+    const { server, open } = await listen('direct');
+    const connections = () => new Promise((resolve) => server.getConnections((_, count) => resolve(count)));
+    const listening = listeningSocketOf(server);
+    listening?.setBacklog(8);
+    listening?.pause();
+    const opened = open();
+    for (let turn = 0; turn < 4; turn++) await nextTurn();
+    expect(await connections()).toBe(0);
+    listening?.resume();
+    await opened;
+    expect(await connections()).toBe(1);
+  },
+);
 
 it('Deno uses the fallback', async () => {
   const server = createServer();

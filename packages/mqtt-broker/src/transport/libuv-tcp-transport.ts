@@ -2,8 +2,7 @@
 //
 // A net.Socket accounts for a third of the cost of a CONNECT, and a sixth of the cost of a small message. It builds a
 // Duplex per connection, and allocates 64 KiB per read and a request object per write. This file is the only one that
-// uses Node's internal stream binding. It is active only on Linux and on the Node versions that the tests cover;
-// otherwise StreamTransport serves the connection.
+// uses Node's internal stream binding. Where that is unavailable, StreamTransport serves the connection.
 
 import type { Server } from 'node:net';
 import { getSystemErrorName } from 'node:util';
@@ -12,6 +11,7 @@ import type { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import type { RefusalLog } from '../limits/refused-connection-log.js';
 import { containsPublish } from '../protocol/contains-publish.js';
 import type { AdmissionQueue, Place } from './admission-queue.js';
+import { internalBinding } from './internal-binding.js';
 import {
   type ClientTransport,
   type Liveness,
@@ -21,7 +21,6 @@ import {
   type TransportReceiver,
 } from './transport.js';
 
-const NODE_MAJOR_MAX = 26;
 /** A paused connection continues reading up to this size, so that it detects when the peer closes. */
 const PAUSED_BYTES_MAX = 16 * 1024;
 const UV_EOF = -4095;
@@ -67,27 +66,19 @@ interface SharedIo extends StreamBinding {
 let sharedIo: SharedIo | undefined;
 
 function openSharedIo(): SharedIo | undefined {
-  if (process.platform !== 'linux' || Number.parseInt(process.versions.node, 10) > NODE_MAJOR_MAX) return undefined;
-  const getBinding: unknown = Reflect.get(process, 'binding');
-  // With --pending-deprecation, Node wraps the function in one that prints a warning.
-  if (typeof getBinding !== 'function' || getBinding.name === 'deprecated') return undefined;
-  try {
-    const binding: StreamBinding = getBinding('stream_wrap');
-    const { WriteWrap, ShutdownWrap, streamBaseState, kReadBytesOrError, kLastWriteWasAsync } = binding;
-    if (streamBaseState[kLastWriteWasAsync] === undefined) return undefined;
-    const [readBuffer, writeRequest] = [Buffer.allocUnsafeSlow(64 * 1024), new WriteWrap()];
-    return {
-      WriteWrap,
-      ShutdownWrap,
-      streamBaseState,
-      kReadBytesOrError,
-      kLastWriteWasAsync,
-      readBuffer,
-      writeRequest,
-    };
-  } catch {
-    return undefined; // the permission model denies the call
-  }
+  const binding = internalBinding<StreamBinding>('stream_wrap');
+  if (binding?.streamBaseState?.[binding.kLastWriteWasAsync] === undefined) return undefined;
+  const { WriteWrap, ShutdownWrap, streamBaseState, kReadBytesOrError, kLastWriteWasAsync } = binding;
+  sharedIo ??= {
+    WriteWrap,
+    ShutdownWrap,
+    streamBaseState,
+    kReadBytesOrError,
+    kLastWriteWasAsync,
+    readBuffer: Buffer.allocUnsafeSlow(64 * 1024),
+    writeRequest: new WriteWrap(),
+  };
+  return sharedIo;
 }
 
 /** `close()` of a net.Server waits until this count is zero. */
@@ -108,9 +99,7 @@ export interface DirectAcceptDeps {
 /** Makes a listening server accept direct transports. Returns false, and changes nothing, where that is unsupported. */
 export function acceptDirectly(server: CountingServer, deps: DirectAcceptDeps): boolean {
   const { sockets, isProxy, accept, admission } = deps;
-  if ('deno' in process.versions) return false; // Deno has the binding, but accepts connections without a handle
-  sharedIo ??= openSharedIo();
-  const io = sharedIo;
+  const io = openSharedIo();
   const listening: object = Object(Reflect.get(server, '_handle'));
   const acceptSocket: unknown = Reflect.get(listening, 'onconnection');
   if (io === undefined || typeof acceptSocket !== 'function' || server._emitCloseIfDrained === undefined) return false;

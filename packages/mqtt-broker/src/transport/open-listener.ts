@@ -1,3 +1,4 @@
+import { BACKLOG } from './accept-throttle.js';
 import type { ListenDeps, Listener, OpenListenerDeps } from './listener-interface.js';
 import type { ResolvedListener } from './listener-options.js';
 import { listenQuic } from './quic-listener.js';
@@ -7,9 +8,6 @@ import { TlsCredentials } from './tls-credentials.js';
 import { TrustedAddressSet } from './trusted-address-set.js';
 import { listenWebSocket } from './websocket-listener.js';
 import { messageLimits } from './websocket-upgrade.js';
-
-/** The number of pending connections that the kernel queues until the listener accepts them. */
-const BACKLOG = 4096;
 
 /**
  * Binds and listens. Errors: ADDRESS_IN_USE; INVALID_OPTION for an invalid certificate or network; PACKAGE_MISSING if

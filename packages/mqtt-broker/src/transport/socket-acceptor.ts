@@ -20,10 +20,12 @@ import type { LoginBackpressure } from '../limits/login-backpressure.js';
 import type { LoginAllowance } from '../limits/login-pacer.js';
 import type { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import type { RefusalLog } from '../limits/refused-connection-log.js';
+import { AcceptThrottle } from './accept-throttle.js';
 import { AdmissionQueue } from './admission-queue.js';
 import { acceptQuickly } from './fast-accept.js';
 import { holdSocket, ignoreError } from './hold-socket.js';
 import { acceptDirectly } from './libuv-tcp-transport.js';
+import { listeningSocketOf } from './listening-socket.js';
 import { SlowHandshakes } from './slow-handshakes.js';
 import { type ClientTransport, type PeerAddress, plainAddress, scopeOf } from './transport.js';
 import type { TrustedAddressSet } from './trusted-address-set.js';
@@ -66,7 +68,8 @@ export class SocketAcceptor {
   constructor(inner: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: boolean }) {
     assert(!inner.listening, 'the inner server must not listen');
     this.#options = options;
-    this.#queue = admissionQueueFor(inner, options);
+    const throttle = new AcceptThrottle(options.clock, () => listeningSocketOf(this.server));
+    this.#queue = admissionQueueFor(inner, options, throttle);
     this.#handOver = inner instanceof TlsServer ? this.#tlsHandOver(inner) : this.#plainHandOver(inner);
     const { sockets, trusted } = options;
     inner.emit('listening'); // starts an HTTP server's request timeouts
@@ -182,9 +185,9 @@ export class SocketAcceptor {
   }
 }
 
-function admissionQueueFor(inner: Server, options: SocketAcceptorOptions): AdmissionQueue {
+function admissionQueueFor(inner: Server, options: SocketAcceptorOptions, throttle: AcceptThrottle): AdmissionQueue {
   const { clock, timeoutMs, allowance, backpressure } = options;
-  const common = { clock, timeoutMs, allowance };
+  const common = { clock, timeoutMs, allowance, throttle };
   if (inner instanceof TlsServer) {
     const yieldAfterMs = timeoutMs * TLS_YIELD_AFTER;
     return new AdmissionQueue({ ...common, backpressure, yieldAfterMs, awaited: 'its TLS handshake' });

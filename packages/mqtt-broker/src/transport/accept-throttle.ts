@@ -1,0 +1,67 @@
+// Under lasting overload, a listener accepts only as many connections as the broker admits. The kernel ignores the
+// other SYN packets, as a firewall with a rate limit would, and the clients' TCP sends them again.
+//
+// Accepting and closing a socket is cheap, but not 10,000 times a second. A burst that the broker can serve in time is
+// never throttled, because a retransmission takes a second or more.
+
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { ListeningSocket } from './listening-socket.js';
+
+/** The number of pending connections that the kernel queues until the listener accepts them. */
+export const BACKLOG = 4096;
+/** The kernel's queue is first in, first out. A long one would hold only clients that are about to give up. */
+export const THROTTLED_BACKLOG = 32;
+/** The overload has ended when no new socket has had to wait for this long. */
+export const RECOVERY_MS = 1000;
+
+type State =
+  | { readonly name: 'off' }
+  | { readonly name: 'paused'; readonly socket: ListeningSocket }
+  | { readonly name: 'accepting'; readonly socket: ListeningSocket; readonly recovery: Timer };
+
+export class AcceptThrottle {
+  readonly #clock: Clock;
+  readonly #listeningSocket: () => ListeningSocket | undefined;
+  #state: State = { name: 'off' };
+
+  constructor(clock: Clock, listeningSocket: () => ListeningSocket | undefined) {
+    this.#clock = clock;
+    this.#listeningSocket = listeningSocket;
+  }
+
+  /** Starts throttling, where that is supported. */
+  onOverload(): void {
+    if (this.#state.name !== 'off') return;
+    const socket = this.#listeningSocket();
+    if (socket === undefined) return;
+    socket.setBacklog(THROTTLED_BACKLOG);
+    this.#accept(socket);
+  }
+
+  /** Called while a recent socket waits for admission. */
+  pause(): void {
+    if (this.#state.name !== 'accepting') return;
+    const { socket, recovery } = this.#state;
+    recovery.cancel();
+    socket.pause();
+    this.#state = { name: 'paused', socket };
+  }
+
+  resume(): void {
+    if (this.#state.name === 'paused') this.#accept(this.#state.socket);
+  }
+
+  /** Stops throttling. */
+  stop(): void {
+    this.resume();
+    if (this.#state.name !== 'accepting') return;
+    this.#state.recovery.cancel();
+    this.#state.socket.setBacklog(BACKLOG);
+    this.#state = { name: 'off' };
+  }
+
+  #accept(socket: ListeningSocket): void {
+    socket.resume();
+    this.#state = { name: 'accepting', socket, recovery: this.#clock.setTimer(RECOVERY_MS, () => this.stop()) };
+  }
+}
