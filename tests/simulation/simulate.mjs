@@ -99,7 +99,7 @@ const PER_SEED = ['seed', 'timing', 'trace', 'simulatedMs', 'nodes', 'disks', 'r
 const started = process.hrtime.bigint();
 const elapsedSeconds = () => Number(process.hrtime.bigint() - started) / 1e9;
 const simulators = Array.from({ length: Math.min(jobs, seeds) }, () =>
-  startSimulator(program, { stacks: values.story }),
+  startSimulator(program, { simulation, stacks: values.story }),
 );
 
 async function clusterJob() {

@@ -54,4 +54,4 @@ export interface Simulator<Report> {
 }
 
 export function secondsOf(simulation: string): number;
-export function startSimulator<Report>(program: string): Simulator<Report>;
+export function startSimulator<Report>(program: string, options: { readonly simulation: string }): Simulator<Report>;

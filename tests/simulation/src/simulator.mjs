@@ -12,6 +12,12 @@ const RUNTIME = [
   '--single-threaded-gc',
 ];
 
+/**
+ * Each simulated process of a whole node has its own classes, which invalidates optimized code again and again. Without
+ * V8's most expensive compiler, such runs need a fifth less CPU time.
+ */
+const WHOLE_NODES = ['--max-opt=2'];
+
 /** A process that has grown beyond this is replaced after its job. Runs of whole nodes leave memory behind. */
 const RESIDENT_BYTES_MAX = 1.5 * 2 ** 30;
 
@@ -20,11 +26,16 @@ export const secondsOf = (simulation) =>
   ({ meta: 60, cluster: 60, journal: 5, bridges: 1, ledger: 20, order: 15 })[simulation] ?? 30;
 
 /** `program` is a bundle. Its errors record a stack trace only with `stacks`. */
-export function startSimulator(program, { stacks = false } = {}) {
+export function startSimulator(program, { simulation, stacks = false }) {
   let child;
   let messages;
+  const execArgv = [
+    ...RUNTIME,
+    ...(simulation === 'cluster' ? WHOLE_NODES : []),
+    ...(stacks ? [] : ['--stack-trace-limit=0']),
+  ];
   const start = () => {
-    child = fork(program, { execArgv: stacks ? RUNTIME : [...RUNTIME, '--stack-trace-limit=0'] });
+    child = fork(program, { execArgv });
     messages = on(child, 'message', { close: ['close'] });
   };
   start();

@@ -20,7 +20,7 @@ export type Simulate<Report = SeedReport> = (job: Partial<Job>) => Promise<reado
 export function sharedSimulator<Report = SeedReport>(simulation: string, { planted = false } = {}): Simulate<Report> {
   let simulator: Simulator<Report>;
   beforeAll(async () => {
-    simulator = startSimulator(await bundle(simulation, { folder, planted }));
+    simulator = startSimulator(await bundle(simulation, { folder, planted }), { simulation });
   });
   afterAll(() => simulator.stop());
   return async (job) => {
