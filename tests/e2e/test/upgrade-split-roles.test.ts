@@ -1,5 +1,6 @@
-// A cluster with split roles is upgraded node by node under traffic, with an unchanged configuration, and is then
-// downgraded in the same way. From 0.8.0 on, the configuration is stored in the cluster, and remote workers run.
+// A cluster with split roles is upgraded machine by machine under traffic, with an unchanged configuration, and is
+// then downgraded in the same way. From 0.8.0 on, the configuration is stored in the cluster, and remote workers
+// run.
 
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,8 +16,12 @@ import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const ROLES = { meta: [1, 2, 3], journal: [4, 5, 6], broker: [7, 8] };
-/** Mixes the roles, so that each of them meets both versions of the others. */
-const ORDER = [7, 1, 4, 2, 5, 3, 6, 8];
+/** The nodes of a machine restart together. After the first machine, each role meets both versions of every role. */
+const MACHINES = [
+  [7, 1, 4],
+  [2, 5],
+  [3, 6, 8],
+];
 const SETTINGS = { 'mqtt.cluster.drain_delay_seconds': '0', 'journal.compaction_interval': '2s' };
 const JOBS = ['a', 'b', 'c', 'd', 'e'];
 /** Compaction removes at least half of this, because a round starts after 16 MiB. */
@@ -38,7 +43,7 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
 (RELEASES.every(({ launcher }) => launcher) ? it : it.skip).each(RELEASES)(
   'rules, compacted segments, waiting retries and dead letters survive an upgrade from $version with $ids, and a downgrade',
   async ({ ids, isStored, launcher }) => {
-    await using cluster = await ServingTogether.prepare(ORDER);
+    await using cluster = await ServingTogether.prepare(MACHINES.flat());
     const [first, second] = [cluster.urlOf(7), cluster.urlOf(8)];
     const file = join(cluster.directory, 'broker.toml');
     await writeFile(file, BROKER_FILE);
@@ -117,10 +122,10 @@ const roleOf = (node: number) => Object.entries(ROLES).find(([, nodes]) => nodes
     await using load = await CheckedLoad.start(brokers, 1, LIGHT);
     for (const [step, version] of Object.entries({ upgrade: {}, downgrade: { launcher } })) {
       const expectBacklog = await leaveBacklog(`mail-${step}`, `bills-${step}`);
-      for (const node of ORDER) {
-        expect(await cluster.end(node, 'SIGTERM')).toBe(0);
-        await start(node, version);
-        await untilUpdated(cluster.http.get(node) ?? '', journals());
+      for (const nodes of MACHINES) {
+        for (const node of nodes) expect(await cluster.end(node, 'SIGTERM')).toBe(0);
+        await Promise.all(nodes.map((node) => start(node, version)));
+        for (const node of nodes) await untilUpdated(cluster.http.get(node) ?? '', journals());
         await load.allGoOn();
         await jobs?.untilProgress();
       }
