@@ -11,7 +11,7 @@ import type { LocalBroker } from '../queue/local-session.js';
 const REPUBLISH_MS = 5_000;
 
 /** How the state is published on the remote broker. */
-export interface RemoteState {
+interface RemoteState {
   readonly topicName: string;
   readonly retain: boolean;
 }
