@@ -92,7 +92,7 @@ const OUTBOUND_STAGES: Readonly<Record<number, SourceDelivery['stage']>> = {
 };
 
 /** Decodes chunks. Every method throws a RuntimeError for bytes that Mosquitto cannot have written. */
-export class MosquittoFile {
+export class MosquittoDbFile {
   /** False if the file is a periodic save of a running Mosquitto. */
   readonly isFinal: boolean;
   /** The position of the first chunk after the settings. */

@@ -4,7 +4,7 @@
 
 import type { ImportSource, SourceDelivery, SourceSession, SourceSubscription } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
-import { type ByteSource, ChunkType, MosquittoFile, type MosquittoMessage } from './mosquitto-db-file.js';
+import { type ByteSource, ChunkType, MosquittoDbFile, type MosquittoMessage } from './mosquitto-db-file.js';
 
 /** These bounds keep the index within the default heap of Node. */
 const MESSAGES_MAX = 100_000_000;
@@ -23,7 +23,7 @@ export class MosquittoSource implements ImportSource {
   readonly unreferenced: number;
   /** Subscriptions and retained messages that refer to something that is not in the file. */
   readonly dangling = { subscriptions: 0, retained: 0 };
-  readonly #file: MosquittoFile;
+  readonly #file: MosquittoDbFile;
   /** In ascending order, which is the publish order. The index is the message number. */
   readonly #ids: BigUint64Array;
   readonly #positions: Float64Array;
@@ -33,7 +33,7 @@ export class MosquittoSource implements ImportSource {
 
   /** Validates the whole file. Errors: RuntimeError. */
   constructor(bytes: ByteSource, nowMs: number) {
-    const file = new MosquittoFile(bytes);
+    const file = new MosquittoDbFile(bytes);
     this.#file = file;
     this.isFinal = file.isFinal;
     // Mosquitto writes all messages first.

@@ -10,7 +10,7 @@ import type { DeliveryStats } from './delivery/delivery-stats.js';
 import type { QueueMemoryBudget } from './delivery/queue-memory-budget.js';
 import { QUEUE_MEMBER } from './delivery/share-group-member.js';
 import type { EngineStats, MessageShardControl, SessionEngine, StreamControl } from './engine-api/engine-contract.js';
-import { pauseCounts } from './limits/backlog.js';
+import { pauseCounts } from './limits/backpressure-gate.js';
 import type { RecordCounter } from './log/record-counter.js';
 import type { DataLossReporter } from './losses/data-loss-reporter.js';
 import type { DiscardRecorder } from './losses/discard-recorder.js';

@@ -40,8 +40,8 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
   readonly #unknownOptions: UnknownOptions;
   readonly #durability: Durability | undefined;
   readonly #refusals: RateLimitedEventLog<'publish()' | 'subscribe()'>;
-  /** `closed and said`: the warning about calls after close() has been logged. */
-  #state: 'open' | 'closed' | 'closed and said' = 'open';
+  /** `closedAndReported`: the warning about calls after close() has been logged. */
+  #state: 'open' | 'closed' | 'closedAndReported' = 'open';
 
   constructor(engine: Pick<SessionEngine, 'publish' | 'subscribe'>, deps: InProcessPubSubDeps) {
     this.#engine = engine;
@@ -125,8 +125,8 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
 
   /** Logs only once that the broker is closed, because a timer may keep calling until the process exits. */
   #warnClosed(call: string): void {
-    if (this.#state === 'closed and said') return;
-    this.#state = 'closed and said';
+    if (this.#state === 'closedAndReported') return;
+    this.#state = 'closedAndReported';
     this.#logger.warn(
       `${call} was called after close(): no client is connected, and a message is stored only if storage is still open. Stop the caller before closing the broker`,
     );

@@ -40,10 +40,10 @@ const connect = (receiveMaximum: number) =>
     properties: { sessionExpiryInterval: 3600, receiveMaximum },
   });
 
-/** Reads the claimed messages, in log order. */
-async function read({ claims }: Owed): Promise<{ shard: number; offset: number; payload: string }[]> {
+/** Reads the owed messages, in log order. */
+async function read({ portions }: Owed): Promise<{ shard: number; offset: number; payload: string }[]> {
   const found = [];
-  for (const { shard, ranges, includes } of claims)
+  for (const { shard, ranges, includes } of portions)
     for (const { from, to } of ranges) {
       const id = at(test.broker.admin.backlogs().shardIds, shard);
       const { records } = await test.storage.read(id, { from, maxRecords: to - from });
@@ -88,7 +88,7 @@ describe.each(READERS)('The backlog of $title', ({ kind, filter, client: behavio
 
   afterEach(() => test.close());
 
-  it('claims each of its messages once, and none below lowest()', async () => {
+  it('owes each of its messages once, and none below lowest()', async () => {
     const messages = await read(backlog().owed(ALL));
     expect(messages.map(({ payload }) => payload)).toEqual(PAYLOADS);
     for (const { shard, offset } of messages) expect(backlog().lowest()[shard]).toBeLessThanOrEqual(offset);
@@ -99,10 +99,10 @@ describe.each(READERS)('The backlog of $title', ({ kind, filter, client: behavio
     const preview = backlog().owed(selection);
     expect(await payloadsOf(backlog().drop(selection))).toEqual(PAYLOADS.slice(0, count));
     expect(await payloadsOf(preview)).toEqual(PAYLOADS.slice(0, count));
-    expect(backlog().drop(selection).claims).toEqual([]);
+    expect(backlog().drop(selection).portions).toEqual([]);
     expect(backlog().lowest()[selection.shard]).toBe(selection.offset);
     expect(await payloadsOf(backlog().drop(ALL))).toEqual(PAYLOADS.slice(count));
-    expect(backlog().owed(ALL).claims).toEqual([]);
+    expect(backlog().owed(ALL).portions).toEqual([]);
   });
 
   it('selects the unsent messages of a subscription, unless they belong to a group', async () => {

@@ -6,7 +6,7 @@ import { Health, loadConfig, type NodeRecord, type RpcServer, startRpcServer } f
 import { systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { Node } from '../src/node/node.js';
-import { assertNotCopiedDirectory, describeNode } from '../src/start/identity-conflicts.js';
+import { assertNotCopiedDirectory, checkAgainstRegisteredNodes } from '../src/start/identity-conflicts.js';
 
 const servers: RpcServer[] = [];
 afterEach(async () => {
@@ -43,7 +43,7 @@ function newcomer(settings: readonly string[], directoryId = 'disk-new'): Node {
 
 it('a node of another cluster does not start', async () => {
   const { said, record } = await nodeThere();
-  await expect(describeNode(newcomer(['node_id=4', 'cluster_name=theirs']), [record])).rejects.toThrow(
+  await expect(checkAgainstRegisteredNodes(newcomer(['node_id=4', 'cluster_name=theirs']), [record])).rejects.toThrow(
     'the nodes of meta.peers belong to the cluster "ours", and this one to "theirs": correct cluster_name or meta.peers',
   );
   expect(said).toEqual([expect.stringContaining('rejected a node of another cluster')]);
@@ -51,7 +51,7 @@ it('a node of another cluster does not start', async () => {
 
 it('a node with a duplicate id waits for the other node, which is notified', async () => {
   const { said, record } = await nodeThere();
-  await describeNode(newcomer(['node_id=3', 'cluster_name=ours']), [record]);
+  await checkAgainstRegisteredNodes(newcomer(['node_id=3', 'cluster_name=ours']), [record]);
   expect(said).toEqual([expect.stringContaining('another process was started with the node_id of this node')]);
 });
 

@@ -46,7 +46,7 @@ export const auditReloadCommands: readonly AdminCommand[] = [
       // A server of an earlier release refuses a confirmation, so it is sent only if the preview asks for one.
       const inputOf = async (operation: Operation) =>
         (yes && !dryRun && (await client.preview(operation, {}).catch(() => undefined))?.confirmWith) || {};
-      const { reloadConfiguration } = await import('../operations/config-reload.js');
+      const { reloadConfiguration } = await import('../operations/reload-configuration.js');
       if (!all) {
         const reloaded = await client.call(reloadConfiguration, await inputOf(reloadConfiguration));
         report(reloaded);

@@ -5,7 +5,7 @@ import { checkFileToStore } from '@robustmq/node-runtime/internal';
 import type { z } from 'zod';
 import type { BrokerConfig, ConfigRevision } from '../api-schemas/v2/index.js';
 import { hasCode } from '../client/admin-client.js';
-import type { applySettings } from '../operations/stored-settings.js';
+import type { applySettings } from '../operations/stored-config-operations.js';
 import type { CommandContext } from './command-context.js';
 import { type AdminCommand, type Outcome, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
@@ -16,7 +16,7 @@ const FLAGS = {
   'dry-run': { type: 'boolean', describe: 'show the differences and what would be deleted, and change nothing' },
 } as const;
 
-const operations = () => import('../operations/stored-settings.js');
+const operations = () => import('../operations/stored-config-operations.js');
 
 type Change = typeof applySettings;
 type ChangeFlags = {

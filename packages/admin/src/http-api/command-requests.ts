@@ -10,7 +10,7 @@ import type { Operation } from '../operations/operation.js';
 import { asOperationError } from '../operations/operation-error.js';
 import { OPERATIONS } from '../operations/operation-table.js';
 import { previewOperation, runOperation } from '../operations/run-operation.js';
-import { COMMAND_OPERATIONS } from '../operations/stored-settings.js';
+import { COMMAND_OPERATIONS } from '../operations/stored-config-operations.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { nodeReports } from './node-reports.js';
 

@@ -2,7 +2,7 @@
 
 import type { z } from 'zod';
 import { ClusterReloadResult, Preview, ReloadResult } from '../api-schemas/v2/index.js';
-import { ReloadInput, reloadConfiguration } from './config-reload.js';
+import { ReloadInput, reloadConfiguration } from './reload-configuration.js';
 import { type Context, defineOperation } from './operation.js';
 import { sumOfEffects } from './settings-effects.js';
 

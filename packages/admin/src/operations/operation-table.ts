@@ -30,7 +30,7 @@ import { retainedMessageOperations } from './retained-messages.js';
 import { rewindSession } from './rewind.js';
 import { shareGroupOperations } from './share-groups.js';
 import { storedMessageOperations } from './stored-messages.js';
-import { storedSettingsOperations } from './stored-settings.js';
+import { storedSettingsOperations } from './stored-config-operations.js';
 import { subscriptionOperations } from './subscriptions.js';
 import { tokenOperations } from './tokens.js';
 import { getTopicHistory } from './topic-history.js';

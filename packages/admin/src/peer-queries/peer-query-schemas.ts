@@ -21,7 +21,7 @@ import {
   TraceEntry,
   TraceOf,
 } from '../api-schemas/index.js';
-import { BrokerConfig } from '../api-schemas/v2/stored-settings.js';
+import { BrokerConfig } from '../api-schemas/v2/config-revisions.js';
 import { INSPECTION_QUERIES } from './inspection-query-schemas.js';
 
 const topicRow = TopicRow.extend({

@@ -27,7 +27,7 @@ export async function repairNode(
   const { print, result, stop, auditOffline } = terminal;
   const disk = nodeDisk();
   try {
-    const damage = await repairDirectory(config, disk, 'look');
+    const damage = await repairDirectory(config, disk, 'inspect');
     const canRepair = damage.needsRepair && damage.refusal === undefined;
     if (!asJson) for (const line of describeDamage(damage)) print(line);
     const isRepaired = canRepair && (yes || (!asJson && (await isConfirmed(damage, terminal))));

@@ -124,7 +124,7 @@ export class ReReplicationController {
     const replaced = await this.#replaceWriters(loaded, nodes);
     if (replaced === 'not asked') return; // the next round retries, if this node is still the auditor
     await this.#clearLostTieredReplicas(loaded, nodes);
-    if (hasChanged || isNewPolicy || replaced === 'some move') this.#busyUntilMs = clock.now() + BUSY_MS;
+    if (hasChanged || isNewPolicy || replaced === 'moving') this.#busyUntilMs = clock.now() + BUSY_MS;
     // A new rate applies at once.
     if (isNewPolicy) this.#nextRepairMs = Math.min(this.#nextRepairMs, clock.now());
     this.#policyRevision = policyRevision;
@@ -134,14 +134,14 @@ export class ReReplicationController {
   }
 
   /** Plans the work for repair(), and balances the writers if nothing is more urgent. */
-  async #reassign(state: ClusterState, writers: 'all stay' | 'some move'): Promise<void> {
+  async #reassign(state: ClusterState, writers: 'unchanged' | 'moving'): Promise<void> {
     const { clock } = this.#deps;
     const { nodes, policy } = state;
     const rebalances = isRebalancing(policy, nodes);
     const isSteady = rebalances || clock.now() - this.#steadySinceMs >= this.#options.rebalanceDelayMs;
     this.#repairs = this.#failed.due(this.#plan(state).filter(({ kind }) => isSteady || kind !== 'move'));
     const isRepaired = this.#repairs.every((repair) => repair.kind !== 'add' || this.#failed.has(repair));
-    const mayBalance = isSteady && writers === 'all stay' && isRepaired;
+    const mayBalance = isSteady && writers === 'unchanged' && isRepaired;
     const moves = mayBalance ? planBalance(state, nodes, rebalances ? 'any node' : 'followers') : [];
     if (rebalances || moves.length > 0 || hasOtherFactor(state)) this.#busyUntilMs = clock.now() + BUSY_MS;
     await this.#requestTakeovers(moves, 'moving a shard to a less loaded node');
@@ -156,13 +156,13 @@ export class ReReplicationController {
   }
 
   /**
-   * Reassigns the shards that need a new writer. Returns `all stay` if every shard has a live writer and no shard is
+   * Reassigns the shards that need a new writer. Returns `unchanged` if every shard has a live writer and no shard is
    * moving. Returns `not asked` if this node is no longer the auditor.
    */
   async #replaceWriters(
     loaded: LoadedRegistry,
     nodes: readonly NodeView[],
-  ): Promise<'all stay' | 'some move' | 'not asked'> {
+  ): Promise<'unchanged' | 'moving' | 'not asked'> {
     const { meta } = this.#deps;
     const asked = await meta.range({ prefix: 'journal/take-overs/' });
     const pending = new Set<string>();
@@ -177,7 +177,7 @@ export class ReReplicationController {
       return to === undefined ? [] : [{ record, to }];
     });
     if ((await this.#requestTakeovers(moves, 'assigning a new writer to a shard')) === 'refused') return 'not asked';
-    return pending.size + moves.length > 0 ? 'some move' : 'all stay';
+    return pending.size + moves.length > 0 ? 'moving' : 'unchanged';
   }
 
   /**

@@ -118,14 +118,14 @@ export class MemberDiscovery {
     await Promise.all(
       unknown.map(async (address) => {
         const endpoint = endpoints.open(address);
-        const found = await this.#listMembers(endpoint, 'as known there').catch(() => undefined);
+        const found = await this.#listMembers(endpoint, 'local').catch(() => undefined);
         if (found?.header?.clusterId === clusterId && this.#state === 'watching') endpoints.add(endpoint);
         else endpoint.close();
       }),
     );
   }
 
-  #listMembers({ cluster }: Endpoint, how: 'linearizable' | 'as known there'): Promise<MemberListResponse> {
+  #listMembers({ cluster }: Endpoint, how: 'linearizable' | 'local'): Promise<MemberListResponse> {
     const { endpoints, clock } = this.#init;
     const deadline = clock.wallTime() + TIMEOUT_MS;
     const metadata = endpoints.metadata();

@@ -14,10 +14,10 @@ export interface RuleEntry {
 export type Subject = Pick<AclRule, 'clientId' | 'username'>;
 
 /** A node of a burst trie. A leaf holds all rules below it; an inner node only those whose filter ends there. */
-interface TrieNode {
+interface RuleNode {
   entries: RuleEntry[];
   /** By level, including `+` and `#`. */
-  children: Map<string, TrieNode> | undefined;
+  children: Map<string, RuleNode> | undefined;
 }
 
 /** Most users have fewer rules than this, and so cost one node. */
@@ -25,7 +25,7 @@ const LEAF_ENTRIES_MAX = 8;
 
 /** Indexes rules by subject and then by topic level, so that a check visits only a few of thousands of rules. */
 export class AclRuleIndex {
-  readonly #subjects = new Map<string, TrieNode>();
+  readonly #subjects = new Map<string, RuleNode>();
 
   add(entry: RuleEntry): void {
     const path = pathOf(entry);
@@ -44,7 +44,7 @@ export class AclRuleIndex {
 
   /** Removes the entries of one set. */
   delete(entries: readonly RuleEntry[]): void {
-    const cleaned = new Set<TrieNode>();
+    const cleaned = new Set<RuleNode>();
     for (const entry of entries) {
       const visited = this.#nodesOn(pathOf(entry));
       const last = visited.at(-1)?.node;
@@ -57,10 +57,10 @@ export class AclRuleIndex {
   }
 
   #nodesOn(path: readonly string[]) {
-    const visited: { siblings: Map<string, TrieNode>; key: string; node: TrieNode }[] = [];
-    let siblings: TrieNode['children'] = this.#subjects;
+    const visited: { siblings: Map<string, RuleNode>; key: string; node: RuleNode }[] = [];
+    let siblings: RuleNode['children'] = this.#subjects;
     for (const key of path) {
-      const node: TrieNode | undefined = siblings?.get(key);
+      const node: RuleNode | undefined = siblings?.get(key);
       if (siblings === undefined || node === undefined) break;
       visited.push({ siblings, key, node });
       siblings = node.children;
@@ -87,13 +87,13 @@ export class AclRuleIndex {
 }
 
 /** Here a wildcard matches any level, including `$x`. */
-function matching(children: TrieNode['children'], level: string | undefined): Iterable<TrieNode | undefined> {
+function matching(children: RuleNode['children'], level: string | undefined): Iterable<RuleNode | undefined> {
   if (children === undefined) return [];
   if (level === '#' || level === '+') return children.values();
   return (level === undefined ? ['#'] : [level, '+', '#']).map((key) => children.get(key));
 }
 
-function append(siblings: Map<string, TrieNode>, key: string, entry: RuleEntry): TrieNode {
+function append(siblings: Map<string, RuleNode>, key: string, entry: RuleEntry): RuleNode {
   const known = siblings.get(key);
   known?.entries.push(entry);
   const node = known ?? { entries: [entry], children: undefined };
@@ -101,7 +101,7 @@ function append(siblings: Map<string, TrieNode>, key: string, entry: RuleEntry):
   return node;
 }
 
-function split(leaf: TrieNode, depth: number): void {
+function split(leaf: RuleNode, depth: number): void {
   leaf.children = new Map();
   for (const entry of leaf.entries.splice(0)) {
     const key = pathOf(entry)[depth];

@@ -3,7 +3,7 @@
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
-import { ALL, type Claim, NOTHING } from '../backlog/backlog.js';
+import { ALL, type BacklogPortion, NOTHING } from '../backlog/backlog.js';
 import { BacklogCounter } from '../backlog/backlog-counter.js';
 import { recordsIn } from '../backlog/backlog-estimate.js';
 import { type BacklogDeps, backlogsOf } from '../backlog/backlogs.js';
@@ -104,7 +104,7 @@ export interface ClientStatusQueriesDeps {
 
 export class ClientStatusQueries {
   readonly #deps: ClientStatusQueriesDeps;
-  readonly #rates = new ClientRateLimiter();
+  readonly #rates = new ClientRateMeter();
 
   constructor(deps: ClientStatusQueriesDeps) {
     this.#deps = deps;
@@ -144,19 +144,19 @@ export class ClientStatusQueries {
     const { log, clock } = this.#deps;
     if (budgetMs === undefined) return new Map();
     const [counter, deadlineMs] = [new BacklogCounter(log, budgetMs), clock.now() + budgetMs];
-    const queues: { session: Session; claims: Claim[]; inMemory: number; uncounted: number }[] = [];
+    const queues: { session: Session; portions: BacklogPortion[]; inMemory: number; uncounted: number }[] = [];
     await forEachTimeSliced(clock, sessions, (session) => {
       const { durable, delivery } = session;
       // The backlog of a session costs time for each of its subscriptions.
       const isEstimated = durable !== undefined && clock.now() > deadlineMs;
       const backlogs = backlogsOf(session, log).filter(({ kind }) => kind === 'replay' || (durable && !isEstimated));
-      const claims = backlogs.flatMap((backlog) => backlog.owed(ALL).claims).filter(({ copy }) => copy === 'log');
-      const records = recordsIn(claims, log) + (isEstimated ? durable.waiting.messages : 0);
+      const portions = backlogs.flatMap((backlog) => backlog.owed(ALL).portions).filter(({ copy }) => copy === 'log');
+      const records = recordsIn(portions, log) + (isEstimated ? durable.waiting.messages : 0);
       const inMemory = durable === undefined ? delivery.waiting.messages : 0;
-      queues.push({ session, claims, inMemory, uncounted: isEstimated || records > COUNTED_RECORDS_MAX ? records : 0 });
+      queues.push({ session, portions, inMemory, uncounted: isEstimated || records > COUNTED_RECORDS_MAX ? records : 0 });
     });
     const counts = await counter.count(
-      queues.map(({ claims, uncounted }) => (uncounted > 0 ? NOTHING : { claims, unlogged: [] })),
+      queues.map(({ portions, uncounted }) => (uncounted > 0 ? NOTHING : { portions, unlogged: [] })),
     );
     return new Map(
       queues.map(({ session, inMemory, uncounted }, index) => {
@@ -261,7 +261,7 @@ interface Reading {
 }
 
 /** Computes client message rates on demand, from the changes in their connection counters. */
-class ClientRateLimiter {
+class ClientRateMeter {
   readonly #readings = new WeakMap<LinkToClient, Reading>();
 
   of(link: LinkToClient, nowMs: number, connectMs: number): Rates {

@@ -35,7 +35,7 @@ export async function importDeadLetters(deps: DeadLetterImportDeps, signal: Abor
   if (owners.length === 0) return;
   await index.forgetResent();
   const pending = [...index.backlogs()].flatMap((one) =>
-    one.owed(ALL).claims.map((claim) => ({ queue: one.name, ...claim })),
+    one.owed(ALL).portions.map((portion) => ({ queue: one.name, ...portion })),
   );
   for (const { queue, shard, ranges } of pending) {
     const owner = owners.find((one) => shareName(one) === queue);

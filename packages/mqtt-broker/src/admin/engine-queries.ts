@@ -498,7 +498,7 @@ export class EngineQueries {
 
   #viewTopics(): Counting {
     const { counting, state } = this.#deps.liveTopics.view();
-    if (state === 'begun') void this.#addRetained();
+    if (state === 'started') void this.#addRetained();
     return counting;
   }
 

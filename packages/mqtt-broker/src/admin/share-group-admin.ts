@@ -510,7 +510,7 @@ export class ShareGroupAdmin {
   async #measure(backlog: ShareBacklog): Promise<BacklogFigures> {
     const { log } = this.#deps;
     const { inMemory } = backlog;
-    const stored = new GroupBacklog(backlog, log.shards).owed(ALL).claims;
+    const stored = new GroupBacklog(backlog, log.shards).owed(ALL).portions;
     const inMemorySinceMs = this.#oldestInMemoryAtMs(backlog);
     const parts = await Promise.all(stored.map((part) => estimateBacklog(part, log)));
     const messages = parts.reduce((sum, part) => sum + part.messages, 0);
@@ -540,7 +540,7 @@ export class ShareGroupAdmin {
     const backlog = this.#backlogOf(name);
     if (backlog === undefined) return NO_BACKLOG;
     const { inMemory } = backlog;
-    const stored = new GroupBacklog(backlog, log.shards).owed(ALL).claims;
+    const stored = new GroupBacklog(backlog, log.shards).owed(ALL).portions;
     const records = recordsIn(stored, log);
     if (inMemory + records === 0) return NO_BACKLOG;
     const { density = 1, oldestAgeMs = 0 } = this.#measurements.get(backlog) ?? {};

@@ -10,8 +10,8 @@ import { containsOffset, type OffsetRange } from '../log/offset-ranges.js';
 import type { RecordCounter } from '../log/record-counter.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import { TopicTrie } from '../routing/topic-trie.js';
-import type { Claim, Owed } from './backlog.js';
-import { claimsBetween, offsetsIn } from './claims.js';
+import type { BacklogPortion, Owed } from './backlog.js';
+import { portionsBetween, offsetsIn } from './backlog-portions.js';
 
 export interface MessageCount {
   readonly messages: number;
@@ -36,7 +36,7 @@ export interface BacklogCounterDeps extends LogInspectionDeps {
 export type Countable = Owed & { readonly laterFrom?: readonly number[] | undefined };
 
 interface Part {
-  readonly claim: Claim;
+  readonly portion: BacklogPortion;
   readonly count: BacklogCount;
   readonly isLater: boolean;
   /** The last offset that it was tested for. Several of its filters may match one message. */
@@ -45,7 +45,7 @@ interface Part {
 
 /** Each backlog adds one more page. */
 const PAGES_MAX = 1_000;
-/** Few claims have more filters, and indexing them again for each shard would cost more than testing every message. */
+/** Few portions have more filters, and indexing them again for each shard would cost more than testing every message. */
 const INDEXED_FILTERS_MAX = 1_000;
 
 export class BacklogCounter {
@@ -72,19 +72,19 @@ export class BacklogCounter {
     const ends = backlogs.some(({ laterFrom }) => laterFrom) ? await Promise.all(ids.map(endOf)) : [];
     const counts: BacklogCount[] = [];
     const byShard = ids.map((): Part[] => []);
-    await forEachTimeSliced(clock, backlogs, ({ claims, unlogged, later, laterFrom = [] }) => {
+    await forEachTimeSliced(clock, backlogs, ({ portions, unlogged, later, laterFrom = [] }) => {
       const count = { messages: unlogged.length, expired: 0, byShard: [], isExact: true };
       counts.push(count);
-      for (const [index, claim] of [...claims, ...(later ? claimsBetween(laterFrom, ends, later) : [])].entries())
-        if (claim.includes === undefined) add(count, claim, offsetsIn([claim], counter));
-        else at(byShard, claim.shard).push({ claim, count, isLater: index >= claims.length });
+      for (const [index, portion] of [...portions, ...(later ? portionsBetween(laterFrom, ends, later) : [])].entries())
+        if (portion.includes === undefined) add(count, portion, offsetsIn([portion], counter));
+        else at(byShard, portion.shard).push({ portion, count, isLater: index >= portions.length });
     });
     this.#pagesLeft += backlogs.length;
     for (const [shard, parts] of byShard.entries())
       for (const unread of await this.#read(shard, parts))
-        await forEachTimeSliced(clock, parts, ({ claim, count, isLater }) => {
-          const offsets = isLater ? 0 : offsetsIn([claim], counter, unread);
-          add(count, claim, offsets);
+        await forEachTimeSliced(clock, parts, ({ portion, count, isLater }) => {
+          const offsets = isLater ? 0 : offsetsIn([portion], counter, unread);
+          add(count, portion, offsets);
           count.isExact &&= offsets === 0;
         });
     return counts;
@@ -96,7 +96,7 @@ export class BacklogCounter {
     const [byFilter, unfiltered] = [new TopicTrie<Part[]>(), [] as Part[]];
     const endByStart = new Map<number, number>();
     await forEachTimeSliced(clock, parts, (part) => {
-      const { filters, ranges } = part.claim;
+      const { filters, ranges } = part.portion;
       if (filters === undefined || filters.length > INDEXED_FILTERS_MAX) unfiltered.push(part);
       else
         for (const filter of filters) if (byFilter.get(filter)?.push(part) === undefined) byFilter.set(filter, [part]);
@@ -127,12 +127,12 @@ export class BacklogCounter {
   #match(message: OutgoingMessage, position: StoredAt, parts: readonly Part[]): Promise<void> {
     const isExpired = message.isExpiredAt(expiryNow(this.#deps.clock, message));
     return this.#slice.visit(parts, (part) => {
-      const { claim, count, tested } = part;
+      const { portion, count, tested } = part;
       part.tested = position.offset;
       if (tested === position.offset) return;
-      if (!containsOffset(claim.ranges, position.offset) || !claim.includes?.(message, position)) return;
+      if (!containsOffset(portion.ranges, position.offset) || !portion.includes?.(message, position)) return;
       if (isExpired) count.expired++;
-      else add(count, claim, 1);
+      else add(count, portion, 1);
     });
   }
 
@@ -146,7 +146,7 @@ export class BacklogCounter {
   }
 }
 
-function add(count: BacklogCount, { shard }: Claim, messages: number): void {
+function add(count: BacklogCount, { shard }: BacklogPortion, messages: number): void {
   count.messages += messages;
   count.byShard[shard] = messages + (count.byShard[shard] ?? 0);
 }

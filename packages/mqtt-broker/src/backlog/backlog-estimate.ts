@@ -5,7 +5,7 @@ import { nextTurn } from '@robustmq/stdx/pause';
 import { inspectRecords } from '../log/message-inspection.js';
 import { countOffsets, type OffsetRange } from '../log/offset-ranges.js';
 import { expiryNow } from '../protocol/outgoing-message.js';
-import type { Claim } from './backlog.js';
+import type { BacklogPortion } from './backlog.js';
 import type { BacklogCounterDeps, MessageCount } from './backlog-counter.js';
 
 export interface BacklogEstimate extends MessageCount {
@@ -17,11 +17,11 @@ const COUNTED_PAGES = 4;
 const SAMPLED_PAGES = 4;
 
 /** An upper bound of the messages, without a read. Unlike offsetsIn(), it starts a search for unknown gaps. */
-export const recordsIn = (claims: readonly Claim[], { counter }: BacklogCounterDeps): number =>
-  claims.reduce((sum, one) => one.ranges.reduce((n, { from, to }) => n + counter.count(one.shard, from, to), sum), 0);
+export const recordsIn = (portions: readonly BacklogPortion[], { counter }: BacklogCounterDeps): number =>
+  portions.reduce((sum, one) => one.ranges.reduce((n, { from, to }) => n + counter.count(one.shard, from, to), sum), 0);
 
 /** Errors: StorageError. */
-export async function estimateBacklog(part: Claim, deps: BacklogCounterDeps): Promise<BacklogEstimate> {
+export async function estimateBacklog(part: BacklogPortion, deps: BacklogCounterDeps): Promise<BacklogEstimate> {
   let [rest, messages, oldestAtMs] = [part, 0, Number.POSITIVE_INFINITY];
   for (let pages = 0; pages < COUNTED_PAGES && rest.ranges.length > 0; pages++) {
     const { times, next } = await readFirstPage(rest, deps);
@@ -46,7 +46,7 @@ export async function estimateBacklog(part: Claim, deps: BacklogCounterDeps): Pr
  * Returns the publish times of the page's queued messages, and the part of recordsIn() that it covers. That is more than
  * its records where compaction has deleted some.
  */
-async function readFirstPage({ shard, ranges, includes }: Claim, deps: BacklogCounterDeps) {
+async function readFirstPage({ shard, ranges, includes }: BacklogPortion, deps: BacklogCounterDeps) {
   const [first, end] = [ranges[0]?.from ?? 0, ranges.at(-1)?.to ?? 0];
   const { records, next } = await inspectRecords(deps, { shard, offset: first }, end - first);
   await nextTurn(deps.clock); // a count must not delay clients
@@ -60,7 +60,7 @@ async function readFirstPage({ shard, ranges, includes }: Claim, deps: BacklogCo
   return { times, records: countOffsets(near, { from: first, to: next }, deps.counter.gapsOf(shard)), next };
 }
 
-const startingAt = (part: Claim, offset: number): Claim => ({
+const startingAt = (part: BacklogPortion, offset: number): BacklogPortion => ({
   ...part,
   ranges: part.ranges.flatMap(({ from, to }) => (to > offset ? { from: Math.max(from, offset), to } : [])),
 });

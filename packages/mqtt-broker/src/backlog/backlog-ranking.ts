@@ -5,10 +5,10 @@
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { isBridge } from '../access/bridge-client-id.js';
 import { TopK } from '../diagnostics/top-k.js';
-import { ALL, type Backlog, type Claim, type Includes } from './backlog.js';
+import { ALL, type Backlog, type BacklogPortion, type Includes } from './backlog.js';
 import { estimateBacklog, recordsIn } from './backlog-estimate.js';
 import { allBacklogs, type BacklogDeps } from './backlogs.js';
-import { reachesBelow } from './claims.js';
+import { reachesBelow } from './backlog-portions.js';
 
 interface MeasuredBacklog {
   /** A `group` is a share group that is not a declared queue. */
@@ -25,7 +25,7 @@ interface Candidate extends Pick<MeasuredBacklog, 'kind' | 'name'> {
   readonly lowest: ReturnType<Backlog['lowest']>;
   /** An upper bound of the messages. */
   readonly records: number;
-  readonly claims: readonly Claim[];
+  readonly portions: readonly BacklogPortion[];
 }
 
 const CANDIDATES = { longest: 8, oldest: 4 } as const;
@@ -79,15 +79,15 @@ export class BacklogRanking {
     const [{ kind, name }, lowest] = [backlog, backlog.lowest()];
     if (kind === 'replay' || kind === 'delegate' || kind === 'deadLetters' || !reachesBelow(lowest, ends()))
       return undefined;
-    const claims = backlog.owed(ALL).claims.filter(({ shard }) => shards.trimmed.has(shard));
-    const records = recordsIn(claims, this.#deps);
+    const portions = backlog.owed(ALL).portions.filter(({ shard }) => shards.trimmed.has(shard));
+    const records = recordsIn(portions, this.#deps);
     const shortName = kind === 'session' && !isBridge(name) ? name : (name.split('/')[1] ?? name);
-    return { kind: isBridge(name) ? 'bridge' : kind, name: shortName, lowest, claims, records };
+    return { kind: isBridge(name) ? 'bridge' : kind, name: shortName, lowest, portions, records };
   }
 
-  async #measure({ kind, name, claims }: Candidate): Promise<MeasuredBacklog> {
+  async #measure({ kind, name, portions }: Candidate): Promise<MeasuredBacklog> {
     const total = { kind, name, messages: 0, bytes: 0, isEstimated: false, oldestAtMs: Number.POSITIVE_INFINITY };
-    for (const part of claims) {
+    for (const part of portions) {
       const seen = { messages: 0, bytes: 0 };
       const includes: Includes = (message, at) => {
         if (part.includes?.(message, at) === false) return false;

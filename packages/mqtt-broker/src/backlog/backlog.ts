@@ -14,7 +14,7 @@ export interface Matcher {
 }
 
 /** The messages that a reader needs from one shard. Its ranges may also contain those of other readers. */
-export interface Claim extends Matcher {
+export interface BacklogPortion extends Matcher {
   readonly shard: number;
   /** In ascending order. */
   readonly ranges: readonly OffsetRange[];
@@ -24,7 +24,7 @@ export interface Claim extends Matcher {
 
 /** A snapshot, which stays valid after the reader has changed. */
 export interface Owed {
-  readonly claims: readonly Claim[];
+  readonly portions: readonly BacklogPortion[];
   /** The topics of the messages outside the log. */
   readonly unlogged: readonly string[];
   /** Selects the reader's messages among those that this broker has not dispatched yet. */
@@ -33,7 +33,7 @@ export interface Owed {
 
 export type Selection =
   | { readonly kind: 'all' }
-  /** What is lost if the log starts at these offsets, by shard. That excludes `memory` claims. */
+  /** What is lost if the log starts at these offsets, by shard. That excludes `memory` portions. */
   | { readonly kind: 'below'; readonly offsets: readonly number[] }
   /** The unsent messages that no other subscription keeps. They leave with their subscriptions, without a drop(). */
   | { readonly kind: 'subscriptions'; readonly topicFilters: readonly string[] };
@@ -46,7 +46,7 @@ export interface Backlog {
   readonly kind: 'session' | 'replay' | 'group' | 'queue' | 'delegate' | 'deadLetters';
   /** The name under which discards are recorded. */
   readonly name: string;
-  /** Cheap. By shard, an offset below which no claim lies. Without an entry, the shard has no claim. */
+  /** Cheap. By shard, an offset below which no portion lies. Without an entry, the shard has no portion. */
   lowest(): readonly (number | undefined)[];
   owed(selection: Selection): Owed;
   /** Returns what it has given up, which owed() never returns again. The caller must record it. */
@@ -54,4 +54,4 @@ export interface Backlog {
 }
 
 export const ALL = { kind: 'all' } as const;
-export const NOTHING: Owed = { claims: [], unlogged: [] };
+export const NOTHING: Owed = { portions: [], unlogged: [] };

@@ -15,8 +15,8 @@ import { BRIDGE_QUEUES_PREFIX } from '../protocol/bridge-session-interface.js';
 import { isGroupDeadLetter } from '../protocol/dead-letter-format.js';
 import type { Message } from '../protocol/message.js';
 import type { StreamCheckpoint } from '../protocol/stream-checkpoint.js';
-import { type Backlog, type Claim, NOTHING, type Owed, type Selection } from './backlog.js';
-import { selected } from './claims.js';
+import { type Backlog, type BacklogPortion, NOTHING, type Owed, type Selection } from './backlog.js';
+import { selected } from './backlog-portions.js';
 
 interface DeadLetterIndexDeps extends LogInspectionDeps {
   readonly reader: Pick<CachedPageReader, 'logStarts'>;
@@ -101,12 +101,12 @@ export class DeadLetterIndex {
       ...(name === UNKNOWN && indexed.next < endOf(shard) ? [{ from: indexed.next, to: endOf(shard) }] : []),
     ];
     const owed = (selection: Selection): Owed => {
-      const claim: Claim = { shard, ranges: selection.kind === 'subscriptions' ? [] : ranges(), copy: 'log' };
-      return claim.ranges.length === 0 ? NOTHING : selected({ claims: [claim], unlogged: [] }, selection);
+      const portion: BacklogPortion = { shard, ranges: selection.kind === 'subscriptions' ? [] : ranges(), copy: 'log' };
+      return portion.ranges.length === 0 ? NOTHING : selected({ portions: [portion], unlogged: [] }, selection);
     };
     const drop: Backlog['drop'] = (selection) => {
       const dropped = owed(selection);
-      const end = dropped.claims[0]?.ranges.at(-1)?.to ?? 0;
+      const end = dropped.portions[0]?.ranges.at(-1)?.to ?? 0;
       indexed.byQueue.get(name)?.dropBelow(end);
       indexed.next = Math.max(indexed.next, end);
       return dropped;

@@ -27,7 +27,7 @@ import { TrustedAddressSet } from '../transport/trusted-address-set.js';
 import { ALL, NOTHING, type Owed } from './backlog.js';
 import { BacklogCounter, type MessageCount, totalOf } from './backlog-counter.js';
 import { allBacklogs, type BacklogDeps, backlogsOf, owedOnlyBy } from './backlogs.js';
-import { isEmpty, merged, narrowed, outside, reachesBelow } from './claims.js';
+import { isEmpty, merged, narrowed, outside, reachesBelow } from './backlog-portions.js';
 import { GroupBacklog } from './group-backlog.js';
 import { type ExpiringMessages, findExpiring } from './retention-change.js';
 
@@ -189,9 +189,9 @@ export class DeletionPreview {
       ...backlogsOf(session, log).map((backlog) => narrowed(backlog.owed(ALL), becomes('deny'))),
       ...owedOnlyBy(session, topicFilters, log).map((owed) => narrowed(owed, becomes('allow'))),
     ];
-    const { claims, unlogged } = merged(parts);
+    const { portions, unlogged } = merged(parts);
     // A connected client already has the messages in flight.
-    return { ended, owed: { claims: claims.filter(({ copy }) => copy !== 'consumer' || !session.link), unlogged } };
+    return { ended, owed: { portions: portions.filter(({ copy }) => copy !== 'consumer' || !session.link), unlogged } };
   }
 
   async #countDelayed({ before, after }: RuleChange): Promise<{ messages: number; unchecked: number }> {

@@ -24,7 +24,7 @@ import type { ReplayCursor } from '../streams/replay-cursor.js';
 import { ALL, type Includes, type Owed } from './backlog.js';
 import { BacklogCounter, type Countable, type MessageCount } from './backlog-counter.js';
 import { type BacklogDeps, backlogsOf, owedOnlyBy } from './backlogs.js';
-import { claimsBetween, isEmpty, matching, mayArrive, narrowed, offsetsIn, outside } from './claims.js';
+import { portionsBetween, isEmpty, matching, mayArrive, narrowed, offsetsIn, outside } from './backlog-portions.js';
 import { endsWithConnection } from './deletion-preview.js';
 import { GroupBacklog } from './group-backlog.js';
 import { ReplayBacklog } from './replay-backlog.js';
@@ -119,14 +119,14 @@ export class DeletionRecorder {
   /** The queue has caught up with the log, and its new filter has taken over what it keeps. */
   beforeQueuePurged(group: ShareBacklog, keptFilter: string | undefined): void {
     const cause = keptFilter === undefined ? 'the queue was deleted' : 'the filter of the queue was changed';
-    const { claims, unlogged } = outside(new GroupBacklog(group, this.#deps.log.shards).drop(ALL), keptFilter);
-    this.#add(cause, group.shareName, { claims, unlogged });
+    const { portions, unlogged } = outside(new GroupBacklog(group, this.#deps.log.shards).drop(ALL), keptFilter);
+    this.#add(cause, group.shareName, { portions, unlogged });
   }
 
   /** Only the group's cursor is left. Members may have received some messages after it. */
   onGroupAbandoned(name: ShareBacklog['name'], backlog: AbandonedBacklog, keptFilter: string | undefined): void {
     const { from, to, inMemory, cause = ABANDONED } = backlog;
-    const owed = outside({ claims: claimsBetween(from, to, matching(name.filter)), unlogged: [] }, keptFilter);
+    const owed = outside({ portions: portionsBetween(from, to, matching(name.filter)), unlogged: [] }, keptFilter);
     this.#add(cause, shareName(name), owed, { isUpperBound: true });
     this.#record(cause, shareName(name), { messages: inMemory, isExact: false });
   }
@@ -141,7 +141,7 @@ export class DeletionRecorder {
         )
       : durable.cursors().map((cursor, shard) => Math.min(cursor, durable.offlineSince(shard) ?? cursor));
     const matcher = matching(record.topicFilter.replace(/^\$(exclusive|replay\/[^/]*)\//, ''));
-    this.#add(why, clientId, { claims: claimsBetween(from, ends(), matcher), unlogged: [] }, { isUpperBound: true });
+    this.#add(why, clientId, { portions: portionsBetween(from, ends(), matcher), unlogged: [] }, { isUpperBound: true });
   }
 
   /** Covers the messages in the log. Those in memory or in flight are delivered, or recorded when they are dropped. */
@@ -275,7 +275,7 @@ export class DeletionRecorder {
     const laterFrom = owed.later && this.#hasPeers ? ends() : undefined;
     if (isEmpty(owed) && laterFrom === undefined) return;
     if (this.#uncountedRanges > UNCOUNTED.rangesMax) {
-      this.#record(reason, name, { messages: offsetsIn(owed.claims, counter) + owed.unlogged.length, isExact: false });
+      this.#record(reason, name, { messages: offsetsIn(owed.portions, counter) + owed.unlogged.length, isExact: false });
       return;
     }
     const atMs = clock.wallTime();
@@ -329,5 +329,5 @@ function causeOf(reason: Reason): DiscardCause {
   return isDiscardCause(reason) ? reason : 'operator';
 }
 
-const weightOf = ({ claims }: Owed): number =>
-  claims.reduce<number>((sum, { ranges }) => sum + ranges.length, UNCOUNTED.perQueue);
+const weightOf = ({ portions }: Owed): number =>
+  portions.reduce<number>((sum, { ranges }) => sum + ranges.length, UNCOUNTED.perQueue);

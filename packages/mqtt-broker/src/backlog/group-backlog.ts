@@ -7,14 +7,14 @@ import { containsOffset } from '../log/offset-ranges.js';
 import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
 import {
   type Backlog,
-  type Claim,
+  type BacklogPortion,
   type Droppable,
   type Includes,
   NOTHING,
   type Owed,
   type Selection,
 } from './backlog.js';
-import { claimsAt, matching, selected } from './claims.js';
+import { portionsAt, matching, selected } from './backlog-portions.js';
 
 export class GroupBacklog implements Backlog {
   readonly name: string;
@@ -40,14 +40,14 @@ export class GroupBacklog implements Backlog {
     const group = this.#group;
     if (group.isEnded || selection.kind === 'subscriptions') return NOTHING;
     const { unread, loaded, unloaded, delegated } = group.contents();
-    const assigned = [...claimsAt(loaded, group.keepsAssigned ? 'memory' : 'consumer'), ...claimsAt(unloaded, 'log')];
+    const assigned = [...portionsAt(loaded, group.keepsAssigned ? 'memory' : 'consumer'), ...portionsAt(unloaded, 'log')];
     const includes: Includes = (message, at) =>
       group.isQueued(message, at) &&
       !assigned.some((one) => one.shard === at.shard && containsOffset(one.ranges, at.offset));
     // A delegate may have sent any message since its last report, and drops what retention deletes from its shard.
-    const claims = [...new Set([...unread.keys(), ...delegated])]
+    const portions = [...new Set([...unread.keys(), ...delegated])]
       .filter((shard) => this.#mayHold(shard) && (selection.kind === 'all' || !delegated.includes(shard)))
-      .map((shard): Claim => {
+      .map((shard): BacklogPortion => {
         const copy = delegated.includes(shard) ? 'consumer' : 'log';
         return {
           shard,
@@ -58,7 +58,7 @@ export class GroupBacklog implements Backlog {
         };
       });
     const unlogged = group.unloggedMessages().map(({ topicName }) => topicName);
-    return selected({ claims: [...assigned, ...claims], unlogged, later: matching(group.name.filter) }, selection);
+    return selected({ portions: [...assigned, ...portions], unlogged, later: matching(group.name.filter) }, selection);
   }
 
   drop(selection: Droppable): Owed {

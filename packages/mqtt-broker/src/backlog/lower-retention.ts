@@ -12,7 +12,7 @@ import type { StreamQueriesDeps } from '../streams/stream-queries.js';
 import { type Backlog, NOTHING, type Owed } from './backlog.js';
 import { BacklogCounter, type MessageCount } from './backlog-counter.js';
 import { allBacklogs, type BacklogDeps } from './backlogs.js';
-import { mayArrive, merged, offsetsIn, reachesBelow } from './claims.js';
+import { mayArrive, merged, offsetsIn, reachesBelow } from './backlog-portions.js';
 import { findExpiring } from './retention-change.js';
 import type { RetentionMonitor } from './retention-monitor.js';
 
@@ -58,10 +58,10 @@ export async function prepareLowerRetention(
     );
     await forEachTimeSliced(log.clock, dropped, ([queue, owed]) => {
       dropped.delete(queue); // the step may be repeated
-      const bound = offsetsIn(owed.claims, log.counter);
+      const bound = offsetsIn(owed.portions, log.counter);
       const { messages = bound, expired = 0, isExact: wasRead = false } = counts.get(queue) ?? {};
       // A queue that has moved or arrived since the count has only an upper bound.
-      const growth = bound - offsetsIn(before.get(queue)?.claims ?? [], log.counter);
+      const growth = bound - offsetsIn(before.get(queue)?.portions ?? [], log.counter);
       const isExact = wasRead && growth === 0 && !mayArrive(owed);
       const count = { messages: Math.min(bound, messages + Math.max(0, growth)), isExact };
       record(queue, 'they were queued in a stream whose retention was lowered', count);

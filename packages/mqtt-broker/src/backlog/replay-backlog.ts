@@ -5,14 +5,14 @@ import type { ReplayCursor } from '../streams/replay-cursor.js';
 import {
   ALL,
   type Backlog,
-  type Claim,
+  type BacklogPortion,
   type Droppable,
   type Includes,
   NOTHING,
   type Owed,
   type Selection,
 } from './backlog.js';
-import { matching, selected } from './claims.js';
+import { matching, selected } from './backlog-portions.js';
 
 interface ReplayBacklogDeps {
   readonly shards: { readonly streams: StreamShards };
@@ -35,7 +35,7 @@ export class ReplayBacklog implements Backlog {
 
   lowest(): (number | undefined)[] {
     const lowest: (number | undefined)[] = [];
-    for (const { shard, ranges } of this.owed(ALL).claims) lowest[shard] ??= ranges[0]?.from;
+    for (const { shard, ranges } of this.owed(ALL).portions) lowest[shard] ??= ranges[0]?.from;
     return lowest;
   }
 
@@ -47,11 +47,11 @@ export class ReplayBacklog implements Backlog {
     // A restart may skip messages that this broker has not dispatched yet.
     const ends = selection.kind === 'below' ? selection.offsets : this.#deps.ends();
     const includes: Includes = (message, { offset }) => replay.wants(message, offset);
-    const claims = replay
+    const portions = replay
       .unreadRanges(this.#deps.shards.streams, (shard) => ends[shard] ?? 0)
       .filter(({ offset, to }) => offset < to)
       .map(
-        ({ shard, offset: from, to }): Claim => ({
+        ({ shard, offset: from, to }): BacklogPortion => ({
           shard,
           ranges: [{ from, to }],
           filters: [filter],
@@ -59,7 +59,7 @@ export class ReplayBacklog implements Backlog {
           copy: 'log',
         }),
       );
-    return selected({ claims, unlogged: [], later: record.qos > 0 ? matching(filter) : undefined }, selection);
+    return selected({ portions, unlogged: [], later: record.qos > 0 ? matching(filter) : undefined }, selection);
   }
 
   drop(selection: Droppable): Owed {

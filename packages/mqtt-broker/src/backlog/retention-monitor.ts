@@ -29,9 +29,9 @@ import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import type { DiscardRecorder, DiscardReport } from '../losses/discard-recorder.js';
 import type { QueuedSpan, RetentionCheckpoints } from '../losses/retention-checkpoints.js';
 import type { Session } from '../session/session.js';
-import { ALL, type Backlog, type Claim, type Owed } from './backlog.js';
+import { ALL, type Backlog, type BacklogPortion, type Owed } from './backlog.js';
 import { allBacklogs, type BacklogDeps, backlogsNamed, backlogsOf } from './backlogs.js';
-import { claimsBelow, offsetsIn, reachesBelow } from './claims.js';
+import { portionsBelow, offsetsIn, reachesBelow } from './backlog-portions.js';
 import { SizeLimitDetector } from './size-limit-detector.js';
 
 interface RetentionMonitorDeps {
@@ -72,7 +72,7 @@ export class RetentionMonitor {
   /** By shard, the lowest offset that a queue needed at the last pass, or else the log end. */
   #needed: readonly number[] = [];
   /** The queues that have moved to a peer, which may already have passed their deleted messages. */
-  readonly #departed: { readonly queue: string; readonly claims: readonly Claim[] }[] = [];
+  readonly #departed: { readonly queue: string; readonly portions: readonly BacklogPortion[] }[] = [];
   /** The broker list when the checkpoints of stopped brokers were last evaluated. */
   #evaluatedFor: string | undefined;
   /** By shard. */
@@ -109,9 +109,9 @@ export class RetentionMonitor {
     return offsets;
   }
 
-  recordDrop(backlog: Backlog, { claims }: Owed): void {
-    for (const { shard } of claims) this.sizeLimit.check(shard);
-    this.#record({ queue: backlog.name, cause: causeOf(backlog), messages: offsetsIn(claims, this.#deps.log.counter) });
+  recordDrop(backlog: Backlog, { portions }: Owed): void {
+    for (const { shard } of portions) this.sizeLimit.check(shard);
+    this.#record({ queue: backlog.name, cause: causeOf(backlog), messages: offsetsIn(portions, this.#deps.log.counter) });
   }
 
   #record(loss: DiscardReport): void {
@@ -136,17 +136,17 @@ export class RetentionMonitor {
     const { discards, log, shards } = this.#deps;
     this.sizeLimit.check(shard);
     const offsets = log.ends().map((end, other) => (other === shard ? Math.min(to, end) : 0));
-    const record = (name: string, claims: readonly Claim[]) =>
-      discards.record({ queue: name, cause: 'retention', messages: offsetsIn(claims, log.counter), isExact: false });
+    const record = (name: string, portions: readonly BacklogPortion[]) =>
+      discards.record({ queue: name, cause: 'retention', messages: offsetsIn(portions, log.counter), isExact: false });
     if (queue !== undefined)
-      for (const backlog of backlogsNamed(queue, log)) record(queue, backlog.drop({ kind: 'below', offsets }).claims);
+      for (const backlog of backlogsNamed(queue, log)) record(queue, backlog.drop({ kind: 'below', offsets }).portions);
     // Most messages of a stream are in no queue.
     else if (shards.trimmed.has(shard)) record(at(log.ids, shard), [{ shard, ranges: [{ from, to }], copy: 'log' }]);
   }
 
   beforeHandover(session: Session): void {
-    const claims = backlogsOf(session, this.#deps.log).flatMap((backlog) => backlog.owed(ALL).claims);
-    if (claims.length > 0 && this.#departed.push({ queue: session.clientId, claims }) === 1)
+    const portions = backlogsOf(session, this.#deps.log).flatMap((backlog) => backlog.owed(ALL).portions);
+    if (portions.length > 0 && this.#departed.push({ queue: session.clientId, portions }) === 1)
       void this.#run(() => this.#checkDeparted());
   }
 
@@ -215,10 +215,10 @@ export class RetentionMonitor {
   async #checkDeparted(): Promise<void> {
     const { log } = this.#deps;
     const departed = this.#departed.splice(0);
-    const shards = new Set(departed.flatMap(({ claims }) => claims.map(({ shard }) => shard)));
+    const shards = new Set(departed.flatMap(({ portions }) => portions.map(({ shard }) => shard)));
     const starts = await this.#logStarts((shard) => shards.has(shard));
-    await forEachTimeSliced(log.clock, departed, ({ queue, claims }) =>
-      this.#record({ queue, cause: 'retention', messages: offsetsIn(claimsBelow(claims, starts), log.counter) }),
+    await forEachTimeSliced(log.clock, departed, ({ queue, portions }) =>
+      this.#record({ queue, cause: 'retention', messages: offsetsIn(portionsBelow(portions, starts), log.counter) }),
     );
   }
 
@@ -291,10 +291,10 @@ export class RetentionMonitor {
 
   /** A restart loses the deleted messages that a group holds. A span of their number, below the log start, says so. */
   #heldSpans(backlog: Backlog, starts: readonly number[]): QueuedSpan[] {
-    return claimsBelow(backlog.owed(ALL).claims, starts).flatMap((claim) => {
-      const to = at(starts, claim.shard);
-      const from = to - offsetsIn([claim], this.#deps.log.counter);
-      return claim.copy === 'memory' ? { ...this.#spanOf(backlog, claim.shard, { from, to }), isHeld: true } : [];
+    return portionsBelow(backlog.owed(ALL).portions, starts).flatMap((portion) => {
+      const to = at(starts, portion.shard);
+      const from = to - offsetsIn([portion], this.#deps.log.counter);
+      return portion.copy === 'memory' ? { ...this.#spanOf(backlog, portion.shard, { from, to }), isHeld: true } : [];
     });
   }
 

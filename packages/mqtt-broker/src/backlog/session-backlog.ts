@@ -10,8 +10,8 @@ import { TopicTrie } from '../routing/topic-trie.js';
 import { rangeAt } from '../session/imported-queue.js';
 import { type ActiveSubscription, grantedQoS, type Session } from '../session/session.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
-import type { Backlog, Claim, Droppable, Includes, Owed, Selection } from './backlog.js';
-import { claimsAt, selected } from './claims.js';
+import type { Backlog, BacklogPortion, Droppable, Includes, Owed, Selection } from './backlog.js';
+import { portionsAt, selected } from './backlog-portions.js';
 
 export interface SessionBacklogDeps {
   readonly index: SessionIndex;
@@ -29,7 +29,7 @@ const isPlain = ({ target: { kind } }: ActiveSubscription): boolean => kind !== 
 
 /** Outside the class, so that a snapshot keeps only these arguments alive while it awaits its count. */
 const withoutSent =
-  (isQueued: Includes, sent: readonly Claim[]): Includes =>
+  (isQueued: Includes, sent: readonly BacklogPortion[]): Includes =>
   (message, at) =>
     !sent.some(({ shard, ranges }) => shard === at.shard && containsOffset(ranges, at.offset)) && isQueued(message, at);
 
@@ -59,12 +59,12 @@ export class SessionBacklog implements Backlog {
   owed(selection: Selection): Owed {
     if (selection.kind === 'subscriptions') return this.#onlyOf(new Set(selection.topicFilters));
     const all = [...this.#session.subscriptions.values()];
-    const { claims, unlogged, later } = this.#unsent(all, this.#queuedBy(all));
+    const { portions, unlogged, later } = this.#unsent(all, this.#queuedBy(all));
     const sent = this.#session.durable?.unacknowledged() ?? [];
     const positions = sent.flatMap(({ at }) => at ?? []);
     const retained = sent.flatMap(({ at, message }) => (at ? [] : (message?.topicName ?? '')));
     const owed = {
-      claims: [...claimsAt(positions, 'consumer'), ...claims],
+      portions: [...portionsAt(positions, 'consumer'), ...portions],
       unlogged: [...retained, ...unlogged],
       later,
     };
@@ -85,7 +85,7 @@ export class SessionBacklog implements Backlog {
     const isQueued = this.#queuedBy([...this.#session.subscriptions.values()]);
     const sent = this.#session.durable?.unacknowledged().flatMap(({ qos, at }) => (qos === 1 && at ? at : [])) ?? [];
     const includes: Includes = (message, at) => !isQueued(message, at);
-    return { claims: claimsAt(sent, 'consumer').map((claim) => ({ ...claim, includes })), unlogged: [] };
+    return { portions: portionsAt(sent, 'consumer').map((portion) => ({ ...portion, includes })), unlogged: [] };
   }
 
   #onlyOf(topicFilters: ReadonlySet<string>): Owed {
@@ -108,7 +108,7 @@ export class SessionBacklog implements Backlog {
     const isLost: Includes = (message, at) =>
       owed.later?.includes?.(message, at) === true && !session.grantFor(message, at, this.#deps.index)?.qos;
     return {
-      claims: owed.claims,
+      portions: owed.portions,
       unlogged: owed.unlogged.filter(isOnlyInEnded),
       later: owed.later && { ...owed.later, includes: isLost },
     };
@@ -120,10 +120,10 @@ export class SessionBacklog implements Backlog {
     const own = durable?.unacknowledged().filter(({ source }) => source === 'own') ?? [];
     const positions: StoredAt[] = [];
     for (const { at } of [...own, ...(durable?.qos2Snapshot() ?? [])]) if (at !== undefined) positions.push(at);
-    const sent = claimsAt(positions, 'consumer');
+    const sent = portionsAt(positions, 'consumer');
     const filters = imported ? undefined : subscriptions.filter(isPlain).map(({ target }) => target.filter);
     const includes = withoutSent(isQueued, sent);
-    const claims = [...unread].flatMap(([shard, offsets]): Claim[] => {
+    const portions = [...unread].flatMap(([shard, offsets]): BacklogPortion[] => {
       const ranges = [...offsets.valuesFrom(this.#startOf(subscriptions, shard))];
       return ranges.length > 0 ? [{ shard, ranges, filters, includes, copy: 'log' }] : [];
     });
@@ -131,7 +131,7 @@ export class SessionBacklog implements Backlog {
       { length: inMemory.length },
       (_, index) => inMemory.at(index)?.message?.topicName ?? '',
     );
-    return { claims, unlogged, later: durable && filters?.length !== 0 ? { filters, includes } : undefined };
+    return { portions, unlogged, later: durable && filters?.length !== 0 ? { filters, includes } : undefined };
   }
 
   /** Unread ranges outlive their subscriptions, and those of a restored session cover all streams. */

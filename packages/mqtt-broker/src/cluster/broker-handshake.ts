@@ -80,7 +80,7 @@ export async function initiateHandshake(
   peer: HandshakePeer & { readonly inForce: number },
   deps: HandshakeDeps,
 ): Promise<HandshakeResult> {
-  const handshake = new Handshake(transport, deps);
+  const handshake = new BrokerHandshake(transport, deps);
   return await handshake.hold(async () => {
     const { found, nonces, epochs } = await handshakeWith(handshake, peer, deps);
     handshake.trust();
@@ -91,7 +91,7 @@ export async function initiateHandshake(
 }
 
 /** Sends the initiator's first message and verifies the acceptor's proof. */
-async function handshakeWith(handshake: Handshake, peer: HandshakePeer, deps: HandshakeDeps) {
+async function handshakeWith(handshake: BrokerHandshake, peer: HandshakePeer, deps: HandshakeDeps) {
   const { self } = deps;
   const nonce = newNonce();
   handshake.send({ ...self, to: peer.epoch, toNode: peer.node, protocol: PROTOCOL, nonce });
@@ -114,7 +114,7 @@ export async function acceptHandshake(
   inForceOf: (peer: HandshakePeer) => number | undefined,
   deps: HandshakeDeps,
 ): Promise<HandshakeResult> {
-  const handshake = new Handshake(transport, deps);
+  const handshake = new BrokerHandshake(transport, deps);
   return await handshake.hold(async () => {
     const hello = await handshake.receive();
     const peer = checkPeer(hello, deps.self);
@@ -138,7 +138,7 @@ export async function acceptHandshake(
 }
 
 /** Exchanges handshake frames sequentially, within HANDSHAKE_MS_MAX. */
-class Handshake {
+class BrokerHandshake {
   readonly #deps: HandshakeDeps;
   readonly #frames: FramedTransport;
   readonly #received: HandshakeMessage[] = [];

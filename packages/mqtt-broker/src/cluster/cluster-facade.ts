@@ -8,7 +8,7 @@ import { isOver, later } from '@robustmq/stdx/dual-clock-timestamp';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { isReading } from '../access/reserved-topics.js';
-import { type BacklogKinds, backlogKinds, type PausablePublisher } from '../limits/backlog.js';
+import { type BackpressureKinds, backpressureKinds, type PausablePublisher } from '../limits/backpressure-gate.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import { check } from '../protocol/errors.js';
@@ -163,7 +163,7 @@ export class ClusterFacade {
   readonly #departed = new Map<PeerConnection, number | undefined>();
   /** The highest known ticket or session epoch in the cluster. */
   readonly tickets = { highest: 0 };
-  readonly backlogs: BacklogKinds;
+  readonly backlogs: BackpressureKinds;
   readonly announcer = new FilterAnnouncer({
     peers: () => this.#peers?.values() ?? [],
     nowMs: () => this.#deps.clock.now(),
@@ -192,7 +192,7 @@ export class ClusterFacade {
   constructor(place: BrokerClusterOptions, deps: ClusterFacadeDeps) {
     this.#identity = { ...place, node: nodeIdOf(place), onLost: (error) => place.onLost(error) };
     this.#deps = deps;
-    this.backlogs = backlogKinds(deps.clock);
+    this.backlogs = backpressureKinds(deps.clock);
     this.peerStats = new PeerSysStats(this.#identity.node, () => this.#peers?.values() ?? []);
     this.lost = new Promise((_, reject) => {
       this.#lose = reject;

@@ -25,7 +25,7 @@ export type FilterChange =
   | { readonly change: 'patterns'; readonly patterns: readonly string[] };
 
 /** Whether all peers have received a session's filters from its new broker. */
-export type MigrationKnowledge = 'know' | 'may not know';
+export type MigrationKnowledge = 'filtersReceived' | 'filtersUnconfirmed';
 
 interface MigratedFilter {
   readonly filter: string;

@@ -24,7 +24,7 @@ export function sendPayloadAhead(payload: Buffer, receivers: SubscribedPeers['an
 
 /**
  * Forwards a message to the peers whose subscribers do not read it from the log. Returns the number of those peers.
- * `onSettled` is called once, possibly synchronously, when all peers have the message. The outcome is `unheard` if the
+ * `onSettled` is called once, possibly synchronously, when all peers have the message. The outcome is `unconfirmed` if the
  * wait for a peer was given up.
  */
 export function forwardToPeers(
@@ -36,7 +36,7 @@ export function forwardToPeers(
   assert(sent.at === undefined || message.qos > 0, 'a QoS 0 message must have no log position');
   const receivers = sent.at === undefined ? any : live;
   if (receivers.length === 0) {
-    onSettled('in force');
+    onSettled('confirmed');
     return receivers.length;
   }
   const frame = encodeMessageFrame(message, sent);
@@ -44,14 +44,14 @@ export function forwardToPeers(
   // client or broker then cannot overtake it.
   if (message.qos === 0 && sent.producerId === undefined) {
     for (const peer of receivers) peer.sendVolatile(frame);
-    onSettled('in force');
+    onSettled('confirmed');
     return receivers.length;
   }
   let left = receivers.length;
-  let all: FrameOutcome = 'in force';
+  let all: FrameOutcome = 'confirmed';
   const settled = (outcome: FrameOutcome) => {
     assert(left > 0, 'each peer must settle a message only once');
-    if (outcome === 'unheard') all = outcome;
+    if (outcome === 'unconfirmed') all = outcome;
     if (--left === 0) onSettled(all);
   };
   for (const peer of receivers) peer.sendMessage(frame, settled);

@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { backlogKinds } from '../limits/backlog.js';
+import { backpressureKinds } from '../limits/backpressure-gate.js';
 import { FrameResendBuffer } from './frame-resend-buffer.js';
 import { PeerBackpressure } from './peer-backpressure.js';
 
@@ -11,7 +11,7 @@ const collect: () => void = runInNewContext('gc');
 
 it('acknowledged frames are released while others are pending', async () => {
   const clock = new ManualClock();
-  const unconfirmed = new FrameResendBuffer(clock, new PeerBackpressure(backlogKinds(clock).brokers, 100_000));
+  const unconfirmed = new FrameResendBuffer(clock, new PeerBackpressure(backpressureKinds(clock).brokers, 100_000));
   const frames = Array.from({ length: 4 }, (_, n) => {
     const frame = Buffer.alloc(10_000, n);
     unconfirmed.add(frame, 'always', undefined);

@@ -13,8 +13,8 @@ import type { PeerBackpressure } from './peer-backpressure.js';
  */
 export type Awaited = 'always' | 'while-heard';
 
-/** The result of a wait. `unheard`: the peer will receive the frame later or never. */
-export type FrameOutcome = 'in force' | 'unheard';
+/** The result of a wait. `unconfirmed`: the peer will receive the frame later or never. */
+export type FrameOutcome = 'confirmed' | 'unconfirmed';
 
 interface SentFrame {
   readonly bytes: Buffer;
@@ -96,7 +96,7 @@ export class FrameResendBuffer {
       if (this.#applied + 1 === applied) this.#backpressure.onConfirmed(frame.inFlightBytes, frame.sentMs);
       this.#bytes -= frame.waitingBytes;
       this.#backpressure.remove(frame.waitingBytes);
-      settle(frame, 'in force');
+      settle(frame, 'confirmed');
     }
     if (this.bytes === 0) this.#largest = 0;
     const { length } = this.#frames;
@@ -116,7 +116,7 @@ export class FrameResendBuffer {
   stopWaiting(): void {
     for (let i = this.#head; i < this.#frames.length; i++) {
       const frame = at(this.#frames, i);
-      if (frame.awaited === 'while-heard') settle(frame, 'unheard');
+      if (frame.awaited === 'while-heard') settle(frame, 'unconfirmed');
     }
   }
 
@@ -127,7 +127,7 @@ export class FrameResendBuffer {
     this.#head = 0;
     this.#backpressure.remove(this.#bytes);
     this.#bytes = 0;
-    for (const frame of left) settle(frame, 'in force');
+    for (const frame of left) settle(frame, 'confirmed');
   }
 }
 

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { backlogKinds } from '../limits/backlog.js';
+import { backpressureKinds } from '../limits/backpressure-gate.js';
 import { BrokerFrameReader, encodeFrame, FRAME_BYTES_MAX, FrameType } from './inter-broker-wire-format.js';
 import { ArrivingPayloads, PayloadTransfers } from './payload-transfers.js';
 import { PeerBackpressure } from './peer-backpressure.js';
@@ -10,7 +10,7 @@ const MIB = 1024 * 1024;
 function start() {
   const clock = new ManualClock();
   const sent: Buffer[] = [];
-  const backpressure = new PeerBackpressure(backlogKinds(clock).brokers, 16 * MIB);
+  const backpressure = new PeerBackpressure(backpressureKinds(clock).brokers, 16 * MIB);
   const payloads = new PayloadTransfers(clock, backpressure, (frame) => sent.push(frame));
   const arriving = new ArrivingPayloads();
   const reader = new BrokerFrameReader();

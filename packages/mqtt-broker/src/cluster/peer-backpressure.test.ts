@@ -1,12 +1,12 @@
 import { expect, it } from '@jest/globals';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { backlogKinds } from '../limits/backlog.js';
+import { backpressureKinds } from '../limits/backpressure-gate.js';
 import { type Forwarding, PeerBackpressure } from './peer-backpressure.js';
 
 function link() {
   const clock = new ManualClock();
-  const backpressure = new PeerBackpressure(backlogKinds(clock).brokers, 16 * MiB);
+  const backpressure = new PeerBackpressure(backpressureKinds(clock).brokers, 16 * MiB);
   backpressure.setProgress('moving');
   const publisher = () => {
     const client = {

@@ -11,7 +11,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { SendWindow } from '@robustmq/stdx/internal/send-window';
-import { Backlog, type BacklogKind, NO_LIMITS, type PausablePublisher } from '../limits/backlog.js';
+import { BackpressureGate, type BackpressureKind, NO_LIMITS, type PausablePublisher } from '../limits/backpressure-gate.js';
 import { LARGE_BYTES } from '../protocol/frame-reader.js';
 
 /**
@@ -28,17 +28,17 @@ export class PeerBackpressure {
   readonly #clock: Clock;
   readonly #bytesMax: number;
   /** The bytes that the peer has not confirmed. */
-  readonly #sent: Backlog;
+  readonly #sent: BackpressureGate;
   /** Those bytes, and the messages that will be sent once they are stored. */
-  readonly #accepted: Backlog;
+  readonly #accepted: BackpressureGate;
   #largeReservations = 0;
   #progress: LinkProgress = 'stopped';
 
-  constructor(kind: BacklogKind, bytesMax: number) {
+  constructor(kind: BackpressureKind, bytesMax: number) {
     this.#clock = kind.clock;
     this.#bytesMax = bytesMax;
-    this.#sent = new Backlog(kind, { ...NO_LIMITS, bytesMax });
-    this.#accepted = new Backlog(kind, { ...NO_LIMITS, bytesMax });
+    this.#sent = new BackpressureGate(kind, { ...NO_LIMITS, bytesMax });
+    this.#accepted = new BackpressureGate(kind, { ...NO_LIMITS, bytesMax });
   }
 
   /** Whether publishers are paused. Each may have sent one more message before that. */
@@ -95,7 +95,7 @@ export class PeerBackpressure {
   }
 
   /** Returns the backlog on which the publisher of a message waits, if it may have to. */
-  backlogFor(forwarding: Forwarding): Backlog | undefined {
+  backlogFor(forwarding: Forwarding): BackpressureGate | undefined {
     if (this.#progress === 'stopped') return undefined;
     return forwarding === 'at once' ? this.#sent : this.#accepted;
   }

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { backlogKinds } from '../limits/backlog.js';
+import { backpressureKinds } from '../limits/backpressure-gate.js';
 import type { BrokerState, ListedBroker, Unreachability } from './broker-list.js';
 import { PeerConnectionPool } from './peer-connection-pool.js';
 
@@ -26,7 +26,7 @@ function peersOf(
     unconfirmedBytesMax: 10_000,
     localSessions: () => 0,
     isImpaired: () => false,
-    backlogs: backlogKinds(clock),
+    backlogs: backpressureKinds(clock),
     onDropped: nothing,
     onFrame: nothing,
     onPeerJoined: nothing,

@@ -5,7 +5,7 @@ import { type Clock, ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
-import { backlogKinds, type PausablePublisher } from '../limits/backlog.js';
+import { backpressureKinds, type PausablePublisher } from '../limits/backpressure-gate.js';
 import { transportPair } from '../testing/transport-pair.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { acceptHandshake, type HandshakeDeps, initiateHandshake } from './broker-handshake.js';
@@ -49,7 +49,7 @@ function pair(
     localSessions: () => 0,
     isImpaired: () => false,
     unconfirmedBytesMax: 10_000,
-    backlogs: backlogKinds(clock),
+    backlogs: backpressureKinds(clock),
     onDropped: () => dropped.push(epoch),
     onFrame: () => {},
     onReachabilityChange: () => {},
@@ -277,7 +277,7 @@ it('a message larger than the queue limit uses no capacity of other messages, bu
   const outcomes: string[] = [];
   for (const bytes of [50_000, 2_000, 2_000, 50_000, 2_000])
     younger.sendMessage(encodeFrame(FrameType.stored, Buffer.alloc(bytes)), (outcome) => outcomes.push(outcome));
-  expect([dropped.length, outcomes]).toEqual([1, ['unheard']]);
+  expect([dropped.length, outcomes]).toEqual([1, ['unconfirmed']]);
   await settle();
   expect([younger.unconfirmedBytes, outcomes.length]).toEqual([0, 5]);
   const frame = encodeFrame(FrameType.stored, Buffer.alloc(5_995));

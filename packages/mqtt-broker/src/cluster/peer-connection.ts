@@ -20,7 +20,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
-import { Backlog, type BacklogKinds, NO_LIMITS } from '../limits/backlog.js';
+import { BackpressureGate, type BackpressureKinds, NO_LIMITS } from '../limits/backpressure-gate.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
 import {
@@ -100,7 +100,7 @@ export interface PeerConnectionDeps {
   readonly additionalSecret?: string | undefined;
   /** Maximum unconfirmed bytes per peer, not counting one message. Messages above the limit are dropped. */
   readonly unconfirmedBytesMax: number;
-  readonly backlogs: BacklogKinds;
+  readonly backlogs: BackpressureKinds;
   /** The highest ticket known to this broker. */
   readonly tickets: { highest: number };
   /** Returns the number of local persistent sessions. */
@@ -122,7 +122,7 @@ export class PeerConnection {
   readonly backpressure: PeerBackpressure;
   readonly #unconfirmed: FrameResendBuffer;
   /** Local publishers that are paused at the peer's request, because they fill a subscriber queue there. */
-  readonly queues: Backlog;
+  readonly queues: BackpressureGate;
   /** The peer's publishers that fill a local subscriber queue. */
   readonly publishers: RemoteBackpressure;
   #frames: FramedTransport | undefined;
@@ -182,7 +182,7 @@ export class PeerConnection {
     const { backlogs, unconfirmedBytesMax } = deps;
     this.backpressure = new PeerBackpressure(backlogs.brokers, unconfirmedBytesMax);
     this.#unconfirmed = new FrameResendBuffer(deps.clock, this.backpressure);
-    this.queues = new Backlog(backlogs.elsewhere, NO_LIMITS);
+    this.queues = new BackpressureGate(backlogs.elsewhere, NO_LIMITS);
     this.publishers = new RemoteBackpressure(deps.clock, (type, content) => {
       if (this.#pausesPublishers) this.#frames?.send(type, content);
     });
@@ -282,7 +282,7 @@ export class PeerConnection {
   /** Sends a QoS 1 or 2 message frame, which the caller encodes once for all peers. */
   sendMessage(frame: Buffer, onSettled: (outcome: FrameOutcome) => void): void {
     if (this.#state === 'closed') {
-      onSettled('in force');
+      onSettled('confirmed');
       return;
     }
     const rest = this.#payloads?.withoutPayload(frame);
@@ -290,7 +290,7 @@ export class PeerConnection {
     const bytesMax = this.#deps.unconfirmedBytesMax * (this.backpressure.isPausing ? 2 : 1);
     if (rest === undefined && this.#unconfirmed.bytesBesideLargest(frame) > bytesMax) {
       this.#deps.onDropped(this.#location.node);
-      onSettled('unheard');
+      onSettled('unconfirmed');
       return;
     }
     this.#sendNumbered(frame, 'while-heard', onSettled, rest);
@@ -307,7 +307,7 @@ export class PeerConnection {
     const isAwaited = awaited === 'always' || this.isHeard;
     this.#unconfirmed.add(frame, awaited, isAwaited ? onSettled : undefined, sent.length);
     this.#frames?.sendEncoded(sent);
-    if (!isAwaited) onSettled?.('unheard'); // only this frame; a full scan would be quadratic
+    if (!isAwaited) onSettled?.('unconfirmed'); // only this frame; a full scan would be quadratic
   }
 
   /** Sends a QoS 0 message. The message is lost if the connection fails. */

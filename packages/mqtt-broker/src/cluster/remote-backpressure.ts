@@ -5,7 +5,7 @@
 // are already in flight (subscriber-queue.ts).
 
 import type { Clock } from '@robustmq/stdx/clock';
-import type { Backlog, PausablePublisher } from '../limits/backlog.js';
+import type { BackpressureGate, PausablePublisher } from '../limits/backpressure-gate.js';
 import { FrameType } from './inter-broker-wire-format.js';
 
 /**
@@ -44,7 +44,7 @@ export class RemoteBackpressure {
 class RemotePublisher implements PausablePublisher {
   readonly #clock: Clock;
   readonly #send: (type: number) => void;
-  readonly #waitsFor = new Set<Backlog>();
+  readonly #waitsFor = new Set<BackpressureGate>();
   #notifiedMs = 0;
   /**
    * Always false. The publisher's broker tracks pending acknowledgements, and does not pause a publisher that has any.
@@ -60,7 +60,7 @@ class RemotePublisher implements PausablePublisher {
     return this.#waitsFor.size > 0;
   }
 
-  holdReading(backlog: Backlog): void {
+  holdReading(backlog: BackpressureGate): void {
     if (!this.isWaiting) this.#notify();
     this.#waitsFor.add(backlog);
   }
@@ -69,7 +69,7 @@ class RemotePublisher implements PausablePublisher {
     if (this.#clock.now() - this.#notifiedMs >= PAUSE_REPEAT_MS) this.#notify();
   }
 
-  releaseReading(backlog: Backlog): void {
+  releaseReading(backlog: BackpressureGate): void {
     if (this.#waitsFor.delete(backlog) && !this.isWaiting) this.#send(FrameType.goOn);
   }
 

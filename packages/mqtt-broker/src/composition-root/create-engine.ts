@@ -3,7 +3,7 @@
 import { withDeadLetterStream } from '../dead-letters/group-dead-letter.js';
 import { Engine } from '../engine.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import { Backlog } from '../limits/backlog.js';
+import { BackpressureGate } from '../limits/backpressure-gate.js';
 import { allStorages } from '../log/stream-shard-assignment.js';
 import { readQueues } from '../queues/queue-store.js';
 import { initialPolicy } from '../routing/share-group-policy.js';
@@ -35,7 +35,7 @@ export async function createEngine(configured: ResolvedEngineOptions, deps: Crea
   const { tenant, appendingBytesMax: bytesMax, appendingMessagesMax: messagesMax } = options;
   const storage = allStorages(deps.storage, { tenant, otherStorages: storages });
   const otherStorages = Object.keys(storages);
-  const newBacklog = () => new Backlog(cluster.backlogs.storage, { bytesMax, messagesMax });
+  const newBacklog = () => new BackpressureGate(cluster.backlogs.storage, { bytesMax, messagesMax });
 
   // No callback may refer to `recoveredState`: it would keep every recovered session record in memory.
   const { recoveredState, ...stored } = await loadStoredState(options, {

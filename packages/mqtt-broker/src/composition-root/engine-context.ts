@@ -12,7 +12,7 @@ import type { OutboundMemoryPool } from '../delivery/outbound-memory-pool.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import type { PacketTraces } from '../diagnostics/packet-traces.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import type { Backlog } from '../limits/backlog.js';
+import type { BackpressureGate } from '../limits/backpressure-gate.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { QueueBurstPolicy } from '../limits/payload-limits.js';
 import type { QuotaTable } from '../limits/quota-table.js';
@@ -59,7 +59,7 @@ export interface EngineContext extends CreateEngineDeps, Omit<StoredState, 'reco
   /** Routes each shard to the main storage or to one of `storages`. */
   readonly storage: ShardStorage;
   readonly otherStorages: readonly string[];
-  readonly newBacklog: () => Backlog;
+  readonly newBacklog: () => BackpressureGate;
   readonly endOf: (shard: number) => number;
   readonly knownEndOf: (shard: number) => number;
   /** The sessions by client id, and a lock for each client id. */

@@ -8,7 +8,7 @@ import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { LowWatermarks } from '../cluster/low-watermarks.js';
 import { DelayedStore } from '../delayed/delayed-store.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import type { Backlog } from '../limits/backlog.js';
+import type { BackpressureGate } from '../limits/backpressure-gate.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { CachedPageReader } from '../log/cached-page-reader.js';
 import { DispatchedOffsets } from '../log/dispatched-offsets.js';
@@ -36,7 +36,7 @@ interface StoredStateDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limitReporter: LimitViolationReporter;
-  readonly newBacklog: () => Backlog;
+  readonly newBacklog: () => BackpressureGate;
   readonly batchSessionWrites: boolean | undefined;
   readonly onProgress: ((text: string) => void) | undefined;
 }

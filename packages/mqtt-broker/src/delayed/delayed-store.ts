@@ -21,7 +21,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { hash32 } from '@robustmq/stdx/hash32';
 import type { Offset, ShardDescription, ShardId } from '@robustmq/storage-adapter';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
-import type { Backlog } from '../limits/backlog.js';
+import type { BackpressureGate } from '../limits/backpressure-gate.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { CompactedShardCache, type CompactedShardCacheDeps, type KeyedRecord } from '../log/compacted-shard-cache.js';
 import { encodePublishedMark, offsetOfPublished } from '../log/delayed-publish-marker.js';
@@ -106,7 +106,7 @@ export class DelayedStore {
       recordsAre: 'delayed messages',
       unusedKey: '$fence',
       successorOf,
-      ownRecords: 'in turn', // or this broker's messages would overtake earlier ones from peers
+      ownRecords: 'inOffsetOrder', // or this broker's messages would overtake earlier ones from peers
       mirror: {
         onRecord: (record) => this.#onRecord(record),
         onPage: () => {
@@ -219,7 +219,7 @@ export class DelayedStore {
   }
 
   /** Changes that are not stored yet. */
-  get backlog(): Backlog {
+  get backlog(): BackpressureGate {
     return this.#shard.backlog;
   }
 

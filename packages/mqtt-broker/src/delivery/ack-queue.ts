@@ -4,7 +4,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { PausablePublisher } from '../limits/backlog.js';
+import type { PausablePublisher } from '../limits/backpressure-gate.js';
 import { ackFirstByte, encodeAck } from '../protocol/encode.js';
 import { PacketType } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';

@@ -10,7 +10,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { Backlog, type BacklogKind, NO_LIMITS, type PausablePublisher } from '../limits/backlog.js';
+import { BackpressureGate, type BackpressureKind, NO_LIMITS, type PausablePublisher } from '../limits/backpressure-gate.js';
 import { ReservationQueue } from '../limits/reservation-queue.js';
 import { SLOW_TRANSFER_MS, type Transfer, TransferProgress } from '../limits/transfer-progress.js';
 import type { StoredAt } from '../log/message-position.js';
@@ -78,7 +78,7 @@ export class DownloadBudget {
   readonly #progress = new Map<Downloader, TransferProgress>();
   readonly #dropped = new WeakSet<ArrayBufferLike>();
   /** Paused publishers, by the payload for which they wait. */
-  readonly #publishers = new Map<ArrayBufferLike | 'dropped', Backlog>();
+  readonly #publishers = new Map<ArrayBufferLike | 'dropped', BackpressureGate>();
   #timer: Timer | undefined;
   /** The size of all held payloads. */
   bytes = 0;
@@ -181,11 +181,11 @@ export class DownloadBudget {
   }
 
   /** Must be called after a volatile message has been dispatched. */
-  pauseIfCrowded(publisher: PausablePublisher, { buffer }: Buffer, kind: BacklogKind): void {
+  pauseIfCrowded(publisher: PausablePublisher, { buffer }: Buffer, kind: BackpressureKind): void {
     if (!this.isCrowded || this.#progress.size === 0) return;
     const key = this.#dropped.has(buffer) ? 'dropped' : buffer;
     if (key !== 'dropped' && !this.#held.has(buffer)) return; // it has left already
-    const publishers = this.#publishers.get(key) ?? new Backlog(kind, NO_LIMITS);
+    const publishers = this.#publishers.get(key) ?? new BackpressureGate(kind, NO_LIMITS);
     this.#publishers.set(key, publishers);
     publishers.hold(publisher);
   }

@@ -30,7 +30,7 @@ const SLOWEST_BYTES_PER_MS = 1.25;
 const SLOWEST_ROUND_TRIP_MS = 1500;
 /**
  * The silence timeout after expedite(). It is shorter than the one second for which a full queue pauses publishers
- * (limits/backlog.ts), so the limit can be lifted before the publishers resume.
+ * (limits/backpressure-gate.ts), so the limit can be lifted before the publishers resume.
  */
 const EXPEDITED_MS = 600;
 const INITIAL_BYTES_MAX = 32 * KiB;

@@ -4,7 +4,7 @@
 // (qos0-burst-limit.ts). So their publishers are paused until the client's socket has drained.
 
 import { MiB } from '@robustmq/stdx/byte-size';
-import { Backlog } from '../limits/backlog.js';
+import { BackpressureGate } from '../limits/backpressure-gate.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QueueMemoryBudget } from './queue-memory-budget.js';
 import type { SessionPort } from './session-connection-interface.js';
@@ -24,7 +24,7 @@ const NO_CAPACITY = { bytesMax: 0, messagesMax: 0 } as const;
 export class LargeMessageBackpressure {
   readonly #queueBudget: QueueMemoryBudget;
   /** Sockets that have not yet drained a large message. */
-  readonly #full = new Map<SessionPort, Backlog>();
+  readonly #full = new Map<SessionPort, BackpressureGate>();
 
   constructor(queueBudget: QueueMemoryBudget) {
     this.#queueBudget = queueBudget;
@@ -43,8 +43,8 @@ export class LargeMessageBackpressure {
     for (const socket of this.#full.values()) socket.close();
   }
 
-  #add(port: SessionPort, bytes: number): Backlog {
-    const socket = new Backlog(this.#queueBudget.kinds.subscriber, NO_CAPACITY, bytes / READ_BYTES_PER_MS);
+  #add(port: SessionPort, bytes: number): BackpressureGate {
+    const socket = new BackpressureGate(this.#queueBudget.kinds.subscriber, NO_CAPACITY, bytes / READ_BYTES_PER_MS);
     socket.add(bytes);
     this.#full.set(port, socket);
     port.onceWritable = () => {

@@ -2,9 +2,9 @@
 //
 // A single slow subscriber must not delay publishers for long, so its own queue is bounded (subscriber-queue.ts). Many
 // slow subscribers together can exhaust the node's memory, so publishers are paused before the budget is used up
-// (limits/backlog.ts). If they resume and exceed the budget, messages are dropped and counted.
+// (limits/backpressure-gate.ts). If they resume and exceed the budget, messages are dropped and counted.
 
-import { Backlog, type BacklogKinds, type PausablePublisher } from '../limits/backlog.js';
+import { BackpressureGate, type BackpressureKinds, type PausablePublisher } from '../limits/backpressure-gate.js';
 import type { QueueBurstPolicy } from '../limits/payload-limits.js';
 import { SMALL_BYTES_MAX } from '../protocol/frame-reader.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
@@ -16,28 +16,28 @@ const ENTRY_BYTES = 128;
 const NO_BURSTS: QueueBurstPolicy = { burstBytes: 0, isByteLimitSet: true, isMessageLimitSet: true };
 
 export class QueueMemoryBudget {
-  readonly kinds: BacklogKinds;
+  readonly kinds: BackpressureKinds;
   readonly bursts: QueueBurstPolicy;
   /** The number of queues that hold each message. Small messages count for every queue, as they do in sockets. */
   readonly #holders = new Map<OutgoingMessage, { readonly payload: Buffer; queues: number }>();
   readonly #bytesMax: number;
   readonly #sockets: OutboundMemoryPool;
   /** Bytes in subscriber queues and socket buffers. */
-  readonly #backlog: Backlog;
+  readonly #backlog: BackpressureGate;
   /** The last message that was added to a full backlog, and that backlog. */
-  #crowding: { readonly message: OutgoingMessage; readonly backlog: Backlog } | undefined;
+  #crowding: { readonly message: OutgoingMessage; readonly backlog: BackpressureGate } | undefined;
   /** Bytes in queues. */
   bytes = 0;
   /**
    * The origin of the message being dispatched. A publisher on a peer broker keeps sending until the pause request
    * reaches that broker. The messages that arrive meanwhile are not dropped.
    */
-  arriving: 'from here' | 'from afar' = 'from here';
+  messageOrigin: 'local' | 'peer' = 'local';
 
   /** `sockets` tracks unsent socket bytes, which count against the same budget. */
   constructor(
     bytesMax: number,
-    kinds: BacklogKinds,
+    kinds: BackpressureKinds,
     sockets = new OutboundMemoryPool(kinds.queues.clock, bytesMax),
     bursts = NO_BURSTS,
   ) {
@@ -45,7 +45,7 @@ export class QueueMemoryBudget {
     this.bursts = bursts;
     this.#sockets = sockets;
     this.#bytesMax = bytesMax;
-    this.#backlog = new Backlog(kinds.queues, { bytesMax, messagesMax: Number.POSITIVE_INFINITY });
+    this.#backlog = new BackpressureGate(kinds.queues, { bytesMax, messagesMax: Number.POSITIVE_INFINITY });
   }
 
   /** Whether pauseIfTight() needs to be called. Checked for every message. */
@@ -101,7 +101,7 @@ export class QueueMemoryBudget {
   }
 
   /** Records that a message's publisher must be paused, if the subscriber's backlog is full. */
-  pauseIfFull(message: OutgoingMessage, backlog: Backlog): void {
+  pauseIfFull(message: OutgoingMessage, backlog: BackpressureGate): void {
     if (backlog.isFull) this.#crowding = { message, backlog };
   }
 

@@ -5,13 +5,13 @@
 //     counted. A single message fits regardless of its size.
 //   - A limit that the user has not set gives way to the allowance of a QoS 0 burst, so that QoS 1 never loses more.
 //   - Backpressure starts before messages are dropped. A publisher whose message nearly fills the queue is paused until
-//     the queue is half empty (limits/backlog.ts). Messages from a peer broker get extra headroom until their publisher
+//     the queue is half empty (limits/backpressure-gate.ts). Messages from a peer broker get extra headroom until their publisher
 //     is paused.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
-import { Backlog } from '../limits/backlog.js';
+import { BackpressureGate } from '../limits/backpressure-gate.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { ENTRY_BYTES } from './blocked-publish-queue.js';
 import type { DeliveryStats, DroppedMessage } from './delivery-stats.js';
@@ -46,7 +46,7 @@ const droppedFor = (who: QueueOwner, { topicName: topic }: OutgoingMessage): Dro
 export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
   readonly #deps: SubscriberQueueDeps;
   readonly #waiting: BoundedQueue<T>;
-  readonly #backlog: Backlog;
+  readonly #backlog: BackpressureGate;
   readonly #burstBytes: number;
 
   /** `deps` is shared by all queues. */
@@ -54,7 +54,7 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     this.#burstBytes = burstBytes;
     this.#deps = deps;
     const { queuedMessagesMax: messagesMax, queuedBytesMax: bytesMax } = deps.options;
-    this.#backlog = new Backlog(deps.queueBudget.kinds.subscriber, { messagesMax, bytesMax });
+    this.#backlog = new BackpressureGate(deps.queueBudget.kinds.subscriber, { messagesMax, bytesMax });
     this.#waiting = new BoundedQueue(Number.MAX_SAFE_INTEGER); // push() enforces the limits
   }
 
@@ -103,7 +103,7 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     const bytes = message.heldBytes;
     const { bytes: queuedBytes } = this.#backlog;
     const { queuedMessagesMax: messagesMax, queuedBytesMax: bytesMax } = options;
-    const isInFlight = queueBudget.arriving === 'from afar' && this.#backlog.isAwaited;
+    const isInFlight = queueBudget.messageOrigin === 'peer' && this.#backlog.isAwaited;
     if (!this.#fits(bytes, isInFlight ? PEER_HEADROOM : NO_HEADROOM)) {
       stats.onQueueFull('queue', droppedFor(who, message), () => {
         const queued = { messages: this.length, messagesMax, queuedBytes, bytesMax };

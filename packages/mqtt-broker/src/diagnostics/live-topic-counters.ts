@@ -139,11 +139,11 @@ export class LiveTopicCounters {
   }
 
   /** Starts counting, or extends it to a minute from now. The state is `begun` if counting was off. */
-  view(): { readonly counting: Counting; readonly state: 'begun' | 'goes on' } {
+  view(): { readonly counting: Counting; readonly state: 'started' | 'continued' } {
     this.#lastViewedMs = this.#clock.now();
     if (this.#counting !== undefined) {
       this.#propagate();
-      return { counting: this.#counting, state: 'goes on' };
+      return { counting: this.#counting, state: 'continued' };
     }
     this.#counting = {
       root: new TopicTreeNode('', undefined),
@@ -157,7 +157,7 @@ export class LiveTopicCounters {
     };
     this.#updateSwitches();
     this.#nextRound();
-    return { counting: this.#counting, state: 'begun' };
+    return { counting: this.#counting, state: 'started' };
   }
 
   /**

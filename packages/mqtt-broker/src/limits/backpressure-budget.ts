@@ -4,11 +4,11 @@ const ALLOWED_MS = 1000;
 /** The budget that a publisher regains per elapsed millisecond. */
 const REFILL_RATE = 0.1;
 
-interface Allowance {
+interface WaitBudget {
   /** The remaining budget. Negative after a wait that exceeded it. */
   readonly remainingMs: number;
   readonly atMs: number;
-  readonly state: 'waits' | 'goes on';
+  readonly state: 'waiting' | 'idle';
 }
 
 /**
@@ -19,14 +19,14 @@ interface Allowance {
  */
 export class BackpressureBudget {
   readonly #clock: Clock;
-  readonly #allowances = new WeakMap<object, Allowance>();
+  readonly #budgets = new WeakMap<object, WaitBudget>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   isWaiting(publisher: object): boolean {
-    return this.#allowances.get(publisher)?.state === 'waits';
+    return this.#budgets.get(publisher)?.state === 'waiting';
   }
 
   /**
@@ -35,21 +35,21 @@ export class BackpressureBudget {
    */
   begin(publisher: object): 'waits' | 'spent' {
     const atMs = this.#clock.now();
-    const known = this.#allowances.get(publisher);
+    const known = this.#budgets.get(publisher);
     const remainingMs = known
       ? Math.min(ALLOWED_MS, known.remainingMs + (atMs - known.atMs) * REFILL_RATE)
       : ALLOWED_MS;
     if (remainingMs <= 0) return 'spent';
-    this.#allowances.set(publisher, { remainingMs, atMs, state: 'waits' });
+    this.#budgets.set(publisher, { remainingMs, atMs, state: 'waiting' });
     return 'waits';
   }
 
   /** `freeMs` is the part of the wait that is not charged to the budget. */
   end(publisher: object, freeMs: number): void {
-    const begun = this.#allowances.get(publisher);
-    if (begun?.state !== 'waits') return;
+    const begun = this.#budgets.get(publisher);
+    if (begun?.state !== 'waiting') return;
     const atMs = this.#clock.now();
     const remainingMs = begun.remainingMs - Math.max(0, atMs - begun.atMs - freeMs);
-    this.#allowances.set(publisher, { remainingMs, atMs, state: 'goes on' });
+    this.#budgets.set(publisher, { remainingMs, atMs, state: 'idle' });
   }
 }

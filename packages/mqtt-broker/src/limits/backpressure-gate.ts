@@ -24,14 +24,14 @@ assert(FREE_SHARE < FULL_SHARE, 'the resume threshold must be below the pause th
 export interface PausablePublisher {
   /** True while the publisher has unacknowledged deliveries. */
   readonly owesAcks: boolean;
-  holdReading(backlog: Backlog): void;
-  releaseReading(backlog: Backlog): void;
+  holdReading(gate: BackpressureGate): void;
+  releaseReading(gate: BackpressureGate): void;
   /** Called when more messages arrive from a remote publisher that has already been asked to pause. */
   sendsOn?(): void;
 }
 
 /** The settings and counter shared by all backlogs of one kind. */
-export interface BacklogKind {
+export interface BackpressureKind {
   readonly clock: Clock;
   /** The fraction of the limits above which a backlog is full. */
   readonly fullShare: number;
@@ -49,10 +49,10 @@ export interface BacklogKind {
 }
 
 /** A broker's backlog kinds. The names are used as metric labels. */
-export type BacklogKinds = ReturnType<typeof backlogKinds>;
+export type BackpressureKinds = ReturnType<typeof backpressureKinds>;
 
-export function backlogKinds(clock: Clock) {
-  const kind = (fullShare: number, waitMsMax: number, allowances?: BackpressureBudget): BacklogKind => {
+export function backpressureKinds(clock: Clock) {
+  const kind = (fullShare: number, waitMsMax: number, allowances?: BackpressureBudget): BackpressureKind => {
     return { clock, fullShare, waitMsMax, ...(allowances && { allowances }), held: 0 };
   };
   return {
@@ -72,7 +72,7 @@ export function backlogKinds(clock: Clock) {
 }
 
 /** Returns the number of publisher pauses, by kind. */
-export const pauseCounts = ({ storage, queues, subscriber, elsewhere, downloads, brokers }: BacklogKinds) => ({
+export const pauseCounts = ({ storage, queues, subscriber, elsewhere, downloads, brokers }: BackpressureKinds) => ({
   storage: storage.held,
   queues: queues.held + downloads.held,
   subscriber: subscriber.held,
@@ -90,8 +90,9 @@ export const NO_LIMITS: BacklogLimits = {
   messagesMax: Number.POSITIVE_INFINITY,
 };
 
-export class Backlog {
-  readonly kind: BacklogKind;
+/** Counts the bytes and messages of one backlog, and pauses its publishers while it is full. */
+export class BackpressureGate {
+  readonly kind: BackpressureKind;
   #limits: BacklogLimits;
   /** The part of each wait that is not charged to the publisher's time budget. */
   readonly #freeMs: number;
@@ -104,7 +105,7 @@ export class Backlog {
   bytes = 0;
   messages = 0;
 
-  constructor(kind: BacklogKind, limits: BacklogLimits, freeMs = 0) {
+  constructor(kind: BackpressureKind, limits: BacklogLimits, freeMs = 0) {
     this.kind = kind;
     this.#limits = limits;
     this.#freeMs = freeMs;

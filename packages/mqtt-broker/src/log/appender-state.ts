@@ -3,7 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import type { AppendRecord, AppendResult, Offset, Producer, ShardId } from '@robustmq/storage-adapter';
-import type { Backlog } from '../limits/backlog.js';
+import type { BackpressureGate } from '../limits/backpressure-gate.js';
 import type { SearchedRange } from './ambiguous-append-resolver.js';
 
 /** A publication that has no record of its own, but must not overtake earlier records. */
@@ -49,7 +49,7 @@ export type BatchOutcome =
 export interface AppenderShard<P> {
   readonly id: ShardId;
   /** Records and record-less publications that are waiting for the shard's storage. */
-  readonly backlog: Backlog;
+  readonly backlog: BackpressureGate;
   /** The offset after the last record reported as stored. */
   end: Offset;
   accumulating: Batch<P> | undefined;

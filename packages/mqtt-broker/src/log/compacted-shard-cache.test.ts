@@ -35,7 +35,7 @@ function put(shard: CompactedShardCache<string>, key: string, value: string): vo
 }
 
 it('contains what peers wrote before the shard was shared, even if its own broker wrote later', async () => {
-  const { clock, one, other } = await twoBrokers('when kept');
+  const { clock, one, other } = await twoBrokers('whenStored');
   put(other.shard, 'a', '1');
   await clock.advanceAndSettle(1);
   put(one.shard, 'b', '2');
@@ -47,8 +47,8 @@ it('contains what peers wrote before the shard was shared, even if its own broke
 });
 
 it.each<[OwnRecords, string[]]>([
-  ['when kept', ['a=new', 'a=new is kept', 'b=1']],
-  ['in turn', ['a=new is kept', 'a=old', 'b=1', 'a=new']],
+  ['whenStored', ['a=new', 'a=new is kept', 'b=1']],
+  ['inOffsetOrder', ['a=new is kept', 'a=old', 'b=1', 'a=new']],
 ])(
   'gets records of its broker %s, and never an older record of a key after a newer one',
   async (ownRecords, expected) => {

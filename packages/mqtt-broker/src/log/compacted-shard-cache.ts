@@ -16,7 +16,7 @@ import {
   StorageError,
   type StoredRecord,
 } from '@robustmq/storage-adapter';
-import type { Backlog } from '../limits/backlog.js';
+import type { BackpressureGate } from '../limits/backpressure-gate.js';
 import { readRecords } from '../losses/read-skipping-lost-records.js';
 import { scanProgress } from './offset-gaps.js';
 import { ShardAppender, type ShardAppenderDeps } from './shard-appender.js';
@@ -43,7 +43,7 @@ export interface ShardMirror<C> {
 export interface CompactedShardCacheDeps extends ShardTailerDeps {
   readonly clock: Clock;
   /** See ShardAppenderDeps. */
-  readonly newBacklog?: (() => Backlog) | undefined;
+  readonly newBacklog?: (() => BackpressureGate) | undefined;
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
 }
@@ -54,10 +54,10 @@ export interface MirroredShardOptions extends Pick<ShardAppenderDeps<unknown>, '
   /** A key that no record uses. See ShardAppenderDeps.fence. */
   readonly unusedKey: string;
   /**
-   * If peers also write the shard, this sets when the mirror receives this broker's own records. `when kept`: as soon
-   * as they are stored. `in turn`: in offset order, together with the records of peers.
+   * If peers also write the shard, this sets when the mirror receives this broker's own records. `whenStored`: as soon
+   * as they are stored. `inOffsetOrder`: in offset order, together with the records of peers.
    */
-  readonly ownRecords: 'when kept' | 'in turn';
+  readonly ownRecords: 'whenStored' | 'inOffsetOrder';
 }
 
 interface Own<C> {
@@ -149,7 +149,7 @@ export class CompactedShardCache<C> {
   }
 
   /** Local records that are waiting to be stored. */
-  get backlog(): Backlog {
+  get backlog(): BackpressureGate {
     return this.#log.backlogOf(0);
   }
 
@@ -217,7 +217,7 @@ export class CompactedShardCache<C> {
 
   #onStored({ record, change }: Own<C>, offset: Offset): void {
     const isRead = this.isShared && offset < this.mirroredTo;
-    if (!this.isShared || (this.#options.ownRecords === 'when kept' && !isRead)) {
+    if (!this.isShared || (this.#options.ownRecords === 'whenStored' && !isRead)) {
       if (this.isShared) this.#appliedEarly.set(record.key, offset);
       this.#mirror.onRecord({ tags: [], ...record, offset, timestampMs: this.#deps.clock.wallTime() });
     }

@@ -33,7 +33,7 @@ import type {
   ShardId,
   ShardStorage,
 } from '@robustmq/storage-adapter';
-import { Backlog, backlogKinds, NO_LIMITS } from '../limits/backlog.js';
+import { BackpressureGate, backpressureKinds, NO_LIMITS } from '../limits/backpressure-gate.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import {
   errorForLaterRecords,
@@ -108,7 +108,7 @@ export interface ShardAppenderDeps<P> {
   /** Passed to storage with each non-idempotent append. */
   readonly priority?: AppendOptions['priority'];
   /** Creates the backlog of one storage. Default: unlimited. */
-  readonly newBacklog?: (() => Backlog) | undefined;
+  readonly newBacklog?: (() => BackpressureGate) | undefined;
 }
 
 interface AppendedShard {
@@ -131,13 +131,13 @@ export class ShardAppender<P> {
   readonly #failAfterRefused: ShardAppenderDeps<P>['failAfterRefused'];
   readonly #priority: AppendOptions['priority'];
   readonly #shards: AppenderShard<P>[] = [];
-  readonly #newBacklog: () => Backlog;
+  readonly #newBacklog: () => BackpressureGate;
   #dirty: AppenderShard<P>[] = [];
   /** When the dirty shards are submitted. */
   #submission: 'immediate' | Timer | undefined;
   /** The rate of the records that may wait. */
   readonly #delayable = new ArrivalRate();
-  readonly #backlogs = new Map<string, Backlog>();
+  readonly #backlogs = new Map<string, BackpressureGate>();
   #onIdle: (() => void)[] = [];
   #searches: 'until-found-out' | 'once' = 'until-found-out';
   /** Whether the outcome of an append is left for the next startup to determine. */
@@ -153,7 +153,7 @@ export class ShardAppender<P> {
     this.#follower = deps.follower;
     this.#failAfterRefused = deps.failAfterRefused;
     this.#priority = deps.priority;
-    this.#newBacklog = deps.newBacklog ?? (() => new Backlog(backlogKinds(deps.clock).storage, NO_LIMITS));
+    this.#newBacklog = deps.newBacklog ?? (() => new BackpressureGate(backpressureKinds(deps.clock).storage, NO_LIMITS));
     for (const shard of shards) this.addShard(shard);
   }
 
@@ -177,7 +177,7 @@ export class ShardAppender<P> {
   }
 
   /** Returns the backlog of the shard's storage, which all shards in that storage share. */
-  backlogOf(shard: number): Backlog {
+  backlogOf(shard: number): BackpressureGate {
     return this.#at(shard).backlog;
   }
 

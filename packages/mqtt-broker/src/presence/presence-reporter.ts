@@ -23,7 +23,7 @@ export interface PresenceReporterDeps {
   readonly onOverflow: () => void;
 }
 
-interface Connection {
+interface ReportedConnection {
   readonly clientId: string;
   readonly sinceMs: number;
   number: number;
@@ -36,7 +36,7 @@ export const SLICE = 512;
 
 export class PresenceReporter {
   readonly #deps: PresenceReporterDeps;
-  readonly #connections = new ChurnMap<string, Connection>();
+  readonly #connections = new ChurnMap<string, ReportedConnection>();
 
   constructor(deps: PresenceReporterDeps) {
     this.#deps = deps;
@@ -88,7 +88,7 @@ export class PresenceReporter {
     return connections.length;
   }
 
-  #repair(connection: Connection): void {
+  #repair(connection: ReportedConnection): void {
     const { retained, log } = this.#deps;
     if (log.isFull) return;
     const topicName = presenceTopic(connection.clientId);
@@ -101,7 +101,7 @@ export class PresenceReporter {
     this.#report(connection);
   }
 
-  #report(connection: Connection): void {
+  #report(connection: ReportedConnection): void {
     const { log, onOverflow } = this.#deps;
     if (log.isFull) onOverflow();
     else connection.batch = log.append(this.#eventOf(connection));
@@ -114,7 +114,7 @@ export class PresenceReporter {
     return tickets.highest;
   }
 
-  #eventOf({ clientId, number: connection, sinceMs }: Connection): PresenceEvent {
+  #eventOf({ clientId, number: connection, sinceMs }: ReportedConnection): PresenceEvent {
     const { node, epoch: brokerEpoch } = this.#deps.cluster;
     const time = new Date(sinceMs).toISOString();
     return { clientId, state: 'online', reason: 'connected', time, connection, node, brokerEpoch };

@@ -15,7 +15,7 @@ export class ClientRelay implements TransportReceiver {
   /** Bytes for the client that have not been reported as sent. */
   #unreported = 0;
   /** `behind`: the kernel has not accepted all bytes, and the socket has yet to drain. */
-  #state: 'keeps up' | 'behind' = 'keeps up';
+  #state: 'current' | 'behind' = 'current';
   #isPaused = false;
   /** Whether all clients are paused because the server is not reading. */
   #isAllPaused = false;
@@ -43,7 +43,7 @@ export class ClientRelay implements TransportReceiver {
     if (gathered.length === 1) this.#transport.write(first);
     else this.#transport.writeAll(gathered);
     for (const { length } of gathered) this.#unreported += length;
-    if (this.#unreported >= SENT_STEP_BYTES && this.#state === 'keeps up') this.#report();
+    if (this.#unreported >= SENT_STEP_BYTES && this.#state === 'current') this.#report();
   }
 
   /** Handles a frame from the server that carries no client bytes. Flushes first. */
@@ -91,7 +91,7 @@ export class ClientRelay implements TransportReceiver {
       this.#transport.reportDrain?.(); // newer bytes may be too few to trigger another drain event
       return;
     }
-    this.#state = 'keeps up';
+    this.#state = 'current';
     this.#reportSent(0);
   }
 

@@ -33,7 +33,7 @@ import type { LocalMessage } from '../delivery/in-process-message-types.js';
 import { checkArrival } from '../delivery/message-expiry.js';
 import type { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import type { LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
-import type { Backlog } from '../limits/backlog.js';
+import type { BackpressureGate } from '../limits/backpressure-gate.js';
 import { type ClientQuota, SUBSCRIBERS_PER_MESSAGE } from '../limits/client-quota.js';
 import { RateLimitedEventLog } from '../limits/rate-limited-event-log.js';
 import { errorForLaterRecords } from '../log/ambiguous-append-resolver.js';
@@ -76,7 +76,7 @@ export interface PublishPathDeps {
   readonly retained: RetainedStore;
   readonly storage: ShardStorage;
   readonly commitDelayMs: number;
-  readonly newBacklog: () => Backlog;
+  readonly newBacklog: () => BackpressureGate;
   readonly queueBudget: QueueMemoryBudget;
   readonly ownership: ReplacedBrokerCheck;
   readonly shards: Pick<MessageShards, 'ids' | 'ends' | 'storages' | 'shardOfPublisher'>;
@@ -199,7 +199,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /** Returns the backlogs of storage and of peers to which receive() would add this message. */
-  backlogsOf({ topicName, qos, retain }: PublishPacket): Backlog[] {
+  backlogsOf({ topicName, qos, retain }: PublishPacket): BackpressureGate[] {
     const { dispatcher, retained } = this.#deps;
     const audience = dispatcher.audience(dispatcher.match(topicName));
     const isStored = this.#needsStorage(qos, audience);
@@ -370,7 +370,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /** Publisher shards are in the storage of shard 0. */
-  #backlogOf({ shard = 0 }: Audience): Backlog {
+  #backlogOf({ shard = 0 }: Audience): BackpressureGate {
     return this.log.backlogOf(shard);
   }
 
@@ -700,7 +700,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     this.settlement.begin(publication);
     this.awaitingPeers++;
     const onSettled = (outcome: FrameOutcome) => {
-      if (outcome === 'unheard') publication.peersReached = 'some';
+      if (outcome === 'unconfirmed') publication.peersReached = 'some';
       this.awaitingPeers--;
       assert(this.awaitingPeers >= 0, 'the confirmation count must not be negative');
       this.settlement.end(publication);
@@ -733,10 +733,10 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const match = dispatcher.match(message.topicName);
     if (!checkArrival(message, nowMs, stats)) return;
     if (message.retain) this.#deps.retained.recordInTransit(message);
-    queueBudget.arriving = 'from afar';
+    queueBudget.messageOrigin = 'peer';
     if (message.qos === 0) dispatcher.dispatch(message, match);
     else dispatcher.dispatchBy('direct', message, match, from);
-    queueBudget.arriving = 'from here';
+    queueBudget.messageOrigin = 'local';
     if (queueBudget.isTight)
       queueBudget.pauseIfTight(from.sender.publishers.of(message.publisherId), message, {
         isStored: from.at !== undefined,

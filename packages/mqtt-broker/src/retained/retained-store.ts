@@ -26,7 +26,7 @@ import type { ShardDescription } from '@robustmq/storage-adapter';
 import { originOf } from '../access/bridge-client-id.js';
 import { isAlarm, PRESENCE } from '../access/reserved-topics.js';
 import type { BarrierOutcome, BarrierResult } from '../cluster/retained-write-barrier.js';
-import type { Backlog } from '../limits/backlog.js';
+import type { BackpressureGate } from '../limits/backpressure-gate.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { MemoryRequest } from '../limits/memory-admission.js';
 import {
@@ -145,7 +145,7 @@ export class RetainedStore {
     this.#shard = new CompactedShardCache({ storage, clock, logger, losses, newBacklog, onProgress }, place, {
       recordsAre: 'retained messages',
       unusedKey: '#fence', // not a valid topic name
-      ownRecords: 'when kept',
+      ownRecords: 'whenStored',
       mirror: {
         onRecord: (record) => this.#onRecord(record),
         onPage: () => this.#expired.write(),
@@ -232,7 +232,7 @@ export class RetainedStore {
   }
 
   /** The backlog of pending writes. */
-  get backlog(): Backlog {
+  get backlog(): BackpressureGate {
     return this.#shard.backlog;
   }
 

@@ -513,8 +513,8 @@ describe('A handover', () => {
     );
 
   it.each([
-    ['taken', 'know'],
-    ['fenced', 'may not know'],
+    ['taken', 'filtersReceived'],
+    ['fenced', 'filtersUnconfirmed'],
   ] as const)('that ends as %s leaves the record and the will to the peer', async (is, peers) => {
     const session = await offline({ willDelay: 50 });
     calls = [];

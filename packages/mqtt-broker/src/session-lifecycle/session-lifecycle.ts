@@ -519,7 +519,7 @@ export class SessionLifecycle {
     const outcome = await transfer();
     switch (outcome.is) {
       case 'taken':
-        return this.release(session, 'know');
+        return this.release(session, 'filtersReceived');
       case 'fenced':
         return this.release(session);
       case 'unsent':
@@ -609,7 +609,7 @@ export class SessionLifecycle {
   }
 
   /** Removes a session that a peer owns, or whose record is gone. Its stored state remains. */
-  release(session: Session, peers: MigrationKnowledge = 'may not know'): void {
+  release(session: Session, peers: MigrationKnowledge = 'filtersUnconfirmed'): void {
     const cause = this.#uncertainEnds.get(session);
     if (cause !== undefined && session.writer.isFoundRemoved) this.#recordDiscards(session, cause);
     else this.#deps.onReleasing(session, peers);

@@ -24,7 +24,7 @@ import {
   type PublishDecisions,
 } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import type { Backlog } from '../limits/backlog.js';
+import type { BackpressureGate } from '../limits/backpressure-gate.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import { ackFirstByte, encodeAck, type WireProfile } from '../protocol/encode.js';
@@ -78,7 +78,7 @@ export interface SessionPacketHandlerDeps {
  * Why reading is paused: a full backlog, too many pending requests, a pending response from peers, a pending
  * subscription, or a large packet that is applied in parts.
  */
-type HoldReason = Backlog | 'requests' | 'peers' | 'subscription' | 'slices';
+type HoldReason = BackpressureGate | 'requests' | 'peers' | 'subscription' | 'slices';
 
 /** Limit on the pending SUBSCRIBE and UNSUBSCRIBE requests of one connection. */
 const REQUESTS_MAX = 64;
@@ -121,7 +121,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   /** The reasons why reading from the socket is paused. */
   #holds: Set<HoldReason> | undefined;
   /** The reasons why the next large packet must wait. Defined while the last PUBLISH was large, or a reason remains. */
-  #uploadHolds: Set<Backlog> | undefined;
+  #uploadHolds: Set<BackpressureGate> | undefined;
   #heldPublish: (HeldPublish & { readonly reason: HoldReason }) | undefined;
   #isEnding = false;
 
@@ -192,7 +192,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   }
 
   /** The message passes its backlogs in order. `passed` has just admitted it. */
-  #publishOrWait({ packet, terms, reservation }: HeldPublish, passed?: Backlog): void {
+  #publishOrWait({ packet, terms, reservation }: HeldPublish, passed?: BackpressureGate): void {
     const mayWait = packet.payload.length > UNGATED_BYTES_MAX && this.#mayWait(packet, terms);
     const backlogs = mayWait ? this.#deps.publishPath.backlogsOf(packet) : [];
     const reason = backlogs.slice(passed ? backlogs.indexOf(passed) + 1 : 0).find((one) => !one.admits(this));
@@ -399,7 +399,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     }
   }
 
-  #pausesOnlyUploads({ kind: { pausesOnlyUploads } }: Backlog): boolean {
+  #pausesOnlyUploads({ kind: { pausesOnlyUploads } }: BackpressureGate): boolean {
     return pausesOnlyUploads === 'while uploading' ? this.#uploadHolds !== undefined : pausesOnlyUploads === 'always';
   }
 

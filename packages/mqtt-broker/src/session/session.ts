@@ -20,7 +20,7 @@ import type { ReplayedOffsets } from '../delivery/replayed-offsets.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
 import type { CloseCause, SessionPort } from '../delivery/session-connection-interface.js';
 import type { Consumer, ConsumerChannel } from '../delivery/share-group-member.js';
-import type { PausablePublisher } from '../limits/backlog.js';
+import type { PausablePublisher } from '../limits/backpressure-gate.js';
 import { highestOffsets } from '../log/compact-offsets.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';

@@ -3,7 +3,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
-import { backlogKinds } from '../limits/backlog.js';
+import { backpressureKinds } from '../limits/backpressure-gate.js';
 import { ShareGroupPolicies } from '../routing/share-group-policy.js';
 import { createShareStrategy } from '../routing/share-strategy.js';
 import { SubscriptionIndex } from '../routing/subscription-index.js';
@@ -49,7 +49,7 @@ function waitingGroups(workers: readonly Worker[]) {
   const shares = new ShareDispatcher({
     options: { tenant: 't', queuedMessagesMax: 10, queuedBytesMax: 1000 },
     groupsOf: (member: GroupMember) => index.groupsOf(member),
-    queueBudget: new QueueMemoryBudget(1_000_000, backlogKinds(clock)),
+    queueBudget: new QueueMemoryBudget(1_000_000, backpressureKinds(clock)),
     policies: new ShareGroupPolicies(),
     strategyFor: () => createShareStrategy('round_robin', createPrng(1)),
     inboxes: new MemberInboxes({} as never),

@@ -458,7 +458,7 @@ export class SubscribeHandler {
   release(session: Session, peerKnowledge: MigrationKnowledge): void {
     const { replays, announcer, clock } = this.#deps;
     replays.release(session);
-    for (const held of peerKnowledge === 'know' ? [] : session.subscriptions.values()) {
+    for (const held of peerKnowledge === 'filtersReceived' ? [] : session.subscriptions.values()) {
       const kind = this.#kindOf(session, held);
       if (held.target.kind !== 'replay' && kind !== 'live') announcer.leave(held.target.filter, kind, clock.now());
     }

@@ -84,7 +84,7 @@ interface CheckOutcome {
   closedQueue?: string | undefined;
 }
 
-interface Client {
+interface RecheckedClient {
   readonly session: Session;
   readonly port: SessionPort;
   /** Whether the session still belongs to this connection. */
@@ -143,7 +143,7 @@ export class SubscriptionRecheck {
     return this.#checkBeforeAttach({ session, port, isCurrent: isWaiting });
   }
 
-  async #checkBeforeAttach(client: Client): Promise<void> {
+  async #checkBeforeAttach(client: RecheckedClient): Promise<void> {
     const { session, port } = client;
     const { permissions } = this.#deps;
     const ended: string[] = [];
@@ -162,7 +162,7 @@ export class SubscriptionRecheck {
 
   /** Awaits the verdicts of one batch at a time, and stops after a failure. Adds the removed filters to `ended`. */
   async #checkInBatches(
-    { session, port, isCurrent }: Client,
+    { session, port, isCurrent }: RecheckedClient,
     check: Check,
     ended: string[],
     filters: Iterable<string> = session.subscriptions.keys(),
@@ -190,7 +190,7 @@ export class SubscriptionRecheck {
     return outcome;
   }
 
-  #checkSuspended(client: Client, ended: string[]): Promise<CheckOutcome> {
+  #checkSuspended(client: RecheckedClient, ended: string[]): Promise<CheckOutcome> {
     return this.#checkInBatches(
       client,
       this.#askAll,
@@ -259,7 +259,7 @@ export class SubscriptionRecheck {
     this.#resolveIfDone();
   }
 
-  async #resume(client: Client, ended: string[]): Promise<void> {
+  async #resume(client: RecheckedClient, ended: string[]): Promise<void> {
     const { session } = client;
     if (!(await this.#checkSuspended(client, ended)).isUndecided || this.#retrying.has(session)) return;
     this.#retrying.add(session);
@@ -360,7 +360,7 @@ export class SubscriptionRecheck {
   }
 
   #apply(
-    { session, port }: Omit<Client, 'isCurrent'>,
+    { session, port }: Omit<RecheckedClient, 'isCurrent'>,
     topicFilters: Iterable<string>,
     decide: Check<Ruling>,
     outcome: CheckOutcome,

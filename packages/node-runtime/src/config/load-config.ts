@@ -24,7 +24,7 @@ import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning, warnOfFilters } from './suspicious-value-warnings.js';
 import { matchTableNames } from './table-names.js';
 import { explainUnknownKey, explainUnknownKeys } from './unknown-keys.js';
-import { type ValidSettings, validate } from './validate-settings.js';
+import { type ValidSettings, validate } from './schema-validation.js';
 import { listProblems } from './validation-messages.js';
 
 export type { Config };

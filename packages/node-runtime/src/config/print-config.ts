@@ -6,7 +6,7 @@ import { type Setting, settingsIn } from './schema-key-tree.js';
 import { parseTomlValue, type SettingForm } from './setting-assignment.js';
 import { existsInForm, expandList } from './setting-forms.js';
 import { publicName, publicValue } from './units.js';
-import { originOf } from './validate-settings.js';
+import { originOf } from './schema-validation.js';
 
 const MASK = '********';
 /** Defaults that are computed at each startup. Written to a file, they would wrongly apply to other machines too. */

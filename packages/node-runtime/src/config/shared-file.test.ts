@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
 import { clusterChanges, overriddenSettings, stricterSettings } from '../changed-settings.js';
-import { recordedSettings } from '../shared-settings.js';
+import { recordedSettings } from '../compared-settings.js';
 import { loadConfig } from './load-config.js';
 import { allSettings } from './schema-key-tree.js';
 import { CLUSTER_SETTINGS, isAmong, isClusterSetting } from './setting-owners.js';

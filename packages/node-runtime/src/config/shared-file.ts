@@ -18,7 +18,7 @@ import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning, warnOfFilters } from './suspicious-value-warnings.js';
 import { publicName } from './units.js';
 import { explainUnknownKeys } from './unknown-keys.js';
-import { validate } from './validate-settings.js';
+import { validate } from './schema-validation.js';
 
 export interface SharedFile {
   /** The source of its settings in messages, such as `revision 8`. */

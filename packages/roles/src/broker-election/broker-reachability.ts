@@ -43,7 +43,7 @@ const LINK_TEXTS = {
   direct: { port: 'broker', advice: 'mqtt.cluster.bind, by default port 1229, or at mqtt.cluster.advertise' },
 } as const;
 
-interface JoinRecord extends Omit<BrokerAddresses, 'node'> {
+interface ArrivalRecord extends Omit<BrokerAddresses, 'node'> {
   /** `arriving`: the broker is about to join. `waiting`: it cannot join yet, so later brokers need not reach it. */
   readonly state: 'arriving' | 'waiting';
   readonly machine: string;
@@ -66,7 +66,7 @@ interface Peer extends BrokerAddresses {
   readonly state: 'listed' | 'arriving';
 }
 
-type JoinStatus = Pick<JoinRecord, 'state' | 'misses'>;
+type ArrivalStatus = Pick<ArrivalRecord, 'state' | 'misses'>;
 
 interface ClusterJoinDeps extends OwnPorts {
   readonly meta: MetaClient;
@@ -80,7 +80,7 @@ export class ClusterJoin implements AsyncDisposable {
   readonly #closing = new AbortController();
   #following: Promise<unknown> | undefined;
   /** The state last written; undefined while that is unknown. */
-  #status: JoinStatus | undefined;
+  #status: ArrivalStatus | undefined;
   #isComplete = false;
 
   constructor(node: LinkedNode, deps: ClusterJoinDeps) {
@@ -183,7 +183,7 @@ export class ClusterJoin implements AsyncDisposable {
           ? [...update.entries.values()]
           : update.events.flatMap((event) => (event.type === 'put' ? event.kv : []));
       try {
-        for (const { node, misses, grpc } of written.map(decodeJoinRecord)) {
+        for (const { node, misses, grpc } of written.map(decodeArrivalRecord)) {
           if (warned.has(node) || !misses.includes(config.node_id)) continue;
           warned.add(node);
           const own = grpc && this.#links.grpc;
@@ -197,10 +197,10 @@ export class ClusterJoin implements AsyncDisposable {
   }
 
   /** Returns the revision of the key. */
-  async #write(status: JoinStatus, signal: AbortSignal): Promise<number> {
+  async #write(status: ArrivalStatus, signal: AbortSignal): Promise<number> {
     const { meta, address } = this.#deps;
     const { config } = this.#node;
-    const written: JoinRecord = {
+    const written: ArrivalRecord = {
       ...status,
       address,
       grpc: this.#links.grpc,
@@ -242,7 +242,7 @@ export class ClusterJoin implements AsyncDisposable {
     }
     peers.delete(config.node_id); // the previous instance on this node
     const own = portsOf(config);
-    for (const { node, modRevision, ...other } of arriving.kvs.map(decodeJoinRecord)) {
+    for (const { node, modRevision, ...other } of arriving.kvs.map(decodeArrivalRecord)) {
       if (node === config.node_id || other.state === 'waiting' || modRevision > revision) continue;
       peers.set(node, { node, address: other.address, grpc: other.grpc, state: 'arriving' });
       const taken = other.machine === hostname() && other.listeners.find((listener) => own.includes(listener));
@@ -291,7 +291,7 @@ export class ClusterJoin implements AsyncDisposable {
 /** Earlier versions do not report `runs`. */
 const runsBroker = (summary: BrokerSummary) => summary.runs || nodeStateOf(summary).acceptsClients;
 
-function decodeJoinRecord({ key, value, modRevision }: KeyValue): JoinRecord & { node: number; modRevision: number } {
+function decodeArrivalRecord({ key, value, modRevision }: KeyValue): ArrivalRecord & { node: number; modRevision: number } {
   return { ...JSON.parse(value.toString()), node: Number(key.slice(JOIN_PREFIX.length)), modRevision };
 }
 

@@ -2,7 +2,7 @@
 // failure or a crash at any point. All I/O goes through JoinEnvironment.
 //
 //   the directory              the case
-//   is empty                   found() or enroll(), as decideFounding() says
+//   is empty                   foundCluster() or enroll(), as decideFounding() says
 //   began to found a cluster   continueFounding()
 //   has a voter's id           resumeVoter()
 //   has another id             resumeNonVoter()
@@ -21,7 +21,7 @@ import {
   readClusterId,
   recordJoinedNode,
 } from './joined-nodes.js';
-import { describeProbes, describeShared, isShared, leadsTo, type Probe } from './probes.js';
+import { describeProbes, describeShared, hasSeveralResponders, leadsTo, type Probe } from './probes.js';
 import { type DirectoryState, isOfCluster, type Standing, standingOf } from './standing.js';
 import {
   type Answers,
@@ -90,7 +90,7 @@ interface Search {
  */
 export async function findAssignment(node: JoiningNode, environment: JoinEnvironment): Promise<Attempt> {
   const probes = await Promise.all(node.record.list.map((address) => environment.probe(address)));
-  const entry = probes.find((probe) => leadsTo(probe, node.processId) && !isShared(probe))?.address;
+  const entry = probes.find((probe) => leadsTo(probe, node.processId) && !hasSeveralResponders(probe))?.address;
   const silent = probes.filter(({ standing }) => standing === undefined);
   const attempt = await attemptCase({ node, environment, probes, silent, entry });
   const advice = silent.flatMap(({ bindAdvice }) => bindAdvice ?? []).join('; ');
@@ -107,7 +107,7 @@ async function attemptCase(search: Search): Promise<Attempt> {
   if (nodeId === undefined) {
     const decision = decideFounding({ processId, list: record.list }, probes, node);
     if (decision.kind === 'wait') return { waitingFor: decision.reason };
-    return decision.kind === 'join' ? await enroll(search) : found(search, decision.nodeId);
+    return decision.kind === 'join' ? await enroll(search) : foundCluster(search, decision.nodeId);
   }
   const membership = await membershipOf(search);
   if (await hasWrongId(search, membership))
@@ -135,7 +135,7 @@ async function hasWrongId({ node, environment }: Search, membership: MembershipS
   return joined.some(({ id, directoryId }) => id === nodeId && directoryId === record.id);
 }
 
-function found({ node: { record, roles }, entry }: Search, id: number): Attempt {
+function foundCluster({ node: { record, roles }, entry }: Search, id: number): Attempt {
   const peers = Object.fromEntries(record.list.map((address, index) => [index + 1, address]));
   const own = { address: `${entry}`, is_detected: false };
   return { record: { ...record, assignment: { node_id: id, roles, ...own, is_founder: true, peers } } };
@@ -199,7 +199,7 @@ function unusableEntry({ node, probes, entry }: Search, { members }: MembershipS
   const wantsMeta = node.roles.includes('meta');
   if (wantsMeta && entry !== undefined && isLocalOnly(entry, addresses))
     return `a corrected join: it lists this node as ${entry}, at which ${addresses.join(', ')} cannot reach it`;
-  const shared = probes.find((probe) => isShared(probe) && leadsTo(probe, node.processId));
+  const shared = probes.find((probe) => hasSeveralResponders(probe) && leadsTo(probe, node.processId));
   if (shared === undefined || entry !== undefined) return undefined;
   const maySucceedVoter = wantsMeta && members.some(({ progress }) => progress === undefined);
   return maySucceedVoter || addresses.includes(shared.address) ? describeShared(shared) : undefined;
@@ -365,7 +365,7 @@ function addressOfNonVoter({ environment, entry }: Search, membership: Membershi
  * IP addresses is asked too.
  */
 function membershipOf({ node, environment, probes }: Search): Promise<MembershipStatus | undefined> {
-  const targets = probes.filter(isShared).flatMap((probe) => probe.targets ?? []);
+  const targets = probes.filter(hasSeveralResponders).flatMap((probe) => probe.targets ?? []);
   const members = targets.filter(({ standing }) => standing?.state === 'member').map(({ address }) => address);
   // A join list with fewer entries than voters may lead only to this voter. Ask the stored peers too, so that it sees a
   // `members update` before it publishes its own address.

@@ -3,7 +3,7 @@
 // It founds only if every listed node answers, has the same list, and belongs to no cluster. So a partition, a stopped
 // node or a mistyped list can delay a cluster, but never create a second one.
 
-import { describeShared, isShared, leadsTo, type Probe, silentTargetsOf } from './probes.js';
+import { describeShared, hasSeveralResponders, leadsTo, type Probe, silentTargetsOf } from './probes.js';
 import type { Standing } from './standing.js';
 
 export type Decision =
@@ -41,7 +41,7 @@ function obstacleAt(
 ): string | undefined {
   const { address, standing, error } = probe;
   if (standing === undefined) return `${address}: ${error}`;
-  if (isShared(probe) && probes.some((one) => leadsTo(one, own.processId))) return describeShared(probe);
+  if (hasSeveralResponders(probe) && probes.some((one) => leadsTo(one, own.processId))) return describeShared(probe);
   const first = probes.find((other) => other.standing?.processId === standing.processId)?.address;
   if (first !== address) return `${address}, which is the same node as ${first}: list each node once`;
   if (standing.list.join() !== own.list.join())

@@ -30,7 +30,7 @@ export const leadsTo = (probe: Probe, processId: string): boolean =>
   respondersOf(probe).some((one) => one.processId === processId);
 
 /** Whether the name resolves to several nodes, as that of a headless Kubernetes Service does. */
-export const isShared = (probe: Probe): boolean => respondersOf(probe).length > 1;
+export const hasSeveralResponders = (probe: Probe): boolean => respondersOf(probe).length > 1;
 
 /** The addresses of a name at which nothing responds. They may be those of other nodes. */
 export const silentTargetsOf = ({ targets = [] }: Probe): Answer[] => targets.filter(({ standing }) => !standing);

@@ -9,7 +9,7 @@
 
 import { isIP } from 'node:net';
 import { isLoopback, parseAddress } from '@robustmq/node-runtime';
-import { isShared, type Probe, silentTargetsOf } from './probes.js';
+import { hasSeveralResponders, type Probe, silentTargetsOf } from './probes.js';
 import type { Standing } from './standing.js';
 
 /** Addresses by node id. */
@@ -39,7 +39,7 @@ export const isShortList = (probes: readonly Probe[], voters: Voters): boolean =
 
 /** Whether the address leads to this voter alone. */
 const leadsToVoter = (probe: Probe, id: string, { isOurs }: Answers): boolean =>
-  probe.standing !== undefined && `${probe.standing.nodeId}` === id && isOurs(probe.standing) && !isShared(probe);
+  probe.standing !== undefined && `${probe.standing.nodeId}` === id && isOurs(probe.standing) && !hasSeveralResponders(probe);
 
 /** Returns the known addresses that a short list would change. They must be probed first. */
 export function addressesToConfirm(voters: Voters, answers: Answers): string[] {

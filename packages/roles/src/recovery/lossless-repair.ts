@@ -37,7 +37,7 @@ export async function repairWithoutLoss(error: unknown, { loaded, app, log }: Fa
   const isDamage = codes.some((code) => DAMAGE.has(code));
   if (!isDamage && !codes.some((code) => POSSIBLE_DAMAGE.has(code))) throw error;
   const disk = nodeDisk();
-  const damage = await repairDirectory(config, disk, 'look').catch(() => undefined); // `repair` reports the reason
+  const damage = await repairDirectory(config, disk, 'inspect').catch(() => undefined); // `repair` reports the reason
   if (!isDamage && !damage?.needsRepair) throw error;
   if (!damage || !isLossless(damage)) {
     const replacement = config.join

@@ -63,10 +63,10 @@ const NO_DAMAGE: RepairedMetadata = {
 };
 
 /**
- * Inspects (`look`, a dry run) or repairs a data directory that no process is using. Errors: RuntimeError
+ * Inspects (`inspect`, a dry run) or repairs a data directory that no process is using. Errors: RuntimeError
  * DATA_PATH_IN_USE or DATA_PATH_MISMATCH; MetaError or JournalError for unreadable files.
  */
-export async function repairDirectory(config: Config, disk: Disk, what: 'look' | 'repair'): Promise<DirectoryDamage> {
+export async function repairDirectory(config: Config, disk: Disk, what: 'inspect' | 'repair'): Promise<DirectoryDamage> {
   const { data_path: path } = config;
   using ownership = preserveOwnership(config);
   const lock = await disk
@@ -92,7 +92,7 @@ export async function repairDirectory(config: Config, disk: Disk, what: 'look' |
 interface RepairRun {
   readonly stamp: string;
   readonly copy: string;
-  readonly what: 'look' | 'repair';
+  readonly what: 'inspect' | 'repair';
 }
 
 class DirectoryRepair {
@@ -183,7 +183,7 @@ class DirectoryRepair {
     const directories = journal.data_dirs.length > 0 ? journal.data_dirs : [join(path, 'journal')];
     const options = { nodeId, clusterName, directories };
     const deps = { disk: this.#disk, meta };
-    if (this.#run.what === 'look') return await inspectJournal(options, deps);
+    if (this.#run.what === 'inspect') return await inspectJournal(options, deps);
     return await repairJournal({ ...options, stamp: this.#run.stamp }, deps);
   }
 

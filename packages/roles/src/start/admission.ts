@@ -16,7 +16,7 @@ import { recordRaftId } from '../node/restore-record.js';
 import { assertNotDecommissioned } from '../node-table/decommission-record.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { assertSameCluster, type RaftIds } from './cluster-guard.js';
-import { assertNotCopiedDirectory, describeNode, hasExited } from './identity-conflicts.js';
+import { assertNotCopiedDirectory, checkAgainstRegisteredNodes, hasExited } from './identity-conflicts.js';
 import type { MetaRole } from './meta-role.js';
 
 /** Errors: NODE_ID_TAKEN, NODE_DECOMMISSIONED, DATA_PATH_MISMATCH, CONFIG_INVALID, the signal's reason. */
@@ -25,7 +25,7 @@ export async function admitNode(node: Node, role: MetaRole, signal: AbortSignal)
   const { client: meta, guard } = role;
   const id = config.node_id;
   const open = async () => {
-    if (!runsRole(node, 'meta')) await describeNode(node, await listNodes(meta, { signal }));
+    if (!runsRole(node, 'meta')) await checkAgainstRegisteredNodes(node, await listNodes(meta, { signal }));
     const raftIds = await raftIdsOf(node, role);
     const restore = await assertSameCluster(node, meta, raftIds);
     await assertNotDecommissioned(meta, id);

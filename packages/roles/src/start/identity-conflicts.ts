@@ -56,7 +56,7 @@ export async function hasExited(node: Node, { addresses: { grpc } }: NodeRecord,
  * Checks a node without the meta role against the registered nodes. Fails if `meta.peers` belong to another cluster. If
  * a running node has the same id, that node is notified; it may be about to stop. Errors: CONFIG_INVALID.
  */
-export async function describeNode(node: Node, registered: readonly NodeRecord[]): Promise<void> {
+export async function checkAgainstRegisteredNodes(node: Node, registered: readonly NodeRecord[]): Promise<void> {
   const { config, clock, tls, directory, processId } = node;
   const { cluster_name: clusterName, node_id: nodeId } = config;
   // Only metadata nodes are compared, because any other node may itself have the wrong cluster name.

@@ -27,7 +27,7 @@ import { readRestoreRecord } from '../node/restore-record.js';
 import { replicationFactorForNewShards } from '../status/actual-replica-count.js';
 import { FULL_DISK_POLL_MS, FullDiskReport } from './full-disk-report.js';
 import { JournalNodeCache } from './journal-node-cache.js';
-import { LostRecords } from './lost-message-report.js';
+import { LostMessageReport } from './lost-message-report.js';
 import type { MetaRole } from './meta-role.js';
 import { OFFSET_COMMIT_INTERVAL_MS } from './open-storages.js';
 import { openTier } from './open-tiered-storage.js';
@@ -45,14 +45,14 @@ export interface JournalRole extends AsyncDisposable {
 }
 
 /**
- * Recovers the journal's disks, registers their contents, and serves remote brokers. `leftAlone` is the behavior of a
- * two-node cluster when the other node is down.
+ * Recovers the journal's disks, registers their contents, and serves remote brokers. In a cluster of two nodes,
+ * `twoNodePolicy` says whether writes wait or continue while the other node is down.
  */
 export async function startJournalRole(
   node: Node,
   meta: MetaRole,
   rpc: RpcServer,
-  leftAlone: 'waits' | 'goes on' = 'waits',
+  { twoNodePolicy = 'wait' }: { readonly twoNodePolicy?: 'wait' | 'continue' } = {},
 ): Promise<JournalRole> {
   const { config, clock, prng, disk, log, metrics } = node;
   const replicationFactor = await replicationFactorForNewShards(
@@ -76,7 +76,7 @@ export async function startJournalRole(
     replicationFactor,
     isFactorDerived: !node.loaded.given.has('journal.replication_factor'),
     firstOffset: (await readRestoreRecord(meta.client)).firstOffset,
-    twoNodePolicy: leftAlone === 'waits' ? ('wait' as const) : ('continue' as const),
+    twoNodePolicy,
     offsetCommitIntervalMs: OFFSET_COMMIT_INTERVAL_MS,
     tierAfterMs: config.journal.tier.after_ms,
     tierIntervalMs: config.journal.tier.interval_ms,
@@ -121,7 +121,7 @@ export async function startJournalRole(
     rpc,
     metrics,
   });
-  const lost = new LostRecords(meta.client, clock, node.app.name);
+  const lost = new LostMessageReport(meta.client, clock, node.app.name);
   await lost.log(log.child({ part: 'journal' }));
   const disks: JournalStatus['disks'] = () =>
     journal.disks.map(({ directory, status }) => ({

@@ -10,7 +10,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 /** How long the result is cached, because health may be polled many times a second. */
 const CACHE_MS = 10_000;
 
-export class LostRecords {
+export class LostMessageReport {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
   readonly #program: string;

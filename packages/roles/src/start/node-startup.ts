@@ -136,10 +136,10 @@ export async function startRegistration(
       beforeLeaving: async () => {
         await cluster?.backups.drain();
         await clockSteps?.close();
-        const isOrdered = context.stopSignal.reason?.kind === 'signal'; // a graceful shutdown, not a failure
+        const isGraceful = context.stopSignal.reason?.kind === 'signal'; // a graceful shutdown, not a failure
         await Promise.all([
           journal?.handOver(() => cluster?.departedMembers() ?? []),
-          isOrdered ? expected.leave(registration.record) : undefined,
+          isGraceful ? expected.leave(registration.record) : undefined,
         ]);
       },
     },

@@ -1,7 +1,7 @@
 // Compares the backlogs with trim and compaction, which compute what is needed with their own code.
 //
 // Invariants:
-//   - No claim lies below the lowest() of its backlog.
+//   - No portion lies below the lowest() of its backlog.
 //   - Neither a trim nor a compaction deletes a message that a backlog has only in the log.
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
@@ -56,7 +56,7 @@ export class ClaimOracle {
     for (const [offset] of deleted) records.delete(offset);
     for (const { shardIds, backlogs } of deleted.length > 0 ? brokers.map(({ admin }) => admin.backlogs()) : [])
       for (const backlog of backlogs)
-        for (const { shard, ranges, includes, copy } of backlog.owed({ kind: 'all' }).claims) {
+        for (const { shard, ranges, includes, copy } of backlog.owed({ kind: 'all' }).portions) {
           const lowest = backlog.lowest()[shard] ?? Number.POSITIVE_INFINITY;
           if (ranges.some(({ from }) => from < lowest))
             this.#violate(`${backlog.name} claims an offset below its lowest, ${lowest}`);

@@ -98,7 +98,7 @@ export {
   StreamMessage,
   StreamMessageList,
 } from './stored-messages.js';
-export { BrokerConfig, ConfigHistory, ConfigRevision, ConfigRevisionFile } from './stored-settings.js';
+export { BrokerConfig, ConfigHistory, ConfigRevision, ConfigRevisionFile } from './config-revisions.js';
 export { ApiToken, ApiTokenList, CreatedApiToken } from './tokens.js';
 export {
   LiveMessages,
