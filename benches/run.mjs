@@ -11,7 +11,7 @@ import { cpus, release, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
-import { buildWorkspace } from '../scripts/artefact.mjs';
+import { buildWorkspace } from '../scripts/distribution/artefact.mjs';
 import { root } from '../scripts/run.mjs';
 import { replaceBlock, withSummary } from './results-page.mjs';
 

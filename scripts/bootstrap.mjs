@@ -110,7 +110,7 @@ function runExample(name) {
   if (isOlderThanSources(join(root, 'dist/robustmq/package.json'))) {
     installAll();
     console.error('Building the robustmq package …');
-    run(process.execPath, [join(root, 'scripts/example-package.mjs')]);
+    run(process.execPath, [join(root, 'scripts/distribution/example-package.mjs')]);
   }
   // This links the package, and installs what else the example needs.
   const link = ['install', '--prefer-offline', '--no-package-lock', '--no-audit', '--no-fund', '--loglevel=error'];

@@ -15,13 +15,13 @@ import { copyFileSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { create } from 'tar';
-import { buildWorkspace, nativesOf, writeArtefact } from './artefact.mjs';
-import { RUNTIME_PLATFORMS, THIS_PLATFORM } from './bundled-runtime.mjs';
-import { writeDeb } from './debian.mjs';
-import { writeExecutable } from './executable.mjs';
-import { packLibraries } from './library-archives.mjs';
+import { buildWorkspace, nativesOf, writeArtefact } from './distribution/artefact.mjs';
+import { RUNTIME_PLATFORMS, THIS_PLATFORM } from './distribution/bundled-runtime.mjs';
+import { writeDeb } from './distribution/debian.mjs';
+import { writeExecutable } from './distribution/executable.mjs';
+import { packLibraries } from './distribution/library-archives.mjs';
 import { manifest, root, run } from './run.mjs';
-import { writeSelfContained } from './self-contained.mjs';
+import { writeSelfContained } from './distribution/self-contained.mjs';
 
 const { values: options } = parseArgs({
   options: {

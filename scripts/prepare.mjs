@@ -14,7 +14,7 @@ const isPacked =
 const place = fileURLToPath(new URL('../dist/package', import.meta.url));
 if (isPacked && !existsSync(`${place}/package.json`)) {
   // Imported lazily, because `npm start` does not install this module's dependencies.
-  const { buildContents, CONTENTS, writeArtefact } = await import('./artefact.mjs');
+  const { buildContents, CONTENTS, writeArtefact } = await import('./distribution/artefact.mjs');
   installDependencies([`--filter=${manifest.name}`, ...CONTENTS.map((name) => `--filter=${name}...`)]);
   env.GOGC ??= '400'; // tsc and esbuild are Go programs, and need less CPU time with fewer garbage collections
   buildContents();

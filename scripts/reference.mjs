@@ -13,13 +13,13 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
-import { apiReference } from './api-reference.mjs';
+import { apiReference } from './reference/api-reference.mjs';
 import { BUNDLED } from './bundling.mjs';
-import { commandsReference, earlierCommandsReference } from './commands-reference.mjs';
-import { metricsReference } from './metrics-reference.mjs';
+import { commandsReference, earlierCommandsReference } from './reference/commands-reference.mjs';
+import { metricsReference } from './reference/metrics-reference.mjs';
 import { nativeIn } from './native-addons.mjs';
-import { placeholder } from './placeholder.mjs';
-import { processErrors } from './process-errors.mjs';
+import { placeholder } from './reference/placeholder.mjs';
+import { processErrors } from './reference/process-errors.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 

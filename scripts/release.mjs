@@ -6,10 +6,10 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { RUNTIME_PLATFORMS, THIS_PLATFORM } from './bundled-runtime.mjs';
-import { canBuildDeb } from './debian.mjs';
+import { RUNTIME_PLATFORMS, THIS_PLATFORM } from './distribution/bundled-runtime.mjs';
+import { canBuildDeb } from './distribution/debian.mjs';
 import { manifest, root, run } from './run.mjs';
-import { applyChangesets, pendingChangesets, releaseNotes } from './versioning.mjs';
+import { applyChangesets, pendingChangesets, releaseNotes } from './distribution/versioning.mjs';
 
 const { values: options } = parseArgs({ options: { compression: { type: 'string', default: 'xz' } } });
 const dist = join(root, 'dist');
@@ -27,7 +27,7 @@ run(process.execPath, [join(root, 'scripts/package.mjs'), ...deb, ...selfContain
 // Each in a process of its own, which reads the new version.
 for (const platform of isLinux ? RUNTIME_PLATFORMS : []) {
   const call = `writeExecutable('dist', '${platform}')`;
-  run(process.execPath, ['--eval', `import('./scripts/executable.mjs').then((script) => script.${call})`]);
+  run(process.execPath, ['--eval', `import('./scripts/distribution/executable.mjs').then((script) => script.${call})`]);
 }
 const files = readdirSync(dist, { recursive: true })
   .filter((file) => file !== 'libraries')

@@ -49,7 +49,7 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
 (isPossible ? describe : describe.skip)('the Debian package', () => {
   beforeAll(async () => {
     packages = await mkdtemp(join(tmpdir(), 'robustmq-deb-'));
-    const build = `import { writeDeb } from '${repositoryRoot}/scripts/debian.mjs'; await writeDeb('${packages}', 'none');`;
+    const build = `import { writeDeb } from '${repositoryRoot}/scripts/distribution/debian.mjs'; await writeDeb('${packages}', 'none');`;
     await run(process.execPath, ['--input-type=module', '--eval', build]);
     deb = (await readdir(packages)).find((file) => file.endsWith('.deb')) ?? '';
     await cp(new URL('../src/systemctl.sh', import.meta.url), join(packages, 'systemctl.sh'));

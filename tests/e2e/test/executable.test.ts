@@ -27,7 +27,7 @@ const MESSAGES = Array.from({ length: 100 }, (_, index) => String(index));
     scratch = await mkdtemp(join(tmpdir(), 'robustmq-executable-'));
     const home = join(scratch, 'é 100% #1');
     await mkdir(home);
-    const build = `(await import('./scripts/executable.mjs')).writeExecutable('${home}', 'linux-${process.arch}')`;
+    const build = `(await import('./scripts/distribution/executable.mjs')).writeExecutable('${home}', 'linux-${process.arch}')`;
     await run(process.execPath, ['--input-type=module', '--eval', build], { cwd: repositoryRoot });
     launcher = join(home, (await readdir(home)).sort()[0] ?? '');
     await rm(`${launcher}.cdx.json`);

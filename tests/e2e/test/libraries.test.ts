@@ -15,7 +15,7 @@ beforeAll(async () => {
   directory = await fs.mkdtemp(path.join(os.tmpdir(), 'libraries-'));
   await fs.mkdir(path.join(directory, 'lib'));
   await fs.writeFile(path.join(directory, 'package.json'), '{ "type": "module" }');
-  const scripts = path.join(repositoryRoot, 'scripts/libraries.mjs');
+  const scripts = path.join(repositoryRoot, 'scripts/distribution/libraries.mjs');
   await run(`
     import { writeLibraries } from ${JSON.stringify(scripts)};
     await writeLibraries(${JSON.stringify(repositoryRoot)}, 'lib');`);

@@ -82,7 +82,7 @@ const open: Typed[] = [];
 beforeAll(async () => {
   scratch = await mkdtemp(join(tmpdir(), 'robustmq-manual-'));
   root = join(scratch, 'robustmq');
-  const write = `import { writeArtefact } from '${repositoryRoot}/scripts/artefact.mjs'; await writeArtefact('${root}');`;
+  const write = `import { writeArtefact } from '${repositoryRoot}/scripts/distribution/artefact.mjs'; await writeArtefact('${root}');`;
   await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', write]);
   await copyFile(join(repositoryRoot, 'README.md'), join(root, 'README.md')); // that of a clone
 

@@ -34,7 +34,7 @@ let project = '';
 beforeAll(async () => {
   scratch = await mkdtemp(join(tmpdir(), 'robustmq-platforms-'));
   project = join(scratch, 'project');
-  await callScript('artefact.mjs', `writeArtefact('${project}/node_modules/robustmq')`);
+  await callScript('distribution/artefact.mjs', `writeArtefact('${project}/node_modules/robustmq')`);
   await run('npm', ['rebuild', '--prefix', project]); // links the commands
   await build({
     entryPoints: [join(repositoryRoot, 'tests/e2e/platform-check.mjs')],
@@ -112,7 +112,7 @@ itIf(existsSync('/usr/bin/xz') && canCreateRoot(), 'xz, root and overlayfs')(
   async () => {
     const packages = join(scratch, 'packages');
     await mkdir(packages);
-    await callScript('self-contained.mjs', `writeSelfContained('${packages}', 'linux-${process.arch}', 0)`);
+    await callScript('distribution/self-contained.mjs', `writeSelfContained('${packages}', 'linux-${process.arch}', 0)`);
     await using root = await ThrowawayRoot.create(packages);
     await root.run('cp *.tar.xz /tmp && umount /proc && ! command -v node');
     const quickStart = commandsIn(repositoryRoot, 'docs/install.md').filter(

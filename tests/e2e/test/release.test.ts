@@ -16,7 +16,7 @@ const inRepository = (command: string, ...args: string[]) =>
   execFileSync(command, args, { cwd: repositoryRoot, encoding: 'utf8' });
 
 function runVersioning(name: 'applyChangesets' | 'releaseNotes', root: string) {
-  const program = `import { ${name} } from './scripts/versioning.mjs'; process.stdout.write(${name}(${JSON.stringify(root)}));`;
+  const program = `import { ${name} } from './scripts/distribution/versioning.mjs'; process.stdout.write(${name}(${JSON.stringify(root)}));`;
   return spawnSync(process.execPath, ['--input-type=module', '--eval', program], {
     cwd: repositoryRoot,
     encoding: 'utf8',

@@ -1,7 +1,7 @@
 // Adapts the pages to a package, which has no sources to build or test, and has the libraries as subpaths.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { manifest } from './run.mjs';
+import { manifest } from '../run.mjs';
 
 /** `platform` is undefined for the npm package. */
 export function adaptPages(folder, { platform, withNode }) {

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { basename, extname, join } from 'node:path';
 
-const source = readFileSync(new URL('../packages/stdx/src/internal.ts', import.meta.url), 'utf8');
+const source = readFileSync(new URL('../../packages/stdx/src/internal.ts', import.meta.url), 'utf8');
 const MERGED = new Set([...source.matchAll(/from '\.\/(.+)\.js'/g)].map(([, name]) => name));
 
 export const mergedStdx = {

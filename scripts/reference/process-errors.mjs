@@ -44,7 +44,7 @@ export function processErrors(errors) {
     (code) => !(code in errors && code in TODO),
   );
   if (differing.length > 0)
-    throw new RangeError(`scripts/process-errors.mjs does not match the catalogue: ${differing}`);
+    throw new RangeError(`scripts/reference/process-errors.mjs does not match the catalogue: ${differing}`);
   const rows = Object.entries(errors).map(
     ([code, { when, exitCode }]) => `| \`${code}\` | ${when} | ${TODO[code]} | ${EXIT_CODES[code] ?? exitCode} |`,
   );

@@ -6,13 +6,13 @@ import { createRequire } from 'node:module';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { build } from 'esbuild';
-import { BUNDLED } from './bundling.mjs';
-import { root, run } from './run.mjs';
-import { packagesIn } from './third-party.mjs';
+import { BUNDLED } from '../bundling.mjs';
+import { root, run } from '../run.mjs';
+import { packagesIn } from '../third-party.mjs';
 
 export const THIS_PLATFORM = `${process.platform}-${process.arch}`;
 /** The version of the bundled Node, and the SHA-256 of `bin/node` by platform. */
-const NODE = JSON.parse(readFileSync(new URL('bundled-node.json', import.meta.url), 'utf8'));
+const NODE = JSON.parse(readFileSync(new URL('../bundled-node.json', import.meta.url), 'utf8'));
 export const RUNTIME_PLATFORMS = Object.keys(NODE.sha256);
 /** Users of the other packages install these with npm. */
 const CLIENTS = ['@aws-sdk/client-s3', 'ioredis', 'pg'];

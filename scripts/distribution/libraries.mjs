@@ -2,7 +2,7 @@
 // `mqtt-broker/testing`, has an ES module in lib/packages, a CommonJS file in lib/commonjs, and its types in lib/types.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
-import { BUNDLED } from './bundling.mjs';
+import { BUNDLED } from '../bundling.mjs';
 import { ForeignTypes } from './foreign-types.mjs';
 import { markAsCommonJs, writeBundles } from './library-bundles.mjs';
 

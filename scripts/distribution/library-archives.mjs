@@ -10,8 +10,8 @@ import { create, extract } from 'tar';
 import { completeManual } from './archive-links.mjs';
 import { PACKAGES, reachableTypes } from './libraries.mjs';
 import { write, writeBundles } from './library-bundles.mjs';
-import { invocation } from './run.mjs';
-import { packagesIn, writeThirdParty } from './third-party.mjs';
+import { invocation } from '../run.mjs';
+import { packagesIn, writeThirdParty } from '../third-party.mjs';
 
 /** Large packages of which little is used, and whose objects never reach an application. */
 const INLINED = ['@bufbuild/protobuf', '@noble/hashes', 'lru-cache', 'ws'];

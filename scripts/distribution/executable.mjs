@@ -15,9 +15,9 @@ import { build } from 'esbuild';
 import { inject } from 'postject';
 import { writePrograms } from './artefact.mjs';
 import { addRuntime, findNode, THIS_PLATFORM } from './bundled-runtime.mjs';
-import { BUILT_IN_OPTION, VALUES } from './launcher-values.mjs';
-import { manifest, root, run } from './run.mjs';
-import { writeThirdParty } from './third-party.mjs';
+import { BUILT_IN_OPTION, VALUES } from '../launcher-values.mjs';
+import { manifest, root, run } from '../run.mjs';
+import { writeThirdParty } from '../third-party.mjs';
 
 const SERVERS = ['robust-server', 'meta-only', 'broker-only'];
 
