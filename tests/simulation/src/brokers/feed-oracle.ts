@@ -45,9 +45,9 @@ function check(id: ShardId, omitted: readonly StoredRecord[], oracle: FeedOracle
   const messages = omitted.map((record) => ({ offset: record.offset, message: decodeRecord(record).message }));
   for (const backlog of found.backlogs) {
     if (backlog.kind === 'replay' && streamsChange) continue;
-    const { claims, later } = backlog.owed({ kind: 'all' });
+    const { portions, later } = backlog.owed({ kind: 'all' });
     // A delegate dispatches this shard of the group.
-    if (backlog.kind !== 'session' && claims.some((one) => one.shard === shard && one.copy === 'consumer')) continue;
+    if (backlog.kind !== 'session' && portions.some((one) => one.shard === shard && one.copy === 'consumer')) continue;
     const needed = messages.find(({ message, offset }) => message && later?.includes?.(message, { shard, offset }));
     if (needed) violate(`a feed omits offset ${needed.offset} of ${id}, which ${backlog.name} needs`);
   }
