@@ -20,8 +20,8 @@ import { RUNTIME_PLATFORMS, THIS_PLATFORM } from './distribution/bundled-runtime
 import { writeDeb } from './distribution/debian.mjs';
 import { writeExecutable } from './distribution/executable.mjs';
 import { packLibraries } from './distribution/library-archives.mjs';
-import { manifest, root, run } from './run.mjs';
 import { writeSelfContained } from './distribution/self-contained.mjs';
+import { manifest, root, run } from './run.mjs';
 
 const { values: options } = parseArgs({
   options: {

@@ -13,11 +13,11 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
-import { apiReference } from './reference/api-reference.mjs';
 import { BUNDLED } from './bundling.mjs';
+import { nativeIn } from './native-addons.mjs';
+import { apiReference } from './reference/api-reference.mjs';
 import { commandsReference, earlierCommandsReference } from './reference/commands-reference.mjs';
 import { metricsReference } from './reference/metrics-reference.mjs';
-import { nativeIn } from './native-addons.mjs';
 import { placeholder } from './reference/placeholder.mjs';
 import { processErrors } from './reference/process-errors.mjs';
 

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { RUNTIME_PLATFORMS, THIS_PLATFORM } from './distribution/bundled-runtime.mjs';
 import { canBuildDeb } from './distribution/debian.mjs';
-import { manifest, root, run } from './run.mjs';
 import { applyChangesets, pendingChangesets, releaseNotes } from './distribution/versioning.mjs';
+import { manifest, root, run } from './run.mjs';
 
 const { values: options } = parseArgs({ options: { compression: { type: 'string', default: 'xz' } } });
 const dist = join(root, 'dist');

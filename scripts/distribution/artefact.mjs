@@ -11,13 +11,13 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { manifest, root, run } from '../run.mjs';
+import { packagesIn, writeThirdParty } from '../third-party.mjs';
 import { completeManual } from './archive-links.mjs';
 import { addRuntime } from './bundled-runtime.mjs';
 import { PACKAGES, writeLibraries } from './libraries.mjs';
 import { addExamples } from './packaged-examples.mjs';
 import { adaptPages } from './packaged-readme.mjs';
-import { manifest, root, run } from '../run.mjs';
-import { packagesIn, writeThirdParty } from '../third-party.mjs';
 
 const SERVER = join(root, 'apps/robust-server');
 /** The commands, each with its bundle in lib/. */

@@ -16,9 +16,9 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
+import { manifest, root } from '../run.mjs';
 import { writeArtefact } from './artefact.mjs';
 import { THIS_PLATFORM as PLATFORM } from './bundled-runtime.mjs';
-import { manifest, root } from '../run.mjs';
 
 const SOURCE = join(root, 'packaging/debian');
 const ARCHITECTURES = { 'linux-x64': 'amd64', 'linux-arm64': 'arm64' };

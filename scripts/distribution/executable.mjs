@@ -13,11 +13,11 @@ import {
 import { join, resolve } from 'node:path';
 import { build } from 'esbuild';
 import { inject } from 'postject';
-import { writePrograms } from './artefact.mjs';
-import { addRuntime, findNode, THIS_PLATFORM } from './bundled-runtime.mjs';
 import { BUILT_IN_OPTION, VALUES } from '../launcher-values.mjs';
 import { manifest, root, run } from '../run.mjs';
 import { writeThirdParty } from '../third-party.mjs';
+import { writePrograms } from './artefact.mjs';
+import { addRuntime, findNode, THIS_PLATFORM } from './bundled-runtime.mjs';
 
 const SERVERS = ['robust-server', 'meta-only', 'broker-only'];
 

@@ -7,11 +7,11 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { create, extract } from 'tar';
+import { invocation } from '../run.mjs';
+import { packagesIn, writeThirdParty } from '../third-party.mjs';
 import { completeManual } from './archive-links.mjs';
 import { PACKAGES, reachableTypes } from './libraries.mjs';
 import { write, writeBundles } from './library-bundles.mjs';
-import { invocation } from '../run.mjs';
-import { packagesIn, writeThirdParty } from '../third-party.mjs';
 
 /** Large packages of which little is used, and whose objects never reach an application. */
 const INLINED = ['@bufbuild/protobuf', '@noble/hashes', 'lru-cache', 'ws'];

@@ -6,8 +6,8 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative, sep } from 'node:path';
 import { build, transform } from 'esbuild';
 import { BUNDLED, builtinWrapper } from '../bundling.mjs';
-import { mergedStdx } from './merged-stdx.mjs';
 import { ADDON_LOADER, nativeIn, referenceForTracers } from '../native-addons.mjs';
+import { mergedStdx } from './merged-stdx.mjs';
 
 /** webpack replaces a call of an imported createRequire(), and esbuild leaves import.meta empty in CommonJS output. */
 const MODULE_PRELUDE = `const __url = process.getBuiltinModule('node:url');

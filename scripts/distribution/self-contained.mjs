@@ -3,8 +3,8 @@ import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { create } from 'tar';
-import { writeArtefact } from './artefact.mjs';
 import { manifest, run } from '../run.mjs';
+import { writeArtefact } from './artefact.mjs';
 
 /** Writes the archive and its SBOM to `out`, and returns the archive's path. `preset` is xz's compression level. */
 export async function writeSelfContained(out, platform, preset = 9) {

@@ -160,7 +160,8 @@ const EXPLAINED = {
 export function metricsReference(modules) {
   const metrics = registeredBy(modules).sort((a, b) => (a.name < b.name ? -1 : 1));
   const unknown = Object.keys(EXPLAINED).filter((name) => !metrics.some((metric) => metric.name === name));
-  if (unknown.length > 0) throw new RangeError(`scripts/reference/metrics-reference.mjs describes unknown metrics: ${unknown}`);
+  if (unknown.length > 0)
+    throw new RangeError(`scripts/reference/metrics-reference.mjs describes unknown metrics: ${unknown}`);
   return SECTIONS.map((section) => {
     const rows = metrics
       .filter(({ name }) => sectionOf(name) === section)

@@ -93,7 +93,8 @@ export async function startJournalNode(
         { peers, secret, tls, credentials: options.credentials, bind },
         { disk, clock, logger, ...server, ...(signal && { signal }) },
       );
-  const [meta, rpc] = [deps.meta ?? own?.client, overrides.rpc ?? own?.rpc];
+  const meta = deps.meta ?? own?.client;
+  const rpc = overrides.rpc ?? own?.rpc;
   assert(meta && rpc, 'a node has a metadata client and a gRPC server');
 
   const transport = new GrpcReplicaTransport(

@@ -51,7 +51,8 @@ function readAccess(listeners: readonly Candidate[], conversion: Conversion): Li
   });
   const usersOf = ({ usesIdentity, policy }: Candidate): readonly User[] | undefined => {
     if (usesIdentity) return undefined;
-    const [listed, plugin] = [passwordsIn(policy.passwordFile), dynamicIn(policy.dynamicSecurity)];
+    const listed = passwordsIn(policy.passwordFile);
+    const plugin = dynamicIn(policy.dynamicSecurity);
     if (plugin === undefined) return listed;
     // Mosquitto consults the dynamic security plugin first. So a client of the plugin, even a disabled one, overrides a
     // user of the same name in the password file.
@@ -91,7 +92,8 @@ function convertLogins(all: readonly ListenerAccess[], conversion: Conversion): 
   }
   return all.map(({ listener }, index) => {
     const { proof, usesIdentity } = listener;
-    const [own, lines] = [anonymousOf(listener), passwords[index]];
+    const own = anonymousOf(listener);
+    const lines = passwords[index];
     reportAnonymous(listener, Boolean(lines?.length), conversion);
     // While `mqtt.auth` has no users, it ignores user names. A listener's own file refuses them, even if it is empty.
     const hasOwnFile = lines !== undefined && (shared ? lines.join('') !== shared.join('') : own !== 'nowhere');

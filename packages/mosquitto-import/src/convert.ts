@@ -69,10 +69,8 @@ function convertLimits({ options }: MosquittoConf, { settings, report }: Convers
   if (limit('max_keepalive', Infinity) !== undefined)
     report.add('differs', 'max_keepalive applies only to MQTT 5 clients', options.get('max_keepalive'));
   settings.set('mqtt.limits.max_connections', limit('global_max_connections', 10_000_000));
-  const [packet = Infinity, payload = Infinity] = [
-    limit('max_packet_size', Infinity),
-    limit('message_size_limit', Infinity),
-  ];
+  const packet = limit('max_packet_size', Infinity) ?? Infinity;
+  const payload = limit('message_size_limit', Infinity) ?? Infinity;
   const bytes = Math.max(KiB, Math.min(packet, payload + KiB));
   const used = Math.min(bytes, 64 * MiB); // the default; larger messages cannot be stored
   if (bytes !== Infinity) settings.set('mqtt.limits.max_packet_bytes', used);
@@ -80,7 +78,8 @@ function convertLimits({ options }: MosquittoConf, { settings, report }: Convers
   if (used !== packet) report.add('differs', `a packet, with its topic and properties, can have ${used} bytes`, line);
 }
 
-const [HOUR, DAY] = [3600, 86_400];
+const HOUR = 3600;
+const DAY = 86_400;
 const SECONDS: Readonly<Record<string, number>> = { s: 1, h: HOUR, d: DAY, w: 7 * DAY, m: 30 * DAY, y: 365 * DAY };
 
 function convertExpiry(line: MosquittoLine | undefined, { settings, report }: Conversion): void {

@@ -265,10 +265,12 @@ function subscribeEntries(roles: readonly Checks[], defaults: readonly Entry[], 
  */
 function restrict(entry: Entry, scope: Entry): Entry[] {
   if (entry.topic.startsWith('$') !== scope.topic.startsWith('$')) return [];
-  const [own, other] = [entry.topic.split('/'), scope.topic.split('/')];
+  const own = entry.topic.split('/');
+  const other = scope.topic.split('/');
   const levels: string[] = [];
   for (let index = 0; index < Math.max(own.length, other.length); index++) {
-    const [a, b] = [own[index], other[index]];
+    const a = own[index];
+    const b = other[index];
     if (a === '#' || b === '#')
       return [{ ...entry, topic: [...levels, ...(a === '#' ? other : own).slice(index)].join('/') }];
     if (a === undefined || b === undefined) return [];

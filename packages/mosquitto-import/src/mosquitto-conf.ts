@@ -113,7 +113,8 @@ class ConfParser {
 
   finish(): MosquittoConf {
     const { options, plugins } = this.#default;
-    const [port, address] = [options.get('port'), options.get('bind_address')];
+    const port = options.get('port');
+    const address = options.get('bind_address');
     const line = port ?? address;
     if (line !== undefined || this.#listeners.length === 0) {
       const host = line === undefined ? 'localhost' : wordOf(address);

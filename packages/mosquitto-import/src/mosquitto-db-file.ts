@@ -35,7 +35,8 @@ export function openFile(path: string): ByteSource & Disposable {
   if (!attempt(() => statSync(path)).isFile()) throw unusable(path, 'is not a regular file');
   const fd = attempt(() => openSync(path, 'r'));
   const { size } = fstatSync(fd);
-  let [start, block] = [0, Buffer.alloc(0)];
+  let start = 0;
+  let block = Buffer.alloc(0);
   const read = (position: number, length: number): Buffer => {
     if (position < start || position + length > start + block.length) {
       // Align the block instead of starting it at `position`, so that the cache also works when the file is read
@@ -188,7 +189,8 @@ export class MosquittoDbFile {
     const idBytes = fixed.readUInt16BE(10);
     if (decodeText(this.#slice(chunk, 16, idBytes)) !== clientId)
       throw this.damaged(chunk, 'a queued message does not follow its session');
-    const [packetId, qos] = [fixed.readUInt16BE(8), this.#qos(chunk, fixed[12])];
+    const packetId = fixed.readUInt16BE(8);
+    const qos = this.#qos(chunk, fixed[12]);
     const [state = 0, flags = 0, direction] = fixed.subarray(13);
     const known = direction === 0 ? 'inbound' : OUTBOUND_STAGES[state];
     const stage = known === 'sent' && qos === 0 ? 'queued' : known;
@@ -205,7 +207,9 @@ export class MosquittoDbFile {
   /** After 12 fixed bytes: client id, filter. The options have the bit positions of SUBSCRIBE. */
   subscription(chunk: Chunk): { readonly clientId: string; readonly subscription: SourceSubscription } {
     const fixed = this.#fixed(chunk, 12);
-    const [identifier, idBytes, filterBytes] = [fixed.readUInt32BE(0), fixed.readUInt16BE(4), fixed.readUInt16BE(6)];
+    const identifier = fixed.readUInt32BE(0);
+    const idBytes = fixed.readUInt16BE(4);
+    const filterBytes = fixed.readUInt16BE(6);
     const options = fixed.readUInt8(9);
     const retainHandling = ([0, 1, 2] as const)[(options >> 4) & 3];
     if (12 + idBytes + filterBytes !== chunk.length || identifier > IDENTIFIER_MAX || retainHandling === undefined)

@@ -42,8 +42,12 @@ export class MosquittoSource implements ImportSource {
         if (chunk.type === ChunkType.message) yield chunk;
         else return;
     };
-    let [count, rest] = [0, file.start];
-    for (const { end } of messageChunks()) [count, rest] = [count + 1, end];
+    let count = 0;
+    let rest = file.start;
+    for (const { end } of messageChunks()) {
+      count = count + 1;
+      rest = end;
+    }
     if (count > MESSAGES_MAX) throw tooLarge(bytes.path, `${MESSAGES_MAX} messages`);
     this.messageCount = count;
     this.#ids = new BigUint64Array(count);
@@ -88,7 +92,8 @@ export class MosquittoSource implements ImportSource {
     const file = this.#file;
     const isReferenced = new Uint8Array(this.messageCount);
     let current: string | undefined;
-    let [objects, queued] = [0, 0];
+    let objects = 0;
+    let queued = 0;
     for (const chunk of file.chunks(from)) {
       const { type } = chunk;
       const hasMessage = type === ChunkType.delivery || type === ChunkType.retained;
@@ -99,7 +104,8 @@ export class MosquittoSource implements ImportSource {
         if (++queued > OBJECTS_MAX) throw tooLarge(path, `${OBJECTS_MAX} queued messages for one session`);
         continue;
       }
-      [current, queued] = [undefined, 0];
+      current = undefined;
+      queued = 0;
       if (++objects > OBJECTS_MAX) throw tooLarge(path, `${OBJECTS_MAX} sessions, subscriptions and retained messages`);
       if (type === ChunkType.session) {
         const session = file.session(chunk, nowMs);
@@ -118,7 +124,8 @@ export class MosquittoSource implements ImportSource {
 
   #numberOf(id: bigint): number | undefined {
     if (this.#ids[this.#lastFound + 1] === id) return ++this.#lastFound; // queues are mostly consecutive
-    let [low, high] = [0, this.#ids.length];
+    let low = 0;
+    let high = this.#ids.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((this.#ids[middle] ?? 0n) < id) low = middle + 1;

@@ -10,10 +10,12 @@ import { isAmong, isClusterSetting, rowOf } from './config/setting-owners.js';
 import type { SettingRow } from './config/setting-table.js';
 
 function changed(before: Config, after: Config): Setting[] {
-  return settingsIn(before, after)
-    // Skip the earlier lists, whose entries also appear as tables.
-    .filter((setting) => existsInForm(setting, 'current'))
-    .filter(({ path }) => !isDeepStrictEqual(valueAt(before, path), valueAt(after, path)));
+  return (
+    settingsIn(before, after)
+      // Skip the earlier lists, whose entries also appear as tables.
+      .filter((setting) => existsInForm(setting, 'current'))
+      .filter(({ path }) => !isDeepStrictEqual(valueAt(before, path), valueAt(after, path)))
+  );
 }
 
 /** Returns the dotted keys of the settings that differ, in schema order. */
@@ -50,7 +52,8 @@ function changeOf(key: string, setting: Setting, before: LoadedConfig, after: Lo
   const [old, next] = [before, after].map(({ config }) => valueAt(config, setting.path));
   if (Array.isArray(old) && Array.isArray(next) && !key.endsWith('url')) {
     const only = (items: unknown[], others: Set<unknown>) => items.filter((item) => !others.has(item));
-    const [removed, added] = [only(old, new Set(next)), only(next, new Set(old))];
+    const removed = only(old, new Set(next));
+    const added = only(next, new Set(old));
     if (removed.length === 0 && added.length > 0) return { type: 'added', key, after: printToml(added) };
     if (added.length === 0 && removed.length > 0) return { type: 'removed', key, before: printToml(removed) };
     if (added.length > 0) return { type: 'changed', key, before: printToml(removed), after: printToml(added) };
@@ -83,7 +86,8 @@ export function classifyChanges(
   secrets: readonly string[] = [],
 ): ClassifiedChange[] {
   return changed(before, after).map(({ path }) => {
-    const [row, table] = [rowOf(path), path.slice(0, -1)];
+    const row = rowOf(path);
+    const table = path.slice(0, -1);
     assert(row !== undefined, 'every setting has a row', path);
     // The parent of a setting is a table.
     const tableOf = (config: Config) => valueAt(config, table) as ValueChange['tableBefore'];

@@ -32,7 +32,8 @@ export function recordedSettings(config: Config): Map<string, unknown> {
 function changedFromDefaults(config: Config, isIncluded: (key: string) => boolean): Map<string, unknown> {
   const changed = new Map<string, unknown>();
   for (const setting of settingsIn(config)) {
-    const [key, value] = [setting.path.join('.'), valueAt(config, setting.path)];
+    const key = setting.path.join('.');
+    const value = valueAt(config, setting.path);
     if (!isIncluded(key) || !existsInForm(setting, 'current')) continue;
     if (value !== undefined && !isDeepStrictEqual(value, setting.default))
       changed.set(settingKey(key, 'current'), value);

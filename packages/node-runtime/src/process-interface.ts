@@ -53,7 +53,8 @@ const outputStreams = () => [process.stdout, process.stderr] as const;
 
 function hasMergedOutput(): boolean {
   try {
-    const [out, error] = [fstatSync(1), fstatSync(2)];
+    const out = fstatSync(1);
+    const error = fstatSync(2);
     return out.ino !== 0 && out.ino === error.ino && out.dev === error.dev;
   } catch {
     return false; // one of them is closed

@@ -86,7 +86,8 @@ export class ClockSteps {
   /** Compares the clocks, and records a step if there was one. */
   check(): void {
     const sources = this.#sources;
-    const [nowMs, wallMs] = [sources.now(), this.#wallTime()];
+    const nowMs = sources.now();
+    const wallMs = this.#wallTime();
     if (sources.now() - nowMs > STEP_MS_MIN / 2) return; // the process was frozen between the two readings
     const withinMs = Math.ceil(nowMs - this.#last.nowMs);
     const jumpMs = wallMs - this.#last.wallMs - withinMs;
@@ -105,7 +106,8 @@ export class ClockSteps {
   /** Watches a clock that substitutes a later time while this one is not set. The difference counts as a step. */
   follow(substitute: { wallTime(): number }): void {
     this.check();
-    const [nowMs, wallMs] = [this.#sources.now(), substitute.wallTime()];
+    const nowMs = this.#sources.now();
+    const wallMs = substitute.wallTime();
     const byMs = wallMs - this.#last.wallMs;
     this.#wallTime = () => substitute.wallTime();
     this.#last = { nowMs, wallMs };

@@ -26,8 +26,11 @@ export function parseStreamEntry(
     const [name] = tokens.word(/^([^ ]+)/) ?? [];
     const options = tokens.options(/^(keep|bytes|store)=(\S+)/);
     if (name === undefined || /^(keep|bytes|store)=/.test(tokens.rest)) return STREAM_FORMAT;
-    const [keep, bytes, store] = [options.get('keep'), options.get('bytes'), options.get('store')];
-    const [retentionMs, retentionBytes] = [parseDuration(keep ?? '0s'), parseByteSize(bytes ?? '0')];
+    const keep = options.get('keep');
+    const bytes = options.get('bytes');
+    const store = options.get('store');
+    const retentionMs = parseDuration(keep ?? '0s');
+    const retentionBytes = parseByteSize(bytes ?? '0');
     if (retentionMs === undefined || retentionBytes === undefined)
       return (
         durationAmbiguity(keep ?? '') ??

@@ -30,11 +30,15 @@ export const DURATION = new RegExp(`^(?:(${AMOUNT})(ms|s|m|h|d)|(?:${AMOUNT} ?(?
  * text. The units must descend, because `1m15d` probably starts with a month.
  */
 export function parseDuration(text: string): number | undefined {
-  let [totalMs, previousMs, length] = [0, Number.POSITIVE_INFINITY, 0];
+  let totalMs = 0;
+  let previousMs = Number.POSITIVE_INFINITY;
+  let length = 0;
   for (const [part, amount, unit = ''] of text.matchAll(PART)) {
     const unitMs = UNITS.find(([names]) => names.test(unit))?.[1];
     if (unitMs === undefined || unitMs >= previousMs) return undefined;
-    [totalMs, previousMs, length] = [totalMs + Number(amount) * unitMs, unitMs, length + part.length];
+    totalMs = totalMs + Number(amount) * unitMs;
+    previousMs = unitMs;
+    length = length + part.length;
   }
   return length > 0 && length === text.length ? totalMs : undefined;
 }

@@ -71,7 +71,8 @@ function datesOf(fields: {
   readonly until: DerValue | undefined;
 }) {
   const { subject, from, until } = fields;
-  const [fromMs, untilMs] = [timeOf(from), until && timeOf(until)];
+  const fromMs = timeOf(from);
+  const untilMs = until && timeOf(until);
   if (fromMs === undefined || (until !== undefined && untilMs === undefined)) return undefined;
   return { name: lastNameIn(subject.content), ofWhom: subject.content.toString('hex'), fromMs, untilMs };
 }

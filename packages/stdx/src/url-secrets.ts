@@ -16,7 +16,8 @@ const maskParameters = (text: string): string => text.replace(SECRET_PARAMETER, 
 export function maskUrl(given: string): string {
   const url = maskToken(given);
   const start = /^\s*[a-z][\w+.-]*:\/+/i.exec(url)?.[0].length ?? 0;
-  const [colon, at] = [url.indexOf(':', start), url.lastIndexOf('@')];
+  const colon = url.indexOf(':', start);
+  const at = url.lastIndexOf('@');
   return maskParameters(colon >= 0 && colon < at ? `${url.slice(0, colon)}:${MASK}${url.slice(at)}` : url);
 }
 

@@ -54,7 +54,8 @@ export class PendingFrames {
       bytes += more;
       count++;
     }
-    const [first, last] = [this.#frames[0], this.#frames[count - 1]];
+    const first = this.#frames[0];
+    const last = this.#frames[count - 1];
     assert(first && last?.sequence === first.sequence + count - 1, 'the sequences of a group are consecutive');
     if (count < this.#frames.length) return { frames: this.#frames.splice(0, count), bytes };
     const frames = this.#frames;

@@ -112,7 +112,10 @@ itIf(existsSync('/usr/bin/xz') && canCreateRoot(), 'xz, root and overlayfs')(
   async () => {
     const packages = join(scratch, 'packages');
     await mkdir(packages);
-    await callScript('distribution/self-contained.mjs', `writeSelfContained('${packages}', 'linux-${process.arch}', 0)`);
+    await callScript(
+      'distribution/self-contained.mjs',
+      `writeSelfContained('${packages}', 'linux-${process.arch}', 0)`,
+    );
     await using root = await ThrowawayRoot.create(packages);
     await root.run('cp *.tar.xz /tmp && umount /proc && ! command -v node');
     const quickStart = commandsIn(repositoryRoot, 'docs/install.md').filter(

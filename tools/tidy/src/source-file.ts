@@ -62,7 +62,8 @@ export class SourceFile {
   /** Returns the line of a syntax tree position. swc counts bytes from 1. */
   lineAt(position: number): number {
     this.#lineEnds ??= lineEndsOf(this.#bytes);
-    let [low, high] = [0, this.#lineEnds.length];
+    let low = 0;
+    let high = this.#lineEnds.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((this.#lineEnds[middle] ?? 0) < position - 1) low = middle + 1;
@@ -135,6 +136,7 @@ export function dottedName(node: unknown): string | undefined {
   if (typeof node !== 'object' || node === null || !isNode(node)) return undefined;
   if (node.type === 'Identifier') return String(node['value']);
   if (node.type !== 'MemberExpression') return undefined;
-  const [object, property] = [dottedName(node['object']), dottedName(node['property'])];
+  const object = dottedName(node['object']);
+  const property = dottedName(node['property']);
   return object !== undefined && property !== undefined ? `${object}.${property}` : undefined;
 }

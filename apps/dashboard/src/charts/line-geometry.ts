@@ -40,7 +40,8 @@ const PAUSE = { ms: 30_000, times: 8 } as const;
 /** Splits the points at each pause, because a line across it would suggest values that were never sent. */
 export function runsOf<Point extends { readonly timeMs: number }>(points: readonly Point[]): Point[][] {
   const gapBefore = (index: number): number => {
-    const [before, point] = [points[index - 1], points[index]];
+    const before = points[index - 1];
+    const point = points[index];
     return before && point ? point.timeMs - before.timeMs : 0;
   };
   const runs: Point[][] = [];

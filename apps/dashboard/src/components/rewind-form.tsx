@@ -15,7 +15,8 @@ export function RewindForm({ id }: { id: string }): JSX.Element {
   const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
   const preview = async (form: FormData): Promise<undefined> => {
     setShown(undefined);
-    const [from, stream] = [fieldValue(form, 'from') ?? '', fieldValue(form, 'stream')];
+    const from = fieldValue(form, 'from') ?? '';
+    const stream = fieldValue(form, 'stream');
     setShown({ ...(await dryRun<Rewind>('POST', PATH, { clientId: id, timeZone, from, stream })), stream });
   };
   const rewind = async (from: string, stream: string | undefined): Promise<string> => {

@@ -25,9 +25,12 @@ export function Bans(): JSX.Element {
   // A ban that deletes messages is added by a second submit.
   const [asked, setAsked] = useState<{ readonly target: string; readonly preview: Preview }>();
   const add = async (form: FormData): Promise<string | undefined> => {
-    const [kind, value, reason] = [form.get('kind'), fieldValue(form, 'value'), fieldValue(form, 'reason')];
+    const kind = form.get('kind');
+    const value = fieldValue(form, 'value');
+    const reason = fieldValue(form, 'reason');
     const durationSeconds = Number(form.get('duration')) || undefined;
-    const [ban, target] = [{ kind, value, reason, durationSeconds }, `${kind} ${value}`];
+    const ban = { kind, value, reason, durationSeconds };
+    const target = `${kind} ${value}`;
     const preview = asked?.target === target ? undefined : await dryRun('POST', '/bans', ban);
     if (preview && deletesData(preview)) return void setAsked({ target, preview });
     setAsked(undefined);

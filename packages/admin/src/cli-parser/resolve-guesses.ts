@@ -99,7 +99,8 @@ function withOwnFlags({ guesses }: KnownCommands, command: KnownCommand, argv: r
   const { tokens, literals } = tokenize(argv, { ...kinds, ...command.flags });
   const ownOf = ({ flag }: Token) => others.find(([other]) => other === flag)?.[1];
   const textOf = (token: Token): readonly string[] => {
-    const [own, [flag = '', ...value]] = [ownOf(token), token.typed];
+    const own = ownOf(token);
+    const [flag = '', ...value] = token.typed;
     return own === undefined || own.startsWith('<') ? token.typed : [flag.replace(/^[^=]+/, `--${own}`), ...value];
   };
   const renamed = tokens.flatMap(textOf);

@@ -118,7 +118,8 @@ function unknownFlag(
   const { flags } = command;
   const { flag, value } = tokenize(argv, flags).tokens.find((one) => one.flag && !knownFlag(flags, one.flag)) ?? {};
   if (flag === undefined) return undefined;
-  const [name, typed] = [nameOf(command), `${flag.length === 1 ? '-' : '--'}${flag}`];
+  const name = nameOf(command);
+  const typed = `${flag.length === 1 ? '-' : '--'}${flag}`;
   const problem = `"${name}" has no flag ${typed}`;
   const advice = adviceFor(program, `${name} ${typed}`, given);
   if (advice !== undefined) return `${problem}; ${advice}`;
@@ -153,7 +154,8 @@ function wrongArgumentCount(
   command: KnownCommand,
   given: readonly string[],
 ): string | undefined {
-  const [whole, name] = [command.typed, nameOf(command)];
+  const whole = command.typed;
+  const name = nameOf(command);
   const needed = whole.match(/<[^>]+>/g) ?? [];
   const optional = whole.match(/\[[^\]]+\]/g) ?? [];
   const missing = needed.slice(given.length);

@@ -124,12 +124,14 @@ async function remove(
   const isJournalNode = step.replicasLeftToMove !== undefined;
   if (isJournalNode)
     print('if too few nodes remain for all replicas, start the replacement node now, or use `nodes delete`');
-  let [least, sinceMs] = [Number.POSITIVE_INFINITY, clock.now()];
+  let least = Number.POSITIVE_INFINITY;
+  let sinceMs = clock.now();
   while (!step.done) {
     const { replicasLeftToMove: count = 0 } = step;
     if (count < least) {
       print(asLine(step.message));
-      [least, sinceMs] = [count, clock.now()];
+      least = count;
+      sinceMs = clock.now();
     }
     if (clock.now() - sinceMs > STUCK_MS)
       throw new RuntimeError(

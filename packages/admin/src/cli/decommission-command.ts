@@ -23,7 +23,8 @@ export async function decommission(
   let step = await onceOffline(request.nodeId, () => client.call(decommissionNode, request), { print, clock });
   // A line that recurs is no progress, as when a service manager keeps restarting a node of version 0.4.
   const printed = new Set<string>();
-  let [line, progressMs] = [asLine(step.message), clock.now()];
+  let line = asLine(step.message);
+  let progressMs = clock.now();
   while (!step.done) {
     if (!printed.has(line)) {
       print(line);

@@ -34,10 +34,8 @@ export function loadWithIdentity(load: (flags: ConfigFlags) => LoadedConfig, fla
  * configured settings apply.
  */
 export function identityOf(path: string): Identity | undefined {
-  const [one, other] = [
-    readIdentity(join(path, 'identity.json'), 'node_id', 'cluster_name'),
-    readIdentity(join(path, 'meta', 'meta.json'), 'node', 'cluster'),
-  ];
+  const one = readIdentity(join(path, 'identity.json'), 'node_id', 'cluster_name');
+  const other = readIdentity(join(path, 'meta', 'meta.json'), 'node', 'cluster');
   if (one === undefined || other === undefined) return one ?? other;
   return one.node_id === other.node_id && one.cluster_name === other.cluster_name ? one : undefined;
 }

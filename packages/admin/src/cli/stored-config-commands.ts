@@ -34,7 +34,8 @@ async function change(operation: object, input: object, flags: ChangeFlags, cont
       "an API token can only read the configuration. Run this command on a node, without --url: it needs the cluster's secret",
     );
   // The three operations differ only in their input.
-  const [call, given] = [operation as Change, input as z.input<Change['input']>];
+  const call = operation as Change;
+  const given = input as z.input<Change['input']>;
   const preview = await client.preview(call, given);
   if (flags.dryRun) return report(preview);
   print(preview.message);

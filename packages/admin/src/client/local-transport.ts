@@ -38,7 +38,8 @@ export function localTransport(options: LocalOptions): Transport {
   const hasHttp = loaded.config.http.bind !== 'off';
   let ask: Promise<Ask> | undefined;
   // A command that polls stays with its first choice, and so ends when its node stops.
-  let [hasResponded, isBypassed] = [false, false];
+  let hasResponded = false;
+  let isBypassed = false;
   const askNode: Ask = async (request, timeoutMs) => {
     ask ??= connect(loaded);
     return (await ask)(request, timeoutMs);

@@ -229,7 +229,8 @@ export class LoginSessions {
   /** Returns undefined if the signature is invalid or the cookie has expired. */
   async #verify(value: string): Promise<Cookie | undefined> {
     const [text = '', signature = ''] = value.split('.');
-    const [given, right] = [Buffer.from(signature), Buffer.from(await this.#signatureOf(text))];
+    const given = Buffer.from(signature);
+    const right = Buffer.from(await this.#signatureOf(text));
     if (given.length !== right.length || !timingSafeEqual(given, right)) return undefined;
     const signed = signedIdentity.parse(JSON.parse(Buffer.from(text, 'base64url').toString()));
     return signed.untilMs > this.#clock.wallTime() ? { ...signed, logoutKey: logoutKeyOf(text) } : undefined;

@@ -35,6 +35,7 @@ export function protectedRoutes({ config, token, identify }: ProtectedRoutesDeps
 }
 
 function isToken({ headers }: IncomingMessage, token: string | undefined): boolean {
-  const [given, right] = [Buffer.from(headers.authorization ?? ''), Buffer.from(`Bearer ${token}`)];
+  const given = Buffer.from(headers.authorization ?? '');
+  const right = Buffer.from(`Bearer ${token}`);
   return token !== undefined && given.length === right.length && timingSafeEqual(given, right);
 }

@@ -105,7 +105,9 @@ function decodeBody(body: Buffer, contentType = ''): string {
 
 /** Limits the size of the JSON structure by counting punctuation outside strings. Errors: REQUEST_TOO_LARGE. */
 function checkStructure(text: string): void {
-  let [fields, items, isInString] = [0, 0, false];
+  let fields = 0;
+  let items = 0;
+  let isInString = false;
   for (let i = 0; i < text.length; i++) {
     const character = text[i];
     if (character === '"') isInString = !isInString;

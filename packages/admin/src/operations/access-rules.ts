@@ -174,7 +174,8 @@ async function tryRules(set: RuleSet, context: Context<'cluster'>): Promise<Omit
         return { clientId, username, nodeId, change, action, topic, message: describePermission(one) };
       }),
     );
-  const [lost, gained] = [changesOf('lost'), changesOf('gained')];
+  const lost = changesOf('lost');
+  const gained = changesOf('gained');
   const permissionChanges = [...lost.slice(0, CHANGES_MAX), ...gained.slice(0, CHANGES_MAX)];
   const beyond = answers.reduce((sum, response) => sum + response.more, 0);
   const preview = {

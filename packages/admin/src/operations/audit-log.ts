@@ -95,13 +95,16 @@ export class AuditLog {
     if (kvs[0] === undefined) return [];
     const read = (after: string, most = 1) => this.#meta.range({ prefix }, { after, limit: most, revision });
     const newer = before === undefined ? 0 : (await read(prefix + before)).count;
-    let [lowMs, count] = [timeOf(kvs[0].key.slice(prefix.length)), total - newer];
+    let lowMs = timeOf(kvs[0].key.slice(prefix.length));
+    let count = total - newer;
     let highMs = Math.min(before === undefined ? this.#clock.wallTime() : timeOf(before), TIME_MS_MAX) + 1;
     while (count > limit + SURPLUS_MAX && highMs - lowMs > 1) {
       const middleMs = Math.floor((lowMs + highMs) / 2);
       const rest = (await read(keyAt(prefix, middleMs))).count - newer;
-      if (rest > limit) [lowMs, count] = [middleMs, rest];
-      else highMs = middleMs;
+      if (rest > limit) {
+        lowMs = middleMs;
+        count = rest;
+      } else highMs = middleMs;
     }
     return count === 0 ? [] : (await read(keyAt(prefix, lowMs), count)).kvs;
   }

@@ -88,12 +88,15 @@ export const startBackup = defineOperation({
   },
   run: async (_, context) => {
     const { node, audit } = context;
-    const [target, meta] = [await configuredTarget(context), await context.meta()];
+    const target = await configuredTarget(context);
+    const meta = await context.meta();
     const { runBackup } = await import('@robustmq/backup');
     const { loaded, app, log } = node;
     const config = context.config();
     const started = new Promise<StoredRun>((onStart, reject) => {
-      const [version, nodeId, stop] = [app.version, config.node_id, stopOf(context)];
+      const version = app.version;
+      const nodeId = config.node_id;
+      const stop = stopOf(context);
       const run = runBackup(target, { loaded, config, version, nodeId, meta, stop, audit, onStart });
       node.facts.cluster?.backups.track(run);
       run.then(

@@ -2,8 +2,8 @@
 
 import type { z } from 'zod';
 import { ClusterReloadResult, Preview, ReloadResult } from '../api-schemas/v2/index.js';
-import { ReloadInput, reloadConfiguration } from './reload-configuration.js';
 import { type Context, defineOperation } from './operation.js';
+import { ReloadInput, reloadConfiguration } from './reload-configuration.js';
 import { sumOfEffects } from './settings-effects.js';
 
 type Item = z.output<typeof ClusterReloadResult>['items'][number];

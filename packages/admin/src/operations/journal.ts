@@ -57,7 +57,8 @@ export const listJournalNodes = defineOperation({
   input: z.strictObject(PAGE),
   output: JournalNodeList,
   run: async (page, { meta }) => {
-    const [holdings, layout] = [await listHoldings(await meta()), await readReplicaLayout(await meta())];
+    const holdings = await listHoldings(await meta());
+    const layout = await readReplicaLayout(await meta());
     const nodes = holdings.map((one) => toJournalNode(one, layout));
     return pageOf(nodes, page, (node) => node.nodeId);
   },

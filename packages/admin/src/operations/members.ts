@@ -102,7 +102,8 @@ export const addMember = defineOperation({
   needs: 'metadata',
   input: MemberAddress,
   run: async (input, context) => {
-    const [id, address] = [input.nodeId, peerAddress(input.address)];
+    const id = input.nodeId;
+    const address = peerAddress(input.address);
     const membership = await membershipWithLeader(context);
     const { status, leader } = membership;
     const existing = status.members.find((member) => member.id === id);
@@ -130,7 +131,8 @@ export const updateMember = defineOperation({
   needs: 'metadata',
   input: MemberAddress,
   run: async (input, context) => {
-    const [id, address] = [input.nodeId, peerAddress(input.address)];
+    const id = input.nodeId;
+    const address = peerAddress(input.address);
     const membership = await membershipWithLeader(context);
     const { status, leader } = membership;
     // The listed address may be a fallback from meta.peers, so an equal address is stored too.

@@ -5,10 +5,10 @@ import * as z from 'zod';
 import { nodeId } from '../api-schemas/v2/common-fields.js';
 import { ShutdownResult } from '../api-schemas/v2/index.js';
 import { reloadCluster } from './cluster-reload.js';
-import { reloadConfiguration } from './reload-configuration.js';
 import { lockForStop } from './departure-guard.js';
 import { defineOperation } from './operation.js';
 import { OperationError } from './operation-error.js';
+import { reloadConfiguration } from './reload-configuration.js';
 
 export const stopNode = defineOperation({
   summary: 'Shuts this node down gracefully',

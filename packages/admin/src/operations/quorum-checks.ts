@@ -34,7 +34,8 @@ export function checkLeader(status: MembershipStatus): Refusal | undefined {
   if (status.leader !== undefined) return undefined;
   const voters = votersOf(status);
   const down = voters.filter(({ progress }) => progress === undefined);
-  const [responding, quorum] = [voters.length - down.length, quorumOf(voters.length)];
+  const responding = voters.length - down.length;
+  const quorum = quorumOf(voters.length);
   if (isElecting(status))
     return {
       reason: 'The metadata has no leader, although enough voters are running.',

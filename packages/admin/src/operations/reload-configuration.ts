@@ -44,7 +44,8 @@ async function previewReload(context: Context<'node'>): Promise<Omit<z.output<ty
   const { node } = context;
   const candidate = await node.reloader.preview().catch(asRefusal);
   const { applied, waiting, unconfirmed, ignored } = candidate;
-  const [{ config }, nodeId] = [candidate.effective, node.config.node_id];
+  const { config } = candidate.effective;
+  const nodeId = node.config.node_id;
   const sentences = [
     `Node ${nodeId} would ${applied.length > 0 ? `apply ${applied.join(', ')}` : 'reload its files, and change no setting'}; ${describeSources(candidate)}.`,
     ...(waiting.length > 0 ? [`A restart is required for ${waiting.join(', ')}.`] : []),

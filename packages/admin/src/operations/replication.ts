@@ -67,7 +67,8 @@ export const setReplicationFactor = defineOperation({
   preview: async (input, context) => {
     const state = await readChangeableState(context);
     const { reassignment, warnings } = planFactor(state, input);
-    const [from, to] = [factorOf(state), input.replicationFactor];
+    const from = factorOf(state);
+    const to = input.replicationFactor;
     const effect = from === to ? `stay ${to}` : `change from ${from} to ${to}`;
     const segments = [...state.segments.values()].flat();
     const segmentReplicas = segments.reduce((sum, { replicas }) => sum + Math.max(0, replicas.length - to), 0);
@@ -145,7 +146,8 @@ async function readChangeableState({ meta }: Context<'metadata'>): Promise<Clust
 
 /** Errors: CONFLICT. */
 function planFactor(state: ClusterState, change: z.infer<typeof FactorChange>): Plan {
-  const [from, to] = [factorOf(state), change.replicationFactor];
+  const from = factorOf(state);
+  const to = change.replicationFactor;
   const usable = idsOf(
     state.nodes.filter(({ standing, mode, full }) => standing === 'live' && mode === 'serves' && !full),
   );

@@ -64,7 +64,9 @@ export class MetricsHistory {
     const stepLagMs = wholeSteps(lagMs, span);
     const valuesOf = (name: SeriesName) =>
       new Map(this.#series[name].steps(span, nowMs).map(({ atMs, value }) => [atMs - stepLagMs, value]));
-    const [inward, outward, ackMs] = [valuesOf('in'), valuesOf('out'), valuesOf('ackMs')];
+    const inward = valuesOf('in');
+    const outward = valuesOf('out');
+    const ackMs = valuesOf('ackMs');
     const points = Array.from(valuesOf('clients'), ([atMs, clients]) => ({
       atMs,
       clients,

@@ -60,7 +60,8 @@ export class TimeSeries {
       const { everyMs, steps } = SPANS[shorter];
       return Math.ceil((nowMs - everyMs * (steps - 1)) / SPANS[longer].everyMs) * SPANS[longer].everyMs;
     };
-    const [hourMs, minutesMs] = [fromMs('hour', 'day'), fromMs('15min', 'hour')];
+    const hourMs = fromMs('hour', 'day');
+    const minutesMs = fromMs('15min', 'hour');
     return [
       ...this.steps('day', nowMs).filter(({ atMs }) => atMs < hourMs),
       ...this.steps('hour', nowMs).filter(({ atMs }) => atMs >= hourMs && atMs < minutesMs),

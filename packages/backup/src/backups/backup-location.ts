@@ -89,7 +89,8 @@ const FILE_EXTENSION = /\.(tar|tgz|gz|zip|zst|xz|bz2|json)$/i;
 function headOf(path: string): string {
   try {
     if (!statSync(path).isFile()) return '';
-    const [file, head] = [openSync(path, 'r'), Buffer.alloc(HEAD_BYTES)];
+    const file = openSync(path, 'r');
+    const head = Buffer.alloc(HEAD_BYTES);
     try {
       return head.toString('latin1', 0, readSync(file, head));
     } finally {
@@ -166,7 +167,8 @@ function existingPart(absolute: string): string {
 
 /** Btrfs subvolumes share their space but have different device numbers, so the sizes are compared too. */
 function isSameFileSystem(one: string, other: string): boolean {
-  const [first, second] = [statfsSync(one), statfsSync(other)];
+  const first = statfsSync(one);
+  const second = statfsSync(other);
   return statSync(one).dev === statSync(other).dev || (first.type === second.type && first.blocks === second.blocks);
 }
 

@@ -163,7 +163,8 @@ async function markCompacted(
     const files = sparseFilesOf(shard).filter(({ from, to }) =>
       merged?.some(({ base, end }) => base < to && from < end),
     );
-    const [first, last] = [files[0], files.at(-1)];
+    const first = files[0];
+    const last = files.at(-1);
     return first && last ? { ...shard, compacted: { from: first.from, to: last.to } } : shard;
   });
 }

@@ -153,7 +153,8 @@ async function checkOne(
   const manifest = await openBackup(store, name);
   const checking = withProgress('checking', { store, manifest }, terminal);
   const found = await checkBackup(manifest, { store: checking, keys: snapshotChanges, clock });
-  const [counts, notIncluded] = [{ ...manifest.counts, ...found }, omissionsOf(manifest)];
+  const counts = { ...manifest.counts, ...found };
+  const notIncluded = omissionsOf(manifest);
   for (const line of [formatContent(counts), ...notIncluded]) terminal.print(line);
   if (restore) {
     const { trialRestore } = await import('./trial-restore.js');

@@ -91,7 +91,8 @@ async function* pageBodies(chunks: AsyncIterable<Buffer>, invalid: (why: string)
       yield body;
       rest = rest.subarray(needed);
     }
-    [buffered, bytes] = [[rest], rest.length];
+    buffered = [rest];
+    bytes = rest.length;
   }
   if (bytes > 0) throw invalid('its last page is incomplete');
 }

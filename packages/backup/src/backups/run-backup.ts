@@ -92,7 +92,8 @@ export async function runBackup(target: BackupTarget, deps: RunBackupDeps): Prom
     const run = { lease: lock.lease, host: hostname(), nodeId, location, startedMs: clock.wallTime(), copiedBytes: 0 };
     await writeBackupRun(meta, run, lock.revision);
     deps.onStart?.({ ...run });
-    let [writing, dueMs] = [Promise.resolve(), clock.now()];
+    let writing = Promise.resolve();
+    let dueMs = clock.now();
     const onProgress = (shard: string, bytes: number) => {
       deps.onProgress?.(shard, bytes);
       run.copiedBytes = bytes;

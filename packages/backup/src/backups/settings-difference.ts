@@ -18,9 +18,11 @@ const VALUE_LENGTH_MAX = 160;
  * defaults depend on the version and the machine.
  */
 export function differingSettings({ backup, here }: { readonly backup: string; readonly here: string }): string[] {
-  const [before, after] = [parse(backup), parse(here)];
+  const before = parse(backup);
+  const after = parse(here);
   return [...new Set([...before.keys(), ...after.keys()])].flatMap((key) => {
-    const [old, now] = [before.get(key), after.get(key)];
+    const old = before.get(key);
+    const now = after.get(key);
     if (old?.value === now?.value || (old?.isDefault !== false && now?.isDefault !== false)) return [];
     return withVisibleMarks(`  ${key}: ${shown(old)} in the backup, ${shown(now)} here`);
   });

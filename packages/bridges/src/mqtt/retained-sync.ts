@@ -127,12 +127,14 @@ export class RetainedSync {
       await pause(clock, POLL_MS, signal);
       const syncedMs = clock.wallTime() - ARRIVED_MS;
       if (this.#hasRelayed) {
-        this.#hasRelayed = isStored = false;
+        this.#hasRelayed = false;
+        isStored = false;
         await this.#confirmed();
       }
       if (!signal.aborted) history.record = { syncedMs, filters: this.#filters };
       if (isStored || (!signal.aborted && clock.now() - storedMs < STORE_MS)) continue;
-      [storedMs, isStored] = [clock.now(), true];
+      storedMs = clock.now();
+      isStored = true;
       await this.#store();
     }
   }

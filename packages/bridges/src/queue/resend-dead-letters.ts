@@ -82,7 +82,8 @@ export async function queueDeadLetters(name: string, deps: DeadLetterResenderDep
   let first: StreamEntry | undefined;
   let last: StreamEntry | undefined;
   for await (last of pending(name, deps)) first ??= last;
-  const [record, shard] = [await records.get(name), broker.admin.bridges.shardOf(filterOf(name))];
+  const record = await records.get(name);
+  const shard = broker.admin.bridges.shardOf(filterOf(name));
   if (first === undefined || last === undefined || record === undefined || shard === undefined) return;
   const next = last.position + 1;
   const topicFilter = replayFrom(`range-${shard}-${first.position}-${next}`, filterOf(name));
@@ -99,7 +100,8 @@ export async function queueDeadLetters(name: string, deps: DeadLetterResenderDep
 const filterOf = (name: string): string => `${deadLetterPrefix(name)}#`;
 
 async function* pending(name: string, { broker, records }: DeadLetterResenderDeps): AsyncGenerator<StreamEntry> {
-  const [filter, read] = [filterOf(name), streamsOf(broker)];
+  const filter = filterOf(name);
+  const read = streamsOf(broker);
   if (broker.admin.bridges.shardOf(filter) === undefined) return;
   const { resent = { next: 0 } } = (await records.get(name)) ?? {};
   const position = await resumeOffset(resent, { filter, read });

@@ -207,7 +207,8 @@ export class ReReplicationController {
     const { clock, directory } = this.#deps;
     this.#hasMore = false;
     const silent = new Set<number>();
-    const [policyRevision, steadySinceMs] = [this.#policyRevision, this.#steadySinceMs];
+    const policyRevision = this.#policyRevision;
+    const steadySinceMs = this.#steadySinceMs;
     for (const repair of this.#repairs.splice(0)) {
       const { kind, target, replicas } = repair;
       if ((target ? [target] : replicas).some(({ node }) => silent.has(node))) continue; // carry on with the other nodes

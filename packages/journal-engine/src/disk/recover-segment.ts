@@ -160,7 +160,8 @@ export async function intactPrefix(
   for await (const step of scanSegment(files, segment, { from: 0, to })) {
     if (step.kind === 'damage') break;
     const { header, batch, position } = step;
-    const [endOffset, bytes] = [header.baseOffset + header.offsetSpan, position + batch.length];
+    const endOffset = header.baseOffset + header.offsetSpan;
+    const bytes = position + batch.length;
     prefix = { shardUid, epoch, endOffset, bytes, digest: extendDigest(prefix.digest, batch) };
   }
   return prefix;

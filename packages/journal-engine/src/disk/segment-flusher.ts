@@ -194,7 +194,8 @@ export class SegmentFlusher {
   }
 
   async #writeRun(segment: Segment, batches: readonly UnwrittenBatch[]): Promise<void> {
-    const [first, last] = [batches[0], batches.at(-1)];
+    const first = batches[0];
+    const last = batches.at(-1);
     if (!first || !last || segment.isDiscarded) return;
     assert(Math.min(first.position, segment.bytes) <= segment.writtenBytes, 'a segment file has no gap');
     const parts = batches.map(({ buffer }) => buffer);

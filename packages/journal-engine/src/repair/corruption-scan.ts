@@ -91,7 +91,8 @@ export async function surveyDisk(
         if (found.isDamaged)
           files.push({ path: `${directory}/segments/${found.fileName}`, why: 'it contains corrupt records' });
         if (record.state !== 'closed' && found.end.bytes > 0) open.push(found.end);
-        const [from, to] = [Math.max(base, shard.logStart), found.end.endOffset];
+        const from = Math.max(base, shard.logStart);
+        const to = found.end.endOffset;
         if (record.replicas.length === 1 && record.tier === undefined && to > from)
           onlyHere.push({ shard: shard.name, from, to, count: 'most', nearMs: undefined });
         base = found.end.endOffset;

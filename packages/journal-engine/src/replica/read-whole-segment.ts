@@ -27,7 +27,8 @@ export interface PlacedBatch {
  * UNAVAILABLE if no reachable disk has the intact data.
  */
 export async function* readWholeSegment(segment: Segment, deps: WholeSegmentDeps): AsyncGenerator<PlacedBatch> {
-  let [position, digest] = [0, 0];
+  let position = 0;
+  let digest = 0;
   for await (const placed of placedBatches(segment, deps)) {
     if (placed.header.position !== position) break;
     position += placed.batch.length;

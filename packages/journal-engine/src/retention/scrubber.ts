@@ -66,7 +66,8 @@ export class Scrubber {
     const { scrubIntervalMs } = this.#options;
     const { clock, record, segments } = this.#deps;
     this.#after(Math.min(STARTUP_DELAY_MS, scrubIntervalMs), async () => {
-      const [passedAtMs, nowMs] = [await record.read(), clock.wallTime()];
+      const passedAtMs = await record.read();
+      const nowMs = clock.wallTime();
       let oldestMs = nowMs;
       for (const segment of segments()) oldestMs = Math.min(oldestMs, segment.firstTimestampMs ?? nowMs);
       // A time in the future comes from a wrong clock.
@@ -133,7 +134,9 @@ export class Scrubber {
   }
 
   async #scan(segment: Segment): Promise<void> {
-    let [digest, end, position] = [0, segment.baseOffset, 0];
+    let digest = 0;
+    let end = segment.baseOffset;
+    let position = 0;
     let damaged = false;
     for await (const step of scanSegment(this.#deps.files, segment, { from: 0, to: segment.bytes })) {
       if (this.#ended.signal.aborted) return;

@@ -66,7 +66,8 @@ export class SegmentMerger {
   async merge({ name, files }: MergedFile, input: MergeInput): Promise<Segment> {
     const { segments, isUnneeded, skipped = [] } = input;
     const { indexIntervalBytes } = this.#deps;
-    const [first, last] = [at(segments, 0), at(segments, segments.length - 1)];
+    const first = at(segments, 0);
+    const last = at(segments, segments.length - 1);
     const isNext = (segment: Segment, i: number) => i === 0 || segment.baseOffset >= at(segments, i - 1).endOffset;
     assert(segments.every(isNext), 'segments are merged in order');
     const survey = await this.#survey(isUnneeded ? [last] : segments);

@@ -61,13 +61,11 @@ export function decodeSidecar(bytes: Buffer, segment: Segment, indexIntervalByte
   const same =
     reader.u32() === segment.shardUid && reader.u32() === segment.epoch && reader.u32() === segment.generation;
   if (!same || reader.u64() !== segment.baseOffset) return undefined;
-  const [endOffset, covered, digest, first, last] = [
-    reader.u64(),
-    reader.u64(),
-    reader.u32(),
-    reader.u64(),
-    reader.u64(),
-  ];
+  const endOffset = reader.u64();
+  const covered = reader.u64();
+  const digest = reader.u32();
+  const first = reader.u64();
+  const last = reader.u64();
   const count = reader.u32();
   const index = new SparseIndex(indexIntervalBytes, Math.max(16, count));
   for (let i = 0; i < count; i++)

@@ -68,12 +68,16 @@ export class ReadResultBuilder {
 
   /** Adds the records of cached batches. Payloads in pooled memory are copied. */
   addFromMemory(batches: Iterable<{ readonly buffer: Buffer; readonly slab?: unknown }>): 'full' | 'more' {
-    let [first, bytesBefore, isPooled] = [this.#records.length, this.#bytes, false];
+    let first = this.#records.length;
+    let bytesBefore = this.#bytes;
+    let isPooled = false;
     for (const { buffer, slab } of batches) {
       if (slab !== undefined && this.#takesAllOf(buffer)) {
         if (isPooled) copyPayloads(this.#records, first, this.#bytes - bytesBefore);
         this.add(Buffer.from(buffer));
-        [first, bytesBefore, isPooled] = [this.#records.length, this.#bytes, false];
+        first = this.#records.length;
+        bytesBefore = this.#bytes;
+        isPooled = false;
       } else {
         isPooled ||= slab !== undefined;
         this.add(buffer);

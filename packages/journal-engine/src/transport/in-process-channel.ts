@@ -51,7 +51,8 @@ function openStream<Request, Response>(
   metadata: Metadata,
   handler: Handler<Response>,
 ): DuplexCall<Request, Response> {
-  const [client, server] = [new EventEmitter(), new EventEmitter()];
+  const client = new EventEmitter();
+  const server = new EventEmitter();
   let isOpen = true;
   const defer = (deliver: () => void): void =>
     queueMicrotask(() => {

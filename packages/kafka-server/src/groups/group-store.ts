@@ -56,7 +56,8 @@ export async function writeGroup(
   condition: Compare,
 ): Promise<number | undefined> {
   const operation = (prefix: string, encode: (group: StoredGroup) => string): Operation[] => {
-    const [key, json] = [prefix + before.id, after && encode(after)];
+    const key = prefix + before.id;
+    const json = after && encode(after);
     if (json === undefined) return [{ delete: { key } }];
     return json === encode(before) ? [] : [{ put: { key, value: Buffer.from(json) } }];
   };

@@ -111,7 +111,8 @@ export class SimulatedCluster {
       { meta, lease, broker, clock, logger, onPartitionsChanged: () => disconnects.count++ },
     );
     const streams = this.#reader() as StreamReader; // the groups use no other method
-    const [stats, budget] = [new KafkaStats(), new ResponseBudget(limits.bufferedBytesMax)];
+    const stats = new KafkaStats();
+    const budget = new ResponseBudget(limits.bufferedBytesMax);
     registerKafkaMetrics({ ...nullMetrics, gauge: ({ name }, read) => gauges.set(name, read) }, stats, budget);
     const groups = startGroups({
       meta,

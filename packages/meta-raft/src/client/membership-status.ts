@@ -103,7 +103,8 @@ export async function fetchMembership(options: MembershipQuery, overrides: Clock
   }
   const committed = (group: number) => Math.max(...responding.map(({ groups }) => groups[group]?.raftIndex ?? 0));
   const members = newest.members.map((member): MemberStatus => {
-    const [id, address] = [Number(member.ID), addressOf(member)];
+    const id = Number(member.ID);
+    const address = addressOf(member);
     const role = member.isLearner ? 'learner' : 'voter';
     const found = responding.find((one) => one.id === id);
     if (!found) return { id, address, role, progress: undefined, error: whyAbsent(probes.get(address), newest) };

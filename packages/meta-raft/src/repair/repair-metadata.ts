@@ -80,7 +80,8 @@ export async function repairMetadata(
   options: RepairMetadataOptions,
   overrides: Partial<RepairDeps> = {},
 ): Promise<RepairedMetadata> {
-  const [node, deps] = [resolveStoppedNode(options), resolveRepairDeps(overrides)];
+  const node = resolveStoppedNode(options);
+  const deps = resolveRepairDeps(overrides);
   const backupSuffix = check.string(
     'backupSuffix',
     options.backupSuffix ?? options.stamp ?? backupSuffixAt(deps.clock),

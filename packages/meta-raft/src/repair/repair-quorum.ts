@@ -38,7 +38,8 @@ export interface RepairResult extends RepairPlan {
  * DIRECTORY_MISMATCH (missing, or from another node or cluster), DAMAGED, or INVALID (nothing to repair).
  */
 export async function planRepair(node: StoppedNodeOptions, overrides: Partial<RepairDeps> = {}): Promise<RepairPlan> {
-  const [options, deps] = [resolveStoppedNode(node), resolveRepairDeps(overrides)];
+  const options = resolveStoppedNode(node);
+  const deps = resolveRepairDeps(overrides);
   return await underLock(options, deps, () => inspect(options, deps));
 }
 
@@ -47,7 +48,8 @@ export async function repairQuorum(
   node: StoppedNodeOptions,
   overrides: Partial<RepairDeps> = {},
 ): Promise<RepairResult> {
-  const [options, deps] = [resolveStoppedNode(node), resolveRepairDeps(overrides)];
+  const options = resolveStoppedNode(node);
+  const deps = resolveRepairDeps(overrides);
   return await underLock(options, deps, async () => {
     const plan = await inspect(options, deps);
     const backup = await backUp(options, deps);

@@ -86,7 +86,8 @@ export async function openSnapshotFile(file: DiskFile): Promise<readonly GroupSt
   const table = await readAt(file, body - 1 - count * ROW_BYTES, count * ROW_BYTES);
   const streams: GroupStream[] = [];
   for (let i = 0, from = 0; i < count; i++) {
-    const [begin, bytes] = [from, Number(table.readBigUInt64BE(i * ROW_BYTES + 1))];
+    const begin = from;
+    const bytes = Number(table.readBigUInt64BE(i * ROW_BYTES + 1));
     streams.push({ group: table.readUInt8(i * ROW_BYTES), bytes, chunks: () => read(file, begin, begin + bytes) });
     from += bytes;
   }

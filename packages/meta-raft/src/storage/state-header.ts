@@ -128,7 +128,10 @@ function readMembership(read: ByteReader): Membership {
     for (let left = read.u32(); left > 0; left--) nodes.push(read.u64());
     return nodes;
   };
-  const [voters, votersOutgoing, learners, learnersNext] = [list(), list(), list(), list()];
+  const voters = list();
+  const votersOutgoing = list();
+  const learners = list();
+  const learnersNext = list();
   return { voters, votersOutgoing, learners, learnersNext, autoLeave: read.u8() === 1 };
 }
 

@@ -49,7 +49,8 @@ export class EtcdServer {
   static async start(flags: readonly string[] = [], scheme: 'http' | 'https' = 'http'): Promise<EtcdServer> {
     const directory = await mkdtemp(join(tmpdir(), 'etcd-'));
     const address = `127.0.0.1:${await freePort()}`;
-    const [client, peer] = [`${scheme}://${address}`, `http://127.0.0.1:${await freePort()}`];
+    const client = `${scheme}://${address}`;
+    const peer = `http://127.0.0.1:${await freePort()}`;
     const tls = scheme === 'https' ? ['--auto-tls'] : [];
     const own = {
       name: 'test',

@@ -78,7 +78,8 @@ export class AclRuleIndex {
     for (let next = open.pop(); next !== undefined; next = open.pop()) {
       const { node, at } = next;
       if (node === undefined) continue;
-      const [{ entries, children }, level] = [node, levels[at]];
+      const { entries, children } = node;
+      const level = levels[at];
       if (!children?.size || level === undefined || level === '#') for (const entry of entries) found.push(entry);
       for (const child of matching(children, level)) open.push({ node: child, at: level === '#' ? at : at + 1 });
     }

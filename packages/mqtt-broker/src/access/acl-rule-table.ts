@@ -53,7 +53,9 @@ export class RuleTable {
   update(changes: RuleChanges): RuleTable {
     assert(this.#base === undefined, 'only the current rules can be updated');
     const next = this.with(changes);
-    const [all, index, changed] = [this.#sets, this.#indexed(), next.#sets];
+    const all = this.#sets;
+    const index = this.#indexed();
+    const changed = next.#sets;
     for (const [set, entries] of changed) {
       const replaced = all.get(set) ?? [];
       index.delete(replaced);
@@ -62,8 +64,12 @@ export class RuleTable {
       else all.set(set, entries);
       changed.set(set, replaced);
     }
-    [next.#sets, next.#index, next.#base] = [all, index, undefined];
-    [this.#sets, this.#index, this.#base] = [changed, undefined, next];
+    next.#sets = all;
+    next.#index = index;
+    next.#base = undefined;
+    this.#sets = changed;
+    this.#index = undefined;
+    this.#base = next;
     return next;
   }
 

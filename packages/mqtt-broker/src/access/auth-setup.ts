@@ -204,7 +204,8 @@ export function configuredRuleParser(options: AuthOptions): (line: string) => Ac
 
 /** Finds and logs the warnings in the background. The changes during one pass share the next. */
 function trackWarnings(acl: Acl, { clock, logger }: Pick<AccessDeps, 'clock' | 'logger'>) {
-  const [cache, passes] = [new RuleWarningCache(), new SerialQueue()];
+  const cache = new RuleWarningCache();
+  const passes = new SerialQueue();
   const pending: (readonly AclRule[])[] = [];
   const pass = async (): Promise<void> => {
     const logged = new Set(tracker.current);

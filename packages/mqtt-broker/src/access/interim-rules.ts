@@ -108,7 +108,8 @@ const defaultOf = ({ rules, default: byDefault }: ConfiguredRules): ConfiguredRu
 /** Returns false if the new rules only add deny rules and remove allow rules. */
 function mayGrantMore(old: ConfiguredRules, next: ConfiguredRules): boolean {
   if (defaultOf(next) !== 'deny' && defaultOf(old) !== 'allow' && defaultOf(next) !== defaultOf(old)) return true;
-  const [before, after] = [old.rules.map(parseConfiguredRule), next.rules.map(parseConfiguredRule)];
+  const before = old.rules.map(parseConfiguredRule);
+  const after = next.rules.map(parseConfiguredRule);
   let at = 0;
   for (const { line, permission } of after) {
     let found = at;

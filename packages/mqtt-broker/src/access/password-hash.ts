@@ -105,7 +105,8 @@ export function isOutdated(hash: PasswordHash): boolean {
 
 /** Formats a hash. The inverse of parsePasswordHash(). */
 export function formatPasswordHash(hash: PasswordHash): string {
-  const [salt, key] = [hash.salt.toString('base64'), hash.key.toString('base64')];
+  const salt = hash.salt.toString('base64');
+  const key = hash.key.toString('base64');
   switch (hash.kind) {
     case 'sha512':
       return `$6$${salt}$${key}`;
@@ -151,7 +152,9 @@ export async function verifyPassword(password: Buffer, hash: PasswordHash): Prom
 }
 
 function parseScrypt([N, r, p, ...rest]: readonly string[]): PasswordHash | undefined {
-  const [cost, blockSize, parallelization] = [countOf(N), countOf(r), countOf(p)];
+  const cost = countOf(N);
+  const blockSize = countOf(r);
+  const parallelization = countOf(p);
   if (cost < 2 || cost > COST_MAX || (cost & (cost - 1)) !== 0) return undefined;
   if (blockSize < 1 || blockSize > 32 || cost * blockSize > BLOCKS_MAX) return undefined;
   if (parallelization < 1 || parallelization > 16) return undefined;
@@ -171,7 +174,9 @@ function parsePbkdf2([count, ...rest]: readonly string[]): PasswordHash | undefi
 
 function parseArgon2([version, costs = '', ...rest]: readonly string[]): PasswordHash | undefined {
   const [, m, t, p] = /^m=(\d+),t=(\d+),p=(\d+)$/.exec(costs) ?? [];
-  const [memoryKiB, passes, lanes] = [countOf(m), countOf(t), countOf(p)];
+  const memoryKiB = countOf(m);
+  const passes = countOf(t);
+  const lanes = countOf(p);
   if (version !== 'v=19' || lanes < 1 || lanes > LANES_MAX) return undefined;
   if (passes < 1 || passes > ARGON2_PASSES_MAX || memoryKiB < 8 * lanes || memoryKiB > ARGON2_KIB_MAX) return undefined;
   return withSaltAndKey(rest, { kind: 'argon2id', memoryKiB, passes, lanes });
@@ -184,7 +189,8 @@ function withSaltAndKey<Costs extends { readonly kind: PasswordHash['kind'] }>(
   [saltText = '', keyText = '', ...more]: readonly string[],
   costs: Costs,
 ): (Costs & SaltAndKey) | undefined {
-  const [salt, key] = [bytesOf(saltText), bytesOf(keyText)];
+  const salt = bytesOf(saltText);
+  const key = bytesOf(keyText);
   const isLegal = salt.length >= 8 && salt.length <= SALT_BYTES_MAX && key.length >= 16 && key.length <= KEY_BYTES_MAX;
   return isLegal && more.length === 0 ? { ...costs, salt, key } : undefined;
 }

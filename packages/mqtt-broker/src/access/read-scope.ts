@@ -49,11 +49,13 @@ type RuleList = ReturnType<Acl['readRules']>['server'];
 
 /** Returns whether the access rules let `one` read every topic that `other` may read. */
 export function readsAllOf(acl: Acl, one: ReadScope, other: ReadScope): boolean {
-  const [first, second] = [permissionsOf(acl, one), permissionsOf(acl, other)];
+  const first = permissionsOf(acl, one);
+  const second = permissionsOf(acl, other);
   return other.topicFilters.flatMap(partsOf).every((part) => {
     const { filter, prefix } = part;
     if (first.mayRead(filter)) return true;
-    const [own, others] = [ruleLists(acl, first.client, part), ruleLists(acl, second.client, part)];
+    const own = ruleLists(acl, first.client, part);
+    const others = ruleLists(acl, second.client, part);
     // A login can change the default, even if none of its rules applies.
     const isSame = one.loginPermissions === other.loginPermissions && isDeepStrictEqual(own, others);
     if (isSame && one.topicFilters.includes(filter)) return true;

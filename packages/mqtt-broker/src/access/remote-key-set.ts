@@ -109,7 +109,8 @@ export class RemoteKeySet {
 
   async #fetch(): Promise<void> {
     const { clock, logger, onRemoved } = this.#deps;
-    const [known, hasFailed] = [this.#keys, this.#failure !== undefined];
+    const known = this.#keys;
+    const hasFailed = this.#failure !== undefined;
     this.#timer?.cancel();
     try {
       const keys = fieldOf(await fetchJson(this.#url, { timeoutMs: TIMEOUT_MS, bytesMax: MiB, clock }), 'keys');
@@ -132,6 +133,7 @@ export class RemoteKeySet {
 
 /** Uses both clocks, because the monotonic one stops during a suspend, and the wall clock can be set back. */
 function stopwatch(clock: Clock): () => number {
-  const [startMs, startWallMs] = [clock.now(), clock.wallTime()];
+  const startMs = clock.now();
+  const startWallMs = clock.wallTime();
   return () => Math.max(clock.now() - startMs, clock.wallTime() - startWallMs);
 }

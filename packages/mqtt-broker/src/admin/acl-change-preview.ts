@@ -116,7 +116,8 @@ function changesOf(
   const { client, action } = use;
   const { clientId, username } = client;
   const topic = action === 'publish' ? use.topic : withoutPrefix(use.topic);
-  const [was, becomes] = [verdictFor(use, before), verdictFor(use, after)];
+  const was = verdictFor(use, before);
+  const becomes = verdictFor(use, after);
   const whole = was === becomes ? [] : [{ clientId, username, action, topic, was, becomes }];
   if (action === 'publish' || was === 'deny' || becomes === 'deny') return whole;
   const rules = changed.filter((rule) => rule.action !== 'publish').slice(0, RULES_MAX);
@@ -125,7 +126,8 @@ function changesOf(
     .filter((own) => own !== topic && covers(topic, own) && before.mayRead(client, own) !== after.mayRead(client, own));
   const areAll = parts.length > 0 && rules.every(({ permission }) => permission === 'deny');
   const named = parts.map((part) => {
-    const [was, becomes] = [before.mayRead(client, part), after.mayRead(client, part)];
+    const was = before.mayRead(client, part);
+    const becomes = after.mayRead(client, part);
     return { clientId, username, action, topic: part, was, becomes };
   });
   return areAll ? named : [...named, ...whole];

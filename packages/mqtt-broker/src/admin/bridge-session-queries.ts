@@ -115,7 +115,8 @@ export class BridgeSessionQueries implements BridgeSessions {
     await replay.positioned?.catch(() => replay.findPosition?.());
     if (replay.position === undefined) throw new StorageError('UNAVAILABLE', 'the replay cursor is unknown');
     const { shard, until } = replay;
-    const [cursor, end] = [at(replay.cursors(), shard), until ?? this.#deps.knownEndOf(shard)];
+    const cursor = at(replay.cursors(), shard);
+    const end = until ?? this.#deps.knownEndOf(shard);
     const retired = cursor < end ? 'draining' : 'drained';
     const state = until === undefined ? 'active' : retired;
     return { topicFilter, filter, state, replay: { shard, cursor, end, isPinned: record.shard !== undefined } };

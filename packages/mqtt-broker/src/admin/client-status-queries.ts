@@ -143,7 +143,8 @@ export class ClientStatusQueries {
   async #countQueues(sessions: readonly Session[], budgetMs: number | undefined): Promise<Map<Session, QueueLength>> {
     const { log, clock } = this.#deps;
     if (budgetMs === undefined) return new Map();
-    const [counter, deadlineMs] = [new BacklogCounter(log, budgetMs), clock.now() + budgetMs];
+    const counter = new BacklogCounter(log, budgetMs);
+    const deadlineMs = clock.now() + budgetMs;
     const queues: { session: Session; portions: BacklogPortion[]; inMemory: number; uncounted: number }[] = [];
     await forEachTimeSliced(clock, sessions, (session) => {
       const { durable, delivery } = session;
@@ -153,7 +154,12 @@ export class ClientStatusQueries {
       const portions = backlogs.flatMap((backlog) => backlog.owed(ALL).portions).filter(({ copy }) => copy === 'log');
       const records = recordsIn(portions, log) + (isEstimated ? durable.waiting.messages : 0);
       const inMemory = durable === undefined ? delivery.waiting.messages : 0;
-      queues.push({ session, portions, inMemory, uncounted: isEstimated || records > COUNTED_RECORDS_MAX ? records : 0 });
+      queues.push({
+        session,
+        portions,
+        inMemory,
+        uncounted: isEstimated || records > COUNTED_RECORDS_MAX ? records : 0,
+      });
     });
     const counts = await counter.count(
       queues.map(({ portions, uncounted }) => (uncounted > 0 ? NOTHING : { portions, unlogged: [] })),

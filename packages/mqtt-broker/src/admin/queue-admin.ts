@@ -144,7 +144,8 @@ export class QueueAdmin {
   async #find(group: string | undefined): Promise<QueueStatus[]> {
     await this.#letters.refresh();
     const statuses = (await this.#groups.list({ group, onlyQueues: true })).filter(({ isQueue }) => isQueue);
-    const [byName, counts] = [new Map(statuses.map((one) => [one.group, one])), this.#letters.counts()];
+    const byName = new Map(statuses.map((one) => [one.group, one]));
+    const counts = this.#letters.counts();
     const names = [...new Set([...byName.keys(), ...counts.keys()])].filter((name) => (group ?? name) === name);
     return names.sort().map((name) => {
       const { jobs, members: workers = [], warnings = [] } = byName.get(name) ?? {};

@@ -401,7 +401,8 @@ export class ShareGroupAdmin {
     const found = isQueue && this.hasBacklog(status) ? this.#backlogOf({ group, filter }) : undefined;
     if (found === undefined) return { ...status, deadLetters };
     const { retrying, running: runningHere } = found.queue.counts;
-    const [running, retries] = [runningHere + found.runningOnDelegates, queueLetters.retries(group)];
+    const running = runningHere + found.runningOnDelegates;
+    const retries = queueLetters.retries(group);
     return {
       ...status,
       jobs: {
@@ -432,7 +433,8 @@ export class ShareGroupAdmin {
 
   #warningsOf(name: GroupName): string[] {
     const { queues, sharePolicies } = this.#deps;
-    const [entry, queue] = [this.configured(name.group), queues.get(name.group)];
+    const entry = this.configured(name.group);
+    const queue = queues.get(name.group);
     const warnings = this.#orderWarnings(name, sharePolicies.get(name.group)?.strategy);
     if (queue === undefined && entry?.filter !== undefined)
       warnings.push(`The configured queue ${name.group} is not declared yet. The log says why.`);

@@ -190,7 +190,8 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     this.closed = false;
     if (this.hasHandler('published') || this.listenerCount('publish') > 0) this.#observeMessages();
     this.#scheduleHeartbeat();
-    const [handled, clients] = [this.#handled, this.#byConnection];
+    const handled = this.#handled;
+    const clients = this.#byConnection;
     return new ConnectionAdapter(this, { clock, logger, timeoutMs, connections, handled, clients });
   }
 

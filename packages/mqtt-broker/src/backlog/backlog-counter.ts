@@ -11,7 +11,7 @@ import type { RecordCounter } from '../log/record-counter.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import { TopicTrie } from '../routing/topic-trie.js';
 import type { BacklogPortion, Owed } from './backlog.js';
-import { portionsBetween, offsetsIn } from './backlog-portions.js';
+import { offsetsIn, portionsBetween } from './backlog-portions.js';
 
 export interface MessageCount {
   readonly messages: number;
@@ -93,7 +93,8 @@ export class BacklogCounter {
   /** Returns the ranges that could not be read. */
   async #read(shard: number, parts: readonly Part[]): Promise<OffsetRange[]> {
     const { clock } = this.#deps;
-    const [byFilter, unfiltered] = [new TopicTrie<Part[]>(), [] as Part[]];
+    const byFilter = new TopicTrie<Part[]>();
+    const unfiltered = [] as Part[];
     const endByStart = new Map<number, number>();
     await forEachTimeSliced(clock, parts, (part) => {
       const { filters, ranges } = part.portion;

@@ -22,7 +22,9 @@ export const recordsIn = (portions: readonly BacklogPortion[], { counter }: Back
 
 /** Errors: StorageError. */
 export async function estimateBacklog(part: BacklogPortion, deps: BacklogCounterDeps): Promise<BacklogEstimate> {
-  let [rest, messages, oldestAtMs] = [part, 0, Number.POSITIVE_INFINITY];
+  let rest = part;
+  let messages = 0;
+  let oldestAtMs = Number.POSITIVE_INFINITY;
   for (let pages = 0; pages < COUNTED_PAGES && rest.ranges.length > 0; pages++) {
     const { times, next } = await readFirstPage(rest, deps);
     messages += times.length;
@@ -47,7 +49,8 @@ export async function estimateBacklog(part: BacklogPortion, deps: BacklogCounter
  * its records where compaction has deleted some.
  */
 async function readFirstPage({ shard, ranges, includes }: BacklogPortion, deps: BacklogCounterDeps) {
-  const [first, end] = [ranges[0]?.from ?? 0, ranges.at(-1)?.to ?? 0];
+  const first = ranges[0]?.from ?? 0;
+  const end = ranges.at(-1)?.to ?? 0;
   const { records, next } = await inspectRecords(deps, { shard, offset: first }, end - first);
   await nextTurn(deps.clock); // a count must not delay clients
   const near = ranges.filter(({ from }) => from < next);

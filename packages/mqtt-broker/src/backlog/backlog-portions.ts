@@ -62,7 +62,11 @@ export function narrowed({ portions, unlogged, later }: Owed, keeps: (topic: str
     ...part,
     includes: (message, at) => part.includes?.(message, at) !== false && keeps(message.topicName, at),
   });
-  return { portions: portions.map(narrow), unlogged: unlogged.filter((one) => keeps(one)), later: later && narrow(later) };
+  return {
+    portions: portions.map(narrow),
+    unlogged: unlogged.filter((one) => keeps(one)),
+    later: later && narrow(later),
+  };
 }
 
 /** What a queue loses when it changes to `keptFilter`. Without one, it loses everything. */

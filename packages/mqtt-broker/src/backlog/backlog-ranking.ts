@@ -7,8 +7,8 @@ import { isBridge } from '../access/bridge-client-id.js';
 import { TopK } from '../diagnostics/top-k.js';
 import { ALL, type Backlog, type BacklogPortion, type Includes } from './backlog.js';
 import { estimateBacklog, recordsIn } from './backlog-estimate.js';
-import { allBacklogs, type BacklogDeps } from './backlogs.js';
 import { reachesBelow } from './backlog-portions.js';
+import { allBacklogs, type BacklogDeps } from './backlogs.js';
 
 interface MeasuredBacklog {
   /** A `group` is a share group that is not a declared queue. */
@@ -76,7 +76,8 @@ export class BacklogRanking {
 
   #candidateOf(backlog: Backlog): Candidate | undefined {
     const { shards, ends } = this.#deps;
-    const [{ kind, name }, lowest] = [backlog, backlog.lowest()];
+    const { kind, name } = backlog;
+    const lowest = backlog.lowest();
     if (kind === 'replay' || kind === 'delegate' || kind === 'deadLetters' || !reachesBelow(lowest, ends()))
       return undefined;
     const portions = backlog.owed(ALL).portions.filter(({ shard }) => shards.trimmed.has(shard));

@@ -40,6 +40,7 @@ export function* allBacklogs(deps: BacklogDeps): Generator<Backlog> {
 /** `name` is a client id or `$share/GROUP/FILTER`. */
 export function backlogsNamed(name: string, deps: BacklogDeps): Backlog[] {
   const [, group = '', filter = ''] = /^\$share\/([^/]+)\/(.+)$/s.exec(name) ?? [];
-  const [session, found] = [deps.sessions.get(name), deps.shares.find({ group, filter })];
+  const session = deps.sessions.get(name);
+  const found = deps.shares.find({ group, filter });
   return [...(session ? backlogsOf(session, deps) : []), ...(found ? [new GroupBacklog(found, deps.shards)] : [])];
 }

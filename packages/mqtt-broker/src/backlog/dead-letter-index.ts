@@ -101,7 +101,11 @@ export class DeadLetterIndex {
       ...(name === UNKNOWN && indexed.next < endOf(shard) ? [{ from: indexed.next, to: endOf(shard) }] : []),
     ];
     const owed = (selection: Selection): Owed => {
-      const portion: BacklogPortion = { shard, ranges: selection.kind === 'subscriptions' ? [] : ranges(), copy: 'log' };
+      const portion: BacklogPortion = {
+        shard,
+        ranges: selection.kind === 'subscriptions' ? [] : ranges(),
+        copy: 'log',
+      };
       return portion.ranges.length === 0 ? NOTHING : selected({ portions: [portion], unlogged: [] }, selection);
     };
     const drop: Backlog['drop'] = (selection) => {

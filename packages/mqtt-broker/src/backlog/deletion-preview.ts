@@ -26,8 +26,8 @@ import type { StreamQueriesDeps } from '../streams/stream-queries.js';
 import { TrustedAddressSet } from '../transport/trusted-address-set.js';
 import { ALL, NOTHING, type Owed } from './backlog.js';
 import { BacklogCounter, type MessageCount, totalOf } from './backlog-counter.js';
-import { allBacklogs, type BacklogDeps, backlogsOf, owedOnlyBy } from './backlogs.js';
 import { isEmpty, merged, narrowed, outside, reachesBelow } from './backlog-portions.js';
+import { allBacklogs, type BacklogDeps, backlogsOf, owedOnlyBy } from './backlogs.js';
 import { GroupBacklog } from './group-backlog.js';
 import { type ExpiringMessages, findExpiring } from './retention-change.js';
 

@@ -23,8 +23,8 @@ import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
 import type { ReplayCursor } from '../streams/replay-cursor.js';
 import { ALL, type Includes, type Owed } from './backlog.js';
 import { BacklogCounter, type Countable, type MessageCount } from './backlog-counter.js';
+import { isEmpty, matching, mayArrive, narrowed, offsetsIn, outside, portionsBetween } from './backlog-portions.js';
 import { type BacklogDeps, backlogsOf, owedOnlyBy } from './backlogs.js';
-import { portionsBetween, isEmpty, matching, mayArrive, narrowed, offsetsIn, outside } from './backlog-portions.js';
 import { endsWithConnection } from './deletion-preview.js';
 import { GroupBacklog } from './group-backlog.js';
 import { ReplayBacklog } from './replay-backlog.js';
@@ -141,7 +141,12 @@ export class DeletionRecorder {
         )
       : durable.cursors().map((cursor, shard) => Math.min(cursor, durable.offlineSince(shard) ?? cursor));
     const matcher = matching(record.topicFilter.replace(/^\$(exclusive|replay\/[^/]*)\//, ''));
-    this.#add(why, clientId, { portions: portionsBetween(from, ends(), matcher), unlogged: [] }, { isUpperBound: true });
+    this.#add(
+      why,
+      clientId,
+      { portions: portionsBetween(from, ends(), matcher), unlogged: [] },
+      { isUpperBound: true },
+    );
   }
 
   /** Covers the messages in the log. Those in memory or in flight are delivered, or recorded when they are dropped. */
@@ -149,7 +154,8 @@ export class DeletionRecorder {
     this.#explainRemoval(session, ended, cause);
     if (session.lifetime === 'transient' && cause === 'unsubscribed') return;
     if (session.inflightCount > 0) this.#endedInFlight.set(session, cause);
-    const [client, topicFilters] = [identityOf(session), ended.map(({ record }) => record.topicFilter)];
+    const client = identityOf(session);
+    const topicFilters = ended.map(({ record }) => record.topicFilter);
     // A partly readable subscription is not owed its other topics. One that was denied as a whole misses all of them.
     const wasOwed = (topic: string, at?: StoredAt): boolean => {
       if (!at || at.offset < (this.#rulesKnownFrom[at.shard] ?? 0)) return true;
@@ -275,7 +281,10 @@ export class DeletionRecorder {
     const laterFrom = owed.later && this.#hasPeers ? ends() : undefined;
     if (isEmpty(owed) && laterFrom === undefined) return;
     if (this.#uncountedRanges > UNCOUNTED.rangesMax) {
-      this.#record(reason, name, { messages: offsetsIn(owed.portions, counter) + owed.unlogged.length, isExact: false });
+      this.#record(reason, name, {
+        messages: offsetsIn(owed.portions, counter) + owed.unlogged.length,
+        isExact: false,
+      });
       return;
     }
     const atMs = clock.wallTime();

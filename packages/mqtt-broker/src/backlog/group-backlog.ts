@@ -14,7 +14,7 @@ import {
   type Owed,
   type Selection,
 } from './backlog.js';
-import { portionsAt, matching, selected } from './backlog-portions.js';
+import { matching, portionsAt, selected } from './backlog-portions.js';
 
 export class GroupBacklog implements Backlog {
   readonly name: string;
@@ -40,7 +40,10 @@ export class GroupBacklog implements Backlog {
     const group = this.#group;
     if (group.isEnded || selection.kind === 'subscriptions') return NOTHING;
     const { unread, loaded, unloaded, delegated } = group.contents();
-    const assigned = [...portionsAt(loaded, group.keepsAssigned ? 'memory' : 'consumer'), ...portionsAt(unloaded, 'log')];
+    const assigned = [
+      ...portionsAt(loaded, group.keepsAssigned ? 'memory' : 'consumer'),
+      ...portionsAt(unloaded, 'log'),
+    ];
     const includes: Includes = (message, at) =>
       group.isQueued(message, at) &&
       !assigned.some((one) => one.shard === at.shard && containsOffset(one.ranges, at.offset));

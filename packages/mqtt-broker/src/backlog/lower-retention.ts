@@ -11,8 +11,8 @@ import type { DiscardRecorder } from '../losses/discard-recorder.js';
 import type { StreamQueriesDeps } from '../streams/stream-queries.js';
 import { type Backlog, NOTHING, type Owed } from './backlog.js';
 import { BacklogCounter, type MessageCount } from './backlog-counter.js';
-import { allBacklogs, type BacklogDeps } from './backlogs.js';
 import { mayArrive, merged, offsetsIn, reachesBelow } from './backlog-portions.js';
+import { allBacklogs, type BacklogDeps } from './backlogs.js';
 import { findExpiring } from './retention-change.js';
 import type { RetentionMonitor } from './retention-monitor.js';
 
@@ -37,7 +37,8 @@ export async function prepareLowerRetention(
   const offsets = log.ids.map((_, shard) => expiring.find((one) => one.shard === shard)?.offset ?? 0);
   if (cluster.firstListed === cluster.epoch) await log.deadLetterIndex.update();
   await log.deadLetterIndex.forgetResent();
-  const [before, dropped] = [new Map<string, Owed>(), new Map<string, Owed>()];
+  const before = new Map<string, Owed>();
+  const dropped = new Map<string, Owed>();
   const add = (byName: Map<string, Owed>, { name }: Backlog, owed: Owed) =>
     byName.set(name, merged([byName.get(name) ?? NOTHING, owed]));
   await forEachTimeSliced(log.clock, allBacklogs(log), (backlog) => {

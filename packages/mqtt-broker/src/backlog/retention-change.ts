@@ -26,10 +26,8 @@ export async function findExpiring(
     // In another storage, the same name is a new stream.
     const next = policies.find((one) => one.name === name && holderOf(one).storage === at(shards.storages, shard));
     if (next === undefined) continue;
-    const [isShorter, isSmaller] = [
-      isLower(next.retentionMs, retentionMs),
-      isLower(next.retentionBytes, retentionBytes),
-    ];
+    const isShorter = isLower(next.retentionMs, retentionMs);
+    const isSmaller = isLower(next.retentionBytes, retentionBytes);
     if (!isShorter && !isSmaller) continue;
     const id = at(ids, shard);
     const { logStart, end } = await storage.describeShard(id);

@@ -30,8 +30,8 @@ import type { DiscardRecorder, DiscardReport } from '../losses/discard-recorder.
 import type { QueuedSpan, RetentionCheckpoints } from '../losses/retention-checkpoints.js';
 import type { Session } from '../session/session.js';
 import { ALL, type Backlog, type BacklogPortion, type Owed } from './backlog.js';
+import { offsetsIn, portionsBelow, reachesBelow } from './backlog-portions.js';
 import { allBacklogs, type BacklogDeps, backlogsNamed, backlogsOf } from './backlogs.js';
-import { portionsBelow, offsetsIn, reachesBelow } from './backlog-portions.js';
 import { SizeLimitDetector } from './size-limit-detector.js';
 
 interface RetentionMonitorDeps {
@@ -111,7 +111,11 @@ export class RetentionMonitor {
 
   recordDrop(backlog: Backlog, { portions }: Owed): void {
     for (const { shard } of portions) this.sizeLimit.check(shard);
-    this.#record({ queue: backlog.name, cause: causeOf(backlog), messages: offsetsIn(portions, this.#deps.log.counter) });
+    this.#record({
+      queue: backlog.name,
+      cause: causeOf(backlog),
+      messages: offsetsIn(portions, this.#deps.log.counter),
+    });
   }
 
   #record(loss: DiscardReport): void {
@@ -274,7 +278,8 @@ export class RetentionMonitor {
       beganMs + Math.min(PAUSE.msMax, PAUSE.factor * (log.clock.now() - beganMs)),
     );
     const spans = oldest.flatMap(({ items }, shard): QueuedSpan[] => {
-      const [id, from] = [at(log.ids, shard), items[namedMax]?.from ?? at(ends, shard)];
+      const id = at(log.ids, shard);
+      const from = items[namedMax]?.from ?? at(ends, shard);
       // Most messages of a stream are in no queue.
       const hasOthers = items.length > namedMax || (hasQueues && shards.trimmed.has(shard));
       // One span covers a session and its replays.

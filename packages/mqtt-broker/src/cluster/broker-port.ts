@@ -98,7 +98,8 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
 
   async dial(address: string, takenAt?: string): Promise<ClientTransport | 'refused'> {
     const colon = address.lastIndexOf(':');
-    const [host, port] = [address.slice(0, colon).replace(/^\[|\]$/g, ''), Number(address.slice(colon + 1))];
+    const host = address.slice(0, colon).replace(/^\[|\]$/g, '');
+    const port = Number(address.slice(colon + 1));
     const name = isIP(host) ? {} : { servername: host };
     const anyName = this.#checksHostName ? {} : { checkServerIdentity: () => undefined };
     const tls = this.#tls && { ...this.#tls, ...name, ...anyName };

@@ -78,7 +78,8 @@ async function rewrite(
       bytes += key.length + value.length;
       if (bytes > TRANSACTION_BYTES && then.length > 0) {
         await meta.transact({ when: [], then });
-        [then, bytes] = [[], key.length + value.length];
+        then = [];
+        bytes = key.length + value.length;
       }
       then.push({ put: { key, value } });
     }

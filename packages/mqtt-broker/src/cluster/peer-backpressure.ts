@@ -11,7 +11,12 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { SendWindow } from '@robustmq/stdx/internal/send-window';
-import { BackpressureGate, type BackpressureKind, NO_LIMITS, type PausablePublisher } from '../limits/backpressure-gate.js';
+import {
+  BackpressureGate,
+  type BackpressureKind,
+  NO_LIMITS,
+  type PausablePublisher,
+} from '../limits/backpressure-gate.js';
 import { LARGE_BYTES } from '../protocol/frame-reader.js';
 
 /**

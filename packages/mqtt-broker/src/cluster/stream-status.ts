@@ -29,7 +29,8 @@ export function statusOf(plan: StreamPlan, wanted: StreamSet, peers: ListedBroke
 }
 
 export function changesBetween(from: StreamSet, to: StreamSet): string[] {
-  const [before, after] = [settingsByName(from), settingsByName(to)];
+  const before = settingsByName(from);
+  const after = settingsByName(to);
   return [...new Set([...before.keys(), ...after.keys()])]
     .filter((name) => before.get(name) !== after.get(name))
     .map((name) => `${before.has(name) ? (after.has(name) ? 'change' : 'remove') : 'add'} ${name}`);

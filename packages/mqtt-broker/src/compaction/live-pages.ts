@@ -11,7 +11,8 @@ export class LivePages {
   /** Returns the pages that are still all live, in order. `start` is the first offset of the round. */
   stillLive(live: LiveSet, start: number): OffsetRange[] {
     const released = (this.#foundWith?.releasedIn(live) ?? []).sort(([one], [other]) => one - other);
-    let [next, releasedTo] = [0, 0];
+    let next = 0;
+    let releasedTo = 0;
     return this.#pages.filter(([from, to]) => {
       for (let range = released[next]; range && range[0] < to; range = released[++next])
         releasedTo = Math.max(releasedTo, range[1]);

@@ -66,7 +66,8 @@ export class LiveSetCollector {
   async collect(sets: LiveSets): Promise<'complete' | 'incomplete'> {
     this.refusal = undefined;
     if (!this.isReady) return 'incomplete';
-    const [round, brokers] = [++this.#round, this.#brokers];
+    const round = ++this.#round;
+    const brokers = this.#brokers;
     const askAll = async (request: RoundRequest) =>
       (await Promise.all(brokers.map((epoch) => this.#ask(epoch, request, sets)))).every((step) => step === 'done');
     const loaded = [...this.#deps.groups.owners()];

@@ -36,7 +36,8 @@ export function decodeRoundFrame(content: Buffer): RoundRequest | RoundResponse 
 
 function decodePin(value: unknown): Pin {
   const [first, kind, third, filter] = list(value, 'a pin');
-  const [shard, offset] = [wholeNumber(first, 'shard'), wholeNumber(third, 'offset')];
+  const shard = wholeNumber(first, 'shard');
+  const offset = wholeNumber(third, 'offset');
   if (kind === 'matching') return [shard, kind, offset, text(filter, 'filter')];
   if (kind === 'at' || kind === 'below' || kind === 'from') return [shard, kind, offset];
   throw new TypeError(`unknown pin ${String(kind)}`);

@@ -82,7 +82,8 @@ const ENTRY: EntrySyntax<AutoSubscription> = {
   name: 'automatic subscription',
   parse(tokens) {
     const options = tokens.options(/^(qos(?==)|rh(?==)|nl(?!=)|rap(?!=))(?:=([012]))?/);
-    const [qos, rh] = [options.get('qos'), options.get('rh')];
+    const qos = options.get('qos');
+    const rh = options.get('rh');
     if (tokens.rest === '' || /^(qos|rh)=/.test(tokens.rest))
       return 'the format is "[qos=N] [nl] [rap] [rh=N] <topic filter>"';
     const isQuoted = tokens.isQuoted;

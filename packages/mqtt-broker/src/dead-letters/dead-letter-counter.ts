@@ -48,7 +48,8 @@ export class DeadLetterCounter {
     const shard = this.#streams.covering(GROUP_DEAD_LETTERS)?.shard;
     if (shard !== this.#shard) {
       this.#offsets.clear();
-      [this.#shard, this.#next] = [shard, 0];
+      this.#shard = shard;
+      this.#next = 0;
     }
     this.isComplete = shard === undefined;
     if (shard === undefined) return;

@@ -131,7 +131,8 @@ export class DeadLetterResender {
     if (shard === undefined || !hasDeliveryLimit(sharePolicies.all))
       throw new MqttError('STREAM_NOT_KEPT', 'dead letters are available only while all nodes have a delivery limit');
     const record = await this.#update(name, () => ({ until: { shard, offset: endOf(shard) } }));
-    const [count, late] = [{ deadLetters: 0, isComplete: false }, new AbortController()];
+    const count = { deadLetters: 0, isComplete: false };
+    const late = new AbortController();
     const countAll = async () => {
       for await (const letter of this.#pending(record, late.signal))
         if (fromDeadLetter(name, letter)) count.deadLetters++;
@@ -160,7 +161,8 @@ export class DeadLetterResender {
 
   #onRecords(changes: Changes): void {
     for (const [suffix, value] of changes) {
-      const [key, record] = [this.#prefix + suffix, decodeRecord(value)];
+      const key = this.#prefix + suffix;
+      const record = decodeRecord(value);
       if (record !== undefined) this.#records.set(key, record);
       if (record?.until === undefined) this.#requested.delete(key);
       else {
@@ -233,7 +235,9 @@ export class DeadLetterResender {
     shard: number,
   ): Promise<{ batch: OutgoingMessage[]; resent: StreamCheckpoint; isFull: boolean }> {
     const batch: OutgoingMessage[] = [];
-    let [bytes, resent, isFull] = [0, record.resent, false];
+    let bytes = 0;
+    let resent = record.resent;
+    let isFull = false;
     for await (const letter of this.#pending(record, this.#closed.signal)) {
       isFull = batch.length === BATCH.messages || bytes >= BATCH.bytes;
       if (isFull) break;
@@ -263,7 +267,8 @@ export class DeadLetterResender {
   }
 
   async #update(name: GroupName, change: (record: ResendRecord) => Partial<ResendRecord>): Promise<ResendRecord> {
-    const [{ meta }, key] = [this.#deps, this.#keyOf(name)];
+    const { meta } = this.#deps;
+    const key = this.#keyOf(name);
     const found = await meta.get(key);
     const before = decodeRecord(found?.value) ?? { group: name.group, filter: name.filter, resent: { next: 0 } };
     const record = { ...before, ...change(before) };

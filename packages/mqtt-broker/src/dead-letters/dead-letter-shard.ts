@@ -185,7 +185,8 @@ export class DeadLetterShard {
     const isStale = clock.now() - (this.#indexedAtMs ?? clock.now()) > INDEX_AGE_MS_MAX;
     if (isStale && this.#queues.size > 0 && this.#indexedTo < end) {
       this.#queues.clear();
-      [this.#indexBytes, this.#indexedTo] = [0, 0];
+      this.#indexBytes = 0;
+      this.#indexedTo = 0;
     }
     this.#indexedAtMs = clock.now();
     this.#indexedTo = Math.max(this.#indexedTo, described.logStart);

@@ -59,7 +59,8 @@ export const groupPrefix = ({ group }: GroupName): string => deadLetterPrefix(`$
 /** A dead letter does not expire with its message, because an operator may look for it days later. */
 export function toDeadLetter(failed: FailedMessage, size: 'whole' | 'truncated'): DeadLetterMessage {
   const { name, message, attempts } = failed;
-  const [topicName, subscription] = [groupPrefix(name) + message.topicName, shareName(name)];
+  const topicName = groupPrefix(name) + message.topicName;
+  const subscription = shareName(name);
   const isWhole =
     size === 'whole' && [topicName, subscription].every((one) => Buffer.byteLength(one) <= TEXT_BYTES_MAX);
   const reason = isWhole ? failed.reason : `${failed.reason}; truncated, because the dead letter is too large`;

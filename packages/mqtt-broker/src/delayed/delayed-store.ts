@@ -194,7 +194,8 @@ export class DelayedStore {
     const { clock } = this.#deps;
     const tag = tags.find((one) => one.startsWith(DELAY_TAG));
     const delayMs = tag === undefined ? Math.max(0, dueAtMs - timestampMs) : Number(tag.slice(DELAY_TAG.length)) * 1000;
-    const [acceptedMs, nowMs] = [rebased(clock, dueAtMs - delayMs), clock.wallTime()];
+    const acceptedMs = rebased(clock, dueAtMs - delayMs);
+    const nowMs = clock.wallTime();
     if (tag === undefined) return Math.max(dueAtMs, acceptedMs + delayMs); // the storage's timestamp may be too high
     return (acceptedMs > nowMs + CLOCK_SKEW_MS_MAX ? nowMs : acceptedMs) + delayMs;
   }
@@ -397,7 +398,8 @@ function waitingOf({ publishedAtMs, topicName }: Pick<Message, 'publishedAtMs' |
  * result proves that `appended` was stored, because a broker publishes or deletes only messages that it has read.
  */
 function successorOf(found: Buffer, appended: Buffer): number | 'gone' | undefined {
-  const [now, before] = [stageOf(found), stageOf(appended)];
+  const now = stageOf(found);
+  const before = stageOf(appended);
   if (now === 'removed' && before !== 'removed') return 'gone';
   if (typeof before !== 'object' || !('dueAtMs' in before)) return undefined;
   return typeof now === 'object' && 'publishedFrom' in now ? now.publishedFrom : undefined;

@@ -164,7 +164,8 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     const { message } = sending;
     if (link.port.writeBuffer.acceptsVolatile(message)) sendPublish(link.port, sending, this.#deps.stats, this);
     else {
-      const [{ clientId }, topic] = [this.#session, message.topicName];
+      const { clientId } = this.#session;
+      const topic = message.topicName;
       this.#deps.stats.onQueueFull('node_queue', { client: clientId, topic }, () => ({ clientId, topic }));
     }
   }

@@ -10,7 +10,12 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { BackpressureGate, type BackpressureKind, NO_LIMITS, type PausablePublisher } from '../limits/backpressure-gate.js';
+import {
+  BackpressureGate,
+  type BackpressureKind,
+  NO_LIMITS,
+  type PausablePublisher,
+} from '../limits/backpressure-gate.js';
 import { ReservationQueue } from '../limits/reservation-queue.js';
 import { SLOW_TRANSFER_MS, type Transfer, TransferProgress } from '../limits/transfer-progress.js';
 import type { StoredAt } from '../log/message-position.js';

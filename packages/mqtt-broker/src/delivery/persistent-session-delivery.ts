@@ -401,7 +401,8 @@ export class PersistentSessionDelivery
   logReplaysChanged(): Promise<boolean> {
     const step = { kind: 'replaysChanged', packetId: ANY_PACKET_ID, at: UNUSED_POSITION } as const;
     return new Promise((resolve) => {
-      const [then, failed] = [() => resolve(true), () => resolve(false)];
+      const then = () => resolve(true);
+      const failed = () => resolve(false);
       this.#deps.logStep(step, { then, failed });
     });
   }

@@ -18,8 +18,10 @@ export class CounterRates<Key> {
   }
 
   sample(nowMs: number, read: () => ReadonlyMap<Key, number>): void {
-    if (nowMs - this.#newer.atMs >= WINDOW_MS)
-      [this.#older, this.#newer] = [this.#newer, { atMs: nowMs, counts: read() }];
+    if (nowMs - this.#newer.atMs >= WINDOW_MS) {
+      this.#older = this.#newer;
+      this.#newer = { atMs: nowMs, counts: read() };
+    }
   }
 
   /** A counter that is missing in the sample, or has decreased since, has started at 0. */

@@ -62,10 +62,12 @@ export function createPlan(source: ImportSource, { engine, bridges, nowMs, packe
     for (const { clientId, entries } of selectSessions(deps)) if (!separate.has(clientId)) yield entries;
   };
   let layout = new QueueLayout(source.messageCount, sharedQueues());
-  const [changed, skipped] = [new Findings(), new Findings()];
+  const changed = new Findings();
+  const skipped = new Findings();
   const counts = { sessions: 0, subscriptions: 0, queued: 0, inflight: 0 };
   const inbound: number[] = [];
-  let [separateRecords, bytes] = [0, 0];
+  let separateRecords = 0;
+  let bytes = 0;
   for (const session of selectSessions(deps, skipped)) {
     const { clientId, entries } = session;
     counts.sessions++;
@@ -109,7 +111,8 @@ export function createPlan(source: ImportSource, { engine, bridges, nowMs, packe
 export function rangesOf(entries: readonly QueueEntry[], offsets: readonly number[]): ImportedRange[] {
   const ranges: [number, number, ...number[]][] = [];
   for (const [i, { identifiers }] of entries.entries()) {
-    const [offset, last] = [at(offsets, i), ranges.at(-1)];
+    const offset = at(offsets, i);
+    const last = ranges.at(-1);
     const isAdjacent = last?.[1] === offset && last.length === 2 + identifiers.length;
     if (isAdjacent && identifiers.every((identifier, n) => identifier === last[2 + n])) last[1]++;
     else ranges.push([offset, offset + 1, ...identifiers]);

@@ -91,7 +91,8 @@ function mapAnchored<T>(
   queue: readonly QueueEntry[],
   map: (entry: QueueEntry, anchor: number, distance: number) => T,
 ): T[] {
-  let [anchor, distance] = [-1, 0];
+  let anchor = -1;
+  let distance = 0;
   return queue.map((entry) => {
     distance = entry.message > anchor ? 0 : distance + 1;
     anchor = Math.max(anchor, entry.message);

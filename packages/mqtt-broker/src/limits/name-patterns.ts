@@ -28,7 +28,8 @@ export const matchesAny = ({ exact, wildcards }: NamePatterns, name: string): bo
 
 /** Unlike a regular expression, this never backtracks. */
 function matches(parts: readonly string[], name: string): boolean {
-  const [first = '', last = ''] = [parts[0], parts.at(-1)];
+  const first = parts[0] ?? '';
+  const last = parts.at(-1) ?? '';
   if (!name.startsWith(first) || !name.endsWith(last)) return false;
   let from = first.length;
   for (const part of parts.slice(1, -1)) {

@@ -127,7 +127,10 @@ export class CheckpointStore {
         else if (payload[0] === CHUNK && last !== undefined) {
           last.chunks.push(payload.subarray(1));
           last.bytes += payload.length - 1;
-          if (last.bytes === last.header.bytes) [complete, last] = [last, undefined];
+          if (last.bytes === last.header.bytes) {
+            complete = last;
+            last = undefined;
+          }
         }
       }
       from = next;

@@ -41,7 +41,8 @@ export class OffsetRanges {
    */
   static *unionFrom(sets: readonly OffsetRanges[], offset: number): Generator<OffsetRange> {
     const capacity = sets.reduce((sum, { size }) => sum + size, 0);
-    const [starts, ends] = [new Float64Array(capacity), new Float64Array(capacity)];
+    const starts = new Float64Array(capacity);
+    const ends = new Float64Array(capacity);
     let count = 0;
     for (const set of sets)
       for (let index = set.#find(offset); index < set.#bounds.length; index += 2) {
@@ -191,7 +192,8 @@ export function countOffsets(
 ): number {
   let count = 0;
   for (const range of ranges) {
-    const [from, to] = [Math.max(range.from, window.from), Math.min(range.to, window.to)];
+    const from = Math.max(range.from, window.from);
+    const to = Math.min(range.to, window.to);
     if (from >= to) continue;
     let offsets = to - from;
     for (const gap of gaps) offsets -= Math.max(0, Math.min(to, gap.to) - Math.max(from, gap.from));

@@ -153,7 +153,8 @@ export class ShardAppender<P> {
     this.#follower = deps.follower;
     this.#failAfterRefused = deps.failAfterRefused;
     this.#priority = deps.priority;
-    this.#newBacklog = deps.newBacklog ?? (() => new BackpressureGate(backpressureKinds(deps.clock).storage, NO_LIMITS));
+    this.#newBacklog =
+      deps.newBacklog ?? (() => new BackpressureGate(backpressureKinds(deps.clock).storage, NO_LIMITS));
     for (const shard of shards) this.addShard(shard);
   }
 

@@ -71,7 +71,8 @@ export function resolveStreamPolicies(
 /** Checks that a running broker can change from one list of streams to the other. Errors: INVALID_OPTION. */
 export function checkStreamChange(from: readonly ResolvedStreamPolicy[], to: readonly ResolvedStreamPolicy[]): void {
   const inMemory = (all: typeof from) => all.flatMap((one) => (one.store === 'memory' ? one.name : []));
-  const [before, after] = [inMemory(from), inMemory(to)];
+  const before = inMemory(from);
+  const after = inMemory(to);
   const name = after.find((one) => !before.includes(one)) ?? before.find((one) => !after.includes(one));
   if (name === undefined) return;
   const isMoved = after.includes(name) && from.some((one) => one.name === name);

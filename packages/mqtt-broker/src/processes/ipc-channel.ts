@@ -156,7 +156,8 @@ export class IpcChannel {
     if (this.#slab.length - this.#to < length) {
       this.#closeRange();
       this.#slab = Buffer.allocUnsafeSlow(Math.max(SLAB_BYTES, length));
-      this.#from = this.#to = 0;
+      this.#from = 0;
+      this.#to = 0;
     }
     const at = this.#to;
     this.#to += length;

@@ -121,7 +121,8 @@ export class FrameParser {
       const from = at + HEADER_BYTES;
       if (kind === FrameKind.bytes) {
         this.#client = client;
-        this.#length = this.#missing = value;
+        this.#length = value;
+        this.#missing = value;
         if (value >= LARGE_FRAME_BYTES) this.#large.push([]);
         at = this.#takeBytes(chunk, from);
       } else if (kind >= FIRST_WITHOUT_BODY) {

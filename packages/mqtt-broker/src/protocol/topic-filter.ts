@@ -165,7 +165,8 @@ export function overlaps(one: string, other: string): boolean {
 /** Returns the filter for the topics that match both filters, or undefined if there are none. */
 export function intersectionOf(one: string, other: string): string | undefined {
   if (!overlaps(one, other)) return undefined;
-  const [a, b] = [one.split('/'), other.split('/')];
+  const a = one.split('/');
+  const b = other.split('/');
   const levels: string[] = [];
   for (const [i, level] of a.entries()) {
     if (level === '#') return [...levels, ...b.slice(i)].join('/');

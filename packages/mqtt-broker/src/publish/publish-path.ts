@@ -454,7 +454,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const { dispatcher } = this.#deps;
     const { message, acks, packetId } = publication;
     message.own();
-    const [backlog, bytes] = [this.#backlogOf(dispatcher.audience(match)), message.heldBytes];
+    const backlog = this.#backlogOf(dispatcher.audience(match));
+    const bytes = message.heldBytes;
     backlog.add(bytes);
     this.settlement.begin(publication);
     this.gate.hold((error) => {

@@ -254,7 +254,8 @@ export class RetainedStore {
     const isPresence = isLocal && presence === true && message.topicName.startsWith(PRESENCE);
     const isOwn = publish === 'deferred' || isPresence || (isLocal && isAlarm(message.topicName));
     const replaced = this.#trie.get(message.topicName);
-    const [size, bytes] = [this.size - this.#presence.size, this.#bytes - this.#presence.bytes];
+    const size = this.size - this.#presence.size;
+    const bytes = this.#bytes - this.#presence.bytes;
     const full = size >= retainedMessagesMax && replaced === undefined;
     const freed =
       replaced === undefined || this.#shown.has(message.topicName) ? 0 : sizeOf(message.topicName, replaced);

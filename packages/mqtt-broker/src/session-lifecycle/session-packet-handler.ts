@@ -309,7 +309,8 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
 
   #subscribeSlicingOf(packet: SubscribePacket): SubscribeSlicing | undefined {
     const { permissions } = this.#deps;
-    const [slicing, asOf] = [this.#slicingOf(packet), permissions.changes];
+    const slicing = this.#slicingOf(packet);
+    const asOf = permissions.changes;
     const refusalOf = (i: number) => (permissions.changes === asOf ? undefined : this.#checkSubscription(packet, i));
     return slicing && { whilePaused: slicing.whilePaused, refusalOf };
   }

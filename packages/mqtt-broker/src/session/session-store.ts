@@ -313,7 +313,8 @@ export class SessionStore {
     const { results } = await this.#meta.transact({ when: [], then });
     const found = results.map((result) => ('get' in result ? result.get.kvs : []));
     return clientIds.flatMap((clientId, i) => {
-      const [[kv], keys] = [at(found, 2 * i), at(found, 2 * i + 1)];
+      const [kv] = at(found, 2 * i);
+      const keys = at(found, 2 * i + 1);
       if (kv === undefined || keys.length === limit) return [];
       const beside = keys.flatMap(({ key, value }) => {
         const number = numberIn(key.slice(prefixOf(clientId).length)); // or the key of a longer client id with a slash

@@ -319,7 +319,8 @@ export class StreamChanges implements StreamControl {
     });
     if (this.#state !== 'open') return;
     for (const shard of shards.add(slots)) {
-      const [id, end] = [at(shards.ids, shard), at(shards.ends, shard)];
+      const id = at(shards.ids, shard);
+      const end = at(shards.ends, shard);
       for (const part of [dispatched, cursors]) part.addShard(at(shards.starts, shard));
       offlineIndex.addShard();
       publishPath.log.addShard({ id, end, storage: at(shards.storages, shard) });

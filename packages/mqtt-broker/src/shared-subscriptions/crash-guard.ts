@@ -144,7 +144,9 @@ export class CrashGuard {
   /** Returns 0 if the job may join the running ones, or else the time until the next exclusion ends. */
   #waitMsOf({ history }: GroupMessage): number {
     const nowMs = this.#clock.now();
-    let [size, sizeMax, waitMs] = [0, crashBatchMax(history), Number.POSITIVE_INFINITY];
+    let size = 0;
+    let sizeMax = crashBatchMax(history);
+    let waitMs = Number.POSITIVE_INFINITY;
     for (const [other, queue] of this.#running) {
       const untilMs = this.#recorded.get(other) ?? this.#record(other, queue);
       if (untilMs <= nowMs) continue;

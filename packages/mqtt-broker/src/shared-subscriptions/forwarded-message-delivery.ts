@@ -160,7 +160,8 @@ export class ForwardedMessageDelivery {
       if (this.#deps.cluster.isListed(epoch)) continue;
       this.#open.delete(epoch);
       for (const open of assignments.values()) {
-        const [queue, outcome] = [open.queue, open.handover?.outcome];
+        const queue = open.queue;
+        const outcome = open.handover?.outcome;
         // A resent dead letter that has failed may be a dead letter again, which leaves no trace in the queue.
         if (queue === undefined || (open.job.at === undefined && (outcome ?? 'done') !== 'done')) continue;
         open.handover = undefined;

@@ -78,7 +78,8 @@ export class JobRecovery {
     const letters = this.#deps.letters().load();
     await jobStore.load();
     await letters;
-    this.#loadedMs = this.#sweptMs = clock.now();
+    this.#loadedMs = clock.now();
+    this.#sweptMs = this.#loadedMs;
     if (jobStore.hasMarker) crashGuard.onCrash();
     this.#judgeInterrupted();
   }

@@ -175,7 +175,8 @@ export class JobStore {
       bytes += payload.length;
       if (batch.push({ key, payload }) < BATCH.maxRecords && bytes < BATCH.maxBytes) continue;
       yield batch;
-      [batch, bytes] = [[], 0];
+      batch = [];
+      bytes = 0;
     }
     if (batch.length > 0) yield batch;
   }

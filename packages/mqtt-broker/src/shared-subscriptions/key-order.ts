@@ -227,7 +227,8 @@ export class KeyOrder<Item extends Ordered, Member extends Connected> {
 }
 
 function insert<T extends Ordered>(sorted: T[], added: T): void {
-  let [low, high] = [0, sorted.length];
+  let low = 0;
+  let high = sorted.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if ((sorted[middle]?.sequence ?? 0) < added.sequence) low = middle + 1;

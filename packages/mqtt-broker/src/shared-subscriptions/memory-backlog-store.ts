@@ -181,7 +181,8 @@ function* batchesOf(entries: readonly [OutgoingMessage, Entry][]): Generator<[Ou
     const [{ heldBytes }] = entry;
     if (batch.length === BATCH.maxRecords || (batch.length > 0 && bytes + heldBytes > BATCH.maxBytes)) {
       yield batch;
-      [batch, bytes] = [[], 0];
+      batch = [];
+      bytes = 0;
     }
     batch.push(entry);
     bytes += heldBytes;

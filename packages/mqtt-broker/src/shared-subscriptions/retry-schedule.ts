@@ -169,7 +169,8 @@ export class RetrySchedule {
 
   async #read(): Promise<void> {
     const { clock, reload, wake } = this.#deps;
-    for (let [count, bytes] = [0, 0]; count < READY_MAX.messages && bytes < READY_MAX.bytes; count++) {
+    let bytes = 0;
+    for (let count = 0; count < READY_MAX.messages && bytes < READY_MAX.bytes; count++) {
       const item = this.#nextDue && this.#heap.shift();
       if (item === undefined) break;
       this.#reading = item;

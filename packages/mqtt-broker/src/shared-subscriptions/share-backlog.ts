@@ -235,7 +235,8 @@ export class ShareBacklog implements CursorOwner {
     this.#record(shard, { state, ...report });
     if (returned.length === 0) return;
     // A job that was running during a forced move also runs a second time, and only one outcome may count.
-    const [wasOpen, isOpen] = [isOpenIn(before), isOpenIn(report.progress)];
+    const wasOpen = isOpenIn(before);
+    const isOpen = isOpenIn(report.progress);
     for (const job of returned)
       if (wasOpen(job.offset) && !isOpen(job.offset) && !this.#assigned.has({ shard, offset: job.offset }))
         this.queue.takeBack(shard, job);

@@ -118,11 +118,14 @@ export class SilenceMonitor {
     const deferredMs = this.#timer?.deferredMs ?? 0; // time in which the process ran
     this.#ticks += Math.floor(deferredMs / 1000);
     this.#timer = clock.setTimer(1000, () => this.#tick(), this.#polls.size === 0 ? 'deferrable' : 'aligned');
-    const [before, nowMs, wallMs] = [this.#tickedAt, clock.now(), clock.wallTime()];
+    const before = this.#tickedAt;
+    const nowMs = clock.now();
+    const wallMs = clock.wallTime();
     this.#tickedAt = { nowMs, wallMs };
     const isUnknown = [...this.#polls.values()].some(({ knownUntil }) => this.#now - knownUntil > TIMES.unknown);
     if (!isUnknown) this.#uptimeMs += Math.min(nowMs - before.nowMs, 2000 + deferredMs); // excludes pauses
-    const [now, elapsedMs] = [this.#now, Math.max(nowMs - before.nowMs, ageOf(clock, before.wallMs))];
+    const now = this.#now;
+    const elapsedMs = Math.max(nowMs - before.nowMs, ageOf(clock, before.wallMs));
     if ((isUnknown || elapsedMs > PAUSE_MS_MAX + deferredMs) && table.size > 0) table.interruptedAt = now + 1;
     if (++this.#ticks % TIMES.save === 0) table.isChanged ||= table.size > 0;
     nextSecond();

@@ -254,7 +254,8 @@ export class TopicTable {
       if (after === undefined || name > after) first.offer(name);
     }
     const topics = first.items.map((topic): WatchedTopic => {
-      const [history, state] = [this.#topics.get(topic), this.#stateOf(topic)];
+      const history = this.#topics.get(topic);
+      const state = this.#stateOf(topic);
       return history ? { ...history.describe(topic, now), state, clientId: history.client } : { topic, state };
     });
     return { topics, total };

@@ -96,7 +96,8 @@ export class StreamQueries {
     await waitAtMost(clock, WAIT_MS_MAX, this.#refreshSample(shard, described));
     const messages = counter.count(shard, logStart, end);
     const sample = this.#samples.get(shard);
-    const [active, backend] = [shards.streams.active.find((one) => one.shard === shard), at(shards.storages, shard)];
+    const active = shards.streams.active.find((one) => one.shard === shard);
+    const backend = at(shards.storages, shard);
     return {
       name,
       state,

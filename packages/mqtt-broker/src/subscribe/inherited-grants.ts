@@ -31,7 +31,8 @@ export function inheritGrants(change: Change): Map<ActiveSubscription, readonly 
   const isQueued = ({ until }: Pick<EarlierGrant, 'until'>) =>
     cursors.some((cursor, shard) => cursor < (until.get(shard) ?? 0));
   const changed = new Map<ActiveSubscription, readonly EarlierGrant[]>();
-  let [compared, bytes] = [0, 0];
+  let compared = 0;
+  let bytes = 0;
   for (const one of remaining) {
     const kept = one.record.earlier?.filter((grant) => !isInherited(grant) || isQueued(grant));
     if (kept !== undefined && kept.length !== one.record.earlier?.length) changed.set(one, kept);
@@ -65,9 +66,11 @@ function grantsOf({ record, target }: ActiveSubscription, ends: Offsets): (Earli
 
 /** Keeps the shards in which the grant has offsets from the cursor to `end`, and ends there. */
 function between(grant: EarlierGrant, cursors: readonly number[], end: Offsets): EarlierGrant {
-  const [since, until] = [new Map<number, number>(), new Map<number, number>()];
+  const since = new Map<number, number>();
+  const until = new Map<number, number>();
   for (const [shard, cursor] of cursors.entries()) {
-    const [from, to] = [grant.since.get(shard) ?? 0, Math.min(grant.until.get(shard) ?? 0, end.get(shard) ?? 0)];
+    const from = grant.since.get(shard) ?? 0;
+    const to = Math.min(grant.until.get(shard) ?? 0, end.get(shard) ?? 0);
     if (Math.max(from, cursor) >= to) continue;
     since.set(shard, from);
     until.set(shard, to);
@@ -77,7 +80,8 @@ function between(grant: EarlierGrant, cursors: readonly number[], end: Offsets):
 
 /** Merges two grants, so that a client that alternates between two filters does not accumulate grants. */
 function union(one: EarlierGrant, other: EarlierGrant): EarlierGrant {
-  const [since, until] = [new Map(one.since), new Map(one.until)];
+  const since = new Map(one.since);
+  const until = new Map(one.until);
   for (const [shard, from] of other.since) since.set(shard, Math.min(from, since.get(shard) ?? from));
   for (const [shard, to] of other.until) until.set(shard, Math.max(to, until.get(shard) ?? to));
   return { ...one, since, until };

@@ -360,7 +360,8 @@ export class SubscribeHandler {
     const { index, pendingStarts, knownEnds } = this.#deps;
     const { durable, subscriptions, subscriptionsAtQoS0 } = session;
     if (durable === undefined || isBridge(session.clientId)) return;
-    const [cursors, ends] = [durable.cursors(), new Map(knownEnds().entries())];
+    const cursors = durable.cursors();
+    const ends = new Map(knownEnds().entries());
     const isBehind = (offset: number, shard: number) =>
       subscriptionsAtQoS0 > 0 ? offset < (ends.get(shard) ?? 0) : session.mayStartAfter({ shard, offset });
     if (!cursors.some(isBehind)) return;

@@ -245,7 +245,8 @@ export class SubscriptionRecheck {
     for (const session of this.#waiting) {
       this.#waiting.delete(session);
       await nextTurn(clock);
-      const [port, checks] = [session.link?.port, permissions.checks];
+      const port = session.link?.port;
+      const checks = permissions.checks;
       if (port === undefined || checks === undefined) continue;
       const client = { session, port, isCurrent: () => session.link?.port === port };
       if (this.#isAsync) this.#finish(session, port, await this.#checkInBatches(client, this.#askLocal, []));
@@ -366,7 +367,8 @@ export class SubscriptionRecheck {
     outcome: CheckOutcome,
   ): void {
     const { subscriptions, permissions } = this.#deps;
-    const [ended, suspended]: [ActiveSubscription[], ActiveSubscription[]] = [[], []];
+    const ended: ActiveSubscription[] = [];
+    const suspended: ActiveSubscription[] = [];
     for (const topicFilter of topicFilters) {
       const held = session.subscriptions.get(topicFilter);
       if (held === undefined) continue;

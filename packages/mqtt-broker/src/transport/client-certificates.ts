@@ -49,7 +49,8 @@ export function observeHandshakes(server: Server, { clock, verifier, onHandshake
 function outcomeOf(socket: TLSSocket, presented: Presented, verifier: Verifier, clock: Clock): Handshake | undefined {
   const handshake = { files: verifier.digest, fingerprint: presented.fingerprint256 };
   if (socket.authorized) return handshake;
-  const [error, id] = [String(socket.authorizationError), certificateIdOf(presented.raw)];
+  const error = String(socket.authorizationError);
+  const id = certificateIdOf(presented.raw);
   // Node reports only the last of several errors.
   if (error === 'CERT_REVOKED' || hasExpired(presented, clock) || verifier.lists.some((list) => list.has(id)))
     return undefined;

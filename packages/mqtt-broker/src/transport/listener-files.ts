@@ -67,7 +67,8 @@ export async function loadListenerFiles(paths: Paths, deps: Deps): Promise<Liste
   let crl: ListenerFiles['crl'] | undefined;
   const readLists = async (): Promise<FileContents> => {
     const contents = await readAll([paths.crl]);
-    const [inUse, nowMs] = [crl?.value, clock.wallTime()];
+    const inUse = crl?.value;
+    const nowMs = clock.wallTime();
     const sinceMs = kept?.sinceMs ?? nowMs; // a kept list that expires stays, so that it is reported
     kept = undefined;
     if (inUse === undefined || !verifiesClients || contents.get(inUse.file)?.equals(inUse.pem)) return contents;

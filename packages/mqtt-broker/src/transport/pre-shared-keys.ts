@@ -55,7 +55,8 @@ export function parsePskFile(text: string, file: string): PreSharedKeys {
     if (line === '' || line.startsWith('#')) continue;
     const refused = (why: string) => new MqttError('INVALID_OPTION', `${file}:${index + 1}: ${why}`);
     const colon = line.lastIndexOf(':'); // an identity may be a MAC address
-    const [identity, key] = [line.slice(0, Math.max(colon, 0)).trim(), line.slice(colon + 1).trim()];
+    const identity = line.slice(0, Math.max(colon, 0)).trim();
+    const key = line.slice(colon + 1).trim();
     if (identity === '') throw refused('not identity:key');
     if (Buffer.byteLength(identity) > IDENTITY_BYTES_MAX || /\p{Cc}/u.test(identity))
       throw refused(`an identity has at most ${IDENTITY_BYTES_MAX} bytes, and no control characters`);

@@ -32,7 +32,8 @@ export function uptimeSince({ runs, uptimeMs }: UptimeHistory, stampMs: number):
   for (let i = runs.length - 1; i >= 0; i--) {
     const [fromMs, wallMs] = at(runs, i);
     if (stampMs < wallMs) continue;
-    const [atMs, toMs] = [fromMs + stampMs - wallMs, runs[i + 1]?.[0] ?? uptimeMs];
+    const atMs = fromMs + stampMs - wallMs;
+    const toMs = runs[i + 1]?.[0] ?? uptimeMs;
     if (atMs <= toMs) return uptimeMs - atMs;
     sinceRunMs ??= uptimeMs - toMs;
   }

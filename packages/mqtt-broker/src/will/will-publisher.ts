@@ -222,7 +222,8 @@ export class WillPublisher {
     let isFound = false;
     for (const due of this.#due.get(clientId) ?? []) {
       if (!matches(due)) continue;
-      due.isSuperseded = isFound = true;
+      due.isSuperseded = true;
+      isFound = true;
       due.wake?.();
     }
     return isFound;

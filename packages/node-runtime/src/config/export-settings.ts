@@ -11,7 +11,9 @@ export function exportSettings({ config, given }: LoadedConfig): string {
   const tables = new Map<string, string>();
   for (const setting of settingsIn(config)) {
     const { path } = setting;
-    const [key, table, name] = [path.join('.'), tomlKey(path.slice(0, -1)), publicName(path.at(-1) ?? '')];
+    const key = path.join('.');
+    const table = tomlKey(path.slice(0, -1));
+    const name = publicName(path.at(-1) ?? '');
     const value = given.get(key);
     if (value === undefined || !isClusterSetting(key) || !existsInForm(setting, 'current')) continue;
     const line = mayBeSecret({ path, value })

@@ -7,8 +7,8 @@ import { RuntimeError } from '../errors.js';
 import { type Address, parseAddress } from './address.js';
 import { JOIN_FILE, type JoinRecord, readJoinRecord } from './join-record.js';
 import type { Settings } from './schema.js';
-import type { Assignment, Warn } from './setting-assignment.js';
 import type { ValidSettings } from './schema-validation.js';
+import type { Assignment, Warn } from './setting-assignment.js';
 
 const ASSIGNED_SETTINGS = /^(node_id|meta\.join|meta\.peers)(\.|$)/;
 const GRPC_PORT = 1228;

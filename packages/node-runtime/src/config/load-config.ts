@@ -15,6 +15,7 @@ import { expandPaths } from './path-expansion.js';
 import { limitRoles } from './program-roles.js';
 import type { Config, Role, Settings } from './schema.js';
 import { settingAt } from './schema-key-tree.js';
+import { type ValidSettings, validate } from './schema-validation.js';
 import { secretOnlyBridges } from './secret-detection.js';
 import { type Assignment, asList, type SettingForm } from './setting-assignment.js';
 import { isSetting, toDeclaredForm } from './setting-forms.js';
@@ -24,7 +25,6 @@ import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning, warnOfFilters } from './suspicious-value-warnings.js';
 import { matchTableNames } from './table-names.js';
 import { explainUnknownKey, explainUnknownKeys } from './unknown-keys.js';
-import { type ValidSettings, validate } from './schema-validation.js';
 import { listProblems } from './validation-messages.js';
 
 export type { Config };

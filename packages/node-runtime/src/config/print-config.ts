@@ -3,10 +3,10 @@ import { formatAddress } from './address.js';
 import { EARLIER_LISTS } from './earlier-lists.js';
 import type { LoadedConfig } from './load-config.js';
 import { type Setting, settingsIn } from './schema-key-tree.js';
+import { originOf } from './schema-validation.js';
 import { parseTomlValue, type SettingForm } from './setting-assignment.js';
 import { existsInForm, expandList } from './setting-forms.js';
 import { publicName, publicValue } from './units.js';
-import { originOf } from './schema-validation.js';
 
 const MASK = '********';
 /** Defaults that are computed at each startup. Written to a file, they would wrongly apply to other machines too. */

@@ -59,7 +59,8 @@ const converted = new Map<string, readonly Setting[]>();
 
 /** Returns the settings of a top-level key. Converting the whole schema would take a tenth of a command's time. */
 function settingsOfKey(key: string): readonly Setting[] {
-  const [known, schema] = [converted.get(key), TOP_LEVEL.get(key)];
+  const known = converted.get(key);
+  const schema = TOP_LEVEL.get(key);
   if (known !== undefined || schema === undefined) return known ?? [];
   const json = z.toJSONSchema(schema, { io: 'input' }) as JsonSchema; // only fields we set are read
   const settings = [...settingsBelow(json, [key])];
@@ -84,7 +85,8 @@ export function settingAt(path: readonly string[]): Setting | undefined {
 export function quantityAt(written: readonly string[]): { setting: Setting; path: string[]; unit: Unit } | undefined {
   for (const name of declaredNames(written.at(-1) ?? '')) {
     const path = [...written.slice(0, -1), name];
-    const [setting, unit] = [settingAt(path), unitOf(name)];
+    const setting = settingAt(path);
+    const unit = unitOf(name);
     if (setting?.kind === 'number' && unit) return { setting, path, unit };
   }
   return undefined;

@@ -83,7 +83,9 @@ const NODE: SettingRow = { owner: 'node' };
 const onReload = (meaning: Meaning = {}): SettingRow => ({ owner: 'cluster', reloads: 'broker', ...meaning });
 const onRestart = (meaning: Meaning = {}): SettingRow => ({ owner: 'cluster', ...meaning });
 
-const [ALLOW, DENY, EXCLUSION] = [/^\s*allow/, /^\s*deny/, /^\s*-/];
+const ALLOW = /^\s*allow/;
+const DENY = /^\s*deny/;
+const EXCLUSION = /^\s*-/;
 const deniesMore = either(advancesItem(DENY), losesItem(ALLOW));
 const hadNoItems: Condition = ({ before }) => Array.isArray(before) && before.length === 0;
 const hasKeys = (jwt: ValueChange['tableBefore']): boolean => (jwt?.['jwks_url'] ?? jwt?.['key_file']) !== undefined;

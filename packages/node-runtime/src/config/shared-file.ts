@@ -9,6 +9,7 @@ import { expandPaths } from './path-expansion.js';
 import { givenSettings } from './print-config.js';
 import { fieldSchema } from './schema.js';
 import { settingAt, valueAt } from './schema-key-tree.js';
+import { validate } from './schema-validation.js';
 import { isRefusedUrl, secretAdvice, secretsInComments, secretWarnings } from './secret-detection.js';
 import { type Assignment, asList } from './setting-assignment.js';
 import { isSetting, toDeclaredForm } from './setting-forms.js';
@@ -18,7 +19,6 @@ import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning, warnOfFilters } from './suspicious-value-warnings.js';
 import { publicName } from './units.js';
 import { explainUnknownKeys } from './unknown-keys.js';
-import { validate } from './schema-validation.js';
 
 export interface SharedFile {
   /** The source of its settings in messages, such as `revision 8`. */
@@ -76,7 +76,8 @@ export function checkFileToStore(file: SharedFile): string[] {
 }
 
 function whyNotShared(assignment: Assignment): string | undefined {
-  const [key, { origin, path }] = [keyOf(assignment), assignment];
+  const key = keyOf(assignment);
+  const { origin, path } = assignment;
   if (!isClusterSetting(key))
     return `${origin}: ${publicName(key)} belongs to each node, so it cannot be stored: move it to the nodes' own files`;
   if (!isSecret(assignment, isRefusedUrl)) return undefined;
@@ -94,7 +95,8 @@ export function withSharedFile(own: LoadedConfig, file: SharedFile): SharedConfi
   const sharedKeys = new Set(shared.map(keyOf));
   const bridges = new Set(shared.flatMap(({ path }) => (path[0] === 'bridges' ? (path[1] ?? []) : [])));
   const added = (own.assignments ?? []).filter((one) => {
-    const [key, [table, name = '', setting]] = [keyOf(one), one.path];
+    const key = keyOf(one);
+    const [table, name = '', setting] = one.path;
     if (!isClusterSetting(key) || sharedKeys.has(key)) return false;
     if (table === 'bridges') return bridges.has(name) && (isSecret(one) || setting === 'url');
     return isSecret(one) && (file.secrets?.includes(key) ?? true);

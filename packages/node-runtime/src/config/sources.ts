@@ -141,7 +141,8 @@ export function isTomlTable(value: unknown): value is Record<string, unknown> {
  */
 export function environmentAssignments(variables: Readonly<Record<string, string>>, warn: Warn): readonly Assignment[] {
   return Object.entries(variables).flatMap(([name, text]) => {
-    const [path, origin] = [settingOfVariable(name), `environment ${name}`];
+    const path = settingOfVariable(name);
+    const origin = `environment ${name}`;
     const line = text.replace(/[\r\n]+$/, '');
     if (line === text) return textAssignments(path, text, origin);
     if (KEY_PREFIX_SETTINGS.has(path.at(-1) ?? '')) {

@@ -37,7 +37,8 @@ function zoneOfFile(path: string, nowMs: number): string | undefined {
   try {
     const [, name] = /\/zoneinfo\/(.+)$/.exec(realpathSync(path)) ?? [];
     if (name !== undefined) return zoneOfName(name);
-    const [file, bytes] = [openSync(path, 'r'), Buffer.alloc(ZONE_FILE_BYTES_MAX)];
+    const file = openSync(path, 'r');
+    const bytes = Buffer.alloc(ZONE_FILE_BYTES_MAX);
     try {
       // A zone file ends with its current rule (RFC 8536, section 3.3).
       return zoneOfRule(bytes.toString('latin1', 0, readSync(file, bytes)).split('\n').at(-2) ?? '', nowMs);

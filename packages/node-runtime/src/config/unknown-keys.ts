@@ -125,7 +125,8 @@ function nearestSettings(path: readonly string[], settings: readonly Setting[]):
   const written = wordsOf(key);
   for (const words of [written, written.flatMap((word) => (SYNONYMS.get(word) ?? word) || [])]) {
     const found = settings.flatMap((setting) => {
-      const [all, ofName] = [wordsOf(keyOf(setting)), wordsOf(publicName(setting.path.at(-1) ?? ''))];
+      const all = wordsOf(keyOf(setting));
+      const ofName = wordsOf(publicName(setting.path.at(-1) ?? ''));
       const omitted = ofName.filter((word) => !words.includes(word)).length;
       const isMatch = words.every((word) => all.includes(word)) && omitted * 2 < ofName.length;
       return isMatch ? { setting, omitted } : [];

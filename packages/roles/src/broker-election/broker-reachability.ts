@@ -291,7 +291,11 @@ export class ClusterJoin implements AsyncDisposable {
 /** Earlier versions do not report `runs`. */
 const runsBroker = (summary: BrokerSummary) => summary.runs || nodeStateOf(summary).acceptsClients;
 
-function decodeArrivalRecord({ key, value, modRevision }: KeyValue): ArrivalRecord & { node: number; modRevision: number } {
+function decodeArrivalRecord({
+  key,
+  value,
+  modRevision,
+}: KeyValue): ArrivalRecord & { node: number; modRevision: number } {
   return { ...JSON.parse(value.toString()), node: Number(key.slice(JOIN_PREFIX.length)), modRevision };
 }
 

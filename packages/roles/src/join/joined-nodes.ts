@@ -40,7 +40,8 @@ export async function listJoinedNodes(meta: MetaClient): Promise<StoredNode[]> {
 
 /** Writes the record if it differs. Errors: MetaError. */
 export async function recordJoinedNode(meta: MetaClient, id: number, node: JoinedNode): Promise<void> {
-  const [key, value] = [JOIN_KEYS.nodes + id, encode(node)];
+  const key = JOIN_KEYS.nodes + id;
+  const value = encode(node);
   if (!(await meta.get(key))?.value.equals(value)) await meta.put(key, value);
 }
 

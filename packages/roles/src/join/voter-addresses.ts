@@ -39,7 +39,10 @@ export const isShortList = (probes: readonly Probe[], voters: Voters): boolean =
 
 /** Whether the address leads to this voter alone. */
 const leadsToVoter = (probe: Probe, id: string, { isOurs }: Answers): boolean =>
-  probe.standing !== undefined && `${probe.standing.nodeId}` === id && isOurs(probe.standing) && !hasSeveralResponders(probe);
+  probe.standing !== undefined &&
+  `${probe.standing.nodeId}` === id &&
+  isOurs(probe.standing) &&
+  !hasSeveralResponders(probe);
 
 /** Returns the known addresses that a short list would change. They must be probed first. */
 export function addressesToConfirm(voters: Voters, answers: Answers): string[] {

@@ -49,7 +49,8 @@ export class ConnectionBudget {
   }
 
   update({ residentBytes, garbageBytes, connections }: ResidentSample): void {
-    const [resident, garbage] = [residentBytes / this.#limitBytes, garbageBytes / this.#limitBytes];
+    const resident = residentBytes / this.#limitBytes;
+    const garbage = garbageBytes / this.#limitBytes;
     const connectionsIn = (fraction: number) => Math.floor((fraction * this.#limitBytes) / CONNECTION_BYTES);
     this.#peak = resident < LEVELS.ample ? connections : Math.max(this.#peak, Math.min(connections, this.capacity));
     const belowThreshold = connectionsIn(this.threshold + garbage - resident);

@@ -139,7 +139,8 @@ export class MemoryMonitor {
     const nowMs = this.#clock.now();
     const usage = this.#memory.usage();
     if (collection === 'major') {
-      [this.#lowestBefore, this.#lowest] = [this.#lowest, usage];
+      this.#lowestBefore = this.#lowest;
+      this.#lowest = usage;
       this.#collectedMs = nowMs;
       this.#requestedMs = Number.NEGATIVE_INFINITY;
       this.#forceAtMs = Number.POSITIVE_INFINITY;

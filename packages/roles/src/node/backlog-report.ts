@@ -111,7 +111,8 @@ export function describeBacklogs(
   items: readonly Backlog[],
   { offersDeletion = true } = {},
 ): { readonly text: string; readonly command: string }[] {
-  const [[largest], [oldest]] = [items, items.toSorted(byAge)];
+  const [largest] = items;
+  const [oldest] = items.toSorted(byAge);
   if (largest === undefined || oldest === undefined) return [];
   const ranked = largest === oldest ? { 'Largest and oldest': largest } : { Largest: largest, Oldest: oldest };
   return Object.entries<Backlog>(ranked).map(([rank, one]) => {

@@ -66,7 +66,11 @@ const NO_DAMAGE: RepairedMetadata = {
  * Inspects (`inspect`, a dry run) or repairs a data directory that no process is using. Errors: RuntimeError
  * DATA_PATH_IN_USE or DATA_PATH_MISMATCH; MetaError or JournalError for unreadable files.
  */
-export async function repairDirectory(config: Config, disk: Disk, what: 'inspect' | 'repair'): Promise<DirectoryDamage> {
+export async function repairDirectory(
+  config: Config,
+  disk: Disk,
+  what: 'inspect' | 'repair',
+): Promise<DirectoryDamage> {
   const { data_path: path } = config;
   using ownership = preserveOwnership(config);
   const lock = await disk

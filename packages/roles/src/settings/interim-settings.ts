@@ -12,10 +12,12 @@ export function interimSettings(
   request: Pick<ReloadRequest, 'loaded' | 'keys' | 'unconfirmedDefault'>,
 ): LoadedConfig {
   const { loaded: requested, keys } = request;
-  const [before, after] = [running.config, requested.config];
+  const before = running.config;
+  const after = requested.config;
   const pending = { ...pendingAccess(before, after), default: request.unconfirmedDefault };
   const rules = interimRules(before.interimRules ?? rulesOf(before), rulesOf(after), pending);
-  const [quotas, streams] = [waitingQuotas(before, after), waitingStreams(before, after)];
+  const quotas = waitingQuotas(before, after);
+  const streams = waitingStreams(before, after);
   const held = [
     ...(rules ? RULE_KEYS : []),
     ...quotas.map((name) => `quotas.${name}`),
@@ -53,7 +55,8 @@ function waitingStreams(before: Config, after: Config): string[] {
   );
   const waiting = new Set(
     Object.keys({ ...before.streams, ...after.streams }).filter((name) => {
-      const [old, next] = [before.streams[name]?.store, after.streams[name]?.store];
+      const old = before.streams[name]?.store;
+      const next = after.streams[name]?.store;
       return (old === 'memory') !== (next === 'memory') || closed.includes(next ?? '');
     }),
   );

@@ -79,7 +79,8 @@ export class SettingAgreement {
 
   /** Must be called synchronously with the change of the broker's rules. Resolves when the new retention is applied. */
   update(effective: EffectiveSettings): Promise<void> {
-    [this.#effective, this.#probe] = [effective, undefined];
+    this.#effective = effective;
+    this.#probe = undefined;
     this.review();
     return this.#retentionChanges.settled();
   }
@@ -87,8 +88,10 @@ export class SettingAgreement {
   review(): void {
     const { others, clock, log } = this.#deps;
     const broker = this.#broker;
-    if (others.isEmpty) [this.#differences, this.#differsSinceMs] = [[], undefined];
-    else {
+    if (others.isEmpty) {
+      this.#differences = [];
+      this.#differsSinceMs = undefined;
+    } else {
       const own = { ...this.#effective, digests: describeSettings(this.config).digests, probed: this.digests };
       const { additional_secret: additional } = this.config.grpc;
       const probedWithAdditionalSecret =
@@ -98,10 +101,8 @@ export class SettingAgreement {
       this.#differsSinceMs = differs ? (this.#differsSinceMs ?? clock.now()) : undefined;
     }
     if (broker === undefined) return;
-    const [access, retention] = [
-      accessDifferences(this.config, this.#differences),
-      longestRetention(this.config, this.#differences),
-    ];
+    const access = accessDifferences(this.config, this.#differences);
+    const retention = longestRetention(this.config, this.#differences);
     if (!isDeepStrictEqual(access, this.#access)) broker.setAccessDifferences(access);
     this.#access = access;
     if (isDeepStrictEqual(retention, this.#retention)) return;

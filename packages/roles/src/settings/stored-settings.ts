@@ -128,7 +128,8 @@ export async function storeRevision(
   content: Omit<Revision, 'revision'>,
 ): Promise<Revision | undefined> {
   const revision = { ...content, revision: last + 1 };
-  const [key, value] = [keyOf(revision.revision), Buffer.from(JSON.stringify(revision))];
+  const key = keyOf(revision.revision);
+  const value = Buffer.from(JSON.stringify(revision));
   const { succeeded } = await meta.transact({
     when: [unchanged(CURRENT_KEY, entry), unchanged(key, undefined)],
     then: [

@@ -21,8 +21,10 @@ export class FullDiskReport {
   /** Updates the report in the background, so that a health check never waits for other nodes. */
   refresh(): void {
     const { clock, log } = this.#node;
-    if (!this.#isFull()) [this.#text, this.#isLogged] = ['', false];
-    else if (clock.now() >= this.#nextMs) {
+    if (!this.#isFull()) {
+      this.#text = '';
+      this.#isLogged = false;
+    } else if (clock.now() >= this.#nextMs) {
       this.#nextMs = clock.now() + FULL_DISK_POLL_MS;
       void reportBacklogs(this.#node, FULL_DISK_POLL_MS).then(({ items }) => {
         this.#text = describeBacklogs(items)

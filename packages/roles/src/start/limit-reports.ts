@@ -33,7 +33,8 @@ export function reportQuotas({ refusingQuotas }: RunningBroker, { app }: Pick<No
 export function reportSizeLimit(node: ReportingNode, broker: RunningBroker, meta: MetaClient) {
   const { clock, config, log } = node;
   let report: { readonly text: string; readonly atMs: number } | undefined;
-  let [measuredMs, loggedMs] = [Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY];
+  let measuredMs = Number.NEGATIVE_INFINITY;
+  let loggedMs = Number.NEGATIVE_INFINITY;
   broker.admin.sizeLimit.onDeleted(({ bytes, limitBytes }) => {
     if (clock.now() - measuredMs < MEASURE_MS) return;
     measuredMs = clock.now();

@@ -65,7 +65,8 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
   const own = { [config.node_id]: formatAddress(advertisedGrpcAddress(config, rpc.address.port)) };
   if (peers.length > 1) await assertNotCopiedDirectory(node, peers.find(([id]) => id === String(config.node_id))?.[1]);
   using _missing = watchMissingPeers(node);
-  const [started, closed] = [new AbortController(), new AbortController()];
+  const started = new AbortController();
+  const closed = new AbortController();
   using _started = { [Symbol.dispose]: () => started.abort() };
   const record = config.join && readJoinRecord(config.data_path);
   if (record) void publishAddress(record, node, closed.signal);

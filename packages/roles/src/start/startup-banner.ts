@@ -30,7 +30,8 @@ export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): strin
   const listeners = listenersOf(node).map(
     ({ what, scheme, address, path }) => `${what} at ${path === '' ? '' : `${scheme}://`}${address}${path}`,
   );
-  const [http, grpc] = [addresses.get('http'), addresses.get('grpc')];
+  const http = addresses.get('http');
+  const grpc = addresses.get('grpc');
   const endpoints = [
     ...listeners,
     ...kafkaAddresses(node).map(({ address, suffix }) => `Kafka at ${address}${suffix}`),

@@ -135,7 +135,8 @@ export class LevelShardStorage extends ShardStorage {
     this.#database = database;
     this.#catalogue = catalogue;
     const shards = () => catalogue.shards.values();
-    const [clock, logger] = [this.#clock, this.#logger];
+    const clock = this.#clock;
+    const logger = this.#logger;
     const space = new LevelDiskSpace(database, options.directory, { clock, logger });
     const queue = new LevelCommitQueue({ database, space, clock, shards, options });
     this.#space = space;

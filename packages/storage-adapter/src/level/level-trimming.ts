@@ -259,7 +259,8 @@ export class LevelTrimming {
     const newest = await this.#database.getMany(keys);
     const operations: LevelOperation[] = entries.flatMap(([at], i) => {
       const operation: LevelOperation = { type: 'del', key: at };
-      const [key, entry] = [keys[i], newest[i]];
+      const key = keys[i];
+      const entry = newest[i];
       const offset = offsetOfTombstoneKey(at);
       if (!key || !entry || decodeNewest(entry).offset !== offset) return [operation]; // replaced by a newer record
       const tags = decodeNewest(entry).tags.map((tag) => tagKey(number, tag, offset));

@@ -247,7 +247,8 @@ function decodeOutcomes(text: string): AppendOutcome[] {
     if ('code' in outcome) {
       return { kind: 'refused', error: new StorageError(outcome.code, outcome.text) };
     }
-    const [firstOffset, lastOffset] = [parseOffset(outcome.first), parseOffset(outcome.last)];
+    const firstOffset = parseOffset(outcome.first);
+    const lastOffset = parseOffset(outcome.last);
     return { kind: 'appended', result: { firstOffset, lastOffset } };
   });
 }

@@ -141,7 +141,8 @@ export function followSuite(context: SuiteContext): void {
 
     it('ends a waiting iterator on abort and close, and fails it on deletion', async () => {
       const { storage } = context;
-      const [shard, deleted] = [await context.shard(), await context.shard('deleted')];
+      const shard = await context.shard();
+      const deleted = await context.shard('deleted');
       const abort = new AbortController();
       const aborted = storage.follow(shard, { from: 0, signal: abort.signal }).next();
       const closed = storage.follow(shard, { from: 0 }).next();

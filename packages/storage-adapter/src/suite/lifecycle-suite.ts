@@ -156,7 +156,8 @@ export function lifecycleSuite(context: SuiteContext): void {
 
   describe('group offsets', () => {
     it('are the last committed values, per group and shard', async () => {
-      const [one, two] = [await context.shard('one'), await context.shard('two')];
+      const one = await context.shard('one');
+      const two = await context.shard('two');
       const { storage } = context;
       expect(await storage.committedOffsets('nobody')).toEqual([]);
       await storage.commitOffsets('g', [

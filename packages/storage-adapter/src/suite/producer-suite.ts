@@ -106,7 +106,8 @@ export function producerSuite(context: SuiteContext): void {
     });
 
     it('are independent of each other and of other shards', async () => {
-      const [one, two] = [await context.shard('one'), await context.shard('two')];
+      const one = await context.shard('one');
+      const two = await context.shard('two');
       const { storage } = context;
       await storage.append(one, [record('p')], producer(5, 0));
       expect(await codeOf(storage.append(one, [record('q')], producer(1, 0, 'q')))).toBe('resolved');

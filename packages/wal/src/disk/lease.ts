@@ -233,7 +233,8 @@ export async function isRenewed(lease: ForeignLease, clock: Clock): Promise<bool
 export async function takeOver(lease: ForeignLease, clock: Clock): Promise<LeaseState> {
   const seen = await observe(lease, TAKEOVER_MS, clock);
   if (seen.kind !== 'unchanged') return seen.kind;
-  const [from, to] = [path.join(lease.directory, seen.counter), path.join(lease.directory, EXPIRED)];
+  const from = path.join(lease.directory, seen.counter);
+  const to = path.join(lease.directory, EXPIRED);
   if (!(await isFound(fs.promises.rename(from, to)))) return 'renewed';
   expired.add(lease.id);
   return 'expired';

@@ -43,6 +43,7 @@ export {
   SubscriptionList,
 } from './clients.js';
 export { type ErrorCode, Payload, Preview, ProblemDetails, Result, Role, UnreachableNode } from './common-fields.js';
+export { BrokerConfig, ConfigHistory, ConfigRevision, ConfigRevisionFile } from './config-revisions.js';
 export { Diagnosis, DiagnosisCheck } from './diagnosis.js';
 export { StreamEvents, StreamPart, StreamPing, StreamQuery } from './event-stream.js';
 export { BrokerEvent, EventList, EventType } from './events.js';
@@ -98,7 +99,6 @@ export {
   StreamMessage,
   StreamMessageList,
 } from './stored-messages.js';
-export { BrokerConfig, ConfigHistory, ConfigRevision, ConfigRevisionFile } from './config-revisions.js';
 export { ApiToken, ApiTokenList, CreatedApiToken } from './tokens.js';
 export {
   LiveMessages,

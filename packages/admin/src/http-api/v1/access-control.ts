@@ -6,8 +6,8 @@ import type { AuditEntry, Result, RuleSetPreview } from '../../api-schemas/v2/in
 import { deleteRuleSet, listRuleSets, setRuleSet } from '../../operations/access-rules.js';
 import { listAuditEntries } from '../../operations/audit-entries.js';
 import { createBan, deleteBan, listBans } from '../../operations/bans.js';
-import { reloadConfiguration } from '../../operations/reload-configuration.js';
 import { OperationError } from '../../operations/operation-error.js';
+import { reloadConfiguration } from '../../operations/reload-configuration.js';
 import { deleteUser, listUsers, setUser } from '../../operations/users.js';
 import { toDone, toMissing, toMs, v1Change, v1Route } from './adapter.js';
 

@@ -113,7 +113,8 @@ export class SimWatcher {
   #open(node: SimJournalNode): EventEmitter {
     const { world } = this.#deps;
     const { running } = node;
-    const [near, far] = [new EventEmitter(), new EventEmitter()];
+    const near = new EventEmitter();
+    const far = new EventEmitter();
     const toNode = this.#wire((event, message) => node.running === running && far.emit(event, message));
     const toClient = this.#wire((event, message) => near.emit(event, message));
     let isOpen = true;
