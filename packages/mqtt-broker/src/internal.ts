@@ -18,6 +18,7 @@ export { decodeRecord } from './log/message-inspection.js';
 export { type Deletion, DeletionStore } from './losses/deletion-store.js';
 export { type BrokerSettings, CHANGEABLE_SETTINGS, optionsFromSettings } from './options-from-settings.js';
 export { overlaps } from './protocol/topic-filter.js';
+export { readQueues } from './queues/queue-store.js';
 export { type ResolvedCreateOptions, resolveCreateOptions } from './resolve-create-options.js';
 export type { Retention } from './uptime/retention-settings.js';
 export { WorkerSet } from './workers/worker-set.js';

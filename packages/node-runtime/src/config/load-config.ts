@@ -19,7 +19,7 @@ import { type ValidSettings, validate } from './schema-validation.js';
 import { secretOnlyBridges } from './secret-detection.js';
 import { type Assignment, asList, type SettingForm } from './setting-assignment.js';
 import { isSetting, toDeclaredForm } from './setting-forms.js';
-import { isSecret, isSharedSetting } from './setting-owners.js';
+import { isSharedSetting } from './setting-owners.js';
 import { environmentAssignments, flagAssignments, programAssignments, readFileContents } from './sources.js';
 import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning, warnOfFilters } from './suspicious-value-warnings.js';
@@ -72,8 +72,8 @@ export interface LoadedConfig {
   readonly warnings?: readonly string[];
   /** @internal Whether a cluster setting or a plug-in was given, or else an empty file. */
   readonly hasSharedSettings?: boolean;
-  /** @internal Whether those are all secrets, which a node must be given even beside a stored configuration. */
-  readonly hasOnlySecrets?: boolean;
+  /** @internal Whether the file is empty, which asks for the defaults. */
+  readonly hasEmptyFile?: boolean;
   /** @internal What all sources have assigned, in the declared form. */
   readonly assignments?: readonly Assignment[];
   /** @internal The warnings about secrets that only a stored configuration can use. */
@@ -160,7 +160,7 @@ function loadAll(sources: ConfigSources): LoadedConfig {
   warnings.push(...unusedSecrets);
   const used = assignments.filter(({ path: [table, name = ''] }) => table !== 'bridges' || !incomplete.has(name));
   const shared = used.filter(({ path }) => isSharedSetting(path.join('.')));
-  const hasSharedSettings = (sources.file !== undefined && inFile.length === 0) || shared.length > 0;
+  const hasEmptyFile = sources.file !== undefined && inFile.length === 0;
 
   const { valid, problems: ofValues } = validate(
     used,
@@ -171,8 +171,8 @@ function loadAll(sources: ConfigSources): LoadedConfig {
   const loaded = valid && {
     ...complete(withJoin(valid, record, warn), sources, warnings),
     form,
-    hasSharedSettings,
-    hasOnlySecrets: shared.length > 0 && shared.every((one) => isSecret(one)),
+    hasSharedSettings: hasEmptyFile || shared.length > 0,
+    hasEmptyFile,
     assignments,
     unusedSecrets,
   };

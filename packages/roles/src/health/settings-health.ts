@@ -3,14 +3,14 @@
 
 import type { CheckResult } from '@robustmq/node-runtime';
 import { type Difference, describeByNode } from '../settings/compare-settings.js';
-import { OVERRIDE_ADVICE, PLUGIN_ADVICE } from '../settings/node-settings.js';
+import { OVERRIDE_ADVICE } from '../settings/node-settings.js';
 
 export interface SettingsReport {
   /** Why no broker starts. */
   readonly obstacle: string | undefined;
   /** Why the running broker does not have the settings that it should have. */
   readonly failure: string | undefined;
-  /** What other files supply, if this broker serves without a file. */
+  /** Describes the protections of other brokers' files that this broker lacks. */
   readonly missingSupplies: string | undefined;
   readonly isStored: boolean;
   readonly differences: readonly Difference[];
@@ -30,10 +30,7 @@ export function checkSettings(report: SettingsReport): CheckResult {
   const awaited = describeByNode(restarts, 'for');
   const detail = [
     failure,
-    missingSupplies &&
-      (report.isStored
-        ? `this broker serves without plug-ins, although ${missingSupplies}. ${PLUGIN_ADVICE}`
-        : `this broker serves without shared settings, although ${missingSupplies}. Store them with \`config apply FILE\`, or restart this node with the same file`),
+    missingSupplies,
     describeDifferences(report),
     awaited.length > 0 && `restart ${awaited.join(', and ')}`,
     unconfirmed.length > 0 && `held back until \`reload --yes\` or a restart: ${unconfirmed.join(', ')}`,

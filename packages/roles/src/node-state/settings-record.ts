@@ -19,6 +19,8 @@ export const SettingsRecord = z.object({
   acl: z.object({ rules: z.array(z.string()), default: z.enum(['allow', 'deny-with-rules', 'deny']) }).optional(),
   retention: z.record(z.string(), z.number()),
   restartRequired: z.array(z.string()),
+  /** The bridges and queues in which the broker yields to the others (contested-settings.ts). */
+  deferred: z.array(z.string()).optional(),
   /** Set once the node has run without the broker role (former-brokers.ts). */
   isFormer: z.boolean().optional(),
 });

@@ -59,7 +59,7 @@ export function whyNoOwner(name: string, nodes: BridgeNodes): string {
       return 'a previous version leaves it to another node; upgrade, or give all brokers the bridge';
     if (eligibility === 'excluded') return `bridges.${name}.nodes does not admit it; add a host name there`;
     if (eligibility === 'unconfigured') return `the shared settings are missing; restore them, or run ${discard}`;
-    return 'a secret or a file is missing; see `bridges list`';
+    return 'a secret or a file is missing, or the routes differ; see `bridges list`';
   };
   const byObstacle = new Map<string, number[]>();
   for (const [node, bridges] of nodes.configured) {

@@ -38,6 +38,8 @@ export interface RunningBridges extends AsyncDisposable {
   problems(): readonly BridgeProblem[];
   /** Restarts the bridges that have changed. Resolves when messages are queued for their new routes. */
   apply(config: Config): Promise<void>;
+  /** Like apply(), and also for those of the named bridges whose queue has the routes of another broker. */
+  restoreRoutes(config: Config, names: readonly string[]): Promise<void>;
 }
 
 interface HostNode {

@@ -45,20 +45,6 @@ function describe(config: Config): Description {
 export const differingKeys = (one: BrokerView['digests'], other: BrokerView['digests']): string[] =>
   Object.keys({ ...one, ...other }).filter((key) => one[key] !== other[key]);
 
-/** The settings that a broker cannot inherit. It would admit other clients without them, or end a stream. */
-const ESSENTIAL = {
-  'access rules': 'mqtt.acl',
-  logins: 'mqtt.auth',
-  'plug-ins': 'mqtt.plugins',
-  streams: 'streams',
-} as const;
-
-export const NOT_INHERITED: readonly string[] = [...Object.values(ESSENTIAL), 'bridges'];
-
-/** `keys` are the settings that differ from their defaults. */
-export const suppliedBy = (keys: readonly string[]): string[] =>
-  Object.entries(ESSENTIAL).flatMap(([name, table]) => (keys.some((key) => isAmong(key, [table])) ? name : []));
-
 const ALLOW_ALL = { rules: ['allow all #'], default: 'allow' } as const;
 
 type RuleInput = NonNullable<AccessDifferences['ruleInputs']>[number];

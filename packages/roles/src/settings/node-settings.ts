@@ -22,6 +22,8 @@ export interface NodeSettings {
   readonly ignoredEdits?: readonly string[];
   /** The bridges for which this node lacks a secret or a file, with the reason. It keeps their queues open. */
   readonly withheldBridges?: ReadonlyMap<string, string>;
+  /** The bridges and queues in which the broker yields to the others. Undefined until it has compared them. */
+  readonly deferred?: readonly string[];
 }
 
 /** New settings that a running node is asked to take. */
@@ -51,9 +53,6 @@ export const enforcedRules = ({ interimRules, mqtt: { acl } }: Config): NonNulla
 
 export const OVERRIDE_ADVICE =
   'To use such a value, add it to the file from `config export`, and run `config apply FILE`';
-
-export const PLUGIN_ADVICE =
-  'Plug-ins are not stored, so restart this node with the same mqtt.plugins. To serve without them, set mqtt.plugins = [] in its file';
 
 /** `stored` has the cluster settings of the stored file. */
 export function overrideWarning(own: LoadedConfig, stored: Config): string | undefined {

@@ -4,7 +4,8 @@ import type { NodeState } from '../node-state/node-state.js';
 import { decodeDigests } from '../node-state/setting-digests.js';
 import type { SettingsRecord } from '../node-state/settings-record.js';
 import type { NodeRow } from '../node-table/node-rows.js';
-import { type BrokerView, type Difference, differingKeys, suppliedBy } from './compare-settings.js';
+import { type BrokerView, type Difference, differingKeys } from './compare-settings.js';
+import { suppliedBy } from './protections.js';
 
 /** One broker's settings, in both forms. */
 export interface OwnSettings extends Pick<SettingsRecord, 'source' | 'revision' | 'digests'> {

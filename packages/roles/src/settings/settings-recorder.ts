@@ -9,7 +9,8 @@ import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { SettingsRecord } from '../node-state/settings-record.js';
 import { keyOf } from '../node-table/node-keys.js';
 import type { NodeTable } from '../node-table/node-table.js';
-import { describeSettings, NOT_INHERITED, suppliedBy } from './compare-settings.js';
+import { describeSettings } from './compare-settings.js';
+import { NOT_INHERITED, suppliedBy } from './protections.js';
 import type { EffectiveSettings } from './setting-agreement.js';
 import { SUPPLIED_KEY, type SuppliedSettings } from './stored-settings.js';
 
@@ -21,6 +22,7 @@ interface RecordedState {
   /** The settings of the node's own sources. */
   readonly own: LoadedConfig;
   readonly restartRequired: readonly string[];
+  readonly deferred: readonly string[];
 }
 
 interface SettingsRecorderDeps {
@@ -60,7 +62,7 @@ export class SettingsRecorder {
 
   async #write(): Promise<void> {
     const { meta, table, clock, storesData, state } = this.#deps;
-    const { settings, own, restartRequired } = state();
+    const { settings, own, restartRequired, deferred } = state();
     const { node_id: nodeId } = own.config;
     if (this.#supplied?.own !== own) {
       const supplies = suppliedBy([...recordedSettings(own.config).keys()]);
@@ -77,6 +79,7 @@ export class SettingsRecorder {
       storesData,
       ...describeSettings(settings.config),
       restartRequired: [...restartRequired],
+      deferred: deferred.length > 0 ? [...deferred] : undefined,
     };
     const row = table.get(nodeId);
     const isRecorded = table.isLoaded && JSON.stringify(record) === row?.entries.settings?.value.toString();

@@ -1,23 +1,35 @@
 import { expect, it } from '@jest/globals';
 import { loadConfig } from '@robustmq/node-runtime';
+import { suppliedBy } from './protections.js';
 import { chooseSource, historyAtStart, lackedWhileServing, type SourceInputs } from './source-choice.js';
 
 interface Case extends Partial<Pick<SourceInputs, 'hasJoined' | 'record'>> {
   readonly set?: readonly string[];
   /** What the file of node 1 has. */
   readonly supplies?: string[];
+  /** The settings in the record of node 1. */
+  readonly keys?: string[];
   readonly isStored?: boolean;
 }
 
-function inputsOf({ set, supplies, isStored, hasJoined = true, record }: Case): SourceInputs {
+function inputsOf({ set, supplies, keys, isStored, hasJoined = true, record }: Case): SourceInputs {
   const own = loadConfig({ set });
   const current = { revision: 7, createdAtMs: 0, user: '', text: '', secrets: [], changed: [] };
   const active = { current: isStored ? current : undefined, supplied: supplies && { nodeId: 1, supplies, text: '' } };
-  const others = { supplies: new Map(), currentSupplies: new Map() };
+  const others = { supplies: new Map(), currentSupplies: new Map(), recorded: [] };
+  if (keys) {
+    const settings = { source: 'own', hasFile: true, digests: Object.fromEntries(keys.map((key) => [key, ''])) };
+    Object.assign(others, { recorded: [{ id: 1, settings }], currentSupplies: new Map([[1, suppliedBy(keys)]]) });
+  }
   return { nodeId: 2, hasJoined, record, own, effective: own, active, others };
 }
 
 const RULES = { supplies: ['access rules'] };
+const ANONYMOUS = 'mqtt.auth.anonymous=everywhere';
+const ALL = {
+  keys: ['mqtt.acl.rules', 'mqtt.auth.anonymous', 'mqtt.auth.password_file', 'mqtt.plugins', 'streams.a.filter'],
+};
+const WAIVERS = ['mqtt.acl.rules = []', 'mqtt.auth.users = {}', 'mqtt.plugins = []', 'mqtt.topics.streams = []'];
 const PLUGINS = { supplies: ['plug-ins'], isStored: true };
 
 it.each<[Case, RegExp]>([
@@ -31,6 +43,21 @@ it.each<[Case, RegExp]>([
   [{ ...RULES, hasJoined: false }, /^own, but .*have access rules/],
   [{ ...RULES, set: ['mqtt.acl.rules=[]'] }, /^own$/],
   [{ ...RULES, isStored: true }, /^revision 7$/],
+  [{ ...RULES, set: [ANONYMOUS] }, /accepts no clients.*have access rules that it lacks.*set mqtt.acl.rules = \[\] in/],
+  [{ ...ALL, set: [ANONYMOUS] }, /accepts no clients.*have access rules, logins, plug-ins, streams that/],
+  [
+    { ...ALL, set: [ANONYMOUS], record: { source: 'own' } },
+    /^own, but this broker serves without access rules, logins/,
+  ],
+  [{ ...ALL, set: WAIVERS }, /^own$/],
+  ...WAIVERS.map((waiver): [Case, RegExp] => [
+    { ...ALL, set: WAIVERS.filter((other) => other !== waiver) },
+    new RegExp(`accepts no clients.*set ${waiver.split(' ')[0]} = .. in its file`),
+  ]),
+  [{ keys: ['mqtt.auth.anonymous'], set: [ANONYMOUS] }, /^own$/],
+  [{ keys: ['mqtt.auth.http.url', 'mqtt.auth.http.timeout'], set: ['mqtt.auth.password_file=a'] }, /^own$/],
+  [{ keys: ['mqtt.acl.default'], set: ['mqtt.acl.subscriptions=whole'] }, /accepts no clients/],
+  [{ ...RULES, keys: ['journal.retention'], set: [ANONYMOUS] }, /^own$/],
   [PLUGINS, /accepts no clients, because it has no plug-ins/],
   [{ ...PLUGINS, set: ['journal.retention=1d'] }, /accepts no clients/],
   [{ ...PLUGINS, set: ['mqtt.plugins=[]'] }, /^revision 7$/],

@@ -3,11 +3,14 @@
 //   stored      the current revision, if there is one
 //   inherited   the file of another broker, for a new joined broker that was given no shared settings
 //   own         otherwise
+//
+// A new broker that lacks a protection of the others' files has no source, and accepts no clients. An established one
+// keeps serving, so that files can be changed one node at a time.
 
 import type { LoadedConfig } from '@robustmq/node-runtime';
 import type { SettingsRecord } from '../node-state/settings-record.js';
-import { PLUGIN_ADVICE } from './node-settings.js';
 import type { OtherBrokers } from './other-brokers.js';
+import { lackedBy, waiversOf } from './protections.js';
 import { type ActiveSettings, type SharedSource, sourceOf } from './stored-settings.js';
 
 /** What the broker's past means for its settings. */
@@ -31,7 +34,7 @@ export interface SourceInputs {
   readonly own: LoadedConfig;
   readonly effective: LoadedConfig;
   readonly active: ActiveSettings;
-  readonly others: Pick<OtherBrokers, 'supplies' | 'currentSupplies'>;
+  readonly others: Pick<OtherBrokers, 'supplies' | 'currentSupplies' | 'recorded'>;
 }
 
 const isNew = ({ hasJoined, record }: SourceInputs): boolean => hasJoined && record?.source !== 'own';
@@ -43,43 +46,97 @@ export const historyAtStart = (inputs: SourceInputs): History => ({
 });
 
 export function chooseSource(history: History, inputs: SourceInputs): WantedSource {
-  const { active, effective } = inputs;
-  if (active.current === undefined) return chooseWithoutStored(history, inputs);
-  // An established broker keeps serving, so that plug-ins can be added and removed one node at a time.
-  const isGuarded = !history.isEstablished && isNew(inputs) && !effective.given.has('mqtt.plugins');
-  const missing = isGuarded ? missingSupplies(inputs, 'plug-ins') : undefined;
-  if (missing === undefined) return { source: sourceOf(active.current) };
-  return { obstacle: `this broker accepts no clients, because it has no plug-ins, while ${missing}. ${PLUGIN_ADVICE}` };
+  const { current } = inputs.active;
+  if (current === undefined) return chooseWithoutStored(history, inputs);
+  const lack = isGuarded(history, inputs) ? lackedPlugins(inputs.effective, inputs) : undefined;
+  if (lack === undefined) return { source: sourceOf(current) };
+  return {
+    obstacle: `this broker accepts no clients, because it has no plug-ins, while ${describe(lack)}. ${PLUGIN_ADVICE}`,
+  };
 }
 
 /** Returns what the broker would use if no settings were stored. */
 export function chooseWithoutStored(history: History, inputs: SourceInputs): WantedSource {
   const { supplied } = inputs.active;
-  if (!history.inherits) return { source: undefined };
-  const missing = missingSupplies(inputs);
-  if (missing === undefined)
-    return { source: supplied && { name: `the file of node ${supplied.nodeId}`, text: supplied.text } };
-  return {
-    obstacle: `this broker accepts no clients, because it was given no shared settings, while ${missing}. Store those settings with \`config apply FILE\` on any node, or restart this one with the same file (--config FILE). To serve with the defaults, give it an empty file`,
-  };
+  if (history.inherits) {
+    const lack = lackedWithoutFile(inputs);
+    if (lack === undefined)
+      return { source: supplied && { name: `the file of node ${supplied.nodeId}`, text: supplied.text } };
+    return {
+      obstacle: `this broker accepts no clients, because it was given no shared settings, while ${describe(lack)}. Store those settings with \`config apply FILE\` on any node, or restart this one with the same file (--config FILE). To serve with the defaults, give it an empty file`,
+    };
+  }
+  // A login or a plug-in that a reload has read is not in effect until the restart.
+  const lack = isGuarded(history, inputs)
+    ? (lackedByFile(inputs.own, inputs) ?? lackedByFile(inputs.effective, inputs))
+    : undefined;
+  if (lack === undefined) return { source: undefined };
+  return { obstacle: `this broker accepts no clients, because ${describe(lack)} that it lacks. ${adviceFor(lack)}` };
 }
 
-/** Says what the files of other brokers have that a serving broker lacks. */
+/** Describes the protections of other brokers' files that a serving broker lacks, and the remedy. */
 export function lackedWhileServing({ inherits }: History, inputs: SourceInputs): string | undefined {
   const { own, active } = inputs;
-  if (active.current === undefined) return own.hasSharedSettings || inherits ? undefined : missingSupplies(inputs);
-  return own.hasSharedSettings && !own.hasOnlySecrets ? undefined : missingSupplies(inputs, 'plug-ins');
+  if (active.current !== undefined) {
+    const lack = own.hasEmptyFile ? undefined : lackedPlugins(own, inputs);
+    return lack && `this broker serves without plug-ins, although ${describe(lack)}. ${PLUGIN_ADVICE}`;
+  }
+  if (inherits) return undefined;
+  const lack = own.hasSharedSettings ? lackedByFile(own, inputs) : lackedWithoutFile(inputs);
+  const what = own.hasSharedSettings ? lack?.protections.join(', ') : 'shared settings';
+  return lack && `this broker serves without ${what}, although ${describe(lack)}. ${adviceFor(lack)}`;
 }
 
-/** Says what the files of other brokers have that this broker cannot inherit. */
-function missingSupplies(
-  { nodeId, active: { supplied }, others }: SourceInputs,
-  only?: 'plug-ins',
-): string | undefined {
-  const byNode = new Map(only === undefined ? others.supplies : others.currentSupplies);
-  if (supplied && supplied.supplies.length > 0 && supplied.nodeId !== nodeId)
-    byNode.set(supplied.nodeId, supplied.supplies);
-  const [node] = [...byNode].find(([, supplies]) => only === undefined || supplies.includes(only)) ?? [];
-  if (node === undefined) return undefined;
-  return `the files of other brokers, such as node ${node}, have ${only ?? [...new Set([...byNode.values()].flat())].join(', ')}`;
+const isGuarded = ({ isEstablished }: History, inputs: SourceInputs): boolean => !isEstablished && isNew(inputs);
+
+/** The protections that a broker lacks, and one of the nodes that have some of them. */
+interface Lack {
+  readonly node: number;
+  readonly protections: readonly string[];
 }
+
+/** The protections of each file, by node. */
+type Supplies = ReadonlyMap<number, readonly string[]>;
+
+function lackAmong(
+  supplies: Supplies,
+  lackedOf: (names: readonly string[], node: number) => readonly string[],
+): Lack | undefined {
+  const lacks = Array.from(supplies, ([node, names]) => ({ node, protections: lackedOf(names, node) }));
+  const first = lacks.find(({ protections }) => protections.length > 0);
+  return first && { node: first.node, protections: [...new Set(lacks.flatMap(({ protections }) => protections))] };
+}
+
+/** Adds the file that was read last, whose broker the cluster may have forgotten. */
+function withLastFile(supplies: Supplies, { nodeId, active: { supplied } }: SourceInputs): Supplies {
+  if (supplied === undefined || supplied.supplies.length === 0 || supplied.nodeId === nodeId) return supplies;
+  return new Map(supplies).set(supplied.nodeId, supplied.supplies);
+}
+
+const lackedWithoutFile = (inputs: SourceInputs): Lack | undefined =>
+  lackAmong(withLastFile(inputs.others.supplies, inputs), (names) => names);
+
+const lackedPlugins = (loaded: LoadedConfig, inputs: SourceInputs): Lack | undefined =>
+  lackAmong(withLastFile(inputs.others.currentSupplies, inputs), (names) =>
+    lackedBy(loaded, names).filter((name) => name === 'plug-ins'),
+  );
+
+/** The files of former and forgotten brokers count only until a current one has a file, because they never change. */
+function lackedByFile(loaded: LoadedConfig, inputs: SourceInputs): Lack | undefined {
+  const { recorded, supplies, currentSupplies } = inputs.others;
+  if (inputs.own.hasEmptyFile) return undefined;
+  const files = recorded.some(({ settings }) => settings.hasFile) ? currentSupplies : withLastFile(supplies, inputs);
+  return lackAmong(files, (names, node) => {
+    const record = recorded.find(({ id }) => id === node)?.settings;
+    return lackedBy(loaded, names, record?.source === 'own' ? Object.keys(record.digests) : undefined);
+  });
+}
+
+const describe = ({ node, protections }: Lack): string =>
+  `the files of other brokers, such as node ${node}, have ${protections.join(', ')}`;
+
+const adviceFor = ({ protections }: Lack): string =>
+  `Store the settings with \`config apply FILE\`, or restart this node with the same file. To keep the difference, set ${waiversOf(protections)} in its file`;
+
+const PLUGIN_ADVICE =
+  'Plug-ins are not stored, so restart this node with the same mqtt.plugins. To serve without them, set mqtt.plugins = [] in its file';

@@ -7,6 +7,7 @@ import { BridgeMetadataStore } from '../node/bridge-metadata-store.js';
 import { type BridgeNodes, ownerOf, whyNoOwner } from '../node/bridge-owners.js';
 import type { ClusterView } from '../node/node.js';
 import type { BridgesOfNode } from '../node-table/node-bridges.js';
+import { bridgesNotRun } from '../settings/contested-settings.js';
 import type { BridgeProblem } from '../status/bridge-status.js';
 import type { BridgeQueueDeps } from './bridge-queues.js';
 import type { BridgeNode } from './bridge-records.js';
@@ -49,9 +50,7 @@ export class BridgeMonitor {
     if (own)
       configured.set(
         here,
-        new Map(
-          Array.from(own.keys(), (name) => [name, settings.withheldBridges?.has(name) ? 'withheld' : 'eligible']),
-        ),
+        new Map(Array.from(own.keys(), (name) => [name, bridgesNotRun(settings).has(name) ? 'withheld' : 'eligible'])),
       );
     const { nodes: serving = [here], drained = [] } = broker.cluster ?? {};
     const previous = broker.nodesWithout('bridgeOwners').map((id) => [id, this.#previousVersion.get(id)] as const);
@@ -107,7 +106,7 @@ export class BridgeMonitor {
     const unowned = [...this.#unowned]
       .filter(([name, { isReported }]) => isReported && ownerOf(name, nodes) === undefined)
       .map(([name]) => ({ name, message: `no node runs the bridge ${name}. ${whyNoOwner(name, nodes)}` }));
-    const withheld = [...(settings.withheldBridges ?? [])]
+    const withheld = [...bridgesNotRun(settings)]
       .filter(([name]) => nodes.configured.get(config.node_id)?.get(name) !== 'excluded')
       .map(([name, reason]) => ({ name, message: `node ${config.node_id} cannot run the bridge ${name}: ${reason}` }));
     return [...withheld, ...unowned];

@@ -8,6 +8,7 @@ import type { Prng } from '@robustmq/stdx/prng';
 import { BridgeMetadataStore } from '../node/bridge-metadata-store.js';
 import { sessionNamesAt } from '../node/orphaned-bridge-queues.js';
 import { readNodeRows } from '../node-table/node-table.js';
+import { namesIn } from '../settings/contested-settings.js';
 import type { BridgeNode } from './bridge-records.js';
 
 export interface BridgeQueueDeps {
@@ -20,13 +21,15 @@ export interface BridgeQueueDeps {
 
 /**
  * Starts queuing messages for these bridges, which must be recorded for this node already. Returns the names of those
- * whose queue could not be updated.
+ * whose queue could not be updated. The queue of a bridge in which this broker defers keeps its routes.
  */
 export async function openQueues(
   node: BridgeNode,
-  configured: Config['bridges'],
+  bridges: Config['bridges'],
   deps: BridgeQueueDeps,
 ): Promise<readonly string[]> {
+  const deferred = namesIn('bridges', node.settings.deferred ?? []);
+  const configured = Object.fromEntries(Object.entries(bridges).filter(([name]) => !deferred.includes(name)));
   if (Object.keys(configured).length === 0) return [];
   // A node with a full disk gets no lock, and must still start.
   await using _lock = await lock(node, deps).catch((error: unknown) => {

@@ -22,6 +22,7 @@ it('a broker that cannot adopt new access rules stops serving', async () => {
     reloader: {
       waiting: [],
       want: () => {},
+      defer: () => {},
       replace: async () => {},
       reload: () => Promise.reject(new Error('refused')),
     },
@@ -34,7 +35,7 @@ it('a broker that cannot adopt new access rules stops serving', async () => {
   settings.agreementFor(loaded.config);
   const text = 'mqtt.acl.rules = ["deny all #"]';
   await storeRevision(meta, await readStoredState(meta), { text, createdAtMs: 0, user: '', secrets: [], changed: [] });
-  settings.onServing();
+  settings.onServing(async () => {});
   await until(() => lost.signal.aborted);
   expect(lost.signal.reason).toBe('this broker could not adopt revision 1: refused. Its clients are disconnected');
 });

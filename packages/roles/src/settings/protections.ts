@@ -1,0 +1,60 @@
+// The settings that a broker cannot inherit. It would admit other clients without them, or end a stream. Pure.
+
+import { isAmong, type LoadedConfig, settingKey } from '@robustmq/node-runtime';
+
+interface Protection {
+  /** Records have this name, so it must not change. */
+  readonly name: string;
+  readonly table: string;
+  /** A broker that sets one of these has made its own choice, however it differs from the others. */
+  readonly chosenBy: readonly string[];
+  /** The setting with which a broker serves without the protection. */
+  readonly waiver: string;
+}
+
+const LOGIN_METHODS = [
+  'users',
+  'password_file',
+  'certificate_username',
+  'psk_username',
+  'jwt.jwks_url',
+  'jwt.key_file',
+  'http.url',
+];
+
+const PROTECTIONS: readonly Protection[] = [
+  { name: 'access rules', table: 'mqtt.acl', chosenBy: ['mqtt.acl.rules'], waiver: 'mqtt.acl.rules = []' },
+  {
+    name: 'logins',
+    table: 'mqtt.auth',
+    chosenBy: LOGIN_METHODS.map((key) => `mqtt.auth.${key}`),
+    waiver: 'mqtt.auth.users = {}',
+  },
+  { name: 'plug-ins', table: 'mqtt.plugins', chosenBy: ['mqtt.plugins'], waiver: 'mqtt.plugins = []' },
+  {
+    name: 'streams',
+    table: 'streams',
+    chosenBy: ['streams', 'mqtt.topics.streams'],
+    waiver: 'mqtt.topics.streams = []',
+  },
+];
+
+export const NOT_INHERITED: readonly string[] = [...PROTECTIONS.map(({ table }) => table), 'bridges'];
+
+/** Names the protections of a file. `keys` are its settings that differ from their defaults. */
+export const suppliedBy = (keys: readonly string[]): string[] =>
+  PROTECTIONS.flatMap(({ name, table }) => (keys.some((key) => isAmong(key, [table])) ? name : []));
+
+/** Returns those of another file's protections that `own` lacks. `keys` are the settings of that file, if known. */
+export function lackedBy(own: LoadedConfig, supplies: readonly string[], keys?: readonly string[]): string[] {
+  const given = [...own.given.keys()].flatMap((key) => [key, settingKey(key, 'current')]);
+  const isGiven = (setting: string): boolean => given.some((key) => isAmong(key, [setting]));
+  const isLacked = ({ name, table, chosenBy }: Protection): boolean => {
+    if (!supplies.includes(name) || chosenBy.some(isGiven)) return false;
+    return !isGiven(table) || (keys ?? []).some((key) => isAmong(key, [table]) && !isGiven(key));
+  };
+  return PROTECTIONS.filter(isLacked).map(({ name }) => name);
+}
+
+export const waiversOf = (names: readonly string[]): string =>
+  PROTECTIONS.flatMap(({ name, waiver }) => (names.includes(name) ? waiver : [])).join(' and ');

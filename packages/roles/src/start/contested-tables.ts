@@ -1,0 +1,86 @@
+// Follows the bridges and queues in which the brokers' files differ (contested-settings.ts). When a difference ends, the
+// broker writes its own values again, because the last ones may be from a broker that has left.
+
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Node } from '../node/node.js';
+import type { SettingsRecord } from '../node-state/settings-record.js';
+import { describeSettings } from '../settings/compare-settings.js';
+import {
+  contestedTables,
+  deferrableTables,
+  deferredAfterReload,
+  deferredAtStart,
+} from '../settings/contested-settings.js';
+import type { OtherBrokers } from '../settings/other-brokers.js';
+import type { EffectiveSettings } from '../settings/setting-agreement.js';
+
+/** Writes the broker's values for the `settled` tables, and leaves those of the `contested` ones. */
+export type Settle = (tables: Readonly<Record<'settled' | 'contested', readonly string[]>>) => Promise<void>;
+
+type HostNode = Pick<Node, 'config' | 'directory' | 'log' | 'reloader' | 'settings'>;
+
+/** All brokers have the same values from a shared file, so only their own files can differ. */
+const digestsOf = ({ config, source }: EffectiveSettings) => (source === 'own' ? describeSettings(config).digests : {});
+
+export class ContestedTables {
+  readonly #node: HostNode;
+  readonly #others: OtherBrokers;
+  #contested: readonly string[] = [];
+  /** The tables whose difference has ended, and whose values are not written yet. */
+  readonly #settled = new Set<string>();
+  #isWriting = false;
+
+  constructor(node: HostNode, others: OtherBrokers) {
+    this.#node = node;
+    this.#others = others;
+  }
+
+  /** Call it before the broker records its settings. `previous` is its record from an earlier run. */
+  beforeStart(own: EffectiveSettings, previous: SettingsRecord | undefined): void {
+    const { directory, reloader, settings } = this.#node;
+    if (settings.deferred !== undefined) return;
+    // A broker of 0.7.0 has no record either.
+    const past = previous ?? (directory.inheritsSettings ? 'joining' : undefined);
+    reloader.defer(past ? deferredAtStart(digestsOf(own), this.#records, past) : []);
+  }
+
+  beforeReload(before: EffectiveSettings, after: EffectiveSettings): void {
+    this.#node.reloader.defer(deferredAfterReload(this.#deferred, digestsOf(before), digestsOf(after)));
+  }
+
+  /** `settle` is given while the broker serves. A write that fails is repeated by the next review. */
+  review(own: EffectiveSettings, settle: Settle | undefined): void {
+    const records = this.#records;
+    const before = [...this.#contested, ...this.#deferred];
+    if (records.length + before.length + this.#settled.size === 0) return;
+    const deferrable = this.#deferred.length === 0 ? [] : deferrableTables(digestsOf(own), records);
+    this.#node.reloader.defer(this.#deferred.filter((table) => deferrable.includes(table)));
+    this.#contested = [...contestedTables(digestsOf(own), records), ...this.#deferred];
+    for (const table of before) this.#settled.add(table);
+    for (const table of this.#contested) this.#settled.delete(table);
+    if (settle && this.#settled.size > 0 && !this.#isWriting) void this.#write(settle);
+  }
+
+  get #deferred(): readonly string[] {
+    return this.#node.settings.deferred ?? [];
+  }
+
+  get #records(): SettingsRecord[] {
+    return this.#others.recorded.flatMap(({ id, settings }) => (id === this.#node.config.node_id ? [] : settings));
+  }
+
+  async #write(settle: Settle): Promise<void> {
+    this.#isWriting = true;
+    try {
+      await this.#node.reloader.exclusive(async () => {
+        const settled = [...this.#settled];
+        await settle({ settled, contested: this.#contested });
+        for (const table of settled) this.#settled.delete(table);
+      });
+    } catch (error) {
+      this.#node.log.debug(`the routes and consumers were not restored, which is retried: ${errorMessage(error)}`);
+    } finally {
+      this.#isWriting = false;
+    }
+  }
+}
