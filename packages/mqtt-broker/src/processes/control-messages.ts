@@ -4,6 +4,7 @@ import type { LimitName } from '../limits/limit-violation-reporter.js';
 import type { Listener, OpenListenerDeps } from '../transport/listener-interface.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
 import type { Handshake } from '../transport/lockout-detector.js';
+import type { ClientVerdict } from '../transport/lone-certificates.js';
 import type { ClientTransport } from '../transport/transport.js';
 
 /** A command from the server. The response carries the same `order` number. */
@@ -55,7 +56,7 @@ export type Report =
       readonly fields: { readonly address: string };
       readonly message: string;
     }
-  | { readonly what: 'handshake'; readonly listener: number; readonly handshake: Handshake }
+  | { readonly what: 'handshake'; readonly listener: number; readonly handshake: Handshake | ClientVerdict }
   | { readonly what: 'limit'; readonly listener: number; readonly limit: LimitName; readonly who: object };
 
 /** The body of an `opened` frame, which announces a new connection. */

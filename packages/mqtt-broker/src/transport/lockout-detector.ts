@@ -2,6 +2,7 @@
 // signed, or that were admitted before, count, so that a stranger cannot raise the problem.
 
 import type { Logger } from '@robustmq/stdx/logger';
+import { type ClientVerdict, ClientVerdicts } from './lone-certificates.js';
 import { whyDistrusted } from './tls-handshake-errors.js';
 
 const ADMITTED_MAX = 1_000;
@@ -27,6 +28,8 @@ interface Outcomes {
 const EXPIRED: Readonly<Record<string, string>> = { CERT_HAS_EXPIRED: 'a CA', CRL_HAS_EXPIRED: 'a revocation list' };
 
 export class LockoutDetector {
+  /** What clients have made of the server's own certificates. */
+  readonly verdicts = new ClientVerdicts();
   readonly #logger: Logger;
   /** Fingerprints, the most recent last. */
   readonly #admitted = new Set<string>();
@@ -36,7 +39,12 @@ export class LockoutDetector {
     this.#logger = logger;
   }
 
-  record({ files, fingerprint, refusal }: Handshake): void {
+  record(observed: Handshake | ClientVerdict): void {
+    if ('verdict' in observed) this.verdicts.record(observed);
+    else this.#recordHandshake(observed);
+  }
+
+  #recordHandshake({ files, fingerprint, refusal }: Handshake): void {
     const outcomes = this.#outcomes.get(files) ?? {};
     trim(this.#outcomes.set(files, outcomes), VERSIONS_MAX);
     if (refusal === undefined) {
