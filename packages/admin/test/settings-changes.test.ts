@@ -26,6 +26,17 @@ it('a terminal asks unless the change is harmless, and a script only for a risk'
   expect(await server.run('config rollback', { isTerminal: true, input: 'y\n' })).toEqual(result(0));
 });
 
+it('warns of a file that brings back a grant which a revision has removed', async () => {
+  await using server = await ConfiguredServer.start();
+  const exported = rules('allow all user=contractor plant/#', 'allow all a');
+  await server.apply(exported);
+  await server.apply(rules('allow all a'));
+  expect((await server.apply(rules('allow all a', 'allow all b'))).text).not.toMatch(/brings back/);
+  const warning = /brings back the rule "allow all user=contractor plant\/#", which \S+.* removed in revision 2\. /;
+  expect(await server.apply({ ...exported, 'journal.retention': '30d' }, '')).toEqual(result(0, warning));
+  expect((await server.apply(exported)).text).not.toMatch(/brings back/);
+});
+
 it('denies at once, and grants only when the new authorizer runs', async () => {
   await using server = await ConfiguredServer.start(rules('allow all old', 'allow all both'));
   const topics = ['old', 'both', 'new', 'payroll'];

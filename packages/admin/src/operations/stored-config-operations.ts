@@ -26,6 +26,7 @@ import {
 } from '../api-schemas/v2/index.js';
 import { type Context, defineOperation } from './operation.js';
 import { conflict, notFound, OperationError, unsafe } from './operation-error.js';
+import { returningGrants } from './returning-grants.js';
 import { checkCandidate, readIfValid } from './settings-candidate.js';
 import { exportBrokerSettings, exportSharedSettings } from './settings-export.js';
 import { nodesText, previewSettings, type SettingsPreview } from './settings-preview.js';
@@ -269,9 +270,11 @@ export const applySettings = defineChange(
     path: '/configs/apply',
     input: { name: z.string(), text: z.string() },
   },
-  async (file) => {
+  async ({ name, text }, _state, { meta }) => {
+    const file = { name, text };
+    const revisions = await readRevisions(await meta());
     try {
-      return { file: { name: file.name, text: file.text }, warnings: checkFileToStore(file) };
+      return { file, warnings: [...checkFileToStore(file), ...returningGrants(file, revisions)] };
     } catch (error) {
       throw new OperationError('INVALID_CONFIG', (error as RuntimeError).message); // it throws no other
     }
