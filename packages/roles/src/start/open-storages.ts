@@ -17,7 +17,7 @@ import type { BrokerClaim } from '../broker-election/active-broker-election.js';
 import { cachedProbe } from '../health/cached-probe.js';
 import { StorageHealth } from '../health/storage-health.js';
 import type { BrokerInstance } from '../node/broker-instance.js';
-import { closeOnRecovery, type ClusterView, type Node, pathOf, runsRole } from '../node/node.js';
+import { type ClusterView, closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
 import { readRestoreRecord, storageNamespaces } from '../node/restore-record.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { FullDiskReport } from './full-disk-report.js';
