@@ -10,6 +10,7 @@ const ENTRY_OPTIONS =
 const EXEMPT = [
   'docs/reference/earlier-forms.md',
   'packages/stdx/src/config-entry-formats.ts', // explains a malformed entry
+  'packages/roles/src/settings/protections.ts', // only the earlier form can say that there are no streams
   'packages/node-runtime/README.md', // reads the fields of `Config`
   'packaging/helm/robustmq/templates/settings.yaml', // pods of 0.5.0 read its output during an upgrade
 ];

@@ -35,7 +35,7 @@ const KEY_BYTES = 32;
  */
 const PASSWORD_BYTES_MAX = 1024;
 
-/** A dummy verifier that no password matches. It makes every failed check take the same time. */
+/** A dummy verifier that no password matches. It makes every failed check take the same time. @internal */
 export const DUMMY_VERIFIER: ScramVerifier = {
   iterations: SCRAM_ITERATIONS,
   salt: Buffer.alloc(16),
