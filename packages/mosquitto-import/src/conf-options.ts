@@ -85,7 +85,8 @@ interface Unsupported {
   readonly equivalent?: RegExp;
 }
 
-const [TRUE, FALSE] = [/^(?:true|1)$/, /^(?:false|0)$/];
+const TRUE = /^(?:true|1)$/;
+const FALSE = /^(?:false|0)$/;
 
 const UNSUPPORTED: readonly (readonly [options: readonly string[], instead: string, equivalent?: RegExp])[] = [
   [

@@ -126,7 +126,8 @@ function tlsSettings(listener: Candidate, conversion: Conversion): Record<string
 
 /** Mosquitto has one list for TLS 1.3 and one for earlier versions. Each ignores the suites of the other. */
 function ciphersOf({ options, proof }: Candidate, { report }: Conversion): string | undefined {
-  const [earlier, latest] = [options.get('ciphers'), options.get('ciphers_tls1.3')];
+  const earlier = options.get('ciphers');
+  const latest = options.get('ciphers_tls1.3');
   const dhparam = options.get('dhparamfile');
   if (dhparam !== undefined) report.add('differs', 'dhparamfile: DHE cipher suites use a standard group', dhparam);
   if (earlier === undefined && latest === undefined && (dhparam === undefined || proof === 'psk')) {

@@ -53,7 +53,8 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
   const dataPath = deps.load({ config: identity.size > 0 ? target : undefined, dataPath: flags.dataPath }).config
     .data_path;
   const destination = new Destination(target, dataPath);
-  const [settings, report] = [new Settings(), new Report(flags.accept)];
+  const settings = new Settings();
+  const report = new Report(flags.accept);
   for (const [key, value] of [...identity, ['data_path', dataPath] as const]) settings.set(key, value);
   const host = {
     interfaces: deps.interfaces ?? interfacesOfMachine(),

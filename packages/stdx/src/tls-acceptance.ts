@@ -406,7 +406,8 @@ function lastToExpire<One extends { readonly part: PemPart }>(all: readonly One[
 
 /** Connects a client and a server with the same files in memory. Returns the error of either side. */
 async function handshakeError(pem: { readonly cert: Buffer; readonly key: Buffer; readonly ca: Buffer }) {
-  const [up, down] = [new PassThrough(), new PassThrough()];
+  const up = new PassThrough();
+  const down = new PassThrough();
   const near = Duplex.from({ readable: down, writable: up }).on('error', () => {});
   const far = Duplex.from({ readable: up, writable: down }).on('error', () => {});
   const verdictOf = (socket: TLSSocket) => (socket.authorized ? undefined : String(socket.authorizationError));

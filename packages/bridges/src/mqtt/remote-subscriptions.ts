@@ -158,7 +158,8 @@ export class RemoteSubscriptions {
     for (const filter of this.#refused.keys())
       if (this.#wanted.some((one) => covers(one, unshared(filter)))) this.#refused.delete(filter);
     if (this.refusal !== undefined) onWarning(this.refusal);
-    const [stopped, refused] = [this.#removed, [...this.#refused.keys()]];
+    const stopped = this.#removed;
+    const refused = [...this.#refused.keys()];
     this.#removed = [...this.#marked].filter((one) => !this.#wanted.includes(one) && !overlapsAny(one, refused));
     const stopping = this.#removed.filter((filter) => !stopped.includes(filter));
     if (stopping.length > 0 && !discardsBacklog) return await remote.unsubscribe(stopping);

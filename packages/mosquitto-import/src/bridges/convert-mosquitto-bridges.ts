@@ -174,7 +174,8 @@ function remarksOf({ lines, qos, remarks: ofSingleLines }: Draft): MosquittoBrid
   if (levels.length > 0 && levels.every((level) => level === 0))
     add(lines[0], 'if the remote broker refuses QoS 1, set max_qos = 0, which can lose messages');
 
-  const [file, directory] = [find('bridge_cafile'), find('bridge_capath')];
+  const file = find('bridge_cafile');
+  const directory = find('bridge_capath');
   const usesOsCertificates = wordOf(find('bridge_tls_use_os_certs')?.value ?? '') === 'true';
   if (usesOsCertificates || SYSTEM_AUTHORITIES.test(directory?.value ?? ''))
     add(file, 'only the CAs in this file are trusted: remove "ca" if the remote broker needs one of the default CAs');

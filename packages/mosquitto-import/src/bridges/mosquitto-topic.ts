@@ -18,7 +18,8 @@ export function routesOf(line: string): TopicRoutes | string {
   if (direction !== 'out' && direction !== 'in' && direction !== 'both') return `${way} is not out, in or both`;
   const qos = Number.parseInt(qosWord, 10) || 0; // like atoi(), with which Mosquitto reads it
   if (qos < 0 || qos > 2) return `${qosWord} is not a valid QoS`;
-  const [local, remote] = [localPrefix + pattern, remotePrefix + pattern];
+  const local = localPrefix + pattern;
+  const remote = remotePrefix + pattern;
   if (local === '' || remote === '') return 'an empty pattern needs a topic on both sides';
   if ([local, remote].some((topic) => topic.includes('${'))) return 'a route cannot have a topic that contains "${"';
   return {

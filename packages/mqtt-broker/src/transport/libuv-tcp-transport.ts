@@ -337,7 +337,8 @@ class DirectTransport implements ClientTransport {
     this.#queued = undefined;
     this.#place?.leave();
     this.#handle.close(() => {
-      const [receiver, unread] = [this.#receiver, this.#unread];
+      const receiver = this.#receiver;
+      const unread = this.#unread;
       this.#receiver = undefined;
       this.#unread = undefined;
       this.pendingBytes = 0;

@@ -1,11 +1,15 @@
-// Learns from clients whether a renewed certificate works without the chain that its predecessor had. The server cannot
-// tell that itself, because it does not know the roots that its clients trust.
+// A "lone certificate" was renewed without the intermediate certificates that its predecessor had. This file learns
+// from the clients' handshakes whether it still works. The server cannot tell that itself, because it does not know
+// which roots its clients trust.
 
 import type { Server, TLSSocket } from 'node:tls';
 import type { LoneCertificate } from '@robustmq/stdx/tls-acceptance';
 import { pskIdentityOf } from './pre-shared-keys.js';
 
-/** A client that rejects the certificate keeps trying, so an older rejection has had another cause, or is resolved. */
+/**
+ * How long a rejection counts. A client that rejects the certificate keeps retrying, so an older rejection had another
+ * cause, or is resolved.
+ */
 const REJECTION_MS = 600_000;
 const CERTIFICATES_MAX = 64;
 

@@ -284,7 +284,9 @@ function fixedOptions(given: TlsOptions, { ticketKeys }: TlsCredentialsDeps): Se
 }
 
 function build(given: TlsOptions, files: ListenerFiles, deps: TlsCredentialsDeps): Loaded {
-  const [{ pairs }, ca, crl] = [files.own.value, files.ca.value, files.crl.value];
+  const { pairs } = files.own.value;
+  const ca = files.ca.value;
+  const crl = files.crl.value;
   const common = { ...fixedOptions(given, deps), ...(ca && { ca: ca.pem }), ...(crl && { crl: crl.lists }) };
   const contexts = pairs.map(({ cert, key }) => {
     const options = { ...common, cert: cert.pem, key: key.pem };

@@ -74,7 +74,7 @@ export interface LoadedConfig {
   readonly hasSharedSettings?: boolean;
   /** @internal Whether the file is empty, which asks for the defaults. */
   readonly hasEmptyFile?: boolean;
-  /** @internal What all sources have assigned, in the declared form. */
+  /** @internal The assignments of all sources, in the form that the schema declares (setting-forms.ts). */
   readonly assignments?: readonly Assignment[];
   /** @internal The warnings about secrets that only a stored configuration can use. */
   readonly unusedSecrets?: readonly string[];
@@ -112,7 +112,7 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
       const warnings = [...(loaded.warnings ?? []), `a broker would not start: ${errorMessage(error)}`];
       if (sources.onlyLocatesServer || !loaded.config.roles.includes('broker')) return { ...loaded, warnings };
     } catch {
-      // The first error has all problems.
+      // Report the first error, which lists all problems.
     }
     throw error;
   }

@@ -53,7 +53,8 @@ function describeDifferences({ differences, isStored, offline, restarts }: Setti
   const down = differences.find(({ broker }) => offline.includes(broker.node))?.broker.node;
   const awaited = restarts.flatMap(([, settings]) => settings);
   if (isStored && down === undefined && differences.every(({ keys }) => keys.every((key) => awaited.includes(key))))
-    return `this broker differs from ${nodes.join(', and from ')}`; // the restarts that follow are the remedy
+    // No advice is needed, because the report also lists the required restarts.
+    return `this broker differs from ${nodes.join(', and from ')}`;
   const advice = isStored
     ? 'Give all brokers the same copies of files, and see `config history`'
     : 'Give all brokers the same settings and files, then run `reload --all`, or store them with `config apply FILE`';

@@ -9,13 +9,13 @@ export const SettingsRecord = z.object({
   revision: z.number().optional(),
   /** Whether the node was given shared settings of its own. */
   hasFile: z.boolean(),
-  /** What those settings have that a broker cannot inherit, such as `access rules`. */
+  /** The features of those settings that a broker without a file cannot inherit, such as `access rules`. */
   supplies: z.array(z.string()),
   /** False for a broker without the meta and journal roles, which the cluster forgets. */
   storesData: z.boolean(),
   /** By dotted key. Defaults are omitted. */
   digests: z.record(z.string(), z.string()),
-  /** Undefined if they are too long. */
+  /** The access rules. Undefined if they are too long to record. */
   acl: z.object({ rules: z.array(z.string()), default: z.enum(['allow', 'deny-with-rules', 'deny']) }).optional(),
   retention: z.record(z.string(), z.number()),
   restartRequired: z.array(z.string()),

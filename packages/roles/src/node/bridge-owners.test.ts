@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
 import { decodeBridges, encodeBridges } from '../node-table/node-bridges.js';
-import { type BridgeNodes, isAmong, ownerOf, whyNoOwner } from './bridge-owners.js';
+import { admitsNode, type BridgeNodes, ownerOf, whyNoOwner } from './bridge-owners.js';
 
 /** `values` are the stored bridges of the nodes `first`, `first + 1`, and so on. */
 function nodesWith(values: readonly string[], more: Partial<BridgeNodes> = {}, first = 1): BridgeNodes {
@@ -52,5 +52,5 @@ it('runs a bridge only once a previous version that has it is known not to', () 
 
 it('matches a node by its id or by a host name in any case', () => {
   const lists = [undefined, [7], ['EDGE1'], [1, 'edge2'], []];
-  expect(lists.map((nodes) => isAmong(nodes, 7, ['Edge1']))).toEqual([true, true, true, false, false]);
+  expect(lists.map((nodes) => admitsNode(nodes, 7, ['Edge1']))).toEqual([true, true, true, false, false]);
 });

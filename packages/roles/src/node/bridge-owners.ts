@@ -27,7 +27,10 @@ export function ownerOf(name: string, nodes: BridgeNodes): number | undefined {
   return chosenFor(name, candidates, previousVersion.size === 0 ? mixedHash : hash32);
 }
 
-/** Adds the finalizer of MurmurHash3. In hash32(), the last character hardly affects the high bits. */
+/**
+ * hash32() followed by the finalizer of MurmurHash3, because in hash32() the last character hardly affects the high
+ * bits.
+ */
 function mixedHash(text: string): number {
   let hash = hash32(text);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
@@ -36,7 +39,7 @@ function mixedHash(text: string): number {
 }
 
 /** Whether the `nodes` of a bridge admit the node with this id and these host names. */
-export function isAmong(
+export function admitsNode(
   nodes: readonly (number | string)[] | undefined,
   id: number,
   hosts: readonly string[],

@@ -63,8 +63,8 @@ const NO_DAMAGE: RepairedMetadata = {
 };
 
 /**
- * Inspects (`inspect`, a dry run) or repairs a data directory that no process is using. Errors: RuntimeError
- * DATA_PATH_IN_USE or DATA_PATH_MISMATCH; MetaError or JournalError for unreadable files.
+ * Inspects (a dry run) or repairs a data directory that no process is using. Errors: RuntimeError DATA_PATH_IN_USE or
+ * DATA_PATH_MISMATCH; MetaError or JournalError for unreadable files.
  */
 export async function repairDirectory(
   config: Config,

@@ -1,4 +1,5 @@
-// Compares the shared settings of brokers, and derives what a broker must keep for the sake of the others. Pure.
+// Compares the shared settings of brokers. While they differ, a broker must not delete messages or subscriptions that
+// another broker's retention or access rules would keep. This file derives what that means. Pure.
 
 import type { AccessDifferences, Retention } from '@robustmq/mqtt-broker/internal';
 import { type Config, isAmong, recordedSettings } from '@robustmq/node-runtime';
@@ -49,7 +50,10 @@ const ALLOW_ALL = { rules: ['allow all #'], default: 'allow' } as const;
 
 type RuleInput = NonNullable<AccessDifferences['ruleInputs']>[number];
 
-/** The first pattern that matches a key applies. Other settings can only deny more than the rules do. */
+/**
+ * Maps a differing setting to the way in which it can make the same rules allow more. The first matching pattern
+ * applies. Any other setting can only deny more than the rules do.
+ */
 const RULE_INPUTS: readonly (readonly [RegExp, RuleInput | undefined])[] = [
   [/^mqtt\.auth\.(session_takeover|client_ids|http\.(timeout|cache|deny_statuses))/, undefined],
   [/^mqtt\.auth\.(jwt|http)\.(list_)?claims$/, 'unknown'],
@@ -93,7 +97,10 @@ const LIMIT_KEYS = {
   retainedAgeSecondsMax: 'mqtt.limits.retained_max_age',
 } as const;
 
-/** Returns the highest of each limit. One that differs, but is unknown, counts as none. */
+/**
+ * Returns the highest value of each limit among the brokers. If a broker's limit differs but its value is unknown, it
+ * counts as unlimited.
+ */
 export function longestRetention(config: Config, differences: readonly Difference[]): Retention {
   const own = retentionOf(config);
   const highest = (name: keyof typeof LIMIT_KEYS): number => {

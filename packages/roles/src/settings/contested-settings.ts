@@ -1,6 +1,7 @@
-// The routes of a bridge and the consumers of a queue exist once in the cluster, but each broker's file may have its
-// own. The last start or reload writes them. A broker that joins with other values defers to the running ones instead:
-// it writes nothing, until the files agree, the others have left, or an operator changes its own. Pure.
+// The routes of a bridge and the consumers of a queue are stored once for the cluster, but the brokers' files may give
+// them different values. Such a table is "contested". Normally the broker that starts or reloads last writes its
+// values. But a broker that joins with different values "defers" to the running ones: it writes nothing for that table
+// until the files agree, the others have left, or an operator edits the table in its file. Pure.
 //
 // A table is named `bridges.NAME` or `queues.NAME`.
 
@@ -22,7 +23,7 @@ const tablesOf = (keys: readonly string[]): string[] => [
 
 const differingTables = (one: Digests, other: Digests): string[] => tablesOf(differingKeys(one, other));
 
-/** Returns the tables of this broker in which another one, which does not defer, differs. */
+/** Returns this broker's tables in which another broker differs. A table in which that broker defers is ignored. */
 function differingFrom(
   own: Digests,
   others: readonly OtherRecord[],
@@ -43,7 +44,10 @@ function differingFrom(
 export const contestedTables = (own: Digests, others: readonly OtherRecord[]): string[] =>
   differingFrom(own, others, { countsOmitted: false });
 
-/** Returns the tables in which a broker has reason to defer. That includes consumers where another file names none. */
+/**
+ * Returns the tables in which this broker would have to defer. A queue also counts if another file names no consumers
+ * for it.
+ */
 export const deferrableTables = (own: Digests, others: readonly OtherRecord[]): string[] =>
   differingFrom(own, others, { countsOmitted: true });
 
@@ -59,7 +63,10 @@ export function deferredAtStart(
   return deferrable.filter((table) => previous.deferred?.includes(table) && !edited.includes(table));
 }
 
-/** A reload writes the consumers of all queues, and the routes of the bridges that it changes. */
+/**
+ * Returns the tables that are still deferred after a reload. A reload writes the consumers of all queues, and the
+ * routes of the bridges that it changes.
+ */
 export function deferredAfterReload(deferred: readonly string[], before: Digests, after: Digests): string[] {
   const edited = differingTables(before, after);
   return deferred.filter((table) => table.startsWith('bridges.') && !edited.includes(table));

@@ -41,7 +41,7 @@ export interface ReloadRequest {
 export interface ReloadPlan {
   /** What is in effect after the reload. */
   readonly effective: LoadedConfig;
-  /** Those of the new settings that do not prevent it. */
+  /** The problems of the new settings that do not prevent the reload. */
   readonly findings: readonly Finding[];
 }
 

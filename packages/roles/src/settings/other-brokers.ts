@@ -7,7 +7,7 @@ import type { NodeRow } from '../node-table/node-rows.js';
 import { type BrokerView, type Difference, differingKeys } from './compare-settings.js';
 import { suppliedBy } from './protections.js';
 
-/** One broker's settings, in both forms. */
+/** This broker's settings, both as it records them in the metadata and as it answers a probe. */
 export interface OwnSettings extends Pick<SettingsRecord, 'source' | 'revision' | 'digests'> {
   /** The digests that its own probe would return. */
   readonly probed: string;
@@ -29,13 +29,15 @@ export class OtherBrokers {
   }
 
   update(rows: readonly NodeRow[], states: ReadonlyMap<number, NodeState> = new Map()): void {
-    [this.#rows, this.#states] = [rows, states];
+    this.#rows = rows;
+    this.#states = states;
     for (const [node, { settingDigests, recordsSettings }] of states)
       if (recordsSettings) this.#earlier.delete(node);
       else if (settingDigests !== undefined) this.#earlier.set(node, settingDigests);
     for (const node of this.#earlier.keys()) {
       const row = rows.find(({ id }) => id === node);
-      // A record without a running broker is that of an upgrade. After a downgrade, the digests come first.
+      // A node that has a record but sends no digests has been upgraded from 0.7.0. If it has both, it may have been
+      // downgraded, and its digests take precedence over the outdated record.
       const isUpgraded =
         (row?.settings ?? row?.formerSettings) !== undefined && states.get(node)?.settingDigests === undefined;
       if (row === undefined || isUpgraded || (row.state === 'stopped' && !row.joined && !row.isInJournal))
@@ -54,7 +56,7 @@ export class OtherBrokers {
     );
   }
 
-  /** Whether a running broker has no record, so that only a probe tells its settings. */
+  /** Whether a running broker has no record in the metadata. Its settings are then known only from probing it. */
   get hasUnrecorded(): boolean {
     return this.#rows.some(
       ({ id, state, roles, settings }) =>
@@ -62,7 +64,7 @@ export class OtherBrokers {
     );
   }
 
-  /** What the own files of the other brokers, also of former ones, have that cannot be inherited, by node. */
+  /** By node id: the settings in the files of other brokers, including former ones, that this broker cannot inherit. */
   get supplies(): Map<number, readonly string[]> {
     const all = [
       ...this.recorded.map(({ id, settings }) => [id, settings.supplies] as const),
@@ -74,7 +76,10 @@ export class OtherBrokers {
     return new Map(all.filter(([id, supplies]) => id !== this.#here && supplies.length > 0));
   }
 
-  /** Like `supplies`, but former brokers count only until they have a successor, because their records never change. */
+  /**
+   * Like `supplies`, but omits former brokers as soon as any current broker has a record, because their records are
+   * never updated.
+   */
   get currentSupplies(): Map<number, readonly string[]> {
     const { supplies } = this;
     if (this.recorded.length === 0) return supplies;
@@ -101,7 +106,8 @@ export class OtherBrokers {
       const keys = differingKeys(own.digests, settings.digests).filter(
         (key) => hasBridges || !key.startsWith('bridges.'),
       );
-      // A record has neither the content of a file, nor the settings of a listener or a machine.
+      // Add the differences that only a probe reveals: a record has no file contents, and no listener or per-node
+      // settings.
       const theirs = node === this.#here ? undefined : this.#states.get(node)?.settingDigests;
       const probed = theirs === undefined ? [] : probedKeys(decodeDigests(theirs));
       const unrecorded = probed.filter((key) => key.endsWith('_file') || isOfNode(key));

@@ -1,14 +1,16 @@
-// The settings that a broker cannot inherit. It would admit other clients without them, or end a stream. Pure.
+// A "protection" is a group of settings that a broker can neither inherit from another broker's file nor safely lack:
+// without it, the broker would admit different clients, or end a stream. A record lists the protections of its file as
+// `supplies`. Pure.
 
 import { isAmong, type LoadedConfig, settingKey } from '@robustmq/node-runtime';
 
 interface Protection {
-  /** Records have this name, so it must not change. */
+  /** This name is stored in the metadata, so it must not change. */
   readonly name: string;
   readonly table: string;
   /** A broker that sets one of these has made its own choice, however it differs from the others. */
   readonly chosenBy: readonly string[];
-  /** The setting with which a broker serves without the protection. */
+  /** The setting that an operator writes to serve without this protection on purpose. */
   readonly waiver: string;
 }
 

@@ -1,4 +1,5 @@
-// Writes the record of this broker's settings, and the settings that its file supplies to brokers without one.
+// Writes two metadata keys: the record of this broker's settings, which other brokers compare with theirs, and the
+// settings of its file, which brokers without a file inherit.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { type LoadedConfig, limitedSignal, printClusterSettings, recordedSettings } from '@robustmq/node-runtime';
@@ -44,7 +45,10 @@ export class SettingsRecorder {
     this.#deps = deps;
   }
 
-  /** Another broker has deleted the supplied settings, because its file no longer has any. */
+  /**
+   * Makes the next write() store this node's settings for inheritance again. Another broker has deleted that key,
+   * because its own file has no shared settings any more.
+   */
   onSuppliedAbsent(): void {
     if (this.#supplied) this.#supplied.isWritten = false;
   }
@@ -83,7 +87,7 @@ export class SettingsRecorder {
     };
     const row = table.get(nodeId);
     const isRecorded = table.isLoaded && JSON.stringify(record) === row?.entries.settings?.value.toString();
-    // A broker that cannot start must not replace the record of the plug-ins that it lacks.
+    // A broker that cannot start must not overwrite the inheritable settings, which record the plug-ins that it lacks.
     const isSupplier = hasFile && settings !== undefined;
     const then = [
       ...(isRecorded ? [] : [changeOf(keyOf('settings', nodeId), record)]),

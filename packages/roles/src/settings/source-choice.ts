@@ -13,7 +13,7 @@ import type { OtherBrokers } from './other-brokers.js';
 import { lackedBy, waiversOf } from './protections.js';
 import { type ActiveSettings, type SharedSource, sourceOf } from './stored-settings.js';
 
-/** What the broker's past means for its settings. */
+/** The facts from a broker's earlier runs that affect the choice. */
 export interface History {
   /** Whether it takes the settings of another broker's file, because it has none. */
   readonly inherits: boolean;
@@ -107,7 +107,10 @@ function lackAmong(
   return first && { node: first.node, protections: [...new Set(lacks.flatMap(({ protections }) => protections))] };
 }
 
-/** Adds the file that was read last, whose broker the cluster may have forgotten. */
+/**
+ * Adds the protections of the file that a broker loaded most recently. They are stored separately, so they still count
+ * after the cluster has forgotten that broker.
+ */
 function withLastFile(supplies: Supplies, { nodeId, active: { supplied } }: SourceInputs): Supplies {
   if (supplied === undefined || supplied.supplies.length === 0 || supplied.nodeId === nodeId) return supplies;
   return new Map(supplies).set(supplied.nodeId, supplied.supplies);

@@ -12,7 +12,7 @@ import type { BridgeProblem } from '../status/bridge-status.js';
 import type { BridgeQueueDeps } from './bridge-queues.js';
 import type { BridgeNode } from './bridge-records.js';
 
-/** A bridge has no owner for a moment while it moves. */
+/** How long a bridge may have no owner before that is reported. It briefly has none while it moves between nodes. */
 const GRACE_MS = 5000;
 const ASK_MS_MAX = 2000;
 
@@ -87,7 +87,9 @@ export class BridgeMonitor {
     }
   }
 
-  /** A broker that does not respond keeps what it said last. */
+  /**
+   * Asks the brokers of earlier versions which bridges they run. For one that does not respond, its last answer stays.
+   */
   async #askPreviousVersions(): Promise<void> {
     const { nodes, nodeTable } = this.#deps.cluster;
     const ask = async (id: number) => {

@@ -78,6 +78,7 @@ async function prepare(
   { broker, meta, prng }: BridgeQueueDeps,
 ): Promise<readonly string[]> {
   const { prepareQueues } = await import('@robustmq/bridges');
-  const [logger, records] = [log.child({ part: 'bridge' }), new BridgeMetadataStore(meta)];
+  const logger = log.child({ part: 'bridge' });
+  const records = new BridgeMetadataStore(meta);
   return await prepareQueues(changes, { clock, prng: prng.fork('queues'), logger, broker, records });
 }

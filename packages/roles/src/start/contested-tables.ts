@@ -39,7 +39,7 @@ export class ContestedTables {
   beforeStart(own: EffectiveSettings, previous: SettingsRecord | undefined): void {
     const { directory, reloader, settings } = this.#node;
     if (settings.deferred !== undefined) return;
-    // A broker of 0.7.0 has no record either.
+    // Without a record, the broker is new only if its directory is from 0.8.0 or later, because 0.7.0 wrote no records.
     const past = previous ?? (directory.inheritsSettings ? 'joining' : undefined);
     reloader.defer(past ? deferredAtStart(digestsOf(own), this.#records, past) : []);
   }

@@ -1,5 +1,5 @@
-// Converts the `queues` and `streams` settings to the broker's options. Filters are quoted, because the loader has
-// already warned of their mistakes, with the place of each.
+// Converts the `queues` and `streams` settings to the broker's options. Filters are quoted so that the broker does not
+// warn of suspicious ones again: the loader has already done so, with their source locations.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { QueueOptions, StreamPolicy } from '@robustmq/mqtt-broker';
@@ -46,7 +46,9 @@ export async function queuesKeepingConsumers(
   return queues;
 }
 
-/** A queue that sets no limit has the default one, or the one that is stored. */
+/**
+ * Whether any queue may have a limit on deliveries. A queue that sets none has the default limit, or its stored one.
+ */
 export const mayHaveDeliveryLimit = ({ queues }: Config): boolean =>
   Object.values(queues).some(({ filter, max_deliveries: limit }) =>
     limit === undefined ? filter !== undefined : limit !== 'off',
