@@ -98,3 +98,17 @@ it.each([
   const check = earlierSettingsCheck('{ "^retention_ms$": {} }');
   expect(messagesOf(new SourceFile('apps/a/src/a.tsx', text)).flatMap(check)).toHaveLength(count);
 });
+
+describe('one assignment per statement', () => {
+  it.each(['const [a, b] = [1, 2];', '[a, b] = [b, 0];', '[a.x, a.y] = [a.y, a.z];', 'a = b = 0;'])(
+    'finds %s',
+    (text) => {
+      expect(rules(checkStatements(file(text)))).toEqual(['one-assignment']);
+    },
+  );
+
+  it.each(['[a, b] = [b, a];', '[a[i], a[j]] = [a[j], a[i]];', 'const [a, b] = pair();', 'const [a] = [...set];'])(
+    'allows %s',
+    (text) => expect(checkStatements(file(text))).toEqual([]),
+  );
+});
