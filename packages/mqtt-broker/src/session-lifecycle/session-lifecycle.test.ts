@@ -89,7 +89,7 @@ beforeEach(() => {
       onLeaving: () => {},
       onDetached: async () => call('detached')(),
       onEnded: step('deleted', 'cleanup'),
-      onReleased: (_: Session, peers: string) => calls.push(`released, peers ${peers}`),
+      onReleased: (_: Session, peers: string) => calls.push(`released, ${peers}`),
     },
     wills,
     takeover: new ClientIdTakeover({ clock, logger, events: { add: () => {} } }),
@@ -374,7 +374,7 @@ describe('A CONNECT', () => {
     expect(session.phase).toBe('offline');
     failures.meta = FENCED;
     await registry.withLock('c', () => lifecycle.discard(session));
-    expect([calls.at(-1), count('deleted')]).toEqual(['released, peers may not know', 0]);
+    expect([calls.at(-1), count('deleted')]).toEqual(['released, filtersUnconfirmed', 0]);
   });
 });
 
@@ -484,7 +484,7 @@ describe('An expired session', () => {
     await pass(99);
     failures.meta = FENCED;
     await pass(1);
-    expect([calls.at(-1), count('deleted')]).toEqual(['released, peers may not know', 0]);
+    expect([calls.at(-1), count('deleted')]).toEqual(['released, filtersUnconfirmed', 0]);
   });
 
   it('is not resumed', async () => {
@@ -520,7 +520,7 @@ describe('A handover', () => {
     calls = [];
     await handOver(session, is);
     await pass(200);
-    expect([calls, registry.size]).toEqual([['delivery ended', `released, peers ${peers}`], 0]);
+    expect([calls, registry.size]).toEqual([['delivery ended', `released, ${peers}`], 0]);
   });
 
   it.each(['unsent', 'returned', 'unknown'] as const)('that ends as %s restarts the timers', async (is) => {
@@ -596,7 +596,7 @@ describe('A rejected record write', () => {
       lifecycle.fenced(session);
     });
     await Promise.all(steps);
-    expect(count('released, peers may not know')).toBe(1);
+    expect(count('released, filtersUnconfirmed')).toBe(1);
   });
 });
 
