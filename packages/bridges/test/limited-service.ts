@@ -42,6 +42,7 @@ export class LimitedService {
     else if (type === PacketType.publish) {
       const [topic, idAt] = stringAt(packet, 2);
       const qos = (first >> 1) & 3;
+      if (qos === 0 && (first & 8) !== 0) return void stream.end(); // DUP requires QoS 1 or 2. [MQTT-3.3.1-2]
       const puback = qos === 0 ? [] : [0x40, 2, ...packet.subarray(idAt, idAt + 2)];
       this.#answer(stream, { kind: 'publish', topic, qos, retain: (first & 1) === 1 }, puback);
     } else if (type === PacketType.subscribe) {

@@ -51,6 +51,17 @@ describe('a service that supports only part of MQTT', () => {
     expect(two.bridge.state.kind).toBe('connected');
   });
 
+  it('accepts the messages that were in flight before max_qos was set', async () => {
+    await using two = await TwoBrokers.start();
+    const service = new LimitedService(qos1);
+    await startWithBacklog(two, service, {});
+    await likelyCause(two);
+    await two.bridge.close();
+    await two.startBridge({ out: ['a/#'], max_qos: 0 }, { dial: service.dial });
+    await two.advance(3000);
+    expect(service.published).toEqual(['a/1']);
+  });
+
   it('gets QoS 1 and the retain flag by default', async () => {
     await using two = await TwoBrokers.start();
     const service = new LimitedService(() => false);
@@ -107,6 +118,13 @@ describe('a bridge that is disconnected again and again', () => {
     await two.advance(10_000);
     await two.edge.broker.publish({ topicName: 'a/2', payload: '2', qos, retain });
     expect(await likelyCause(two)).toMatch(cause);
+  });
+
+  it('names a forbidden message, and not its state message, if the message before it was acknowledged', async () => {
+    await using two = await TwoBrokers.start();
+    await startWithBacklog(two, new LimitedService(({ topic }) => topic === 'a/2'), NOTIFY);
+    await two.edge.broker.publish({ topicName: 'a/2', payload: '2', qos: 1 });
+    expect(await likelyCause(two)).toMatch(/^the QoS 1 message on a\/2: /);
   });
 
   it('keeps naming the cause while it is connected and skips the message', async () => {

@@ -28,6 +28,8 @@ export class DisconnectDiagnosis {
   /** The suspects that the last `#disconnects` connections have in common, with the topic of their latest use. */
   #suspects: ReadonlyMap<Feature, string> = new Map();
   #disconnects = 0;
+  /** Whether the last connection used a feature besides the will and the state message, suspect or not. */
+  #hasUsedOthers = false;
 
   constructor(clock: Clock, { isStateRetained }: { readonly isStateRetained: boolean }) {
     this.#clock = clock;
@@ -41,11 +43,10 @@ export class DisconnectDiagnosis {
 
   /**
    * Whether the next connection should send nothing else for REJECTION_MS_MAX after the state message, to tell it from
-   * the other suspects. That happens once in a series of disconnects, so that it cannot block the bridge.
+   * the other features. That happens once in a series of disconnects, so that it cannot block the bridge.
    */
   get shouldIsolateState(): boolean {
-    const hasOthers = [...this.#suspects.keys()].some((feature) => feature !== 'state' && feature !== 'will');
-    return this.#disconnects === 1 && this.#suspects.has('state') && hasOthers;
+    return this.#disconnects === 1 && this.#suspects.has('state') && this.#hasUsedOthers;
   }
 
   onConnecting(): void {
@@ -73,6 +74,7 @@ export class DisconnectDiagnosis {
     const sinceMs = this.#clock.now() - REJECTION_MS_MAX;
     const suspects = new Map<Feature, string>();
     for (const [feature, { topic, atMs }] of this.#uses) if (atMs > sinceMs) suspects.set(feature, topic);
+    this.#hasUsedOthers = [...this.#uses.keys()].some((feature) => feature !== 'state' && feature !== 'will');
     if (this.#hasAcknowledged) suspects.delete('qos');
     const isStateAccepted = this.#uses.has('state') && !suspects.has('state');
     if (this.#supportsRetain || (isStateAccepted && this.#isStateRetained)) suspects.delete('retain');

@@ -332,8 +332,9 @@ export class MessageRelay {
   #write(item: Outbound): void {
     const { packet, topicName } = item;
     const { maximumPacketSize, maximumQoS, acceptsRetained } = this.#limits;
-    const { payload, dup } = packet;
+    const { payload } = packet;
     const qos = maximumQoS === 0 ? 0 : packet.qos;
+    const dup = packet.dup && qos > 0; // [MQTT-3.3.1-2]
     const retain =
       packet.retain &&
       acceptsRetained &&
@@ -349,7 +350,7 @@ export class MessageRelay {
     if (qos > 0) this.#deps.diagnosis.onUsed('qos', topicName);
     if (retain) this.#deps.diagnosis.onUsed('retain', topicName);
     item.isSentRetained = retain;
-    if (dup) this.#deps.stats.repeated++;
+    if (packet.dup) this.#deps.stats.repeated++;
     if (qos === 0) {
       this.#deps.stats.sent++;
       this.#done(packet);
